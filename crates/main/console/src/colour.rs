@@ -20,7 +20,7 @@ use crate::width::terminal_width;
 /// Errors and failures.
 const BAD: Style = AnsiColor::Red.on_default().bold();
 /// Warnings, and events of the network and of faults.
-const ODD: Style = AnsiColor::Magenta.on_default();
+const WARNING: Style = AnsiColor::Magenta.on_default();
 /// Successes, and changes of state.
 const GOOD: Style = AnsiColor::Green.on_default();
 /// Hints.
@@ -32,9 +32,9 @@ const FAINT: Style = Style::new().dimmed();
 const KINDS: [(&str, Style); 13] = [
     ("error", BAD),
     ("failed", BAD),
-    ("warning", ODD),
-    ("undecided", ODD),
-    ("stopped", ODD),
+    ("warning", WARNING),
+    ("undecided", WARNING),
+    ("stopped", WARNING),
     ("note", HELP),
     ("repeat", FAINT),
     ("debug", FAINT),
@@ -60,32 +60,38 @@ pub fn prompt(prompt: &str) -> String {
 /// Colours a line of a message on standard error, such as an error, a warning or a finding.
 #[must_use]
 pub fn message_line(line: &str) -> String {
-    let kind = line.split_once(':').and_then(|(kind, rest)| {
-        let (_, style) = KINDS.iter().find(|(known, _)| *known == kind)?;
-        Some(painted(*style, &format!("{kind}:")) + rest)
-    });
-    kind.or_else(|| drawn_line(line)).unwrap_or_else(|| line.to_owned())
+    if let Some((kind, rest)) = line.split_once(':')
+        && let Some((_, style)) = KINDS.iter().find(|(known, _)| *known == kind)
+    {
+        return painted(*style, &format!("{kind}:")) + rest;
+    }
+    diagnostic_line(line).unwrap_or_else(|| line.to_owned())
 }
 
-/// Colours a line of an error that is shown with its script: the place, the line of the script, the marks below it, or
-/// a hint. Returns `None` for other lines.
-fn drawn_line(line: &str) -> Option<String> {
+/// Colours a line of a diagnostic: the location, the quoted line of the script, the carets below it, or a hint.
+/// Returns `None` for other lines.
+fn diagnostic_line(line: &str) -> Option<String> {
     if line.trim_start().starts_with("--> ") {
         return Some(painted(FAINT, line));
     }
     if let Some((before, help)) = line.split_once("= help:") {
-        return before.trim().is_empty().then(|| format!("{before}{}{help}", painted(HELP, "= help:")));
+        if !before.trim().is_empty() {
+            return None;
+        }
+        return Some(format!("{before}{}{help}", painted(HELP, "= help:")));
     }
     // A line of the script has its number before the bar, and a line of marks has only spaces there.
     let (number, rest) = line.split_once(" |")?;
-    let is_margin = number.trim().chars().all(|c| c.is_ascii_digit());
-    let marks = rest.len() - rest.trim_start().len();
-    let rest = if rest[marks..].starts_with('^') {
-        format!("{}{}", &rest[..marks], painted(BAD, &rest[marks..]))
-    } else {
-        rest.to_owned()
-    };
-    is_margin.then(|| painted(FAINT, &format!("{number} |")) + &rest)
+    if !number.trim().chars().all(|c| c.is_ascii_digit()) {
+        return None;
+    }
+    let margin = painted(FAINT, &format!("{number} |"));
+    let text = rest.trim_start();
+    if !text.starts_with('^') {
+        return Some(margin + rest);
+    }
+    let indent = &rest[..rest.len() - text.len()];
+    Some(format!("{margin}{indent}{}", painted(BAD, text)))
 }
 
 /// Colours a line of a transcript: a command with its time, or an indented line that belongs to a command.
@@ -98,11 +104,12 @@ pub fn transcript_line(line: &str) -> String {
     let text = text.trim_start();
     let style = match text.chars().next() {
         Some('!') => BAD,
-        Some('~') => ODD,
+        Some('~') => WARNING,
         Some('=') => GOOD,
         _ => return line.to_owned(),
     };
-    format!("{}{}", &line[..line.len() - text.len()], painted(style, text))
+    let indent = &line[..line.len() - text.len()];
+    format!("{indent}{}", painted(style, text))
 }
 
 /// Colours a line with which the prompt answers a command.
@@ -137,7 +144,11 @@ pub fn run_output() -> Box<dyn Write> {
 /// Returns a message as standard error shows it.
 pub(super) fn message(text: &str) -> String {
     let text = fitted(text, &io::stderr());
-    if has_colours(&io::stderr()) { text.split('\n').map(message_line).collect::<Vec<_>>().join("\n") } else { text }
+    if !has_colours(&io::stderr()) {
+        return text;
+    }
+    let lines: Vec<_> = text.split('\n').map(message_line).collect();
+    lines.join("\n")
 }
 
 /// Parses the command line of a program. Only the root package knows the `version`, which includes the commit.
@@ -149,13 +160,13 @@ pub fn parse_arguments<Arguments: clap::Parser>(version: &'static str) -> Result
     Arguments::from_arg_matches(&matches)
 }
 
-/// Adds the suggestion that scripts get to an error about an enumerated value. clap finds neither parts of a value nor
-/// capitals.
+/// Adds a "did you mean" to an error about an enumerated value, by the same rules as in scripts. clap's own rules miss
+/// substrings and differences in case.
 #[must_use]
 pub fn with_suggestion(mut error: clap::Error) -> clap::Error {
     use clap::error::{ContextKind, ContextValue};
-    if let (Some(ContextValue::String(typed)), Some(ContextValue::Strings(valid))) =
-        (error.get(ContextKind::InvalidValue), error.get(ContextKind::ValidValue))
+    if let Some(ContextValue::String(typed)) = error.get(ContextKind::InvalidValue)
+        && let Some(ContextValue::Strings(valid)) = error.get(ContextKind::ValidValue)
         && let Some(meant) =
             splitbrain_script::nearest_choice(typed, valid.iter().map(String::as_str)).map(str::to_owned)
     {
@@ -177,21 +188,26 @@ pub fn exit_with(error: &clap::Error) -> ! {
 /// Returns a sink that writes a transcript to `out`, with colours if `out` shows them.
 #[must_use]
 pub fn transcript_sink(out: &Sink) -> Sink {
-    let shown: fn(&str) -> String = match (out.shows_colours(), out.is_terminal()) {
-        (true, _) => |line| transcript_line(&fitted_warning(line)),
-        (false, true) => fitted_warning,
-        (false, false) => return out.clone(),
+    let shown: fn(&str) -> String = if out.shows_colours() {
+        |line| transcript_line(&fitted_warning(line))
+    } else if out.is_terminal() {
+        fitted_warning
+    } else {
+        return out.clone();
     };
     Sink::new("standard output", ColouredLines::new(out.clone(), shown)).on_terminal(out.is_terminal())
 }
 
 /// Fits a line of a transcript to the terminal if it is a warning or a finding, which standard error does not show then.
 fn fitted_warning(line: &str) -> String {
-    let warning = if line.starts_with(' ') { line.trim_start().strip_prefix("! ") } else { None };
-    match warning.and_then(|text| Some((text.trim_start(), terminal_width(&io::stdout())?))) {
-        Some((text, width)) => wrapped_line(line, width, &" ".repeat(line.len() - text.len() + 2)),
-        None => line.to_owned(),
+    if line.starts_with(' ')
+        && let Some(warning) = line.trim_start().strip_prefix("! ")
+        && let Some(width) = terminal_width(&io::stdout())
+    {
+        let text_column = line.len() - warning.trim_start().len();
+        return wrapped_line(line, width, &" ".repeat(text_column + 2));
     }
+    line.to_owned()
 }
 
 fn painted(style: Style, text: &str) -> String {
@@ -203,23 +219,26 @@ pub struct ColouredLines<W: Write> {
     stream: W,
     colour: fn(&str) -> String,
     /// The beginning of a line whose end has not been written yet. Its colour depends on the whole line.
-    begun: Vec<u8>,
+    partial_line: Vec<u8>,
 }
 
 impl<W: Write> ColouredLines<W> {
     /// Returns a stream that writes each line as `colour` returns it.
     pub fn new(stream: W, colour: fn(&str) -> String) -> Self {
-        Self { stream, colour, begun: Vec::new() }
+        Self { stream, colour, partial_line: Vec::new() }
     }
 }
 
 impl<W: Write> Write for ColouredLines<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.begun.extend_from_slice(bytes);
-        while let Some(end) = memchr::memchr(b'\n', &self.begun) {
-            let line: Vec<_> = self.begun.drain(..=end).collect();
+        self.partial_line.extend_from_slice(bytes);
+        while let Some(end) = memchr::memchr(b'\n', &self.partial_line) {
+            let line: Vec<_> = self.partial_line.drain(..=end).collect();
             match str::from_utf8(&line[..end]) {
-                Ok(line) => self.stream.write_all(((self.colour)(line) + "\n").as_bytes())?,
+                Ok(line) => {
+                    let coloured = (self.colour)(line) + "\n";
+                    self.stream.write_all(coloured.as_bytes())?;
+                }
                 // A line that is not UTF-8 is written as it is.
                 Err(_) => self.stream.write_all(&line)?,
             }
@@ -228,7 +247,7 @@ impl<W: Write> Write for ColouredLines<W> {
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.stream.write_all(&std::mem::take(&mut self.begun))?;
+        self.stream.write_all(&std::mem::take(&mut self.partial_line))?;
         self.stream.flush()
     }
 }
@@ -239,7 +258,7 @@ mod tests {
 
     /// Replaces escape sequences by names, so that people can read the expected text.
     fn in_words(text: &str) -> String {
-        [(BAD, "bad"), (ODD, "odd"), (GOOD, "good"), (HELP, "help"), (BOLD, "bold"), (FAINT, "faint")]
+        [(BAD, "bad"), (WARNING, "odd"), (GOOD, "good"), (HELP, "help"), (BOLD, "bold"), (FAINT, "faint")]
             .into_iter()
             .fold(text.replace(&format!("{FAINT:#}"), "]"), |text, (style, name)| {
                 text.replace(&style.to_string(), &format!("{name}["))
@@ -247,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_are_coloured_by_what_they_look_like() {
+    fn lines_are_coloured_by_their_prefix() {
         for (line, coloured) in [
             ("error: there is no command `gte`", "bad[error:] there is no command `gte`"),
             (" --> prompt:3:1", "faint[ --> prompt:3:1]"),
@@ -271,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_is_coloured_when_it_is_whole() {
+    fn partial_line_is_buffered_until_its_newline() {
         let mut out = ColouredLines::new(Vec::new(), |line| format!("<{line}>"));
         for piece in ["a", "b\nc\n", "d", "\n", "\u{e9}"] {
             out.write_all(piece.as_bytes()).unwrap();

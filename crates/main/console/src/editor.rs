@@ -140,6 +140,7 @@ impl LineEditor {
         editor.bind_sequence(Event::Any, EventHandler::Conditional(Box::new(keys)));
         let history = history_file(history);
         if let Some(file) = &history {
+            // The file does not exist at first, and the editor works without it.
             let _ = editor.load_history(file);
         }
         Ok(Self { editor, typing: typing.clone(), history, relay })
@@ -157,9 +158,12 @@ impl LineEditor {
             // The rest of an unreadable line must not become a command.
             self.relay.discard()?;
         }
-        Ok(Some(match line {
-            Ok(_) if std::mem::take(&mut self.typing.state().is_dropped) => return Ok(None),
+        let input = match line {
             Ok(line) => {
+                let is_dropped = std::mem::take(&mut self.typing.state().is_dropped);
+                if is_dropped {
+                    return Ok(None);
+                }
                 self.remember(&line);
                 let text = if line.len() > limits::SCRIPT_LINE_BYTES { Err(UnreadableLine::TooLong) } else { Ok(line) };
                 ConsoleInput::Line { number, text }
@@ -172,7 +176,8 @@ impl LineEditor {
             }
             Err(ReadlineError::Io(error)) => return Err(error),
             Err(error) => return Err(io::Error::other(error)),
-        }))
+        };
+        Ok(Some(input))
     }
 
     /// Adds a line to the history file at once, because the command in this line may kill the process.
@@ -180,6 +185,7 @@ impl LineEditor {
         if line.trim().is_empty() || line.len() > limits::HISTORY_LINE_BYTES {
             return;
         }
+        // The history is a convenience, so its errors must not keep the command from running.
         let _ = self.editor.add_history_entry(line);
         if let Some(file) = &self.history {
             let _ = self.editor.append_history(file);
@@ -194,13 +200,22 @@ impl LineEditor {
 
 /// Returns the path of a history file, and creates its directory.
 fn history_file(name: &str) -> Option<PathBuf> {
-    let folder = |variable: &str| std::env::var_os(variable).map(PathBuf::from).filter(|path| path.is_absolute());
-    let state = folder("XDG_STATE_HOME").or_else(|| Some(folder("HOME")?.join(".local/state")))?;
-    let folder = state.join("splitbrain");
-    fs::create_dir_all(&folder).ok()?;
-    let file = folder.join(format!("{name}-history"));
+    // The XDG specification says to ignore relative paths.
+    let absolute_path =
+        |variable: &str| std::env::var_os(variable).map(PathBuf::from).filter(|path| path.is_absolute());
+    let state = match absolute_path("XDG_STATE_HOME") {
+        Some(state) => state,
+        None => absolute_path("HOME")?.join(".local/state"),
+    };
+    let directory = state.join("splitbrain");
+    // With a read-only home directory, the editor works without a history file.
+    fs::create_dir_all(&directory).ok()?;
+    let file = directory.join(format!("{name}-history"));
     // Opening a named pipe would wait for its other end.
-    (!file.exists() || file.is_file()).then_some(file)
+    if file.exists() && !file.is_file() {
+        return None;
+    }
+    Some(file)
 }
 
 /// Sees every key before the editor handles it.
@@ -257,8 +272,11 @@ impl Validator for TypingHelper {
         // The editor restores the terminal's mode next.
         self.relay.stop()?;
         let state = self.typing.state();
+        if !state.is_dropped {
+            return Ok(ValidationResult::Valid(None));
+        }
         let hint = if state.in_block { DROPPED_IN_BLOCK } else { DROPPED };
-        Ok(ValidationResult::Valid(state.is_dropped.then(|| hint.to_owned())))
+        Ok(ValidationResult::Valid(Some(hint.to_owned())))
     }
 }
 impl Hinter for TypingHelper {

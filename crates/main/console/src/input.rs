@@ -33,7 +33,7 @@ pub struct InputLines {
     screen: Screen,
     number: usize,
     /// Whether more lines are read after [`ConsoleInput::Interrupted`].
-    goes_on_after_interruption: bool,
+    continues_after_interrupt: bool,
 }
 
 /// The source of lines.
@@ -62,14 +62,14 @@ impl InputLines {
         } else {
             (InputSource::Pipe, Printer::plain(screen.clone()))
         };
-        let lines = Self { typing: typing.clone(), source, screen, number: 0, goes_on_after_interruption: false };
+        let lines = Self { typing: typing.clone(), source, screen, number: 0, continues_after_interrupt: false };
         Ok(OpenedInput { lines, printer, terminal })
     }
 
     /// Reads on after ^C on an empty line, which otherwise is the last event.
     #[must_use]
     pub fn going_on_after_interruptions(self) -> Self {
-        Self { goes_on_after_interruption: true, ..self }
+        Self { continues_after_interrupt: true, ..self }
     }
 
     /// Starts a thread that reads lines, and gives each event to `take`. The next line is read when `take` returns. The
@@ -78,38 +78,40 @@ impl InputLines {
     /// # Errors
     /// No thread can be started.
     pub fn on_a_thread(
-        mut self,
-        mut take: impl FnMut(ConsoleInput) -> ControlFlow<()> + Send + 'static,
+        self,
+        take: impl FnMut(ConsoleInput) -> ControlFlow<()> + Send + 'static,
     ) -> Result<JoinHandle<()>, SystemError> {
-        let read = move || {
-            let last = loop {
-                let typed = self.read_line();
-                match typed {
-                    ConsoleInput::Line { .. } | ConsoleInput::BlockDropped => {}
-                    ConsoleInput::Interrupted if self.goes_on_after_interruption => {}
-                    ConsoleInput::Interrupted | ConsoleInput::End | ConsoleInput::Failed(_) => break typed,
-                }
-                if take(typed).is_break() {
-                    return;
-                }
-            };
-            // The line editor is closed before the last event: as long as it exists, printed lines may wait for its
-            // next prompt.
-            drop(self);
-            let _has_ended = take(last);
-        };
-        let thread = thread::Builder::new().name("lines".to_owned()).spawn(read);
+        let thread = thread::Builder::new().name("lines".to_owned()).spawn(move || self.forward_to(take));
         thread.map_err(SystemError::while_trying(|| "start the input thread".to_owned()))
+    }
+
+    /// Passes each event to `take`, until the input ends or `take` breaks.
+    fn forward_to(mut self, mut take: impl FnMut(ConsoleInput) -> ControlFlow<()>) {
+        let last = loop {
+            let typed = self.read_line();
+            match typed {
+                ConsoleInput::Line { .. } | ConsoleInput::BlockDropped => {}
+                ConsoleInput::Interrupted if self.continues_after_interrupt => {}
+                ConsoleInput::Interrupted | ConsoleInput::End | ConsoleInput::Failed(_) => break typed,
+            }
+            if take(typed).is_break() {
+                return;
+            }
+        };
+        // The line editor is closed before the last event: as long as it exists, printed lines may wait for its next
+        // prompt.
+        drop(self);
+        let _has_ended = take(last);
     }
 
     /// Waits for the next event at standard input. On a terminal it shows the prompt.
     fn read_line(&mut self) -> ConsoleInput {
         let number = self.number + 1;
         let read = match &mut self.source {
-            InputSource::Pipe => take_line(&mut io::stdin().lock(), number),
+            InputSource::Pipe => read_bounded_line(&mut io::stdin().lock(), number),
             InputSource::BareTerminal if self.screen.is_closed() => Ok(ConsoleInput::End),
             InputSource::BareTerminal => {
-                write_prompt(&self.typing.prompt()).and_then(|()| take_line(&mut io::stdin().lock(), number))
+                write_prompt(&self.typing.prompt()).and_then(|()| read_bounded_line(&mut io::stdin().lock(), number))
             }
             InputSource::Editor(editor) => edit_line(editor, &self.screen, number),
         };
@@ -127,8 +129,8 @@ fn on_a_terminal(typing: &Typing, history: &str, screen: &Screen) -> io::Result<
     let when_shown = move || _ = shown.change(LastLine::Prompt);
     let mut editor = LineEditor::open(typing, history, when_shown)?;
     match editor.external_printer() {
-        Some(beside) => {
-            let printer = Printer::beside(beside, screen.clone())?;
+        Some(external_printer) => {
+            let printer = Printer::above_prompt(external_printer, screen.clone())?;
             Ok((InputSource::Editor(Box::new(editor)), printer))
         }
         None => Ok((InputSource::BareTerminal, Printer::plain(screen.clone()))),
@@ -138,7 +140,7 @@ fn on_a_terminal(typing: &Typing, history: &str, screen: &Screen) -> io::Result<
 /// Reads the next line with the line editor.
 fn edit_line(editor: &mut LineEditor, screen: &Screen, number: usize) -> io::Result<ConsoleInput> {
     // After the terminal was restored, the editor must not change its mode again.
-    while screen.change(LastLine::Coming) {
+    while screen.change(LastLine::PromptPending) {
         let read = editor.read(number);
         screen.change(LastLine::Free);
         // After a dropped line the user gets a new prompt.
@@ -155,7 +157,7 @@ fn write_prompt(prompt: &str) -> io::Result<()> {
 }
 
 /// Reads the next line without its end, LF or CRLF. The last line may have no end.
-fn take_line(reader: &mut impl BufRead, number: usize) -> io::Result<ConsoleInput> {
+fn read_bounded_line(reader: &mut impl BufRead, number: usize) -> io::Result<ConsoleInput> {
     /// The length of the longest line, with CRLF.
     const MAX_BYTES: usize = limits::SCRIPT_LINE_BYTES + 2;
     let mut line = Vec::new();
@@ -184,7 +186,7 @@ mod tests {
     fn lines_of(bytes: &[u8]) -> Vec<Result<String, UnreadableLine>> {
         // With pieces of seven bytes, most lines arrive in several reads.
         let mut reader = io::BufReader::with_capacity(7, bytes);
-        let mut next = || match take_line(&mut reader, 1).expect("a slice can be read") {
+        let mut next = || match read_bounded_line(&mut reader, 1).expect("a slice can be read") {
             ConsoleInput::Line { text, .. } => Some(text),
             _ => None,
         };
@@ -201,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_text_or_too_long_is_refused_and_the_next_line_is_read() {
+    fn invalid_utf8_and_overlong_lines_are_skipped() {
         let longest = vec![b'a'; limits::SCRIPT_LINE_BYTES];
         let input = [longest.as_slice(), b"\r\n", &longest, b"b\nc\n\xff\xfe\nd\n", &longest, &longest].concat();
         let read = lines_of(&input);

@@ -87,37 +87,58 @@ impl KeyRelay {
 impl Shared {
     fn forward_until(&self, stopped: &PipeReader) -> io::Result<()> {
         let mut unsent = lock(&self.unsent);
-        while is_ready(PollFd::new(self.sender.as_fd(), PollFlags::POLLOUT), stopped)? {
-            if let Some(&first) = unsent.front() {
-                // The editor tells an escape sequence from the key Esc by whether another byte is there already.
-                let length = if first == ESCAPE { unsent.len().min(2) } else { 1 };
-                match self.sender.send(&unsent.make_contiguous()[..length]) {
-                    // On macOS a full datagram socket counts as writable, and does not block.
-                    Err(error) if error.raw_os_error() == Some(Errno::ENOBUFS as i32) => pause(stopped),
-                    sent => drop(unsent.drain(..sent?)),
-                }
-            } else if is_ready(PollFd::new(self.terminal.as_fd(), PollFlags::POLLIN), stopped)? {
-                let mut bytes = [0; READ_BYTES];
-                match (&self.terminal).read(&mut bytes)? {
-                    0 => return Err(ErrorKind::UnexpectedEof.into()),
-                    length => unsent.extend(&bytes[..length]),
-                }
+        while wait_until_ready(PollFd::new(self.sender.as_fd(), PollFlags::POLLOUT), stopped)? {
+            if !unsent.is_empty() {
+                self.send_key(&mut unsent, stopped)?;
+            } else if wait_until_ready(PollFd::new(self.terminal.as_fd(), PollFlags::POLLIN), stopped)? {
+                self.read_terminal(&mut unsent)?;
             }
         }
+        Ok(())
+    }
+
+    /// Sends the first key of `unsent`, which must not be empty, as one datagram.
+    fn send_key(&self, unsent: &mut VecDeque<u8>, stopped: &PipeReader) -> io::Result<()> {
+        // The editor tells an escape sequence from the key Esc by whether another byte is there already.
+        let length = if unsent[0] == ESCAPE { unsent.len().min(2) } else { 1 };
+        match self.sender.send(&unsent.make_contiguous()[..length]) {
+            Ok(sent) => drop(unsent.drain(..sent)),
+            // On macOS a full datagram socket counts as writable, and does not block.
+            Err(error) if error.raw_os_error() == Some(Errno::ENOBUFS as i32) => pause(stopped),
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+
+    fn read_terminal(&self, unsent: &mut VecDeque<u8>) -> io::Result<()> {
+        let mut bytes = [0; READ_BYTES];
+        let length = (&self.terminal).read(&mut bytes)?;
+        if length == 0 {
+            return Err(ErrorKind::UnexpectedEof.into());
+        }
+        unsent.extend(&bytes[..length]);
         Ok(())
     }
 }
 
 /// Waits until a file is ready. Returns `false` if the relay is stopped.
-fn is_ready(file: PollFd<'_>, stopped: &PipeReader) -> io::Result<bool> {
+fn wait_until_ready(file: PollFd<'_>, stopped: &PipeReader) -> io::Result<bool> {
     let mut files = [file, PollFd::new(stopped.as_fd(), PollFlags::POLLIN)];
     loop {
         match poll(&mut files, PollTimeout::NONE) {
-            Ok(_) if files[1].any() == Some(false) && is_idle_without_poll(&files[0]) => pause(stopped),
-            Ok(_) => return Ok(files[1].any() == Some(false)),
-            Err(Errno::EINTR) => {}
+            Ok(_) => {}
+            Err(Errno::EINTR) => continue,
             Err(error) => return Err(error.into()),
         }
+        let [file, stop_pipe] = &files;
+        let is_stopped = stop_pipe.any() != Some(false);
+        if is_stopped {
+            return Ok(false);
+        }
+        if !is_idle_without_poll(file) {
+            return Ok(true);
+        }
+        pause(stopped);
     }
 }
 
@@ -126,6 +147,7 @@ fn is_idle_without_poll(file: &PollFd<'_>) -> bool {
     file.revents() == Some(PollFlags::POLLNVAL) && rustix::io::ioctl_fionread(file) == Ok(0)
 }
 
+/// Sleeps for [`RETRY_MS`], or until the relay is stopped. An error only makes the next attempt come sooner.
 fn pause(stopped: &PipeReader) {
     let _ = poll(&mut [PollFd::new(stopped.as_fd(), PollFlags::POLLIN)], RETRY_MS);
 }

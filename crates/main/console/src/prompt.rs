@@ -41,7 +41,7 @@ const NAME: &str = "prompt";
 const PROMPT: &str = "> ";
 const PROMPT_IN_BLOCK: &str = "par> ";
 /// The words that can be typed besides commands.
-const OWN_WORDS: [&str; 2] = ["help", "verbose"];
+const BUILTINS: [&str; 2] = ["help", "verbose"];
 /// Words that users of other programs may type in place of `verbose on`.
 const MEANT_AS_VERBOSE: [&str; 8] = ["-v", "--verbose", "--transcript", "transcript", "trace", "debug", "set", "echo"];
 
@@ -66,8 +66,8 @@ pub fn prompt(
     for observer in observers {
         session.runner.add_observer(observer);
     }
-    session.say(GREETING)?;
-    let end = session.attend(&TypedLines::begin(lines, &interruption)?);
+    session.print(GREETING)?;
+    let end = session.read_eval_loop(&TypedLines::begin(lines, &interruption)?);
     terminal.restore();
     let verdict = match end {
         Ok(verdict) => session.leave(verdict)?,
@@ -77,14 +77,14 @@ pub fn prompt(
 }
 
 /// An event for which the prompt waits.
-enum Awaited {
+enum PromptEvent {
     Input(ConsoleInput),
     Signal,
 }
 
 /// Lines that are read on a thread of their own, so that a signal is handled while the user has not finished a line.
 struct TypedLines {
-    typed: Receiver<Awaited>,
+    typed: Receiver<PromptEvent>,
     /// Tells the thread to read the next line.
     next: Sender<()>,
 }
@@ -96,22 +96,29 @@ impl TypedLines {
         react_to_signals(interruption, typed.clone());
         lines.going_on_after_interruptions().on_a_thread(move |input| {
             let has_more = !matches!(input, ConsoleInput::End | ConsoleInput::Failed(_));
-            let goes_on = typed.send(Awaited::Input(input)).is_ok() && has_more && is_wanted.recv().is_ok();
-            if goes_on { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+            // An error on either channel means that the prompt has ended.
+            if typed.send(PromptEvent::Input(input)).is_err() || !has_more {
+                return ControlFlow::Break(());
+            }
+            // The next prompt must not appear before the command has run.
+            match is_wanted.recv() {
+                Ok(()) => ControlFlow::Continue(()),
+                Err(_) => ControlFlow::Break(()),
+            }
         })?;
         Ok(Self { typed: received, next })
     }
 }
 
 /// Ends the prompt at a signal that ends the run.
-fn react_to_signals(interruption: &Interruption, typed: Sender<Awaited>) {
+fn react_to_signals(interruption: &Interruption, typed: Sender<PromptEvent>) {
     // Errors mean that the terminal or the prompt is gone.
     interruption.on_signal(move |effect| match effect {
         // The command does not end while a node hangs, so the user has to know the other way out.
         SignalEffect::EndsCommand => {
             _ = writeln!(standard_error(), "note: interrupting the command; press Ctrl-C again to end the run");
         }
-        SignalEffect::EndsRun => _ = typed.send(Awaited::Signal),
+        SignalEffect::EndsRun => _ = typed.send(PromptEvent::Signal),
     });
 }
 
@@ -140,7 +147,7 @@ struct OpenBlock {
     before: LineParser<Arc<dyn Command>>,
     statements: Vec<Statement>,
     /// The lines of the block, as they will be written to the script.
-    kept: Vec<String>,
+    unsaved_lines: Vec<String>,
 }
 
 /// The run of one user at the prompt.
@@ -167,15 +174,16 @@ struct Session {
 
 impl Drop for Session {
     fn drop(&mut self) {
-        // After an error or a panic, the script needs the command that has led to it. Another error cannot be told here.
+        // After an error or a panic, the script needs the command that caused it. A write error cannot be reported.
         if let Some(line) = self.running.take() {
-            let _ = self.keep(line);
+            let _ = self.save(line);
         }
     }
 }
 
 impl Session {
     fn begin(options: RunOptions, typing: Typing, script: Sink) -> Self {
+        // Both forms of output are always produced, so that `verbose` can switch between them in the middle of a run.
         let form = Rc::new(Cell::new(options.form));
         let out = |form_of_part| {
             let part = OutputInForm { form: form_of_part, chosen: form.clone(), out: options.out.clone() };
@@ -184,7 +192,8 @@ impl Session {
                 .with_colours(options.out.shows_colours())
         };
         let transcript = Transcript::new(transcript_sink(&out(OutputForm::Transcript)), options.snapshots);
-        let (plain, err) = (out(OutputForm::Plain), options.err.clone());
+        let plain = out(OutputForm::Plain);
+        let err = options.err.clone();
         // If the transcript is on the terminal, it has the warnings too. Then they are printed only in the other form.
         let warnings = if shows_warnings_twice(&options.out, &err) {
             let part = OutputInForm { form: OutputForm::Plain, chosen: form.clone(), out: err.clone() };
@@ -221,20 +230,21 @@ impl Session {
     }
 
     /// Runs lines until the user leaves. Returns how the user left, or the error that ended the run.
-    fn attend(&mut self, lines: &TypedLines) -> Result<Verdict, RunError> {
+    fn read_eval_loop(&mut self, lines: &TypedLines) -> Result<Verdict, RunError> {
         let mut was_interrupted = false;
-        while let Ok(awaited) = lines.typed.recv() {
-            let Awaited::Input(input) = awaited else {
+        while let Ok(event) = lines.typed.recv() {
+            let PromptEvent::Input(input) = event else {
                 self.drop_block()?;
                 return Err(RunError::Interrupted);
             };
-            let is_second = std::mem::replace(&mut was_interrupted, matches!(input, ConsoleInput::Interrupted));
+            let follows_interrupt = was_interrupted;
+            was_interrupted = matches!(input, ConsoleInput::Interrupted);
             match input {
-                ConsoleInput::Line { text: Ok(line), .. } => self.take(&line)?,
-                ConsoleInput::Line { text: Err(error), .. } => self.refuse_unreadable(&error.to_string())?,
+                ConsoleInput::Line { text: Ok(line), .. } => self.handle_line(&line)?,
+                ConsoleInput::Line { text: Err(error), .. } => self.reject_unreadable(&error.to_string())?,
                 ConsoleInput::BlockDropped => self.drop_block()?,
                 ConsoleInput::End => break,
-                ConsoleInput::Interrupted if is_second => return Ok(Verdict::Interrupted),
+                ConsoleInput::Interrupted if follows_interrupt => return Ok(Verdict::Interrupted),
                 // The Ctrl-C may be meant for a command that has just ended.
                 ConsoleInput::Interrupted => {
                     self.err.line("note: the cluster is still running; Ctrl-C again, Ctrl-D or `exit` quits")?;
@@ -255,61 +265,78 @@ impl Session {
     fn prepare_next_line(&self) {
         let in_block = self.parser.in_block();
         self.typing.set_prompt(if in_block { PROMPT_IN_BLOCK } else { PROMPT }, in_block);
-        let (parser, keys) = (self.parser.clone(), self.keys.clone());
-        self.typing.complete_by(move |line| complete_with(&OWN_WORDS, line, |line| parser.complete(line, &keys)));
+        // Completion runs on the input thread, so it gets copies.
+        let parser = self.parser.clone();
+        let keys = self.keys.clone();
+        self.typing.complete_by(move |line| complete_with(&BUILTINS, line, |line| parser.complete(line, &keys)));
     }
 
     /// Handles a line: runs its command, adds the command to the open block, or explains its errors.
-    fn take(&mut self, line: &str) -> Result<(), RunError> {
+    fn handle_line(&mut self, line: &str) -> Result<(), RunError> {
         self.source.push_line(line);
         self.lines += 1;
-        if self.take_own(&typed(line))? {
-            return Ok(self.keep_as_comment(line)?);
+        if self.handle_builtin(&typed(line))? {
+            return Ok(self.save_as_comment(line)?);
         }
-        self.take_command(line)
+        self.handle_command(line)
     }
 
     /// Handles a line that a script could contain.
-    fn take_command(&mut self, line: &str) -> Result<(), RunError> {
+    fn handle_command(&mut self, line: &str) -> Result<(), RunError> {
         // A line with an error must not change the parser: it may have begun or ended a block.
         let before = self.parser.clone();
         let parsed = self.parser.parse_line(self.lines, line);
         self.runner.report_gaps(self.parser.take_warnings().gaps())?;
-        match parsed {
-            Ok(None) => Ok(self.keep(line)?),
-            Ok(Some(statement)) => {
-                let in_block = if self.block.is_some() { check_in_block(&statement) } else { None };
-                if let Some(error) =
-                    self.runner.check(&statement).or(in_block).or_else(|| self.requests.check(&statement))
-                {
-                    self.parser = before;
-                    return self.refuse(line, vec![error]);
-                }
-                if let Some(line) = self.runner.line_without_lookahead(&statement) {
-                    self.parser = before;
-                    return self.take_command(&line);
-                }
-                self.keys.note(
-                    statement.and_nested().filter_map(|one| one.action.operation()).map(|(_, operation)| operation),
-                );
-                if self.parser.in_block() {
-                    let block = || OpenBlock { before, statements: Vec::new(), kept: Vec::new() };
-                    self.block.get_or_insert_with(block).statements.push(statement);
-                    return Ok(self.keep(line)?);
-                }
-                if let Some(node) = self.runner.deferred_node(&statement) {
-                    self.deferred.push(statement);
-                    self.keep(line)?;
-                    return Ok(self.say(&format!("{node} starts at the next other command; join all servers first"))?);
-                }
-                self.execute(line, statement)?;
-                self.answer()
-            }
+        let statement = match parsed {
+            Ok(Some(statement)) => statement,
+            Ok(None) => return Ok(self.save(line)?),
             Err(errors) => {
                 self.parser = before;
-                self.refuse(line, errors)
+                return self.reject(line, errors);
             }
+        };
+        if let Some(error) = self.check(&statement) {
+            self.parser = before;
+            return self.reject(line, vec![error]);
         }
+        // In the saved script, a delay must not change the lines that have run already.
+        if let Some(line) = self.runner.line_without_lookahead(&statement) {
+            self.parser = before;
+            return self.handle_command(&line);
+        }
+        let operations = statement.and_nested().filter_map(|nested| nested.action.operation());
+        self.keys.note(operations.map(|(_, operation)| operation));
+
+        if self.parser.in_block() {
+            let block = self.block.get_or_insert_with(|| OpenBlock {
+                before,
+                statements: Vec::new(),
+                unsaved_lines: Vec::new(),
+            });
+            block.statements.push(statement);
+            return Ok(self.save(line)?);
+        }
+        // Under consensus, the first joins run together, so that each server knows all members.
+        if let Some(node) = self.runner.deferred_node(&statement) {
+            self.deferred.push(statement);
+            self.save(line)?;
+            return Ok(self.print(&format!("{node} starts at the next other command; join all servers first"))?);
+        }
+        self.execute(line, statement)?;
+        self.answer()
+    }
+
+    /// Returns why a well-formed statement cannot run at this point, if it cannot.
+    fn check(&self, statement: &Statement) -> Option<Diagnostic> {
+        if let Some(error) = self.runner.check(statement) {
+            return Some(error);
+        }
+        if self.block.is_some()
+            && let Some(error) = check_in_block(statement)
+        {
+            return Some(error);
+        }
+        self.requests.check(statement)
     }
 
     /// Runs the command of a line, after deferred joins and the block that it ends, and writes the line to the script.
@@ -323,39 +350,48 @@ impl Session {
         self.running = Some(line.to_owned());
         self.runner.prepare(&statements);
         let (last, block) = statements.split_last().expect("added above");
-        block.iter().try_for_each(|statement| self.runner.run(statement))?;
+        for statement in block {
+            self.runner.run(statement)?;
+        }
         let progress = self.runner.run_until_cancelled(last)?;
         self.running = None;
-        Ok(match progress {
-            CommandProgress::Finished => self.keep(line),
+        let saved = match progress {
+            CommandProgress::Finished => self.save(line),
             CommandProgress::Cancelled { after } if last.command.name == "wait" => {
-                self.keep(format_args!("wait {after}  # Ctrl-C interrupted `{}`", last.canonical()))
+                self.save(format_args!("wait {after}  # Ctrl-C interrupted `{}`", last.canonical()))
             }
             CommandProgress::Cancelled { after } => {
-                self.keep(format_args!("{line}  # interrupted after {after}: this script will not reproduce the run"))
+                self.save(format_args!("{line}  # interrupted after {after}: this script will not reproduce the run"))
             }
-        }?)
+        };
+        Ok(saved?)
     }
 
     /// Closes the open block, if there is one: writes its lines to the script, and returns its commands.
     fn end_block(&mut self) -> Result<Vec<Statement>, SystemError> {
-        let Some(OpenBlock { before: _, statements, kept }) = self.block.take() else { return Ok(Vec::new()) };
-        kept.iter().try_for_each(|line| self.keep(line))?;
+        let Some(OpenBlock { before: _, statements, unsaved_lines }) = self.block.take() else { return Ok(Vec::new()) };
+        for line in unsaved_lines {
+            self.save(line)?;
+        }
         Ok(statements)
     }
 
     /// Drops the open block, if there is one, and tells the user. Its lines stay in the script as comments.
     fn drop_block(&mut self) -> Result<(), SystemError> {
-        let Some(OpenBlock { before, statements: _, kept }) = self.block.take() else { return Ok(()) };
+        let Some(OpenBlock { before, statements: _, unsaved_lines }) = self.block.take() else { return Ok(()) };
         self.parser = before;
-        for line in kept {
-            if line.starts_with('#') { self.keep(line) } else { self.keep_as_comment(&line) }?;
+        for line in unsaved_lines {
+            if line.starts_with('#') {
+                self.save(line)?;
+            } else {
+                self.save_as_comment(&line)?;
+            }
         }
-        self.say("the block was discarded; none of its commands were run")
+        self.print("the block was discarded; none of its commands were run")
     }
 
     /// Executes a line that is not a command of scripts, such as `help`. Returns false if it is not such a line.
-    fn take_own(&self, line: &str) -> Result<bool, SystemError> {
+    fn handle_builtin(&self, line: &str) -> Result<bool, SystemError> {
         if let Some(topic) = help_topic(line) {
             self.help(topic)?;
             return Ok(true);
@@ -363,11 +399,11 @@ impl Session {
         match line.split_whitespace().collect::<Vec<_>>().as_slice() {
             ["verbose"] | ["verbose", "on"] => {
                 self.form.set(OutputForm::Transcript);
-                self.say("each command now prints its full transcript; use `verbose off` to stop")?;
+                self.print("each command now prints its full transcript; use `verbose off` to stop")?;
             }
             ["verbose", "off"] => {
                 self.form.set(OutputForm::Plain);
-                self.say("each command now prints only a short result")?;
+                self.print("each command now prints only a short result")?;
             }
             ["verbose", ..] => {
                 self.err.line("expected `verbose on` (full transcript) or `verbose off` (short results)")?;
@@ -388,36 +424,38 @@ impl Session {
         let lines = self.summary.take(self.runner.link_faults());
         if self.form.get() == OutputForm::Plain {
             let has_colours = has_colours(&io::stdout());
-            let shown = |line: &String| if has_colours { answer_line(line) } else { line.clone() };
-            lines.iter().try_for_each(|line| self.say(&shown(line)))?;
+            for line in lines {
+                let line = if has_colours { answer_line(&line) } else { line };
+                self.print(&line)?;
+            }
         }
         Ok(())
     }
 
     /// Explains the errors in a line, which is not executed.
-    fn refuse(&mut self, line: &str, errors: Vec<Diagnostic>) -> Result<(), RunError> {
-        self.keep_as_comment(line)?;
+    fn reject(&mut self, line: &str, errors: Vec<Diagnostic>) -> Result<(), RunError> {
+        self.save_as_comment(line)?;
         Ok(self.err.line(DiagnosticReport::gather(&self.source, errors).brief())?)
     }
 
     /// Explains why a line cannot be read. It counts as an empty line, so that line numbers stay right.
-    fn refuse_unreadable(&mut self, why: &str) -> Result<(), RunError> {
+    fn reject_unreadable(&mut self, why: &str) -> Result<(), RunError> {
         self.source.push_line("");
         self.lines += 1;
-        self.keep_as_comment("")?;
+        self.save_as_comment("")?;
         Ok(self.err.line(why)?)
     }
 
     /// Prints a string on the terminal.
-    fn say(&self, text: &str) -> Result<(), SystemError> {
+    fn print(&self, text: &str) -> Result<(), SystemError> {
         self.terminal.line(fitted(text, &io::stdout()))?;
         self.terminal.flush()
     }
 
     /// Writes a line to the script, or adds it to the open block.
-    fn keep(&mut self, line: impl std::fmt::Display) -> Result<(), SystemError> {
+    fn save(&mut self, line: impl std::fmt::Display) -> Result<(), SystemError> {
         if let Some(block) = &mut self.block {
-            block.kept.push(line.to_string());
+            block.unsaved_lines.push(line.to_string());
             return Ok(());
         }
         self.script.line(line)?;
@@ -425,8 +463,8 @@ impl Session {
     }
 
     /// Writes a line as a comment if it is not a command of scripts, so that the numbers of later lines stay right.
-    fn keep_as_comment(&mut self, line: &str) -> Result<(), SystemError> {
-        self.keep(format_args!("# {}", Quoted::new(line.as_bytes())))
+    fn save_as_comment(&mut self, line: &str) -> Result<(), SystemError> {
+        self.save(format_args!("# {}", Quoted::new(line.as_bytes())))
     }
 
     /// Answers `help`, `help TOPIC`, `help NAME`, `help commands` and `help commands NAME`.
@@ -437,13 +475,14 @@ impl Session {
             Some("") => (topic, Some(reference_at_prompt())),
             Some(name) => (name, reference_of(name)),
         };
-        match text {
-            Some(text) => self.say(text.trim_end()),
-            None => {
-                let near = nearest_command(name).map_or_else(String::new, |near| format!("did you mean `{near}`? "));
-                self.err.line(format_args!("unknown command `{name}`; {near}`help` lists the commands"))
-            }
+        if let Some(text) = text {
+            return self.print(text.trim_end());
         }
+        let suggestion = match nearest_command(name) {
+            Some(nearest) => format!("did you mean `{nearest}`? "),
+            None => String::new(),
+        };
+        self.err.line(format_args!("unknown command `{name}`; {suggestion}`help` lists the commands"))
     }
 
     /// Ends the run. `verdict` says how the user left. An open block and deferred joins still run, unless the user has
@@ -451,21 +490,24 @@ impl Session {
     fn leave(&mut self, verdict: Verdict) -> Result<Verdict, SystemError> {
         if verdict == Verdict::Interrupted {
             self.drop_block()?;
-        } else if self.block.is_some()
-            && let Err(stop) = self.take("end")
-        {
-            return self.stop(&stop);
-        }
-        if verdict != Verdict::Interrupted
-            && !self.deferred.is_empty()
-            && let Err(stop) = self.take("exit")
-        {
+        } else if let Err(stop) = self.run_pending() {
             return self.stop(&stop);
         }
         match self.runner.end() {
             Ok(()) => Ok(self.runner.verdict().max(verdict)),
             Err(stop) => Ok(self.stop(&stop)?.max(verdict)),
         }
+    }
+
+    /// Runs an open block and deferred joins, as if the user had typed the missing lines.
+    fn run_pending(&mut self) -> Result<(), RunError> {
+        if self.block.is_some() {
+            self.handle_line("end")?;
+        }
+        if !self.deferred.is_empty() {
+            self.handle_line("exit")?;
+        }
+        Ok(())
     }
 
     /// Ends a run that cannot continue, and prints the reason.
@@ -481,7 +523,8 @@ impl Session {
 /// Returns the topic of a line that begins with the word `help`. The topic may be empty.
 pub fn help_topic(line: &str) -> Option<&str> {
     let topic = line.trim().strip_prefix("help")?;
-    (topic.is_empty() || topic.starts_with([' ', '\t'])).then(|| topic.trim())
+    let is_whole_word = topic.is_empty() || topic.starts_with([' ', '\t']);
+    if is_whole_word { Some(topic.trim()) } else { None }
 }
 
 /// Completes a line in which the words `own` may be typed besides commands. The name of a command may follow `help`.
@@ -495,7 +538,11 @@ pub fn complete_with(own: &[&str], line: &str, complete: impl Fn(&str) -> LineCo
     }
     let mut completion = complete(line);
     if !line.contains(' ') {
-        completion.words.extend(own.iter().filter(|word| word.starts_with(line)).map(|word| (*word).to_owned()));
+        for &word in own {
+            if word.starts_with(line) {
+                completion.words.push(word.to_owned());
+            }
+        }
         completion.words.sort_unstable();
     }
     completion
@@ -506,7 +553,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_the_parser_would_take_is_completed() {
+    fn completion_offers_what_the_parser_accepts() {
         let mut parser = LineParser::new(&TABLE);
         let mut keys = UsedKeys::default();
         for (number, line) in (1..).zip(["cluster servers=2 clients=1", "put c1 color blue"]) {
@@ -527,7 +574,7 @@ mod tests {
             ("c1: get 'c", 8, "'color'"),
             ("nothing ", 0, ""),
         ] {
-            let completion = complete_with(&OWN_WORDS, line, |line| parser.complete(line, &keys));
+            let completion = complete_with(&BUILTINS, line, |line| parser.complete(line, &keys));
             assert_eq!((completion.start, completion.words.join(" ").as_str()), (start, words), "{line}");
         }
     }

@@ -24,8 +24,9 @@ fn fitted_line(line: &str, width: usize) -> String {
         if !number.trim().is_empty() {
             return line.to_owned();
         }
-        let marks = rest.len() - rest.trim_start_matches(' ').len();
-        return wrapped_line(line, width, &format!("{number} |{}", " ".repeat(marks.min(width / 2))));
+        let caret_column = rest.len() - rest.trim_start_matches(' ').len();
+        let indent = " ".repeat(caret_column.min(width / 2));
+        return wrapped_line(line, width, &format!("{number} |{indent}"));
     }
     match line.split_once("= help: ") {
         Some((margin, help)) if margin.trim().is_empty() => {
@@ -40,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_mistake_keeps_its_margin() {
+    fn wrapped_diagnostic_keeps_its_margin() {
         for (line, fitted) in [
             ("3 | put c1 a-long-key a-long-value", "3 | put c1 a-long-key a-long-value"),
             ("  |     ^^ no client has this name", "  |     ^^ no client has this\n  |     name"),

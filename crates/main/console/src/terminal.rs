@@ -28,7 +28,7 @@ use splitbrain_core::wire::printed;
 use crate::colour::message;
 
 /// The time that the line editor may take to change the mode of the terminal, once it has started.
-const EDITOR_LIMIT: Duration = Duration::from_secs(1);
+const EDITOR_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The state of the last line of the terminal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,7 +36,7 @@ pub(super) enum LastLine {
     /// The line is empty, and output can be written there.
     Free,
     /// The line editor has started, and will show the prompt as soon as it has changed the mode of the terminal.
-    Coming,
+    PromptPending,
     /// The line has the prompt, and what the user has typed so far.
     Prompt,
     /// The line is empty, and no prompt will follow, because the process is ending.
@@ -46,46 +46,52 @@ pub(super) enum LastLine {
 impl LastLine {
     /// Returns whether lines have to be printed above a prompt.
     fn has_prompt(self) -> bool {
-        matches!(self, Self::Coming | Self::Prompt)
+        matches!(self, Self::PromptPending | Self::Prompt)
     }
 }
 
 /// The state of the last line, which all threads share.
 #[derive(Clone, Debug)]
-pub(super) struct Screen(Arc<(Mutex<LastLine>, Condvar)>);
+pub(super) struct Screen(Arc<SharedScreen>);
+
+#[derive(Debug)]
+struct SharedScreen {
+    last_line: Mutex<LastLine>,
+    changed: Condvar,
+}
 
 impl Screen {
     pub(super) fn free() -> Self {
-        Self(Arc::new((Mutex::new(LastLine::Free), Condvar::new())))
+        Self(Arc::new(SharedScreen { last_line: Mutex::new(LastLine::Free), changed: Condvar::new() }))
     }
 
     /// Locks the state. Until the guard is dropped nothing is printed, and the prompt neither appears nor disappears.
-    fn hold(&self) -> MutexGuard<'_, LastLine> {
+    fn lock(&self) -> MutexGuard<'_, LastLine> {
         // The state is a single value, so it is valid even if a thread panicked while it had the lock.
-        self.0.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.last_line.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns whether the process is ending.
     pub(super) fn is_closed(&self) -> bool {
-        *self.hold() == LastLine::Closed
+        *self.lock() == LastLine::Closed
     }
 
     /// Changes the state, unless the process is ending. Returns whether it was changed.
     pub(super) fn change(&self, to: LastLine) -> bool {
-        let mut last_line = self.hold();
+        let mut last_line = self.lock();
         let is_open = *last_line != LastLine::Closed;
         if is_open {
             *last_line = to;
         }
-        self.0.1.notify_all();
+        self.0.changed.notify_all();
         is_open
     }
 
     /// Waits until the line editor has changed the mode of the terminal. If the mode were restored earlier, the editor
     /// would change it again.
-    fn settled(&self) -> MutexGuard<'_, LastLine> {
-        let coming = |last_line: &mut LastLine| *last_line == LastLine::Coming;
-        let waited = self.0.1.wait_timeout_while(self.hold(), EDITOR_LIMIT, coming);
+    fn wait_for_editor(&self) -> MutexGuard<'_, LastLine> {
+        let is_pending = |last_line: &mut LastLine| *last_line == LastLine::PromptPending;
+        let waited = self.0.changed.wait_timeout_while(self.lock(), EDITOR_TIMEOUT, is_pending);
         waited.unwrap_or_else(PoisonError::into_inner).0
     }
 }
@@ -102,15 +108,20 @@ impl Terminal {
     /// Stores the current mode of standard input.
     pub(super) fn found(screen: Screen) -> Self {
         let stdin = io::stdin();
-        let found = tcgetattr(&stdin).ok().and_then(|mode| Some((stdin.as_fd().try_clone_to_owned().ok()?, mode)));
-        Self { found, screen }
+        // Errors mean that standard input is not a usable terminal, so there is no mode to restore.
+        if let Ok(mode) = tcgetattr(&stdin)
+            && let Ok(terminal) = stdin.as_fd().try_clone_to_owned()
+        {
+            return Self { found: Some((terminal, mode)), screen };
+        }
+        Self { found: None, screen }
     }
 
     /// Restores the mode now. No prompt is shown after that. What the user has typed so far stays visible, on a line of
     /// its own.
     pub fn restore(&self) {
         let Some((terminal, mode)) = &self.found else { return };
-        let mut last_line = self.screen.settled();
+        let mut last_line = self.screen.wait_for_editor();
         // Without a prompt, the line editor has restored the mode itself. A process in the background must not change
         // it.
         if last_line.has_prompt() {
@@ -137,15 +148,18 @@ pub fn redirect_output_to_terminal() -> Result<Option<File>, SystemError> {
     if io::stdout().is_terminal() || !io::stdin().is_terminal() {
         return Ok(None);
     }
-    let own = io::stdout().as_fd().try_clone_to_owned();
+    let original = replace_stdout().map_err(SystemError::while_trying(|| "write to the terminal".to_owned()))?;
+    Ok(Some(original))
+}
+
+/// Makes the terminal of standard input the standard output, and returns the original one.
+fn replace_stdout() -> io::Result<File> {
+    let original = io::stdout().as_fd().try_clone_to_owned()?;
     // The terminal is opened again, because standard input may be open for reading only.
     let path = ttyname(io::stdin()).unwrap_or_else(|_| "/dev/fd/0".into());
-    let terminal = File::options().write(true).custom_flags(OFlag::O_NOCTTY.bits()).open(path);
-    let exchanged = own.and_then(|own| {
-        dup2_stdout(terminal?)?;
-        Ok(Some(File::from(own)))
-    });
-    exchanged.map_err(SystemError::while_trying(|| "write to the terminal".to_owned()))
+    let terminal = File::options().write(true).custom_flags(OFlag::O_NOCTTY.bits()).open(path)?;
+    dup2_stdout(terminal)?;
+    Ok(original.into())
 }
 
 /// Prints answers on standard output and remarks on standard error. Clones print to the same streams.
@@ -173,7 +187,7 @@ impl Printer {
     ///
     /// # Errors
     /// No thread can be started.
-    pub(super) fn beside(editor: impl ExternalPrinter + Send + 'static, screen: Screen) -> io::Result<Self> {
+    pub(super) fn above_prompt(editor: impl ExternalPrinter + Send + 'static, screen: Screen) -> io::Result<Self> {
         let (late, lines) = mpsc::sync_channel(limits::LATE_LINES);
         let shared = screen.clone();
         thread::Builder::new().name("printer".to_owned()).spawn(move || print_late(&lines, editor, &shared))?;
@@ -213,10 +227,12 @@ impl Printer {
             Stream::Err => message(&text),
             Stream::Out => text,
         };
-        let last_line = self.screen.hold();
+        let last_line = self.screen.lock();
         // The lock is held until the line is written, so the prompt cannot appear in between. If the channel is full,
         // the line is written over the prompt, because printing must not wait.
-        if let (true, Some(late), true) = (last_line.has_prompt(), &self.late, stream.is_terminal())
+        if last_line.has_prompt()
+            && let Some(late) = &self.late
+            && stream.is_terminal()
             && late.try_send(text.to_owned()).is_ok()
         {
             return Ok(());
@@ -247,7 +263,7 @@ impl Stream {
 /// Prints lines above the prompt that came while the user was typing.
 fn print_late(lines: &Receiver<String>, mut editor: impl ExternalPrinter, screen: &Screen) {
     for line in lines {
-        let last_line = screen.hold();
+        let last_line = screen.lock();
         if last_line.has_prompt() {
             // The editor may accept the line only when it reads the next one. This thread may wait for that, but
             // without the lock, which other threads need.

@@ -19,7 +19,13 @@ pub fn width() -> Option<usize> {
     if !is_pipe(&out) {
         return terminal_width(&out);
     }
-    chosen_or(|| columns(io::stderr()).or_else(|| columns(File::open("/dev/tty").ok()?)))
+    chosen_or(|| columns(io::stderr()).or_else(columns_of_controlling_terminal))
+}
+
+fn columns_of_controlling_terminal() -> Option<usize> {
+    // An error means that the process has none.
+    let terminal = File::open("/dev/tty").ok()?;
+    columns(terminal)
 }
 
 /// Returns the number of columns of a stream that is itself a terminal.
@@ -35,10 +41,12 @@ fn chosen_or(measure: impl FnOnce() -> Option<usize>) -> Option<usize> {
 }
 
 fn columns(terminal: impl AsFd) -> Option<usize> {
-    tcgetwinsize(terminal).ok().map(|size| usize::from(size.ws_col))
+    // An error means that the stream is not a terminal.
+    let size = tcgetwinsize(terminal).ok()?;
+    Some(usize::from(size.ws_col))
 }
 
-/// Some shells make their pipes of sockets.
-fn is_pipe(stream: impl AsFd) -> bool {
+/// Returns whether a stream is a pipe. Sockets count, because some shells build pipelines from them.
+pub(super) fn is_pipe(stream: impl AsFd) -> bool {
     fstat(stream).is_ok_and(|file| matches!(FileType::from_raw_mode(file.st_mode), FileType::Fifo | FileType::Socket))
 }

@@ -1,7 +1,7 @@
 //! A file of a record. In a temporary record it keeps only its beginning and its last lines, so that a long run does
 //! not fill the disk. If the disk is full already, the beginning ends there, and the run goes on.
 //!
-//! Between both, a trace keeps its findings and the events that begin and end faults. Without these, a picture of the
+//! Between both, a trace keeps its findings and the events that begin and end faults. Without these, a diagram of the
 //! end would have wrong faults, and no verdict.
 
 use std::cell::RefCell;
@@ -16,7 +16,7 @@ use splitbrain_core::trace::Sink;
 use splitbrain_os::fixed_modes;
 
 /// The size of the buffer of each file, in bytes.
-const GATHERED_BYTES: usize = 64 * 1024;
+const BUFFER_BYTES: usize = 64 * 1024;
 /// The least length of the end that is kept of a long file, in bytes.
 const END_BYTES: usize = 1024 * 1024;
 
@@ -62,7 +62,7 @@ impl RecordFile {
             .map_err(SystemError::while_trying(|| format!("create the record file {}", path.display())))?;
         fixed_modes::reset_file(path);
         let contents = Contents {
-            file: BufWriter::with_capacity(GATHERED_BYTES, file),
+            file: BufWriter::with_capacity(BUFFER_BYTES, file),
             room: beginning,
             is_whole: beginning == u64::MAX,
             last: Vec::new(),
@@ -83,10 +83,13 @@ impl RecordFile {
         let contents = self.contents.borrow();
         let mut text =
             std::fs::read(&*self.path).map_err(SystemError::while_trying(|| format!("read {}", self.path)))?;
-        for behind in [contents.file.buffer(), &contents.between, &contents.before, &contents.last] {
-            text.extend_from_slice(behind);
+        if contents.omitted > 0 {
+            return Ok(None);
         }
-        Ok((contents.omitted == 0).then(|| String::from_utf8_lossy(&text).into_owned()))
+        for unwritten in [contents.file.buffer(), &contents.between, &contents.before, &contents.last] {
+            text.extend_from_slice(unwritten);
+        }
+        Ok(Some(String::from_utf8_lossy(&text).into_owned()))
     }
 
     /// Writes the last lines after the beginning. Returns whether the file is complete.
@@ -113,20 +116,14 @@ impl Contents {
 
     /// Drops the lines in `before`, except those of a trace that are kept.
     fn drop_before(&mut self) {
-        let (kind, faults) = (Finder::new(r#","kind":""#), Finder::new(r#","faults":[{"command":"#));
+        let filter = EventFilter::new();
         let mut start = 0;
         for end in memchr::memchr_iter(b'\n', &self.before) {
-            let line = &self.before[std::mem::replace(&mut start, end + 1)..=end];
-            let name =
-                kind.find(line).and_then(|at| line[at + kind.needle().len()..].split(|byte| *byte == b'"').next());
-            let is_kept = name.is_some_and(|name| KEPT_KINDS.iter().any(|kept| kept.as_bytes() == name));
-            let is_kept = line.starts_with(br#"{"event":"#) && (is_kept || faults.find(line).is_some());
-            // One crash may lose thousands of calls, whose list must leave room for findings.
-            let room = if name == Some(b"undone") { BETWEEN_BYTES / 2 } else { BETWEEN_BYTES };
-            if is_kept && self.between.len() + line.len() <= room {
-                self.between.extend_from_slice(line);
-            } else {
-                self.omitted += 1;
+            let line = &self.before[start..=end];
+            start = end + 1;
+            match filter.budget_for(line) {
+                Some(budget) if self.between.len() + line.len() <= budget => self.between.extend_from_slice(line),
+                Some(_) | None => self.omitted += 1,
             }
         }
         self.before.clear();
@@ -139,8 +136,40 @@ impl Contents {
                 self.room = 0;
                 Ok(false)
             }
-            written => written.map(|()| true),
+            Err(error) => Err(error),
+            Ok(()) => Ok(true),
         }
+    }
+}
+
+/// Selects the events that are kept in the middle of a trace. It sees most lines of a long run, so it parses no JSON.
+struct EventFilter {
+    kind: Finder<'static>,
+    faults: Finder<'static>,
+}
+
+impl EventFilter {
+    fn new() -> Self {
+        Self { kind: Finder::new(r#","kind":""#), faults: Finder::new(r#","faults":[{"command":"#) }
+    }
+
+    /// Returns up to how many bytes the middle may grow by keeping this line, or `None` if it is never kept.
+    fn budget_for(&self, line: &[u8]) -> Option<usize> {
+        if !line.starts_with(br#"{"event":"#) {
+            return None;
+        }
+        match self.kind_of(line) {
+            // One crash may lose thousands of disk calls, whose list must leave room for findings.
+            Some(b"undone") => Some(BETWEEN_BYTES / 2),
+            Some(kind) if KEPT_KINDS.iter().any(|kept| kept.as_bytes() == kind) => Some(BETWEEN_BYTES),
+            _ if self.faults.find(line).is_some() => Some(BETWEEN_BYTES),
+            _ => None,
+        }
+    }
+
+    fn kind_of<'l>(&self, line: &'l [u8]) -> Option<&'l [u8]> {
+        let start = self.kind.find(line)? + self.kind.needle().len();
+        line[start..].split(|byte| *byte == b'"').next()
     }
 }
 
@@ -153,10 +182,11 @@ impl Write for RecordFile {
         let contents = &mut *self.contents.borrow_mut();
         let ends_line = bytes.last() == Some(&b'\n');
         if contents.room > 0 && contents.write_beginning(bytes)? {
-            // Within a line at least one byte of the beginning stays open, so that the beginning ends with a whole
-            // line.
-            let least = u64::from(!ends_line);
-            contents.room = contents.room.saturating_sub(bytes.len() as u64).max(least);
+            contents.room = contents.room.saturating_sub(bytes.len() as u64);
+            if contents.room == 0 && !ends_line {
+                // The beginning must end with a whole line, so it takes the next write too.
+                contents.room = 1;
+            }
             return Ok(bytes.len());
         }
         contents.last.extend_from_slice(bytes);
@@ -184,8 +214,8 @@ mod tests {
 
     /// Writes `count` numbered lines of 1,000 bytes. Returns the lines that are left, and whether the file is complete.
     fn lines_left(name: &str, beginning: u64, count: usize) -> (Vec<String>, bool) {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join(name);
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join(name);
         let mut file = RecordFile::create(&path, beginning).unwrap();
         for number in 1..=count {
             write!(file, "{number}").unwrap();
@@ -197,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_file_has_its_beginning_and_its_end_and_says_what_is_missing() {
+    fn long_file_keeps_head_and_tail_and_counts_omitted_lines() {
         let (lines, is_whole) = lines_left("transcript.txt", 2_500, 5_000);
         assert!(!is_whole);
         assert_eq!(&lines[..3], ["1", "2", "3"]);
@@ -212,8 +242,8 @@ mod tests {
 
     #[test]
     fn the_losses_of_crashes_are_kept_and_leave_room_for_findings() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("trace.jsonl");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("trace.jsonl");
         let mut file = RecordFile::create(&path, 0).unwrap();
         for (kind, count) in [("undone", 300), ("finding", 100), ("io", 3_000)] {
             let line = format!("{{\"event\":1,\"kind\":\"{kind}\"{}}}\n", " ".repeat(1_000));

@@ -16,22 +16,22 @@ use rustix::fs::{AtFlags, CWD, Timespec, Timestamps, UTIME_NOW, statvfs, utimens
 use splitbrain_core::base::{SystemError, ToolError, whole_number};
 use splitbrain_core::run_directory::{OwnerAccess, remove_tree};
 
-use super::folder::{NODE_FOLDERS, NODE_LOG, node_folders};
+use super::directory::{NODE_DIRECTORIES, NODE_LOG, node_directories};
 
 /// The size of all records together, the greatest age of one, and the environment variables that change them.
 const KEPT_MEGABYTES: u64 = 500;
 const KEPT_DAYS: u64 = 7;
 const MEGABYTES_VARIABLE: &str = "SPLITBRAIN_KEEP_MB";
 const DAYS_VARIABLE: &str = "SPLITBRAIN_KEEP_DAYS";
-const GREATEST_LIMIT: u64 = 1_000_000_000;
+const MAX_LIMIT: u64 = 1_000_000_000;
 const MEGABYTE: u64 = 1_000_000;
 const DAY_SECONDS: i64 = 24 * 60 * 60;
 /// How much is left of the log of a node in a record that is too large, in bytes.
-const LOG_END: u64 = 1024 * 1024;
+const LOG_TAIL_BYTES: u64 = 1024 * 1024;
 
 /// The directory of all kept records.
 pub struct KeptRecords {
-    folder: PathBuf,
+    directory: PathBuf,
     /// The size of all records together, in bytes.
     max_bytes: u64,
     age_seconds: i64,
@@ -45,7 +45,11 @@ struct Entry {
 }
 
 /// The time of a file in seconds and nanoseconds. Ages are differences of such times, so that no clock is read.
-type FileTime = (i64, i64);
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct FileTime {
+    seconds: i64,
+    nanoseconds: i64,
+}
 
 impl KeptRecords {
     /// Returns the user's records in the directory for temporary files, or `None` if none are kept. Removes old
@@ -56,7 +60,7 @@ impl KeptRecords {
     pub fn open() -> Result<Option<Self>, ToolError> {
         let value_of = |variable| std::env::var_os(variable).map(|value| value.to_string_lossy().into_owned());
         let Some(records) = Self::below(&std::env::temp_dir(), value_of)? else { return Ok(None) };
-        if free_bytes(&records.folder).is_some_and(|free| free < records.max_bytes) {
+        if free_bytes(&records.directory).is_some_and(|free| free < records.max_bytes) {
             records.remove_old(0, None);
         }
         Ok(Some(records))
@@ -66,17 +70,20 @@ impl KeptRecords {
         temporary: &Path,
         value_of: impl Fn(&'static str) -> Option<String>,
     ) -> Result<Option<Self>, ToolError> {
-        let number = |variable: &'static str, usual| match value_of(variable).filter(|value| !value.is_empty()) {
-            None => Ok(usual),
-            Some(value) => whole_number::<u64>(0..=GREATEST_LIMIT)(&value).map_err(|why| {
+        let number = |variable: &'static str, default| match value_of(variable).filter(|value| !value.is_empty()) {
+            None => Ok(default),
+            Some(value) => whole_number::<u64>(0..=MAX_LIMIT)(&value).map_err(|why| {
                 ToolError::usage(format!("invalid value `{value}` for the environment variable {variable}: {why}"))
             }),
         };
         let max_bytes = number(MEGABYTES_VARIABLE, KEPT_MEGABYTES)? * MEGABYTE;
         let age_seconds = number(DAYS_VARIABLE, KEPT_DAYS)?.cast_signed() * DAY_SECONDS;
         let user = rustix::process::geteuid().as_raw();
-        let folder = temporary.join(format!("splitbrain-failed-{user}"));
-        Ok((max_bytes > 0).then_some(Self { folder, max_bytes, age_seconds }))
+        let directory = temporary.join(format!("splitbrain-failed-{user}"));
+        if max_bytes == 0 {
+            return Ok(None);
+        }
+        Ok(Some(Self { directory, max_bytes, age_seconds }))
     }
 
     /// Makes a record small enough to be kept, and removes old ones for it.
@@ -116,47 +123,48 @@ impl KeptRecords {
     /// The file system fails, or somebody else has taken the directory.
     pub fn take(&self, record: &Path) -> Result<PathBuf, SystemError> {
         let take = || {
-            self.make_own_folder()?;
+            self.create_private_directory()?;
             // The ends of long files were written after room was made.
-            self.remove_old(size_of(record), None);
+            self.remove_old(disk_usage(record), None);
             // An empty directory reserves the name, and is replaced.
-            let place = tempfile::Builder::new().prefix("").tempdir_in(&self.folder)?.keep();
-            fs::rename(record, &place)?;
-            Ok(place)
+            let destination = tempfile::Builder::new().prefix("").tempdir_in(&self.directory)?.keep();
+            fs::rename(record, &destination)?;
+            Ok(destination)
         };
         take().map_err(self.while_keeping())
     }
 
     fn while_keeping(&self) -> impl FnOnce(io::Error) -> SystemError {
-        SystemError::while_trying(|| format!("keep the record of the run in {}", self.folder.display()))
+        SystemError::while_trying(|| format!("keep the record of the run in {}", self.directory.display()))
     }
 
     /// Creates the directory, in which only this user may write.
-    fn make_own_folder(&self) -> io::Result<()> {
-        match DirBuilder::new().mode(0o700).create(&self.folder) {
+    fn create_private_directory(&self) -> io::Result<()> {
+        match DirBuilder::new().mode(0o700).create(&self.directory) {
             Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
             Ok(()) | Err(_) => {}
         }
-        let found = fs::symlink_metadata(&self.folder)?;
-        let is_own = found.is_dir() && found.uid() == rustix::process::geteuid().as_raw();
+        // The name is predictable, so another user may have created it first.
+        let metadata = fs::symlink_metadata(&self.directory)?;
+        let is_own = metadata.is_dir() && metadata.uid() == rustix::process::geteuid().as_raw();
         if is_own { Ok(()) } else { Err(io::Error::other("it is not a directory that you own")) }
     }
 
     /// Makes a record small enough to be kept, if it is not: disks of nodes go first, then the beginnings of their
     /// logs. It shares the room with others if there are several `records`. Returns its size.
     fn shrink(&self, record: &Path, records: u64) -> io::Result<u64> {
-        let most = self.room(size_of(record) + self.entries().iter().map(|entry| entry.bytes).sum::<u64>()) / records;
+        let limit = self.room(disk_usage(record) + total_bytes(&self.entries())) / records;
         for make_smaller in [remove_disks, cut_logs] {
-            if size_of(record) > most {
+            if disk_usage(record) > limit {
                 make_smaller(record)?;
             }
         }
-        match size_of(record) {
-            size if size <= most => Ok(size),
+        match disk_usage(record) {
+            size if size <= limit => Ok(size),
             size => Err(io::Error::other(format!(
                 "the record is {} MB, but the limit is {} MB; use --out to save it elsewhere",
                 size.div_ceil(MEGABYTE),
-                most / MEGABYTE
+                limit / MEGABYTE
             ))),
         }
     }
@@ -165,11 +173,11 @@ impl KeptRecords {
     fn remove_old(&self, new: u64, now: Option<FileTime>) {
         let mut entries = self.entries();
         entries.sort_by_key(|entry| entry.kept);
-        let mut taken = new + entries.iter().map(|entry| entry.bytes).sum::<u64>();
-        let most = self.room(taken);
-        let is_old = |entry: &Entry| now.is_some_and(|(seconds, _)| seconds - entry.kept.0 > self.age_seconds);
+        let mut taken = new + total_bytes(&entries);
+        let limit = self.room(taken);
         for entry in entries {
-            if taken > most || is_old(&entry) {
+            let is_expired = now.is_some_and(|now| now.seconds - entry.kept.seconds > self.age_seconds);
+            if taken > limit || is_expired {
                 // An error is ignored: another master may have removed it.
                 let _ = remove_tree(&entry.path);
                 taken -= entry.bytes;
@@ -179,59 +187,81 @@ impl KeptRecords {
 
     /// Returns how many bytes all records may have, if they have `taken` now: half of what would be free without them.
     fn room(&self, taken: u64) -> u64 {
-        let free = free_bytes(&self.folder).unwrap_or(u64::MAX / 2);
+        let free = free_bytes(&self.directory).unwrap_or(u64::MAX / 2);
         self.max_bytes.min(free.saturating_add(taken) / 2)
     }
 
     fn entries(&self) -> Vec<Entry> {
-        let entry = |found: fs::DirEntry| {
-            let (path, metadata) = (found.path(), found.metadata().ok()?);
-            if !metadata.is_dir() {
-                return None;
+        // Errors are skipped: the directory may not exist yet, and another master may be removing records.
+        let Ok(listing) = fs::read_dir(&self.directory) else { return Vec::new() };
+        let mut entries = Vec::new();
+        for entry in listing.flatten() {
+            if let Ok(metadata) = entry.metadata()
+                && metadata.is_dir()
+            {
+                let path = entry.path();
+                entries.push(Entry { bytes: disk_usage(&path), path, kept: file_time(&metadata) });
             }
-            Some(Entry { bytes: size_of(&path), path, kept: file_time(&metadata) })
-        };
-        fs::read_dir(&self.folder).into_iter().flatten().flatten().filter_map(entry).collect()
+        }
+        entries
     }
 }
 
 fn file_time(metadata: &fs::Metadata) -> FileTime {
-    (metadata.mtime(), metadata.mtime_nsec())
+    FileTime { seconds: metadata.mtime(), nanoseconds: metadata.mtime_nsec() }
 }
 
-/// Returns how many bytes an ordinary user can still write below the parent of `folder`, if the system says so.
-fn free_bytes(folder: &Path) -> Option<u64> {
-    let disk = statvfs(folder.parent()?).ok()?;
+fn total_bytes(entries: &[Entry]) -> u64 {
+    entries.iter().map(|entry| entry.bytes).sum()
+}
+
+/// Returns how many bytes an ordinary user can still write below the parent of `directory`, if the system says so.
+fn free_bytes(directory: &Path) -> Option<u64> {
+    let disk = statvfs(directory.parent()?).ok()?;
     Some(disk.f_bavail.saturating_mul(disk.f_frsize))
 }
 
 /// Returns how many bytes a file or directory takes on the disk. What is gone or cannot be read takes none.
-fn size_of(path: &Path) -> u64 {
+fn disk_usage(path: &Path) -> u64 {
     /// The unit of [`MetadataExt::blocks`].
     const BLOCK: u64 = 512;
-    let Ok(found) = fs::symlink_metadata(path) else { return 0 };
-    let _access = (found.is_dir() && found.mode() & 0o500 != 0o500).then(|| OwnerAccess::to_directories(path));
-    let within = if found.is_dir() { fs::read_dir(path).ok() } else { None };
-    found.blocks() * BLOCK + within.into_iter().flatten().flatten().map(|entry| size_of(&entry.path())).sum::<u64>()
+    let Ok(metadata) = fs::symlink_metadata(path) else { return 0 };
+    let mut bytes = metadata.blocks() * BLOCK;
+    if !metadata.is_dir() {
+        return bytes;
+    }
+    // A node may have taken away the owner's permission to list or search its directories.
+    let is_listable = metadata.mode() & 0o500 == 0o500;
+    let _access = if is_listable { None } else { Some(OwnerAccess::to_directories(path)) };
+    if let Ok(entries) = fs::read_dir(path) {
+        for entry in entries.flatten() {
+            bytes += disk_usage(&entry.path());
+        }
+    }
+    bytes
 }
 
 fn remove_disks(record: &Path) -> io::Result<()> {
-    for node in node_folders(record).map_err(io::Error::other)? {
-        for disk in NODE_FOLDERS.map(|name| node.join(name)).into_iter().filter(|disk| disk.is_dir()) {
-            remove_tree(&disk)?;
+    for node in node_directories(record).map_err(io::Error::other)? {
+        for name in NODE_DIRECTORIES {
+            let disk = node.join(name);
+            if disk.is_dir() {
+                remove_tree(&disk)?;
+            }
         }
     }
     Ok(())
 }
 
+/// Keeps only the last [`LOG_TAIL_BYTES`] bytes of each node's log.
 fn cut_logs(record: &Path) -> io::Result<()> {
-    for node in node_folders(record).map_err(io::Error::other)? {
+    for node in node_directories(record).map_err(io::Error::other)? {
         let log = node.join(NODE_LOG);
-        if fs::symlink_metadata(&log).is_ok_and(|found| found.is_file() && found.len() > LOG_END) {
+        if fs::symlink_metadata(&log).is_ok_and(|metadata| metadata.is_file() && metadata.len() > LOG_TAIL_BYTES) {
             let mut end = Vec::new();
             let mut file = File::open(&log)?;
-            file.seek(SeekFrom::End(-i64::try_from(LOG_END).expect("it is small")))?;
-            file.take(LOG_END).read_to_end(&mut end)?;
+            file.seek(SeekFrom::End(-i64::try_from(LOG_TAIL_BYTES).expect("it is small")))?;
+            file.take(LOG_TAIL_BYTES).read_to_end(&mut end)?;
             fs::write(&log, end)?;
         }
     }
@@ -260,13 +290,13 @@ mod tests {
 
     /// Makes a record older. The time of a directory changes with its contents, so that this comes last.
     fn age(record: &Path, days: u64) {
-        let (kept, _) = file_time(&fs::metadata(record).unwrap());
+        let kept = file_time(&fs::metadata(record).unwrap()).seconds;
         let then = Timespec { tv_sec: kept - days.cast_signed() * DAY_SECONDS, tv_nsec: 0 };
         utimensat(CWD, record, &Timestamps { last_access: then, last_modification: then }, AtFlags::empty()).unwrap();
     }
 
     #[test]
-    fn the_oldest_go_when_there_is_no_room_for_a_new_one() {
+    fn oldest_records_are_evicted_first() {
         let temporary = tempfile::tempdir().unwrap();
         let records = records(temporary.path(), "10");
         let [first, second] = [0, 1].map(|_| keep(&records, temporary.path(), 1).unwrap());
@@ -278,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_goes_at_its_age_and_not_before() {
+    fn record_expires_after_the_retention_period() {
         let temporary = tempfile::tempdir().unwrap();
         let records = records(temporary.path(), "100");
         let [old, young] = [0, 1].map(|_| keep(&records, temporary.path(), 0).unwrap());
@@ -289,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_that_is_too_large_is_kept_without_disks_or_not_at_all() {
+    fn oversized_record_loses_its_disks_or_is_rejected() {
         let temporary = tempfile::tempdir().unwrap();
         let records = records(temporary.path(), "4");
         let first = keep(&records, temporary.path(), 3).unwrap();
@@ -313,7 +343,7 @@ mod tests {
     }
 
     #[test]
-    fn masters_that_keep_records_at_once_do_not_disturb_each_other() {
+    fn concurrent_masters_stay_within_the_limit() {
         let temporary = tempfile::tempdir().unwrap();
         let records = records(temporary.path(), "9");
         std::thread::scope(|scope| {

@@ -10,8 +10,8 @@
 //!    Of a long run it has only the beginning and the end. The beginning is longer if the run cannot be repeated.
 //! 3. If splitbrain itself panics, the record is kept too, for a bug report.
 
+mod directory;
 mod file;
-mod folder;
 mod kept;
 mod packet_capture;
 mod packet_log;
@@ -21,12 +21,12 @@ use std::fmt;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use file::RecordFile;
-use folder::{FILES, STDOUT, TRANSCRIPT};
-pub use folder::{
+use directory::{FILES, STDOUT, TRANSCRIPT};
+pub use directory::{
     HISTORY, RecordDestination, SCRIPT, TRACE, command_outputs, name_in_record, node_log, node_logs, recorded_loops,
     saved_files, stack_files, stacks_command,
 };
+use file::RecordFile;
 pub use kept::KeptRecords;
 pub use packet_capture::{PacketCapture, WRITTEN_BY};
 pub use packet_log::PacketLog;
@@ -39,15 +39,15 @@ use splitbrain_os::temporary::TemporaryDirectory;
 
 /// The length of the beginning of each file in a temporary directory, in bytes: for a run that can be repeated, and for
 /// one that cannot.
-const BEGINNING_OF_REPEATABLE: u64 = 256 * 1024;
-const BEGINNING: u64 = 1024 * 1024 * 1024;
+const REPEATABLE_HEAD_BYTES: u64 = 256 * 1024;
+const UNREPEATABLE_HEAD_BYTES: u64 = 1024 * 1024 * 1024;
 
 /// The record of a run in progress.
 pub struct RunRecord {
-    folder: PathBuf,
+    directory: PathBuf,
     /// The directory, if it is removed after the run.
     temporary: Option<TemporaryDirectory>,
-    /// The place for a temporary record of a run that failed, if such records are kept.
+    /// The destination for a temporary record of a run that failed, if such records are kept.
     kept: Option<KeptRecords>,
     /// The files by their names: one for each of [`FILES`].
     files: BTreeMap<&'static str, RecordFile>,
@@ -72,29 +72,30 @@ impl RunRecord {
     ///
     /// # Errors
     /// The directory that the user has named cannot be used, or the file system fails.
-    pub fn begin(place: &RecordDestination) -> Result<Self, ToolError> {
-        let beginning = match place {
+    pub fn begin(destination: &RecordDestination) -> Result<Self, ToolError> {
+        let beginning = match destination {
             RecordDestination::Temporary { is_repeatable } | RecordDestination::OfRunner { is_repeatable, .. } => {
                 if *is_repeatable {
-                    BEGINNING_OF_REPEATABLE
+                    REPEATABLE_HEAD_BYTES
                 } else {
-                    BEGINNING
+                    UNREPEATABLE_HEAD_BYTES
                 }
             }
             RecordDestination::Absent(_) | RecordDestination::Replaced(_) => u64::MAX,
         };
-        let is_temporary = matches!(place, RecordDestination::Temporary { .. });
+        let is_temporary = matches!(destination, RecordDestination::Temporary { .. });
         let kept = if is_temporary { KeptRecords::open()? } else { None };
-        let (folder, temporary) = folder::prepare(place)?;
-        folder::make(&folder.join(folder::NODES))?;
-        fixed_modes::reset_directory(&folder.join(folder::NODES));
+        let (directory, temporary) = directory::prepare(destination)?;
+        let nodes = directory.join(directory::NODES);
+        directory::make(&nodes)?;
+        fixed_modes::reset_directory(&nodes);
         let mut files = BTreeMap::new();
         for name in FILES {
             // The script is needed to repeat the run, so it is kept in full.
             let beginning = if name == SCRIPT { beginning.max(limits::SCRIPT_BYTES as u64) } else { beginning };
-            files.insert(name, RecordFile::create(&folder.join(name), beginning)?);
+            files.insert(name, RecordFile::create(&directory.join(name), beginning)?);
         }
-        Ok(Self { folder, temporary, kept, files })
+        Ok(Self { directory, temporary, kept, files })
     }
 
     /// Returns the sink for the script: the whole text of a file, or line by line what is typed.
@@ -106,7 +107,7 @@ impl RunRecord {
     /// Returns the directory that contains a directory for each node.
     #[must_use]
     pub fn nodes(&self) -> PathBuf {
-        self.folder.join(folder::NODES)
+        self.directory.join(directory::NODES)
     }
 
     /// Returns the directory of the record if it is removed after the run.
@@ -142,8 +143,11 @@ impl RunRecord {
     /// # Errors
     /// A file cannot be written, or the temporary directory cannot be moved or removed.
     pub fn conclude(mut self, verdict: Verdict) -> Result<Option<KeptRecord>, SystemError> {
-        let Some(temporary) = self.temporary.take() else { return self.finish_files().map(|_| None) };
-        let shows_hang = verdict == Verdict::Interrupted && !stack_files(&self.folder).is_empty();
+        let Some(temporary) = self.temporary.take() else {
+            self.finish_files()?;
+            return Ok(None);
+        };
+        let shows_hang = verdict == Verdict::Interrupted && !stack_files(&self.directory).is_empty();
         if (is_failure(verdict) || shows_hang)
             && let Some(kept) = &self.kept
         {
@@ -155,7 +159,7 @@ impl RunRecord {
     }
 
     fn keep(&self, temporary: &TemporaryDirectory, kept: &KeptRecords) -> Result<KeptRecord, SystemError> {
-        // There may be no room for the last lines before.
+        // Old records go first, because the disk may be too full for the last lines.
         kept.make_room_for(temporary.path())?;
         let is_whole = self.finish_files()?;
         Ok(KeptRecord { path: kept.take(temporary.path())?, is_whole })
@@ -163,7 +167,11 @@ impl RunRecord {
 
     /// Writes the last lines of the files, which are still in memory. Returns whether all files are complete.
     fn finish_files(&self) -> Result<bool, SystemError> {
-        self.files.values().try_fold(true, |is_whole, file| Ok(file.finish()? && is_whole))
+        let mut is_whole = true;
+        for file in self.files.values() {
+            is_whole &= file.finish()?;
+        }
+        Ok(is_whole)
     }
 }
 
@@ -178,9 +186,14 @@ fn is_failure(verdict: Verdict) -> bool {
 impl Drop for RunRecord {
     fn drop(&mut self) {
         // Without a panic, a temporary directory is removed when it is dropped.
-        let (Some(temporary), true) = (self.temporary.take(), std::thread::panicking()) else { return };
+        let Some(temporary) = self.temporary.take() else { return };
+        if !std::thread::panicking() {
+            return;
+        }
         // Errors are ignored: a second panic would abort the process before the path is printed.
-        if let Some(Ok(record)) = self.kept.as_ref().map(|kept| self.keep(&temporary, kept)) {
+        if let Some(kept) = &self.kept
+            && let Ok(record) = self.keep(&temporary, kept)
+        {
             let _ = writeln!(io::stderr(), "{record}");
         }
     }

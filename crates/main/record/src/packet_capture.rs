@@ -10,7 +10,7 @@ use splitbrain_core::trace::{Event, EventHeader, Interest, Measure, Observer, Pa
 pub const WRITTEN_BY: &str = "splitbrain";
 
 // The types of blocks.
-const FILE: u32 = 0x0A0D_0D0A;
+const SECTION_HEADER: u32 = 0x0A0D_0D0A;
 const INTERFACE: u32 = 1;
 const PACKET: u32 = 6;
 /// The link type of packets that begin with the IP header.
@@ -32,16 +32,51 @@ impl PacketCapture {
     /// # Errors
     /// The stream is closed, or full.
     pub fn new(sink: Sink) -> Result<Self, SystemError> {
-        let (byte_order, version, any_length) = (0x1A2B_3C4D_u32, [1_u16, 0], u64::MAX);
-        let mut file = [&byte_order.to_le_bytes()[..], version.map(u16::to_le_bytes).as_flattened()].concat();
-        file.extend(any_length.to_le_bytes());
-        add_option(&mut file, PROGRAM, WRITTEN_BY);
-        sink.bytes(&block(FILE, &file))?;
-        let any_size = 0_u32;
-        let interface = [&RAW_IP.to_le_bytes()[..], &[0, 0], &any_size.to_le_bytes()].concat();
-        sink.bytes(&block(INTERFACE, &interface))?;
+        sink.bytes(&section_header_block())?;
+        sink.bytes(&interface_block())?;
         Ok(Self { sink, result: Ok(()) })
     }
+}
+
+fn section_header_block() -> Vec<u8> {
+    const BYTE_ORDER_MAGIC: u32 = 0x1A2B_3C4D;
+    const MAJOR_VERSION: u16 = 1;
+    const MINOR_VERSION: u16 = 0;
+    const UNKNOWN_SECTION_LENGTH: u64 = u64::MAX;
+    let mut body = Vec::new();
+    body.extend(BYTE_ORDER_MAGIC.to_le_bytes());
+    body.extend(MAJOR_VERSION.to_le_bytes());
+    body.extend(MINOR_VERSION.to_le_bytes());
+    body.extend(UNKNOWN_SECTION_LENGTH.to_le_bytes());
+    add_option(&mut body, PROGRAM, WRITTEN_BY);
+    block(SECTION_HEADER, &body)
+}
+
+fn interface_block() -> Vec<u8> {
+    const RESERVED: u16 = 0;
+    const UNLIMITED_SNAP_LENGTH: u32 = 0;
+    let mut body = Vec::new();
+    body.extend(RAW_IP.to_le_bytes());
+    body.extend(RESERVED.to_le_bytes());
+    body.extend(UNLIMITED_SNAP_LENGTH.to_le_bytes());
+    block(INTERFACE, &body)
+}
+
+fn packet_block(at: Time, packet: &[u8], fate: PacketFate) -> Vec<u8> {
+    const INTERFACE_ID: u32 = 0;
+    // The time is in microseconds, the unit that pcapng assumes.
+    let time_high = (at.0 >> 32) as u32;
+    let time_low = at.0 as u32;
+    // Packets are never truncated, so the captured and the original length are equal.
+    let length = u32::try_from(packet.len()).expect("a packet is short");
+    let header = [INTERFACE_ID, time_high, time_low, length, length].map(u32::to_le_bytes);
+    let mut body = header.as_flattened().to_vec();
+    body.extend(packet);
+    pad(&mut body);
+    if let PacketFate::Lost(reason) = fate {
+        add_option(&mut body, COMMENT, &format!("lost ({reason})"));
+    }
+    block(PACKET, &body)
 }
 
 /// Returns a block: its type, its length, the body, and the length once more.
@@ -71,20 +106,15 @@ impl Observer for PacketCapture {
     }
 
     fn measure(&mut self, at: Time, measure: &Measure<'_>) {
-        let Measure::Packet { bytes, fate: fate @ (PacketFate::Arrived | PacketFate::Lost(_)) } = *measure else {
+        let Measure::Packet { bytes, fate } = *measure else { return };
+        // A packet is written once, when its fate is known.
+        if matches!(fate, PacketFate::Sent(_)) {
             return;
-        };
-        let length = u32::try_from(bytes.len()).expect("a packet is short");
-        // The time is in two halves, and in microseconds, the unit that pcapng assumes.
-        let (interface, high, low) = (0_u32, (at.0 >> 32) as u32, at.0 as u32);
-        let mut body = [interface, high, low, length, length].map(u32::to_le_bytes).as_flattened().to_vec();
-        body.extend(bytes);
-        pad(&mut body);
-        if let PacketFate::Lost(reason) = fate {
-            add_option(&mut body, COMMENT, &format!("lost ({reason})"));
         }
-        // Keeps the first error until the next event reports it.
-        self.result = std::mem::replace(&mut self.result, Ok(())).and_then(|()| self.sink.bytes(&block(PACKET, &body)));
+        // The first error is kept until the next event reports it.
+        if self.result.is_ok() {
+            self.result = self.sink.bytes(&packet_block(at, bytes, fate));
+        }
     }
 
     fn interests(&self) -> &'static [Interest] {

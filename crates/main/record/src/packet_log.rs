@@ -33,10 +33,14 @@ impl PacketLog {
             MessageEnd::Departure => (self.shows_sent, "send"),
             MessageEnd::Arrival => (self.shows_received, "recv"),
         };
-        for line in lines.split(|byte| *byte == b'\n').filter(|line| is_wanted && !line.is_empty()) {
+        if !is_wanted {
+            return Ok(());
+        }
+        for line in lines.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()) {
             let Ok(Packet { src, dest, body }) = serde_json::from_slice(line) else { continue };
-            // Lines between a node and its clock, its disk or the master control the node, and are no messages.
-            if ![CLOCK, MASTER, DISK].iter().any(|own| [src, dest].contains(own)) {
+            // Lines between a node and its clock, its disk or the master control the node, and are not messages.
+            let pseudo_nodes = [CLOCK, MASTER, DISK];
+            if !pseudo_nodes.contains(&src) && !pseudo_nodes.contains(&dest) {
                 self.out.line(format_args!(r#"{at} {verb} {{"src":"{src}","dest":"{dest}","body":{body}}}"#))?;
             }
         }

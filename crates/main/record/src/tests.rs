@@ -5,13 +5,13 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use super::*;
 
 #[test]
-fn the_record_of_a_run_that_panics_stays() {
-    let folder = RunRecord::begin(&RecordDestination::Temporary { is_repeatable: true })
+fn run_directory_is_kept_after_a_panic() {
+    let directory = RunRecord::begin(&RecordDestination::Temporary { is_repeatable: true })
         .unwrap()
         .temporary()
         .unwrap()
         .to_owned();
-    assert!(!folder.exists(), "without a panic it goes with the record");
+    assert!(!directory.exists(), "without a panic it goes with the record");
 
     let mut running = PathBuf::new();
     let temporary = tempfile::tempdir().unwrap();
@@ -25,6 +25,6 @@ fn the_record_of_a_run_that_panics_stays() {
     assert!(panicked.is_err() && !running.exists());
     let records = std::fs::read_dir(temporary.path()).unwrap().next().unwrap().unwrap().path();
     let record = std::fs::read_dir(records).unwrap().next().unwrap().unwrap().path();
-    let trace = std::fs::read_to_string(record.join(folder::TRACE)).unwrap();
+    let trace = std::fs::read_to_string(record.join(directory::TRACE)).unwrap();
     assert!(trace.starts_with("{\"format\":\"splitbrain trace\""), "what was gathered is written: {trace}");
 }

@@ -17,6 +17,12 @@ pub const SHARED_ADDRESS: Ipv4Addr = Ipv4Addr::new(172, 16, 0, 1);
 
 /// The kinds of nodes, and the subnet of `10.0.0.0/8` for each.
 const SUBNETS: [(NodeKind, u32); 3] = [(NodeKind::Server, 0), (NodeKind::Client, 1), (NodeKind::Node, 2)];
+/// The subnet of the kinds that send no packets.
+const UNUSED_SUBNET: u32 = 3;
+
+/// The network `10.0.0.0/8`.
+const NETWORK: u32 = 10 << 24;
+
 /// The lowest bit of the node kind in an address.
 const KIND_BIT: u32 = 22;
 /// The greatest number of a node that has an address of its own.
@@ -26,8 +32,12 @@ const PREFIX: [u8; 12] = [0xfd, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
 
 /// Returns the address of a node: `10.0.0.1` for s1, `10.64.0.1` for c1, `10.128.0.0` for n0.
 pub fn address_of(name: NodeName) -> Ipv4Addr {
-    let subnet = SUBNETS.iter().find(|(kind, _)| *kind == name.kind).map_or(3, |(_, subnet)| *subnet);
-    Ipv4Addr::from_bits(10 << 24 | subnet << KIND_BIT | name.number & LAST_NUMBER)
+    let subnet = match SUBNETS.iter().find(|(kind, _)| *kind == name.kind) {
+        Some((_, subnet)) => *subnet,
+        None => UNUSED_SUBNET,
+    };
+    let host = name.number & LAST_NUMBER;
+    Ipv4Addr::from_bits(NETWORK | (subnet << KIND_BIT) | host)
 }
 
 /// Returns the IPv6 address that belongs to an IPv4 address: `fd00::10.0.0.1` for `10.0.0.1`.
@@ -50,7 +60,8 @@ fn ipv4_of(address: Ipv6Addr) -> Option<Ipv4Addr> {
 #[must_use]
 pub fn node_at(address: Ipv4Addr) -> Option<NodeName> {
     let bits = address.to_bits();
-    let (kind, _) = SUBNETS.iter().find(|(_, subnet)| bits >> KIND_BIT == 10 << 2 | subnet)?;
+    let prefix = bits & (u32::MAX << KIND_BIT);
+    let (kind, _) = SUBNETS.iter().find(|(_, subnet)| prefix == NETWORK | (subnet << KIND_BIT))?;
     Some(NodeName { kind: *kind, number: bits & LAST_NUMBER })
 }
 
@@ -68,14 +79,20 @@ pub enum Recipients {
 /// Returns who an IP packet is for.
 #[must_use]
 pub fn recipients(packet: &[u8]) -> Recipients {
-    let address = match IpPacket::parse(packet).map(|packet| packet.destination) {
-        Some(address) if address.is_multicast() => return Recipients::All,
-        Some(IpAddr::V4(address)) if matches!(address.octets(), [10 | 255, 255, 255, 255]) => return Recipients::All,
-        Some(IpAddr::V4(address)) => Some(address),
-        Some(IpAddr::V6(address)) => ipv4_of(address),
-        None => None,
+    let Some(packet) = IpPacket::parse(packet) else { return Recipients::Nobody };
+    if packet.destination.is_multicast() || is_broadcast(packet.destination) {
+        return Recipients::All;
+    }
+    let node = match packet.destination {
+        IpAddr::V4(address) => node_at(address),
+        IpAddr::V6(address) => ipv4_of(address).and_then(node_at),
     };
-    address.and_then(node_at).map_or(Recipients::Nobody, Recipients::One)
+    node.map_or(Recipients::Nobody, Recipients::One)
+}
+
+/// Returns whether this is the broadcast address of the nodes' network, or the limited one.
+fn is_broadcast(address: IpAddr) -> bool {
+    address == Ipv4Addr::new(10, 255, 255, 255) || address == Ipv4Addr::BROADCAST
 }
 
 /// Returns the recipient of an IP packet for a single node, and its [`message_type`].
@@ -94,17 +111,17 @@ pub fn message_type(packet: &[u8]) -> Cow<'static, str> {
 
 /// Does the same as [`message_type`], with a function that returns the port of the service for the two ports.
 pub fn message_type_with(packet: &[u8], service_port: impl FnOnce(u16, u16) -> u16) -> Cow<'static, str> {
-    let packet = IpPacket::parse(packet);
-    let protocol = match packet.map_or(IpProtocol::Other, |packet| packet.protocol) {
+    let Some(packet) = IpPacket::parse(packet) else { return "ip".into() };
+    let protocol = match packet.protocol {
         IpProtocol::Tcp => "tcp",
         IpProtocol::Udp => "udp",
         IpProtocol::Icmp => "icmp",
         IpProtocol::Other => "ip",
     };
-    match packet.and_then(|packet| packet.ports()) {
-        Some((from, to)) => [protocol, ":", itoa::Buffer::new().format(service_port(from, to))].concat().into(),
-        None => protocol.into(),
-    }
+    let Some((from, to)) = packet.ports() else { return protocol.into() };
+    let port = service_port(from, to);
+    // This runs for every packet, and is faster than `format!`.
+    [protocol, ":", itoa::Buffer::new().format(port)].concat().into()
 }
 
 /// Returns whether this is the address of a relay to an external host.
@@ -117,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_names_its_node() {
+    fn address_maps_back_to_its_node() {
         for (name, address) in [
             (NodeName::server(1), "10.0.0.1"),
             (NodeName::server(300), "10.0.1.44"),
@@ -130,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn a_packet_is_named_by_the_port_of_its_service() {
+    fn message_type_has_the_service_port() {
         let packet = |protocol: u8, ports: [u8; 4]| {
             let header = [0x45, 0, 0, 24, 0, 0, 0, 0, 64, protocol, 0, 0, 10, 64, 0, 1, 10, 0, 0, 2];
             recipient(&[&header[..], &ports].concat())

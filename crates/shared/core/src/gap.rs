@@ -20,19 +20,23 @@ pub const REMEDIES: &str = "for remedies, see `master help manual verdicts`";
 /// Returns the verdict of a run, a search or a sweep whose checks alone give `verdict`. This is the only place where
 /// gaps change a verdict. They never hide a failure.
 pub fn verdict_with<'g>(verdict: Verdict, gaps: impl IntoIterator<Item = &'g Gap>, policy: WarningPolicy) -> Verdict {
-    match (verdict, gaps.into_iter().map(|gap| gap.impact).max(), policy) {
-        (Verdict::Passed, Some(Impact::Undecided), _) => Verdict::Undecided,
-        (Verdict::Passed, Some(_), WarningPolicy::Deny) => Verdict::Failed,
-        _ => verdict,
+    if verdict != Verdict::Passed {
+        return verdict;
+    }
+    let worst_impact = gaps.into_iter().map(|gap| gap.impact).max();
+    match worst_impact {
+        Some(Impact::Undecided) => Verdict::Undecided,
+        Some(_) if policy == WarningPolicy::Deny => Verdict::Failed,
+        Some(_) | None => Verdict::Passed,
     }
 }
 
 /// Whether a run with warnings can pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WarningPolicy {
-    /// It can.
+    /// Warnings do not change the verdict.
     Allow,
-    /// It fails.
+    /// Any warning fails the run.
     Deny,
 }
 
@@ -137,10 +141,12 @@ impl Gap {
         format!("{}: {}", self.label(), self.located(script))
     }
 
-    /// Returns the message after its place: `a.txt:2: …`.
+    /// Returns the message after its location: `a.txt:2: …`.
     pub fn located(&self, script: impl fmt::Display) -> String {
-        let line = self.line.map(|line| format!(":{line}")).unwrap_or_default();
-        format!("{script}{line}: {self}")
+        match self.line {
+            Some(line) => format!("{script}:{line}: {self}"),
+            None => format!("{script}: {self}"),
+        }
     }
 }
 

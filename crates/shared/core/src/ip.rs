@@ -83,7 +83,8 @@ impl<'a> IpPacket<'a> {
     /// Parses the IP header at the start of `bytes`.
     #[must_use]
     pub fn parse(bytes: &'a [u8]) -> Option<Self> {
-        match bytes.first()? >> 4 {
+        let version = bytes.first()? >> 4;
+        match version {
             4 => Self::parse_v4(bytes),
             6 => Self::parse_v6(bytes),
             _ => None,
@@ -93,8 +94,10 @@ impl<'a> IpPacket<'a> {
     /// See RFC 791, section 3.1.
     fn parse_v4(bytes: &'a [u8]) -> Option<Self> {
         const FRAGMENT_OFFSET_MASK: u16 = 0x1fff;
-        let payload = after_header(bytes, bytes.first()? & 0xf)?;
-        let is_first_fragment = u16::from_be_bytes(field(bytes, 6)?) & FRAGMENT_OFFSET_MASK == 0;
+        let header_words = bytes.first()? & 0xf;
+        let payload = after_header(bytes, header_words)?;
+        let fragment_offset = u16::from_be_bytes(field(bytes, 6)?) & FRAGMENT_OFFSET_MASK;
+        let is_first_fragment = fragment_offset == 0;
         Some(Self {
             source: field::<4>(bytes, 12)?.into(),
             destination: field::<4>(bytes, 16)?.into(),
@@ -153,7 +156,8 @@ impl<'a> TcpHeader<'a> {
     /// Splits the [`IpPacket::transport`] of a TCP packet into its header and its data.
     #[must_use]
     pub fn parse(bytes: &'a [u8]) -> Option<(Self, &'a [u8])> {
-        let data = after_header(bytes, bytes.get(12)? >> 4)?;
+        let header_words = bytes.get(12)? >> 4;
+        let data = after_header(bytes, header_words)?;
         let header = Self {
             sequence: u32::from_be_bytes(field(bytes, 4)?),
             acknowledgement: u32::from_be_bytes(field(bytes, 8)?),
@@ -199,7 +203,10 @@ impl<'a> Segment<'a> {
     /// Parses the IP and TCP headers. Returns `None` for packets of other protocols.
     #[must_use]
     pub fn parse(bytes: &'a [u8]) -> Option<Self> {
-        let packet = IpPacket::parse(bytes).filter(|packet| packet.protocol == IpProtocol::Tcp)?;
+        let packet = IpPacket::parse(bytes)?;
+        if packet.protocol != IpProtocol::Tcp {
+            return None;
+        }
         let (source_port, destination_port) = packet.ports()?;
         let (header, data) = TcpHeader::parse(packet.transport)?;
         Some(Self {

@@ -5,8 +5,7 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::os::unix::fs::FileExt as _;
 
-/// The output files of a command that has ended, each with the length of its part that is not for the log, or is there
-/// already.
+/// The output files of a command that has ended, each with the offset of the next byte to copy to the log.
 #[derive(Debug)]
 pub struct LateOutput(Vec<(File, u64)>);
 
@@ -22,9 +21,10 @@ impl LateOutput {
     /// # Errors
     /// A file cannot be read, or the log cannot be written.
     pub fn move_to(&mut self, log: &mut impl Write) -> io::Result<()> {
-        for (file, moved) in &mut self.0 {
-            let text = read_part(file, *moved..file.metadata()?.len())?;
-            *moved += text.len() as u64;
+        for (file, offset) in &mut self.0 {
+            let length = file.metadata()?.len();
+            let text = read_part(file, *offset..length)?;
+            *offset += text.len() as u64;
             log.write_all(&text)?;
         }
         Ok(())

@@ -33,14 +33,22 @@ pub struct OwnerAccess(Vec<(PathBuf, Permissions)>);
 impl OwnerAccess {
     /// Lets the owner list and change all directories at or below `root`, on its own file system.
     pub fn to_directories(root: &Path) -> Self {
-        let (mut access, mut unread, mut device) = (Self(Vec::new()), vec![root.to_owned()], None);
-        while let Some(path) = unread.pop() {
-            let Ok(found) = path.symlink_metadata() else { continue };
-            if found.is_dir() && *device.get_or_insert(found.dev()) == found.dev() {
-                access.grant(&path, &found, 0o700);
-                let entries = fs::read_dir(path).into_iter().flatten().flatten();
-                let directories = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
-                unread.extend(directories.map(|entry| entry.path()));
+        let mut access = Self(Vec::new());
+        let mut pending = vec![root.to_owned()];
+        let mut root_device = None;
+        // Errors are skipped: the caller's own access runs into them, and reports them.
+        while let Some(path) = pending.pop() {
+            let Ok(metadata) = path.symlink_metadata() else { continue };
+            let root_device = *root_device.get_or_insert(metadata.dev());
+            if !metadata.is_dir() || metadata.dev() != root_device {
+                continue;
+            }
+            access.grant(&path, &metadata, 0o700);
+            let Ok(entries) = fs::read_dir(path) else { continue };
+            for entry in entries.flatten() {
+                if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+                    pending.push(entry.path());
+                }
             }
         }
         access
@@ -58,14 +66,21 @@ impl OwnerAccess {
 
     fn to_file(path: &Path, bits: u32) -> Self {
         let mut access = Self(Vec::new());
-        if let Some(file) = path.symlink_metadata().ok().filter(Metadata::is_file) {
+        if let Ok(file) = path.symlink_metadata()
+            && file.is_file()
+        {
             access.grant(path, &file, bits);
         }
         access
     }
 
+    /// Adds permission bits to a file, and remembers the old ones if that has changed them.
     fn grant(&mut self, path: &Path, file: &Metadata, bits: u32) {
-        if file.mode() & bits != bits && fs::set_permissions(path, Permissions::from_mode(file.mode() | bits)).is_ok() {
+        if file.mode() & bits == bits {
+            return;
+        }
+        let widened = Permissions::from_mode(file.mode() | bits);
+        if fs::set_permissions(path, widened).is_ok() {
             self.0.push((path.to_owned(), file.permissions()));
         }
     }

@@ -3,7 +3,7 @@
 //! The result only decides whether the user gets a hint about the date of the run.
 
 use std::fs::File;
-use std::io::{Read as _, Seek as _, SeekFrom};
+use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::path::Path;
 
 /// The most bytes at the end of a file that are searched.
@@ -26,21 +26,33 @@ const PHRASES: [&str; 10] = [
 /// Returns whether a line of `output` says that a certificate is not valid at the present date.
 #[must_use]
 pub fn has_validity_error(output: &str) -> bool {
-    output.to_ascii_lowercase().lines().filter(|line| line.contains("cert")).any(|line| {
+    for line in output.to_ascii_lowercase().lines() {
+        // Leases and tokens can be "not yet valid" too.
+        if !line.contains("cert") {
+            continue;
+        }
         let letters: String = line.chars().filter(char::is_ascii_lowercase).collect();
-        PHRASES.iter().any(|phrase| letters.contains(phrase))
-    })
+        if PHRASES.iter().any(|phrase| letters.contains(phrase)) {
+            return true;
+        }
+    }
+    false
 }
 
 /// Returns whether the end of a file [has such an error](has_validity_error). A file that cannot be read has none.
 #[must_use]
 pub fn file_has_validity_error(log: &Path) -> bool {
-    let mut bytes = Vec::new();
-    let read = File::open(log).and_then(|mut file| {
-        file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(SEARCHED_BYTES)))?;
-        file.take(SEARCHED_BYTES).read_to_end(&mut bytes)
-    });
-    read.is_ok() && has_validity_error(&String::from_utf8_lossy(&bytes))
+    let Ok(tail) = read_tail(log) else { return false };
+    has_validity_error(&String::from_utf8_lossy(&tail))
+}
+
+fn read_tail(log: &Path) -> io::Result<Vec<u8>> {
+    let mut file = File::open(log)?;
+    let start = file.metadata()?.len().saturating_sub(SEARCHED_BYTES);
+    file.seek(SeekFrom::Start(start))?;
+    let mut tail = Vec::new();
+    file.take(SEARCHED_BYTES).read_to_end(&mut tail)?;
+    Ok(tail)
 }
 
 #[cfg(test)]
@@ -69,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn other_errors_are_not() {
+    fn unrelated_errors_are_ignored() {
         for output in [
             "certificate verify failed: self-signed certificate",
             "loaded the certificate\nthe lease is not yet valid",

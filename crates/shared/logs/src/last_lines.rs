@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use splitbrain_core::base::{beginning, is_printable};
 
-use crate::traceback::{exception_in, is_exception_class};
+use crate::traceback::{exception_in, is_exception_class, is_indented};
 
 /// The most characters of a failed command's last line of output that a message quotes.
 const LAST_OUTPUT_CHARACTERS: usize = 200;
@@ -21,7 +21,7 @@ const RECENT_LINES: usize = 3;
 const MAX_LINES_BETWEEN_FRAMES: usize = 5;
 
 /// Returns the last line that a failed program has printed, as the end of a message. An exception is named with its
-/// place, also if other lines follow it: most runtimes end with a stack frame or their version.
+/// location, also if other lines follow it: most runtimes end with a stack frame or their version.
 #[must_use]
 pub fn last_output(output: &str) -> String {
     let Some(last) = output.lines().map(str::trim).rfind(|line| !line.is_empty()) else { return String::new() };
@@ -40,25 +40,41 @@ pub fn last_output(output: &str) -> String {
 pub fn error_line(log: &[&str]) -> Option<String> {
     let last = log.iter().rposition(|line| !line.trim().is_empty())?;
     let fatal = log.iter().rposition(|line| has_word(line, &FATAL_WORDS));
-    let text = match last_error(log) {
-        Some(lines) if fatal.is_none_or(|fatal| fatal < lines.end) => log[lines].join(" "),
-        _ => {
-            let error = (0..=last).rev().take(RECENT_LINES).find(|index| has_word(log[*index], &["error"]));
-            log[fatal.or(error).unwrap_or(last)].to_owned()
-        }
+    // Of an exception and a fatal error, the later one has ended the program.
+    let text = if let Some(exception) = last_error(log)
+        && fatal.is_none_or(|fatal| fatal < exception.end)
+    {
+        log[exception].join(" ")
+    } else if let Some(fatal) = fatal {
+        log[fatal].to_owned()
+    } else {
+        let mut recent = log[..=last].iter().copied().rev().take(RECENT_LINES);
+        let error = recent.find(|line| has_word(line, &["error"]));
+        error.unwrap_or(log[last]).to_owned()
     };
     Some(printable(&beginning(text.trim(), LAST_OUTPUT_CHARACTERS)))
 }
 
 /// Returns whether a line has one of these words. Those in paths and calls, as in stack frames, do not count.
 fn has_word(line: &str, words: &[&str]) -> bool {
+    if is_indented(line) {
+        return false;
+    }
     let mut parts = line.split(|c: char| !c.is_alphanumeric() && !"/._(".contains(c));
-    !line.starts_with([' ', '\t']) && parts.any(|part| words.iter().any(|word| part.eq_ignore_ascii_case(word)))
+    parts.any(|part| words.iter().any(|word| part.eq_ignore_ascii_case(word)))
 }
 
 /// Escapes what would move the cursor of a terminal.
 fn printable(text: &str) -> String {
-    text.chars().map(|c| if is_printable(c) { c.to_string() } else { c.escape_default().collect() }).collect()
+    let mut escaped = String::new();
+    for character in text.chars() {
+        if is_printable(character) {
+            escaped.push(character);
+        } else {
+            escaped.extend(character.escape_default());
+        }
+    }
+    escaped
 }
 
 /// Returns the last line that names an error. If it ends with a colon, as panics of Rust do, the next line belongs to
@@ -68,27 +84,37 @@ fn printable(text: &str) -> String {
 #[must_use]
 pub fn last_error(log: &[&str]) -> Option<Range<usize>> {
     let index = log.iter().rposition(|line| names_error(line))?;
-    let has_rest = log[index].ends_with(':') && index + 1 < log.len();
-    Some(index..index + 1 + usize::from(has_rest))
+    let continues = log[index].ends_with(':') && index + 1 < log.len();
+    let lines = if continues { 2 } else { 1 };
+    Some(index..index + lines)
 }
 
 /// Returns the lines of the error whose stack trace fills a log from the line `first_shown` to its end, if there is one.
 #[must_use]
 pub fn error_above_stack(log: &[&str], first_shown: usize) -> Option<Range<usize>> {
-    let error = last_error(log).filter(|lines| lines.end <= first_shown)?;
+    let error = last_error(log)?;
+    if error.end > first_shown {
+        return None;
+    }
     // Go indents only every second line, and has a few lines between goroutines.
-    let has_frame = |lines: &[&str]| lines.iter().any(|line| line.starts_with([' ', '\t']));
-    log[error.end..].windows(MAX_LINES_BETWEEN_FRAMES + 1).all(has_frame).then_some(error)
+    for window in log[error.end..].windows(MAX_LINES_BETWEEN_FRAMES + 1) {
+        let has_frame = window.iter().any(|line| is_indented(line));
+        if !has_frame {
+            return None;
+        }
+    }
+    Some(error)
 }
 
 fn names_error(line: &str) -> bool {
-    let is_name = |word: &str| is_exception_class(word.trim_end_matches([':', ')']));
     // A stack frame of JavaScript or Java may contain the name of an error, and does not explain it.
-    let is_frame = line.starts_with("at ");
-    !is_frame
-        && (ERROR_PREFIXES.iter().any(|prefix| line.starts_with(prefix))
-            || line.contains(" panicked at ")
-            || line.split(' ').any(is_name))
+    if line.starts_with("at ") {
+        return false;
+    }
+    if ERROR_PREFIXES.iter().any(|prefix| line.starts_with(prefix)) || line.contains(" panicked at ") {
+        return true;
+    }
+    line.split(' ').any(|word| is_exception_class(word.trim_end_matches([':', ')'])))
 }
 
 #[cfg(test)]

@@ -26,7 +26,7 @@ const MAX_LINE_CHARACTERS: usize = 240;
 /// A report about one bug.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SanitizerReport {
-    /// The tool, the bug and its place: `ThreadSanitizer: data race raft.c:12 in reset_term`.
+    /// The tool, the bug and its location: `ThreadSanitizer: data race raft.c:12 in reset_term`.
     pub summary: String,
     /// The first lines, with the top of each stack.
     pub head: Vec<String>,
@@ -44,10 +44,12 @@ pub fn sanitizer_reports(output: &[u8]) -> impl Iterator<Item = SanitizerReport>
 pub fn scan_for_sanitizer_reports(log: &Path, mut offset: u64, found: &mut dyn FnMut(SanitizerReport)) -> u64 {
     let length = log.metadata().map_or(0, |file| file.len());
     while offset < length {
+        // Chunks overlap, so that a report which starts near the end of one is read in full.
         let part = offset..length.min(offset + (CHUNK_BYTES + MAX_REPORT_BYTES) as u64);
         let Ok(bytes) = File::open(log).and_then(|file| read_part(&file, part)) else { break };
         let end = match memrchr(b'\n', &bytes[..bytes.len().min(CHUNK_BYTES)]) {
             Some(last) => last + 1,
+            // The chunk is all one line. Half of it is searched again, because a marker may straddle its end.
             None if bytes.len() > CHUNK_BYTES => CHUNK_BYTES / 2,
             None => break,
         };
@@ -70,42 +72,61 @@ pub fn is_shadow_legend(line: &str) -> bool {
 /// Returns the reports that start before `end`.
 fn reports_before(output: &[u8], end: usize) -> impl Iterator<Item = SanitizerReport> {
     let mut starts = BTreeSet::new();
-    for sign in [SANITIZER, UNDEFINED_BEHAVIOR, GO_RACE] {
-        for index in memmem::find_iter(&output[..end], sign) {
+    for marker in [SANITIZER, UNDEFINED_BEHAVIOR, GO_RACE] {
+        for index in memmem::find_iter(&output[..end], marker) {
             // A report may follow a long line that the program has not finished.
             let earliest = index.saturating_sub(MAX_LINE_CHARACTERS);
-            starts.insert(earliest + memrchr(b'\n', &output[earliest..index]).map_or(0, |last| last + 1));
+            let line_start = match memrchr(b'\n', &output[earliest..index]) {
+                Some(newline) => earliest + newline + 1,
+                None => earliest,
+            };
+            starts.insert(line_start);
         }
     }
-    starts.into_iter().filter_map(|start| parse(&output[start..output.len().min(start + MAX_REPORT_BYTES)]))
+    starts.into_iter().filter_map(|start| {
+        let end = output.len().min(start + MAX_REPORT_BYTES);
+        parse(&output[start..end])
+    })
 }
 
 /// Parses the report that starts in the first line, if one does.
 fn parse(text: &[u8]) -> Option<SanitizerReport> {
-    let mut rest = text.split(|byte| *byte == b'\n').map(plain);
+    let mut rest = text.split(|byte| *byte == b'\n').map(strip_colors);
     let first = rest.next()?;
     let mut summary = title(&first)?;
+    // UBSan prints one line and perhaps a stack, without a line that ends the report.
     let has_only_stack = first.contains(UNDEFINED_BEHAVIOR);
     let mut body = Vec::new();
     for line in rest {
-        if line.ends_with("==========") || title(&line).is_some() || has_only_stack && !is_in_stack(&line) {
+        let is_separator = line.ends_with("==========");
+        let starts_next_report = title(&line).is_some();
+        let is_past_stack = has_only_stack && !is_in_stack(&line);
+        if is_separator || starts_next_report || is_past_stack {
             break;
         }
-        if let Some((_, own)) = line.split_once("SUMMARY: ") {
-            own.clone_into(&mut summary);
+        if let Some((_, tool_summary)) = line.split_once("SUMMARY: ") {
+            tool_summary.clone_into(&mut summary);
             break;
         }
         body.push(line);
     }
-    if first.ends_with(GO_RACE) {
-        summary += &go_place(&body).unwrap_or_default();
+    if first.ends_with(GO_RACE)
+        && let Some(location) = go_location(&body)
+    {
+        summary += &location;
     }
-    let pid = first.split_once("==ERROR: ").and_then(|(before, _)| before.rsplit("==").next());
     Some(SanitizerReport {
         summary: beginning(&summary, MAX_LINE_CHARACTERS),
         head: head(&first, &body),
-        abort_line: pid.map(|pid| format!("=={pid}==ABORTING")),
+        abort_line: abort_line(&first),
     })
+}
+
+/// Returns `==PID==ABORTING` for a report that begins with `==PID==ERROR: `.
+fn abort_line(first_line: &str) -> Option<String> {
+    let (before, _) = first_line.split_once("==ERROR: ")?;
+    let pid = before.rsplit("==").next()?;
+    Some(format!("=={pid}==ABORTING"))
 }
 
 /// Returns the tool and the bug, if this is the first line of a report.
@@ -114,31 +135,50 @@ fn title(line: &str) -> Option<String> {
         return Some("Go race detector: data race".to_owned());
     }
     if let Some((before, bug)) = line.split_once(UNDEFINED_BEHAVIOR) {
-        let place = before.strip_suffix(':')?.rsplit(' ').next()?;
-        return is_source_place(place).then(|| format!("UndefinedBehaviorSanitizer: {place}: {bug}"));
+        let location = before.strip_suffix(':')?.rsplit(' ').next()?;
+        if !is_source_location(location) {
+            return None;
+        }
+        return Some(format!("UndefinedBehaviorSanitizer: {location}: {bug}"));
     }
     let (before, bug) = line.split_once(SANITIZER)?;
     let (level, tool) = before.rsplit_once(": ")?;
     let is_tool = ["Address", "HWAddress", "Leak", "Memory", "Thread", "UndefinedBehavior"].contains(&tool);
-    (is_tool && (level.ends_with("ERROR") || level.ends_with("WARNING"))).then(|| format!("{tool}{SANITIZER}{bug}"))
+    let is_problem = level.ends_with("ERROR") || level.ends_with("WARNING");
+    if !is_tool || !is_problem {
+        return None;
+    }
+    Some(format!("{tool}{SANITIZER}{bug}"))
 }
 
 /// Recognizes `raft.c:11:28`. Go has runtime errors too, and logs them after a time or an address.
-fn is_source_place(place: &str) -> bool {
-    let [column, line, file] = place.rsplitn(3, ':').collect::<Vec<_>>()[..] else { return place == "<unknown>" };
+fn is_source_location(location: &str) -> bool {
+    if location == "<unknown>" {
+        return true;
+    }
+    let Some((rest, column)) = location.rsplit_once(':') else { return false };
+    let Some((file, line)) = rest.rsplit_once(':') else { return false };
     column.parse::<u32>().is_ok() && line.parse::<u32>().is_ok() && file.ends_with(char::is_alphabetic)
 }
 
 /// Returns the first frame outside of Go's runtime, in the form of a sanitizer's summary.
-fn go_place(body: &[String]) -> Option<String> {
-    body.windows(2).find_map(|frame| {
-        let function = frame[0].trim().strip_suffix("()").filter(|name| !name.starts_with("runtime."))?;
-        Some(format!(" {} in {function}", frame[1].trim().split(" +0x").next()?))
-    })
+fn go_location(body: &[String]) -> Option<String> {
+    // A frame has two lines: `main.put()`, and `kv.go:8 +0x29`.
+    for frame in body.windows(2) {
+        if let Some(function) = frame[0].trim().strip_suffix("()")
+            && !function.starts_with("runtime.")
+        {
+            let location = frame[1].trim().split(" +0x").next()?;
+            return Some(format!(" {location} in {function}"));
+        }
+    }
+    None
 }
 
+/// Returns the first lines of a report, with each stack cut to [`MAX_STACK_LINES`].
 fn head(first: &str, body: &[String]) -> Vec<String> {
-    let (mut lines, mut depth) = (vec![first], 0);
+    let mut lines = vec![first];
+    let mut depth = 0;
     for line in body.iter().filter(|line| !line.is_empty()) {
         depth = if is_in_stack(line) { depth + 1 } else { 0 };
         if depth <= MAX_STACK_LINES {
@@ -151,15 +191,20 @@ fn head(first: &str, body: &[String]) -> Vec<String> {
 }
 
 fn is_in_stack(line: &str) -> bool {
-    line.starts_with("    ") || line.starts_with("  ") && line.ends_with("()")
+    let is_go_function = line.starts_with("  ") && line.ends_with("()");
+    is_go_function || line.starts_with("    ")
 }
 
 /// Removes control characters, and the colors that sanitizers use on a terminal.
-fn plain(line: &[u8]) -> String {
+fn strip_colors(line: &[u8]) -> String {
     let mut parts = line.split(|byte| *byte == 0x1b);
     let mut text = parts.next().unwrap_or_default().to_vec();
     for part in parts {
-        text.extend(&part[memchr(b'm', part).map_or(0, |end| end + 1)..]);
+        // A color sequence runs from ESC to the next `m`.
+        match memchr(b'm', part) {
+            Some(end) => text.extend(&part[end + 1..]),
+            None => text.extend(part),
+        }
     }
     String::from_utf8_lossy(&text).trim_end().replace(char::is_control, " ")
 }
@@ -187,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn similar_lines_are_no_reports() {
+    fn similar_lines_are_not_reports() {
         let log = "panic: runtime error: nil\nhttp: panic serving 10.0.0.1:80: runtime error: nil\n\
                    12:00:01: runtime error: nil\nWARNING: HtmlSanitizer: bad tag\nThreadSanitizer: reported 1 warnings";
         assert_eq!(summaries(log), [""; 0]);

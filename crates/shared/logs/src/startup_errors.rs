@@ -65,8 +65,8 @@ fn is_fatal_error(line: &str) -> bool {
 /// Returns the text after `SCRIPT: 3: ` of dash, or after `SCRIPT: line 3: ` of bash.
 fn message_of_shell(line: &str) -> Option<&str> {
     let (script, rest) = line.split_once(": ")?;
-    let (place, message) = rest.split_once(": ")?;
-    let number = place.strip_prefix("line ").unwrap_or(place);
+    let (location, message) = rest.split_once(": ")?;
+    let number = location.strip_prefix("line ").unwrap_or(location);
     let is_from_shell = !script.contains(' ') && number.parse::<u32>().is_ok();
     is_from_shell.then_some(message)
 }
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_of_a_script_that_runs_is_not() {
+    fn runtime_failure_is_not_a_startup_error() {
         for output in [
             "",
             "cat: /data/state: No such file or directory\n",

@@ -7,7 +7,7 @@ use std::fs::File;
 use std::io::Read as _;
 use std::path::Path;
 
-use splitbrain_core::base::text::beginning;
+use splitbrain_core::base::text::{beginning, is_digits};
 
 /// The most bytes at the beginning of a file that are searched.
 const SEARCHED_BYTES: u64 = 8 << 20;
@@ -18,7 +18,7 @@ const MAX_MESSAGE_LINES: usize = 12;
 /// The most characters of an exception's name and message that are kept.
 const MAX_CHARACTERS: usize = 200;
 /// Parts of the paths of standard libraries and installed packages.
-const LIBRARY_FOLDERS: [&str; 9] = [
+const LIBRARY_DIRECTORIES: [&str; 9] = [
     "/lib/python",
     "/lib64/python",
     "/lib/pypy",
@@ -44,43 +44,54 @@ pub fn exception_in_file(log: &Path) -> Option<String> {
 
 /// Returns the first exception in `log`, as in `KeyError: 'offsets' (kafka.py:19)`.
 ///
-/// The place is the innermost frame outside of libraries. It is left out if there is no such frame.
+/// The location is the innermost frame outside of libraries. It is left out if there is no such frame.
 pub fn exception_in(log: &str) -> Option<String> {
     let lines: Vec<&str> = log.lines().map(without_margin).collect();
-    (0..lines.len()).find_map(|start| {
-        let report = &lines[start..lines.len().min(start + MAX_REPORT_LINES)];
-        let Exception { what, place } = python(report)
-            .or_else(|| go(report))
-            .or_else(|| rust(report))
-            .or_else(|| ruby(report))
-            .or_else(|| java_or_javascript(&lines[..start], report))?;
-        let what = beginning(&what, MAX_CHARACTERS);
-        Some(place.map_or_else(|| what.clone(), |place| format!("{what} ({place})")))
-    })
+    let exception = (0..lines.len()).find_map(|start| exception_at(&lines, start))?;
+    let message = beginning(&exception.summary, MAX_CHARACTERS);
+    match exception.location {
+        Some(location) => Some(format!("{message} ({location})")),
+        None => Some(message),
+    }
+}
+
+/// Tries the parser of each language on the report that may begin in the line `start`.
+fn exception_at(lines: &[&str], start: usize) -> Option<Exception> {
+    let end = lines.len().min(start + MAX_REPORT_LINES);
+    let report = &lines[start..end];
+    python(report)
+        .or_else(|| go(report))
+        .or_else(|| rust(report))
+        .or_else(|| ruby(report))
+        .or_else(|| java_or_javascript(&lines[..start], report))
 }
 
 /// Returns the innermost frame outside of libraries in a dump of stacks, as in `loop.py:12 in handle`.
 ///
-/// Reads what Python prints for the current thread at a fatal error, and what Go prints for its goroutines.
+/// Parses Python's dump of the current thread at a fatal error, and Go's dump of its goroutines.
 pub fn running_frame_in(dump: &str) -> Option<String> {
     let lines: Vec<&str> = dump.lines().collect();
     if let Some(start) = lines.iter().position(|line| line.starts_with("Current thread ")) {
         let mut frames = lines[start + 1..].iter().take_while(|line| is_indented(line));
-        return frames.find_map(|line| Some(format!("{} in {}", python_place(line)?, line.rsplit_once(" in ")?.1)));
+        return frames.find_map(|line| {
+            let location = python_location(line)?;
+            let (_, function) = line.rsplit_once(" in ")?;
+            Some(format!("{location} in {function}"))
+        });
     }
     let is_running = |line: &&str| line.starts_with("goroutine ") && line.contains("[running");
     let start = lines.iter().position(is_running)?;
     let length = lines[start..].iter().take_while(|line| !line.is_empty()).count();
-    let (place, function) = go_frame(&lines[start..start + length])?;
+    let (location, function) = go_frame(&lines[start..start + length])?;
     // The compiler gives the jump of a loop without statements line 1.
-    Some(format!("{} in {function}", place.strip_suffix(":1").unwrap_or(&place)))
+    Some(format!("{} in {function}", location.strip_suffix(":1").unwrap_or(&location)))
 }
 
 struct Exception {
     /// The name and the first line of the message.
-    what: String,
+    summary: String,
     /// The file without its directory, and the line.
-    place: Option<String>,
+    location: Option<String>,
 }
 
 /// Removes the bar that Python draws before the lines of an exception group.
@@ -88,34 +99,36 @@ fn without_margin(line: &str) -> &str {
     if is_indented(line) { line.trim_start().strip_prefix("| ").unwrap_or(line) } else { line }
 }
 
-fn is_indented(line: &str) -> bool {
+pub(crate) fn is_indented(line: &str) -> bool {
     line.starts_with([' ', '\t'])
 }
 
-/// Formats a place, unless it is in a library or `line` is not a number.
-fn own_place(path: &str, line: &str) -> Option<String> {
-    let is_library = LIBRARY_FOLDERS.iter().any(|folder| path.contains(folder))
+/// Formats a location, unless it is in a library or `line` is not a number.
+fn user_location(path: &str, line: &str) -> Option<String> {
+    let is_library = LIBRARY_DIRECTORIES.iter().any(|directory| path.contains(directory))
         || LIBRARY_PREFIXES.iter().any(|prefix| path.starts_with(prefix));
+    if is_library || !is_digits(line) {
+        return None;
+    }
     let file = path.rsplit('/').next()?;
-    (!is_library && is_number(line)).then(|| format!("{file}:{line}"))
-}
-
-fn is_number(text: &str) -> bool {
-    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+    Some(format!("{file}:{line}"))
 }
 
 /// Reads `PATH:LINE` or `PATH:LINE:COLUMN`.
-fn place_with_colons(text: &str) -> Option<String> {
+fn parse_location(text: &str) -> Option<String> {
     let (rest, last) = text.rsplit_once(':')?;
-    let (path, line) = rest.rsplit_once(':').filter(|(_, line)| is_number(line)).unwrap_or((rest, last));
-    own_place(path, line)
+    match rest.rsplit_once(':') {
+        Some((path, line)) if is_digits(line) => user_location(path, line),
+        _ => user_location(rest, last),
+    }
 }
 
 /// Returns the name of the exception if `line` has the form `Name` or `package.Name: message`.
 fn exception_name(line: &str) -> Option<&str> {
     let name = line.split(':').next()?;
     let is_identifier = name.chars().all(|c| c.is_alphanumeric() || "_.$<>".contains(c));
-    (is_identifier && (name.contains('.') || name.starts_with(char::is_uppercase))).then_some(name)
+    let looks_like_class = name.contains('.') || name.starts_with(char::is_uppercase);
+    if is_identifier && looks_like_class { Some(name) } else { None }
 }
 
 /// Returns whether a word follows the convention for names of exceptions, as `SyntaxError` does.
@@ -123,6 +136,7 @@ pub(crate) fn is_exception_class(word: &str) -> bool {
     word.ends_with("Error") || word.ends_with("Exception")
 }
 
+/// Parses a traceback: a header, indented frames with the innermost last, and then `Name: message`.
 fn python(report: &[&str]) -> Option<Exception> {
     let has_header = report[0].ends_with("Traceback (most recent call last):");
     if !has_header && !report[0].starts_with("  File \"") {
@@ -130,71 +144,92 @@ fn python(report: &[&str]) -> Option<Exception> {
     }
     let end = 1 + report[1..].iter().position(|line| !is_indented(line) && !line.is_empty())?;
     let name = exception_name(report[end])?;
-    // Only syntax errors come without a header. The members of a group follow it, and explain more.
-    if !(has_header || name.ends_with("Error")) || name.ends_with("ExceptionGroup") {
+    // Only syntax errors come without a header.
+    if !has_header && !name.ends_with("Error") {
         return None;
     }
-    let place = report[..end].iter().rev().find_map(|line| python_place(line));
-    Some(Exception { what: report[end].trim_end().to_owned(), place })
+    // The members of a group follow it, and explain more.
+    if name.ends_with("ExceptionGroup") {
+        return None;
+    }
+    let location = report[..end].iter().rev().find_map(|line| python_location(line));
+    Some(Exception { summary: report[end].trim_end().to_owned(), location })
 }
 
-fn python_place(frame: &str) -> Option<String> {
+/// Parses `File "PATH", line N`.
+fn python_location(frame: &str) -> Option<String> {
     let (path, rest) = frame.trim_start().strip_prefix("File \"")?.split_once("\", line ")?;
-    own_place(path, rest.split([',', ' ']).next()?)
+    user_location(path, rest.split([',', ' ']).next()?)
 }
 
+/// Parses `panic: MESSAGE` or `fatal error: MESSAGE`, if the stack of a goroutine follows.
 fn go(report: &[&str]) -> Option<Exception> {
     if !report[0].starts_with("panic: ") && !report[0].starts_with("fatal error: ") {
         return None;
     }
-    let stack = &report[report.iter().position(|line| line.starts_with("goroutine "))?..];
-    Some(Exception { what: report[0].to_owned(), place: go_frame(stack).map(|(place, _)| place) })
+    let stack_start = report.iter().position(|line| line.starts_with("goroutine "))?;
+    let location = go_frame(&report[stack_start..]).map(|(location, _function)| location);
+    Some(Exception { summary: report[0].to_owned(), location })
 }
 
-/// Returns the place and the function of the first frame outside of libraries. A frame has two lines.
+/// Returns the location and the function of the first frame outside of libraries. A frame has two lines.
 fn go_frame<'a>(stack: &[&'a str]) -> Option<(String, &'a str)> {
     stack.windows(2).find_map(|frame| {
-        let function = frame[0].rsplit_once('(')?.0;
+        let (function, _arguments) = frame[0].rsplit_once('(')?;
+        // The offset of the instruction and the frame pointer are both optional.
         let path = frame[1].strip_prefix('\t')?.split(" +0x").next()?.split(" fp=").next()?;
         // Go may be installed anywhere, but its own packages are always in `src`, under their import paths.
         let package = function.split('.').next()?;
         let is_standard = package != "main" && path.contains(&format!("/src/{package}/"));
-        if is_standard { None } else { Some((place_with_colons(path)?, function)) }
+        if is_standard { None } else { Some((parse_location(path)?, function)) }
     })
 }
 
+/// Parses `thread 'NAME' panicked at PATH:LINE:COLUMN:`, with the message in the next line.
 fn rust(report: &[&str]) -> Option<Exception> {
-    let rest = report[0].strip_prefix("thread '")?.split_once(" panicked at ")?.1;
+    let (_thread, rest) = report[0].strip_prefix("thread '")?.split_once(" panicked at ")?;
     // Before Rust 1.73 the message came first, in quotes.
     let (message, path) = match rest.strip_prefix('\'').and_then(|rest| rest.rsplit_once("', ")) {
         Some(both) => both,
         None => (report.get(1).copied().unwrap_or_default(), rest.trim_end_matches(':')),
     };
-    let in_backtrace = || report.iter().find_map(|line| place_with_colons(frame_after_at(line)?));
-    Some(Exception { what: format!("panic: {message}"), place: place_with_colons(path).or_else(in_backtrace) })
+    // If a library has panicked, only the backtrace shows the user's code.
+    let in_backtrace = || report.iter().find_map(|line| parse_location(frame_after_at(line)?));
+    Some(Exception { summary: format!("panic: {message}"), location: parse_location(path).or_else(in_backtrace) })
 }
 
+/// Parses `PATH:LINE:in 'METHOD': MESSAGE (Name)`, and the `from` lines after it.
 fn ruby(report: &[&str]) -> Option<Exception> {
     if is_indented(report[0]) {
         return None;
     }
     let (path, rest) = report[0].split_once(":in ")?;
-    let (message, name) = rest.split_once("': ")?.1.strip_suffix(')')?.rsplit_once(" (")?;
+    let (_method, rest) = rest.split_once("': ")?;
+    let (message, name) = rest.strip_suffix(')')?.rsplit_once(" (")?;
+    // Other text in parentheses means that the line is not an exception.
     exception_name(name)?;
-    let callers = report[1..].iter().filter_map(|line| Some(line.strip_prefix("\tfrom ")?.split_once(":in ")?.0));
-    let place = std::iter::once(path).chain(callers).find_map(place_with_colons);
-    Some(Exception { what: format!("{name}: {message}"), place })
+    let callers = report[1..].iter().filter_map(|line| {
+        let (path, _method) = line.strip_prefix("\tfrom ")?.split_once(":in ")?;
+        Some(path)
+    });
+    let location = std::iter::once(path).chain(callers).find_map(parse_location);
+    Some(Exception { summary: format!("{name}: {message}"), location })
 }
 
 /// Reads a report whose first frame is the first line of `frames`. The exception is among the last lines of `before`.
 fn java_or_javascript(before: &[&str], frames: &[&str]) -> Option<Exception> {
     frame_after_at(frames[0])?;
-    let head = || before.iter().rev().take(MAX_MESSAGE_LINES).take_while(|line| frame_after_at(line).is_none());
-    let what = head().find_map(|line| thrown(line))?;
-    let in_frames = frames.iter().map_while(|line| frame_after_at(line)).find_map(place_of_frame);
-    // Node.js prints the place of a syntax error above it, and only its own frames below.
-    let above = || head().filter(|line| line.starts_with('/') || line.starts_with("file:"));
-    Some(Exception { what, place: in_frames.or_else(|| above().find_map(|line| place_with_colons(line))) })
+    // The lines above the frames, nearest first, up to the stack of an earlier exception.
+    let heading =
+        before.iter().copied().rev().take(MAX_MESSAGE_LINES).take_while(|line| frame_after_at(line).is_none());
+    let summary = heading.clone().find_map(exception_summary)?;
+    let mut location = frames.iter().map_while(|line| frame_after_at(line)).find_map(frame_location);
+    if location.is_none() {
+        // Node.js prints the location of a syntax error above it, and only its own frames below.
+        let mut paths = heading.filter(|line| line.starts_with('/') || line.starts_with("file:"));
+        location = paths.find_map(parse_location);
+    }
+    Some(Exception { summary, location })
 }
 
 fn frame_after_at(line: &str) -> Option<&str> {
@@ -202,25 +237,32 @@ fn frame_after_at(line: &str) -> Option<&str> {
 }
 
 /// Returns `line` from the name of an exception on, without the package of that name.
-fn thrown(line: &str) -> Option<String> {
-    let line =
-        line.strip_prefix("Exception in thread \"").and_then(|rest| rest.split_once("\" ")).map_or(line, |x| x.1);
+fn exception_summary(mut line: &str) -> Option<String> {
+    if let Some(rest) = line.strip_prefix("Exception in thread \"")
+        && let Some((_thread, exception)) = rest.split_once("\" ")
+    {
+        line = exception;
+    }
     let is_name = |word: &&str| is_exception_class(word.trim_end_matches(':'));
     let Some(name) = line.split(' ').find(is_name) else {
-        // Bun calls a plain `Error` so. A class of the JVM can have any name.
-        return (line.starts_with("error: ") || exception_name(line)?.contains('.')).then(|| line.to_owned());
+        // Bun prints a plain `Error` as `error`. A class of the JVM can have any name, but has a package.
+        if line.starts_with("error: ") || exception_name(line)?.contains('.') {
+            return Some(line.to_owned());
+        }
+        return None;
     };
-    let start = line.find(name)? + name.rfind('.').map_or(0, |dot| dot + 1);
+    let package_length = name.rfind('.').map_or(0, |dot| dot + 1);
+    let start = line.find(name)? + package_length;
     Some(line[start..].trim_end().to_owned())
 }
 
-/// Reads `function (PLACE)`, `Class.method(PLACE)` or `PLACE`.
-fn place_of_frame(frame: &str) -> Option<String> {
+/// Reads `function (LOCATION)`, `Class.method(LOCATION)` or `LOCATION`.
+fn frame_location(frame: &str) -> Option<String> {
     let frame = frame.trim_end_matches(" {");
-    let Some((function, place)) = frame.strip_suffix(')').and_then(|frame| frame.rsplit_once('(')) else {
-        return place_with_colons(frame.trim_start_matches("async "));
+    let Some((function, location)) = frame.strip_suffix(')').and_then(|frame| frame.rsplit_once('(')) else {
+        return parse_location(frame.trim_start_matches("async "));
     };
-    if JVM_PACKAGES.iter().any(|package| function.starts_with(package)) { None } else { place_with_colons(place) }
+    if JVM_PACKAGES.iter().any(|package| function.starts_with(package)) { None } else { parse_location(location) }
 }
 
 #[cfg(test)]
@@ -279,14 +321,14 @@ mod tests {
     ];
 
     #[test]
-    fn the_first_exception_is_found_with_its_place_in_every_language() {
+    fn first_exception_is_located_in_every_language() {
         for (log, exception) in REPORTS {
             assert_eq!(exception_in(log).as_deref(), Some(exception), "{log}");
         }
     }
 
     #[test]
-    fn a_line_that_mentions_an_error_is_no_exception() {
+    fn mention_of_an_error_is_not_an_exception() {
         for log in [
             "",
             "Error: no leader\nretrying",

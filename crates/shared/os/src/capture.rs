@@ -30,21 +30,24 @@ pub struct Capture {
 
 impl Capture {
     /// Reads a stream to its end. A stream that cannot be read any more has ended.
-    pub fn of(mut stream: impl Read, bound: CaptureLimit) -> Self {
-        let (mut head, mut tail, mut lost) = (Vec::new(), VecDeque::new(), 0);
-        let mut piece = vec![0; READ_BYTES];
+    pub fn of(mut stream: impl Read, limit: CaptureLimit) -> Self {
+        let mut head = Vec::new();
+        let mut tail = VecDeque::new();
+        let mut lost = 0;
+        let mut buffer = vec![0; READ_BYTES];
         loop {
-            let length = match stream.read(&mut piece) {
+            let length = match stream.read(&mut buffer) {
                 Ok(0) => break,
                 Ok(length) => length,
                 Err(error) if error.kind() == ErrorKind::Interrupted => continue,
                 Err(_) => break,
             };
-            // The head is filled first. Of the rest only the last `bound.tail` bytes stay.
-            let (first, rest) = piece[..length].split_at(length.min(bound.head - head.len()));
+            // The head is filled first. Of the rest only the last `limit.tail` bytes stay.
+            let room_in_head = limit.head - head.len();
+            let (first, rest) = buffer[..length].split_at(length.min(room_in_head));
             head.extend_from_slice(first);
             tail.extend(rest);
-            let excess = tail.len().saturating_sub(bound.tail);
+            let excess = tail.len().saturating_sub(limit.tail);
             tail.drain(..excess);
             lost += excess as u64;
         }
@@ -54,8 +57,11 @@ impl Capture {
     /// Returns the whole stream, or `None` if its middle was left out.
     pub fn whole(self) -> Option<Vec<u8>> {
         let Self { mut head, tail, lost } = self;
+        if lost > 0 {
+            return None;
+        }
         head.extend(tail);
-        (lost == 0).then_some(head)
+        Some(head)
     }
 
     /// Returns the stream as text, with a line in place of the bytes that were left out.

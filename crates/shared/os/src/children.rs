@@ -42,8 +42,8 @@ pub enum ShutdownStage {
 }
 
 impl ChildProcesses {
-    /// Starts a process that ends with the runner's shutdown, and waits for its end. Returns the end, the standard
-    /// output and the standard error. `name` is for error messages.
+    /// Starts a process that ends with the runner's shutdown, and waits for it. Returns its exit status, standard
+    /// output and standard error. `name` is for error messages.
     ///
     /// # Errors
     /// The process cannot be started, or its output cannot be read.
@@ -61,7 +61,7 @@ impl ChildProcesses {
         }
         // The process is reaped only after it was removed from the list of processes that get signals. Once it is
         // reaped, another process may get its id.
-        let exited = await_end(&child);
+        let exited = wait_without_reaping(&child);
         self.lock().alive.remove(&process);
         let end =
             exited.and_then(|()| child.wait()).map_err(SystemError::while_trying(|| format!("wait for {name}")))?;
@@ -110,7 +110,7 @@ impl ShutdownStage {
     }
 }
 
-/// Returns the end of a run as a predicate, as in "the run exited with code 1".
+/// Describes an exit status, to complete a sentence such as "the run exited with code 1".
 #[must_use]
 pub fn end_in_words(end: ExitStatus) -> String {
     match end.signal() {
@@ -132,7 +132,7 @@ fn capture(child: &mut Child) -> io::Result<(Capture, Capture)> {
 }
 
 /// Waits until a child has exited, without reaping it.
-fn await_end(child: &Child) -> io::Result<()> {
+fn wait_without_reaping(child: &Child) -> io::Result<()> {
     let pid = rustix::process::Pid::from_child(child);
     retry_on_intr(|| waitid(WaitId::Pid(pid), WaitIdOptions::EXITED | WaitIdOptions::NOWAIT))?;
     Ok(())

@@ -4,6 +4,7 @@
 //! keeps the log out of their standard error: that is a node's log, or part of a report. Each line is one `write`.
 
 use std::env;
+use std::ffi::OsString;
 use std::fmt::Write as _;
 use std::fs::File;
 use std::io::{self, Write as _};
@@ -47,10 +48,10 @@ pub fn start() -> io::Result<()> {
     if env::var_os(INHERITED).is_some() {
         return inherit(None);
     }
-    let Some(filter) = env::var_os(FILTER).filter(|filter| !filter.is_empty()) else { return Ok(()) };
+    let Some(filter) = non_empty_variable(FILTER) else { return Ok(()) };
     let filter = filter.to_string_lossy().into_owned();
     let levels = parse_filter(&filter)?;
-    let file = match env::var_os(FILE).filter(|path| !path.is_empty()) {
+    let file = match non_empty_variable(FILE) {
         Some(path) => File::options()
             .create(true)
             .append(true)
@@ -60,6 +61,10 @@ pub fn start() -> io::Result<()> {
     };
     install(Logger { file, filter, levels, supervised: None });
     Ok(())
+}
+
+fn non_empty_variable(name: &str) -> Option<OsString> {
+    env::var_os(name).filter(|value| !value.is_empty())
 }
 
 /// Returns whether there is a log, and it goes to a terminal.
@@ -81,9 +86,7 @@ pub fn pass_to(helper: &mut Command) {
 /// The environment names a log that was not passed.
 pub fn inherit(node: Option<NodeName>) -> io::Result<()> {
     let Ok(text) = env::var(INHERITED) else { return Ok(()) };
-    let mut fields = text.splitn(3, ' ');
-    let mut number = || fields.next().and_then(|field| field.parse().ok());
-    let (Some(fd), Some(thread), Some(filter)) = (number(), number(), fields.next()) else {
+    let Some((fd, thread, filter)) = parse_inherited(&text) else {
         return Err(io::Error::other(format!("{INHERITED} is for internal use only")));
     };
     install(Logger {
@@ -95,6 +98,13 @@ pub fn inherit(node: Option<NodeName>) -> io::Result<()> {
     Ok(())
 }
 
+/// Splits the value of [`INHERITED`] into the fd, the tid and the filter.
+fn parse_inherited(text: &str) -> Option<(i32, i32, &str)> {
+    let (fd, rest) = text.split_once(' ')?;
+    let (thread, filter) = rest.split_once(' ')?;
+    Some((fd.parse().ok()?, thread.parse().ok()?, filter))
+}
+
 /// Sets the virtual time in a supervisor's lines.
 #[inline]
 pub fn set_node_time(now: Time) {
@@ -102,7 +112,8 @@ pub fn set_node_time(now: Time) {
 }
 
 fn install(logger: Logger) {
-    log::set_max_level(logger.levels.iter().map(|(_, level)| *level).fold(LevelFilter::Off, Ord::max));
+    let most_verbose = logger.levels.iter().map(|(_, level)| *level).max();
+    log::set_max_level(most_verbose.unwrap_or(LevelFilter::Off));
     log::set_logger(LOGGER.get_or_init(|| logger)).expect("a process starts its log once");
 }
 
@@ -111,6 +122,7 @@ fn parse_filter(filter: &str) -> io::Result<Levels> {
     let invalid = |what, word, known: &str| io::Error::other(format!("{FILTER}: unknown {what} `{word}`; use {known}"));
     let mut entries: Vec<_> =
         filter.split(',').map(str::trim).map(|entry| entry.split_once('=').unwrap_or(("", entry))).collect();
+    // A longer name is more specific. It is applied later, and so overrides the shorter ones.
     entries.sort_by_key(|(module, _)| module.len());
     let mut levels = log_target::ALL.map(|target| (target, LevelFilter::Off));
     for (module, level) in entries {

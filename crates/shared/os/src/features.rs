@@ -77,16 +77,19 @@ impl HostFeature {
     fn probe(self, master: &Path) -> Option<String> {
         if self == Self::ExecutableTmp {
             let directory = env::temp_dir();
-            return platform()
-                .is_noexec(&directory)
-                .then(|| format!("{} is mounted with `noexec`", directory.display()));
+            if !platform().is_noexec(&directory) {
+                return None;
+            }
+            return Some(format!("{} is mounted with `noexec`", directory.display()));
         }
         if !platform().is_linux() {
             return Some(NOT_LINUX.to_owned());
         }
         splitbrain_sys::leave_tracee_mode();
         let mut command = Command::new(master);
-        command.args(["node", "--parent", &std::process::id().to_string(), "probe", &(self as usize).to_string()]);
+        let own_pid = std::process::id().to_string();
+        let number = (self as usize).to_string();
+        command.args(["node", "--parent", &own_pid, "probe", &number]);
         // A signal from the terminal must not make a probe fail.
         let reason = match command.process_group(0).stderr(Stdio::null()).output() {
             Ok(output) if output.status.success() => return None,
@@ -164,6 +167,7 @@ impl HostFeature {
             Self::Breakpoints => "use a host that allows ptrace and has debug registers".to_owned(),
             Self::InstructionTraps => arch::TRAPS_REMEDY.to_owned(),
             Self::ExecutableTmp => "set TMPDIR to a directory that is not mounted with `noexec`".to_owned(),
+            // All remaining features need namespaces.
             _ if host.is_confined => "in a container, use `docker run --privileged`".to_owned(),
             _ if host.restricts_namespaces => sysctl(APPARMOR_RESTRICTION, 0),
             Self::NetworkDevices => {
@@ -193,7 +197,7 @@ fn use_linux() -> String {
         .to_owned()
 }
 
-/// What tells which remedy fits.
+/// The settings of the host that decide which remedy applies.
 #[derive(Clone, Copy, Debug, Default)]
 struct HostSettings {
     /// Whether a refusal most likely comes from a container.
@@ -204,17 +208,22 @@ struct HostSettings {
 
 impl HostSettings {
     fn read() -> Self {
-        let sysctl = |name: &str| {
-            let text = fs::read_to_string(Path::new("/proc/sys").join(name.replace('.', "/")));
-            text.ok().and_then(|text| text.trim().parse().ok()).unwrap_or(0)
-        };
+        // Seccomp mode 2 is a filter, which container runtimes install.
         let has_filter = fs::read_to_string("/proc/self/status").is_ok_and(|status| status.contains("Seccomp:\t2"));
         Self {
+            // Outside a container, root is hardly ever refused.
             is_confined: has_filter || geteuid().is_root(),
-            restricts_namespaces: sysctl(APPARMOR_RESTRICTION) == 1,
-            ptrace_scope: sysctl(PTRACE_SCOPE),
+            restricts_namespaces: read_sysctl(APPARMOR_RESTRICTION) == 1,
+            ptrace_scope: read_sysctl(PTRACE_SCOPE),
         }
     }
+}
+
+/// Reads a kernel setting. One that cannot be read counts as 0, since a kernel without it has no such restriction.
+fn read_sysctl(name: &str) -> u8 {
+    let path = Path::new("/proc/sys").join(name.replace('.', "/"));
+    let Ok(text) = fs::read_to_string(path) else { return 0 };
+    text.trim().parse().unwrap_or(0)
 }
 
 #[cfg(test)]

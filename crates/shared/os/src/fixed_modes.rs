@@ -37,7 +37,11 @@ pub fn create_dir_all(path: &Path) -> io::Result<()> {
 pub fn append(path: &Path) -> io::Result<File> {
     match File::options().append(true).create_new(true).open(path) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => File::options().append(true).open(path),
-        created => created.inspect(|_| reset_file(path)),
+        Err(error) => Err(error),
+        Ok(file) => {
+            reset_file(path);
+            Ok(file)
+        }
     }
 }
 
@@ -46,15 +50,17 @@ pub fn append(path: &Path) -> io::Result<File> {
 /// # Errors
 /// The file cannot be written.
 pub fn write(path: &Path, text: &str) -> io::Result<()> {
-    fs::write(path, text).inspect(|()| reset_file(path))
+    fs::write(path, text)?;
+    reset_file(path);
+    Ok(())
 }
 
-/// Sets the mode of a directory.
+/// Sets the mode of a directory. An error is ignored, because some file systems have no modes.
 pub fn reset_directory(path: &Path) {
     let _ = fs::set_permissions(path, Permissions::from_mode(0o777 & !UMASK));
 }
 
-/// Sets the mode of a file.
+/// Sets the mode of a file. An error is ignored, because some file systems have no modes.
 pub fn reset_file(path: &Path) {
     let _ = fs::set_permissions(path, Permissions::from_mode(0o666 & !UMASK));
 }

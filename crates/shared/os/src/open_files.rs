@@ -11,7 +11,11 @@ const OPEN_MAX: u64 = 10_240;
 /// Raises the limit of this process.
 pub fn raise_limit() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    let current = maximum.or(current.map(|limit| limit.max(OPEN_MAX)));
+    // `None` stands for no limit.
+    let current = match maximum {
+        Some(hard) => Some(hard),
+        None => current.map(|soft| soft.max(OPEN_MAX)),
+    };
     // An error is ignored: the old limit may be enough, and otherwise the file that cannot be opened says so.
     let _ = setrlimit(Resource::Nofile, Rlimit { current, maximum });
 }
@@ -20,6 +24,7 @@ pub fn raise_limit() {
 /// limit, and some close every possible file when they start, or size a table by it.
 pub fn raise_limit_if_near() {
     let Some(limit) = getrlimit(Resource::Nofile).current else { return };
+    // Listing needs an fd itself, so an error may mean that the limit is reached.
     let has_room = fs::read_dir("/dev/fd").is_ok_and(|files| (files.count() as u64) < limit / 2);
     if !has_room {
         raise_limit();

@@ -40,7 +40,9 @@ impl<W: Write> Write for InPlaceOfProgress<W> {
         if std::mem::take(&mut *is_shown) {
             io::stderr().write_all(ERASE.as_bytes())?;
         }
-        self.0.write_all(bytes).map(|()| bytes.len())
+        // The lock is still held, so no thread draws progress in between.
+        self.0.write_all(bytes)?;
+        Ok(bytes.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {

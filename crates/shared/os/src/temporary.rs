@@ -60,6 +60,7 @@ impl TemporaryDirectory {
 
 impl Drop for TemporaryDirectory {
     fn drop(&mut self) {
+        // A destructor cannot return an error. Callers that need it use `close`.
         let _ = remove_tree(&self.0);
     }
 }
@@ -69,5 +70,8 @@ impl Drop for TemporaryDirectory {
 #[must_use]
 pub fn full_file_system(directory: &Path) -> Option<io::Error> {
     let written = tempfile::tempfile_in(directory).and_then(|mut file| file.write_all(&[0; PROBE_BYTES]));
-    written.err().filter(|error| matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded))
+    match written {
+        Err(error) if matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => Some(error),
+        Ok(()) | Err(_) => None,
+    }
 }

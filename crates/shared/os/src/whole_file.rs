@@ -29,7 +29,9 @@ const HEAD_BYTES: u64 = 300;
 /// If the file cannot be written.
 pub fn write_whole(path: &Path, text: &str) -> Result<(), SystemError> {
     let write = || match fs::metadata(path) {
-        Ok(found) if found.is_file() && !is_open_file(path) => replace(&fs::canonicalize(path)?, text, Some(&found)),
+        Ok(metadata) if metadata.is_file() && !is_open_file(path) => {
+            replace(&fs::canonicalize(path)?, text, Some(&metadata))
+        }
         Ok(_) => open_to_append(path)?.write_all(text.as_bytes()),
         // The path is a link to a file that does not exist yet. Writing through the link creates that file.
         Err(_) if fs::symlink_metadata(path).is_ok() => fs::write(path, text),
@@ -43,7 +45,7 @@ pub fn write_whole(path: &Path, text: &str) -> Result<(), SystemError> {
 /// # Errors
 /// If the directory cannot be made.
 pub fn make_folder_of(path: &Path) -> Result<(), SystemError> {
-    fs::create_dir_all(folder_of(path)).map_err(SystemError::while_trying(|| format!("write {}", path.display())))
+    fs::create_dir_all(directory_of(path)).map_err(SystemError::while_trying(|| format!("write {}", path.display())))
 }
 
 /// Checks that a file can be written atomically at this path. Nothing is left behind.
@@ -52,12 +54,12 @@ pub fn make_folder_of(path: &Path) -> Result<(), SystemError> {
 /// If the directory is absent or not writable, or the path is that of a directory.
 pub fn expect_writable(path: &Path) -> Result<(), SystemError> {
     let attempt = || match fs::metadata(path) {
-        Ok(found) if found.is_dir() => Err(io::ErrorKind::IsADirectory.into()),
-        Ok(found) if found.is_file() && !is_open_file(path) => partial_beside(&fs::canonicalize(path)?).map(drop),
+        Ok(metadata) if metadata.is_dir() => Err(io::ErrorKind::IsADirectory.into()),
+        Ok(metadata) if metadata.is_file() && !is_open_file(path) => create_partial(&fs::canonicalize(path)?).map(drop),
         // The path is a device or pipe, or a link to a file that does not exist yet.
         Ok(_) => Ok(()),
         Err(_) if fs::symlink_metadata(path).is_ok() => Ok(()),
-        Err(_) => partial_beside(path).map(drop),
+        Err(_) => create_partial(path).map(drop),
     };
     attempt().map_err(SystemError::while_trying(|| format!("write {}", path.display())))
 }
@@ -66,7 +68,7 @@ pub fn expect_writable(path: &Path) -> Result<(), SystemError> {
 /// which has `mark` among its first bytes.
 #[must_use]
 pub fn may_be_replaced(path: &Path, mark: &str) -> bool {
-    if !fs::metadata(path).is_ok_and(|found| found.is_file()) {
+    if !fs::metadata(path).is_ok_and(|metadata| metadata.is_file()) {
         return true;
     }
     let mut head = Vec::new();
@@ -76,32 +78,37 @@ pub fn may_be_replaced(path: &Path, mark: &str) -> bool {
 }
 
 /// Replaces the file at `path` atomically. The new file has the permissions of the old one.
-fn replace(path: &Path, text: &str, there: Option<&Metadata>) -> io::Result<()> {
-    let mut partial = partial_beside(path)?;
+fn replace(path: &Path, text: &str, old: Option<&Metadata>) -> io::Result<()> {
+    let mut partial = create_partial(path)?;
     partial.write_all(text.as_bytes())?;
-    if let Some(there) = there {
-        partial.as_file().set_permissions(there.permissions())?;
+    if let Some(old) = old {
+        partial.as_file().set_permissions(old.permissions())?;
     }
     // Without this order a crash could leave the new name with an incomplete file.
     // On macOS, `sync_all` flushes the whole drive, and fails on network shares.
     rustix::fs::fsync(partial.as_file())?;
     partial.persist(path).map_err(|error| error.error)?;
     // The rename is durable only when the directory is synced.
-    Ok(rustix::fs::fsync(File::open(folder_of(path))?)?)
+    let directory = File::open(directory_of(path))?;
+    Ok(rustix::fs::fsync(directory)?)
 }
 
 /// Creates a partial file in the directory of `path`. Only within one file system is a rename atomic.
-fn partial_beside(path: &Path) -> io::Result<NamedTempFile> {
+fn create_partial(path: &Path) -> io::Result<NamedTempFile> {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     tempfile::Builder::new()
         .prefix(&format!(".{name}."))
         .suffix(PARTIAL)
         .permissions(Permissions::from_mode(MODE))
-        .tempfile_in(folder_of(path))
+        .tempfile_in(directory_of(path))
 }
 
-fn folder_of(path: &Path) -> &Path {
-    path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
+fn directory_of(path: &Path) -> &Path {
+    match path.parent() {
+        // The parent of a bare file name is the empty path, which cannot be opened.
+        Some(parent) if !parent.as_os_str().is_empty() => parent,
+        Some(_) | None => Path::new("."),
+    }
 }
 
 /// Returns whether the path names a file that a process has open, such as `/dev/stdout`. Other text may be written
@@ -139,9 +146,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_link_leads_to_what_is_written_and_permissions_stay() {
-        let folder = tempfile::tempdir().unwrap();
-        let [file, link, absent] = ["file", "link", "absent"].map(|name| folder.path().join(name));
+    fn write_follows_symlink_and_keeps_permissions() {
+        let directory = tempfile::tempdir().unwrap();
+        let [file, link, absent] = ["file", "link", "absent"].map(|name| directory.path().join(name));
         fs::write(&file, "old").unwrap();
         fs::set_permissions(&file, Permissions::from_mode(0o751)).unwrap();
         symlink("file", &link).unwrap();
@@ -153,13 +160,13 @@ mod tests {
         write_whole(&link, "again").unwrap();
         assert_eq!(fs::read_to_string(&file).unwrap(), "again");
         write_whole(&absent, "first").unwrap();
-        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 3, "no partial file is left");
+        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 3, "no partial file is left");
     }
 
     #[test]
-    fn a_pipe_and_a_device_stay_what_they_are() {
-        let folder = tempfile::tempdir().unwrap();
-        let pipe = folder.path().join("pipe");
+    fn fifo_and_device_are_not_replaced() {
+        let directory = tempfile::tempdir().unwrap();
+        let pipe = directory.path().join("pipe");
         mkfifo(&pipe, Mode::S_IRWXU).unwrap();
         let nobody = write_whole(&pipe, "text").unwrap_err().to_string();
         assert!(nobody.ends_with("no process reads from this pipe"), "{nobody}");

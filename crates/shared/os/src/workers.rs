@@ -32,8 +32,10 @@ pub fn run<T: Sync, M: Send, R, E: From<SystemError>>(
                 started.map_err(SystemError::while_trying(|| "start a thread to run scripts".to_owned()))?;
             }
         }
+        // The receiver disconnects only when this sender is gone too.
         drop(sender);
         let result = collect(receiver);
+        // The scope waits for the workers, which must not begin items that nobody collects.
         next.store(items.len(), Ordering::Relaxed);
         result
     })

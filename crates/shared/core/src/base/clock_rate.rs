@@ -31,7 +31,7 @@ impl fmt::Display for ClockRate {
 /// The reason why a string is not the rate of a clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotAClockRate {
-    /// The text is no decimal number.
+    /// The text is not a decimal number.
     #[error("a rate must be a number without a unit, such as 2, 1.5 or 0.999")]
     Shape,
     /// The number has a fraction finer than a millionth.
@@ -56,8 +56,12 @@ impl FromStr for ClockRate {
             return Err(NotAClockRate::TooFine);
         }
         // With exactly `PLACES` decimal places, the digits count millionths.
-        let rate = format!("{whole}{places:0<PLACES$}").parse().ok().map(Self);
-        rate.filter(|rate| (Self::SLOWEST..=Self::FASTEST).contains(rate)).ok_or(NotAClockRate::OutOfBounds)
+        let millionths = format!("{whole}{places:0<PLACES$}");
+        let rate = Self(millionths.parse().map_err(|_| NotAClockRate::OutOfBounds)?);
+        if !(Self::SLOWEST..=Self::FASTEST).contains(&rate) {
+            return Err(NotAClockRate::OutOfBounds);
+        }
+        Ok(rate)
     }
 }
 
@@ -66,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_rate_and_its_text_are_one() {
+    fn rate_round_trips_through_text() {
         for (text, millionths) in [
             ("1", 1_000_000),
             ("1.5", 1_500_000),
@@ -80,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_rate_is_refused() {
+    fn invalid_rate_is_rejected() {
         for text in ["", "x", "x2", "-1", "+1", "1.", ".5", "1,5", "1e3", "150%", "1 ", "1.5.0", "٣"] {
             assert_eq!(text.parse::<ClockRate>(), Err(NotAClockRate::Shape), "{text}");
         }

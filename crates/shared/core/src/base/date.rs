@@ -9,6 +9,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 use crate::base::offset::Offset;
+use crate::base::text::is_digits;
 
 const SECONDS_PER_DAY: u64 = 86_400;
 const MICROSECONDS_PER_SECOND: i64 = 1_000_000;
@@ -57,11 +58,13 @@ impl NodeDate {
             Offset::Back(span) => self.offset.saturating_sub_unsigned(span.0),
         };
         let offset_of = |origin: u64| (origin.cast_signed() - self.start.0.cast_signed()) * MICROSECONDS_PER_SECOND;
-        Self { offset: offset.clamp(offset_of(*Self::ORIGINS.start()), offset_of(*Self::ORIGINS.end())), ..self }
+        let earliest = offset_of(*Self::ORIGINS.start());
+        let latest = offset_of(*Self::ORIGINS.end());
+        Self { offset: offset.clamp(earliest, latest), ..self }
     }
 }
 
-/// The reason why a string is no date.
+/// The reason why a string is not a date.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotADate {
     /// The text has neither of the two forms.
@@ -89,9 +92,9 @@ impl FromStr for Date {
             return Err(NotADate::OfHost);
         }
         let (day, time) = text.split_once('T').unwrap_or((text, "00:00:00Z"));
-        let [year, month, day] = fields(day, '-', [4, 2, 2]).ok_or(NotADate::Shape)?;
-        let time = time.strip_suffix('Z').and_then(|time| fields(time, ':', [2, 2, 2]));
-        let [hour, minute, second] = time.ok_or(NotADate::Shape)?;
+        let [year, month, day] = parse_fields(day, '-', [4, 2, 2]).ok_or(NotADate::Shape)?;
+        let time = time.strip_suffix('Z').ok_or(NotADate::Shape)?;
+        let [hour, minute, second] = parse_fields(time, ':', [2, 2, 2]).ok_or(NotADate::Shape)?;
         if !YEARS.contains(&year) {
             return Err(NotADate::Year);
         }
@@ -101,19 +104,28 @@ impl FromStr for Date {
         if hour > 23 || minute > 59 || second > 59 {
             return Err(NotADate::Time);
         }
-        Ok(Self((days_before(year, month) + day - 1) * SECONDS_PER_DAY + (hour * 60 + minute) * 60 + second))
+        let days = days_before(year, month) + day - 1;
+        let seconds_of_day = (hour * 60 + minute) * 60 + second;
+        Ok(Self(days * SECONDS_PER_DAY + seconds_of_day))
     }
 }
 
 /// Writes the canonical text, which has no time at midnight.
 impl fmt::Display for Date {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (days, seconds) = (self.0 / SECONDS_PER_DAY, self.0 % SECONDS_PER_DAY);
+        let days = self.0 / SECONDS_PER_DAY;
+        let seconds = self.0 % SECONDS_PER_DAY;
         // No year is shorter than 365 days, so the search starts at or after the right one.
-        let months = (1970..=1970 + days / 365).rev().flat_map(|year| (1..=12).rev().map(move |month| (year, month)));
-        let mut begun = months.filter(|(year, month)| days_before(*year, *month) <= days);
-        let (year, month) = begun.next().expect("no date is before 1970");
-        write!(formatter, "{year}-{month:02}-{:02}", days - days_before(year, month) + 1)?;
+        let mut year = 1970 + days / 365;
+        while days_before(year, 1) > days {
+            year -= 1;
+        }
+        let mut month = 12;
+        while days_before(year, month) > days {
+            month -= 1;
+        }
+        let day = days - days_before(year, month) + 1;
+        write!(formatter, "{year}-{month:02}-{day:02}")?;
         if seconds > 0 {
             write!(formatter, "T{:02}:{:02}:{:02}Z", seconds / 3_600, seconds / 60 % 60, seconds % 60)?;
         }
@@ -136,13 +148,20 @@ impl From<Date> for String {
 }
 
 /// Parses three numbers that have exactly these counts of digits.
-fn fields(text: &str, separator: char, widths: [usize; 3]) -> Option<[u64; 3]> {
+fn parse_fields(text: &str, separator: char, widths: [usize; 3]) -> Option<[u64; 3]> {
     let mut parts = text.split(separator);
-    let [first, second, third] = widths.map(|width| {
-        let digits = parts.next().filter(|part| part.len() == width && part.bytes().all(|byte| byte.is_ascii_digit()));
-        digits?.parse().ok()
-    });
-    parts.next().is_none().then_some([first?, second?, third?])
+    let mut numbers = [0; 3];
+    for (number, width) in numbers.iter_mut().zip(widths) {
+        let digits = parts.next()?;
+        if digits.len() != width || !is_digits(digits) {
+            return None;
+        }
+        *number = digits.parse().ok()?;
+    }
+    if parts.next().is_some() {
+        return None;
+    }
+    Some(numbers)
 }
 
 fn leap_years_through(year: u64) -> u64 {
@@ -160,7 +179,8 @@ fn days_in_month(year: u64, month: u64) -> u64 {
 /// Returns the days from the start of 1970 to the start of a month.
 fn days_before(year: u64, month: u64) -> u64 {
     let leap_days = leap_years_through(year - 1) - leap_years_through(1969);
-    (year - 1970) * 365 + leap_days + (1..month).map(|month| days_in_month(year, month)).sum::<u64>()
+    let days_of_year: u64 = (1..month).map(|month| days_in_month(year, month)).sum();
+    (year - 1970) * 365 + leap_days + days_of_year
 }
 
 #[cfg(test)]
@@ -170,7 +190,7 @@ mod tests {
 
     /// The numbers are those of `date -u -d TEXT +%s`.
     #[test]
-    fn a_date_and_its_text_are_one() {
+    fn date_round_trips_through_text() {
         for (text, seconds) in [
             ("1971-01-01", 31_536_000),
             ("2000-01-01", Date::default().0),
@@ -187,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_date_is_refused() {
+    fn invalid_date_is_rejected() {
         let shapes = ["", "2030", "2030-1-1", "+030-01-01", "2030-01-01-01", "2030-01-01T", "2030-01-01T12:00:00"];
         for (texts, reason) in [
             (&shapes[..], NotADate::Shape),

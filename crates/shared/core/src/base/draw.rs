@@ -1,7 +1,7 @@
 //! Random draws. Each draw is a hash of a key; there is no shared stream of random numbers.
 //!
 //! A draw is a pure function of the run's seed and of the names of what is drawn. So one more message on one link
-//! changes no draw on any other link, golden files stay valid, and a failing script can be shortened.
+//! changes no draw on any other link, golden files stay valid, and a failing script can be shrunk.
 //!
 //! Deliberately missing: any state, and floating point.
 
@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_same_key_draws_the_same() {
+    fn equal_keys_give_equal_values() {
         let draw = || Draw::of(1).named("jitter").numbered(3).below(1_000_000);
         assert_eq!(draw(), draw());
     }
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn a_span_is_drawn_with_both_ends() {
+    fn between_includes_both_bounds() {
         let drawn: std::collections::BTreeSet<_> =
             (0..200).map(|number| Draw::of(1).numbered(number).between(Span(3), Span(6))).collect();
         assert_eq!(drawn.into_iter().collect::<Vec<_>>(), [Span(3), Span(4), Span(5), Span(6)]);

@@ -11,6 +11,7 @@ use serde::de::{Deserialize, Deserializer, Error as _, Visitor};
 use serde::ser::{Serialize, Serializer};
 
 use crate::base::aliases::alias_of;
+use crate::base::text::is_digits;
 
 /// The kind of a node, which begins its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -71,8 +72,8 @@ pub struct NodeName {
 impl Ord for NodeName {
     fn cmp(&self, other: &Self) -> Ordering {
         // One comparison of integers instead of two: a simulation looks names up at each event.
-        let place = |name: &Self| (name.kind as u64) << 32 | u64::from(name.number);
-        place(self).cmp(&place(other))
+        let sort_key = |name: &Self| (name.kind as u64) << 32 | u64::from(name.number);
+        sort_key(self).cmp(&sort_key(other))
     }
 }
 
@@ -142,7 +143,7 @@ impl NodeName {
         self.kind.is_server()
     }
 
-    /// Returns the service's own name, such as `lin-kv`. `None` if the node is no service.
+    /// Returns the service's own name, such as `lin-kv`. `None` if the node is not a service.
     pub fn service(self) -> Option<&'static str> {
         if self.kind == NodeKind::Service { SERVICES.get(self.number as usize).copied() } else { None }
     }
@@ -157,11 +158,15 @@ impl fmt::Display for NodeName {
     }
 }
 
+/// Displays a name without looking up its alias.
 struct OwnName(NodeName);
 
 impl fmt::Display for OwnName {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.parts(&mut itoa::Buffer::new()).into_iter().try_for_each(|part| formatter.write_str(part))
+        let mut digits = itoa::Buffer::new();
+        let [prefix, number] = self.0.parts(&mut digits);
+        formatter.write_str(prefix)?;
+        formatter.write_str(number)
     }
 }
 
@@ -180,17 +185,23 @@ impl FromStr for NodeName {
             Some(b'c') => Some(NodeKind::Client),
             Some(_) | None => None,
         };
-        let numbered = kind.and_then(|kind| Some(Self { kind, number: parse_number(&text[1..])? }));
-        let service = || Self::services().find(|service| service.service() == Some(text));
-        numbered.or_else(service).ok_or_else(|| NotANodeName(text.to_owned()))
+        if let Some(kind) = kind
+            && let Some(number) = parse_number(&text[1..])
+        {
+            return Ok(Self { kind, number });
+        }
+        let service = Self::services().find(|service| service.service() == Some(text));
+        service.ok_or_else(|| NotANodeName(text.to_owned()))
     }
 }
 
 /// Parses a node's number: decimal, without sign, spaces or leading zeros, so that each node has exactly one name.
 pub fn parse_number(digits: &str) -> Option<u32> {
-    let canonical = digits == "0" || !digits.starts_with('0');
-    let decimal = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
-    if canonical && decimal { digits.parse().ok() } else { None }
+    let has_leading_zero = digits.len() > 1 && digits.starts_with('0');
+    if has_leading_zero || !is_digits(digits) {
+        return None;
+    }
+    digits.parse().ok()
 }
 
 /// Writes the name as text in JSON, and as kind and number in binary formats.
@@ -256,7 +267,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_and_its_text_are_one() {
+    fn name_round_trips_through_text_and_binary() {
         let service = "lin-tso".parse().unwrap();
         for name in
             [NodeName::server(0), NodeName::client(8021), NodeName::node(3), service, NodeName::server(u32::MAX)]
@@ -269,13 +280,13 @@ mod tests {
 
     /// Logs and connections held these bytes before there were other kinds of nodes.
     #[test]
-    fn servers_and_clients_have_the_bytes_that_they_always_had() {
+    fn binary_encoding_is_backward_compatible() {
         assert_eq!(postcard::to_stdvec(&NodeName::server(5)), postcard::to_stdvec(&(true, 5_u32)));
         assert_eq!(postcard::to_stdvec(&NodeName::client(5)), postcard::to_stdvec(&(false, 5_u32)));
     }
 
     #[test]
-    fn a_text_with_sign_blank_leading_zero_or_other_letter_is_no_name() {
+    fn malformed_name_is_rejected() {
         for text in ["", "s", "s+1", "s 1", "s01", "m1", "1", "s4294967296", "s1x", "é1"] {
             assert!(text.parse::<NodeName>().is_err(), "{text}");
         }

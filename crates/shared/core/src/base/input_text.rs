@@ -23,7 +23,7 @@ pub fn decode(bytes: Vec<u8>) -> Result<String, Vec<u8>> {
         [0xfe, 0xff, rest @ ..] => from_utf_16(rest, u16::from_be_bytes),
         _ => None,
     };
-    // UTF-16 that is not valid stays as it is: it is no valid UTF-8 either, and is refused below.
+    // UTF-16 that is not valid stays as it is: it is not valid UTF-8 either, and is refused below.
     let mut bytes = from_utf_16.map_or(bytes, String::into_bytes);
     if bytes.starts_with(UTF_8_MARK) {
         bytes.drain(..UTF_8_MARK.len());
@@ -38,9 +38,9 @@ pub fn decode(bytes: Vec<u8>) -> Result<String, Vec<u8>> {
 }
 
 /// The number of bytes at the beginning of a file that decide whether it is binary.
-const TELLING_BYTES: usize = 8 * 1024;
+const SNIFFED_BYTES: usize = 8 * 1024;
 /// The most control characters that valid UTF-8 may have by mistake and still count as text.
-const STRAY_BYTES: usize = 8;
+const MAX_STRAY_CONTROLS: usize = 8;
 
 /// Returns whether these are the bytes of a program, a picture or an archive.
 ///
@@ -52,21 +52,28 @@ pub fn is_binary(bytes: &[u8]) -> bool {
         // UTF-16 has a zero byte in every ASCII character, and is text all the same.
         return false;
     }
-    let beginning = &bytes[..bytes.len().min(TELLING_BYTES)];
+    let beginning = &bytes[..bytes.len().min(SNIFFED_BYTES)];
     // 0x1b begins the color codes of terminals, which saved output has.
-    let is_odd = |byte: &&u8| byte.is_ascii_control() && !byte.is_ascii_whitespace() && **byte != 0x1b;
-    let odd = beginning.iter().filter(is_odd).count();
+    let is_control = |byte: &&u8| byte.is_ascii_control() && !byte.is_ascii_whitespace() && **byte != 0x1b;
+    let controls = beginning.iter().filter(is_control).count();
     // `error_len` is `None` if the only error is that the last character is incomplete: the limit may have cut it in
     // two.
-    let is_utf_8 = std::str::from_utf8(beginning).map_or_else(|error| error.error_len().is_none(), |_| true);
-    odd > if is_utf_8 { STRAY_BYTES.max(beginning.len() / 10) } else { 0 }
+    let is_utf_8 = match std::str::from_utf8(beginning) {
+        Ok(_) => true,
+        Err(error) => error.error_len().is_none(),
+    };
+    let tolerated = if is_utf_8 { MAX_STRAY_CONTROLS.max(beginning.len() / 10) } else { 0 };
+    controls > tolerated
 }
 
 /// Decodes UTF-16 without its mark; `unit` sets the byte order. `None` if it is not valid.
 fn from_utf_16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Option<String> {
-    let (units, rest) = bytes.as_chunks();
-    let chars = char::decode_utf16(units.iter().map(|two| unit(*two)));
-    if rest.is_empty() { chars.collect::<Result<_, _>>().ok() } else { None }
+    let (units, odd_byte) = bytes.as_chunks();
+    if !odd_byte.is_empty() {
+        return None;
+    }
+    let chars = char::decode_utf16(units.iter().map(|pair| unit(*pair)));
+    chars.collect::<Result<_, _>>().ok()
 }
 
 /// Returns `bytes` without the byte-order mark that some editors write before text in UTF-8.
@@ -75,16 +82,15 @@ pub fn without_mark(bytes: &[u8]) -> &[u8] {
     bytes.strip_prefix(UTF_8_MARK).unwrap_or(bytes)
 }
 
-/// Returns the ASCII character that a look-alike stands for: a space or a quote, or `Some(None)` for an invisible
-/// character. `None` if the character is none of these, and stands for itself.
-fn typed_as(c: char) -> Option<Option<char>> {
+/// Returns the space or quote that a look-alike stands for, `None` for an invisible character, and any other unchanged.
+fn normalize(c: char) -> Option<char> {
     match c {
-        '\u{a0}' | '\u{1680}' | '\u{2000}'..='\u{200a}' | '\u{202f}' | '\u{205f}' | '\u{3000}' => Some(Some(' ')),
-        '\u{201c}'..='\u{201f}' | '\u{ab}' | '\u{bb}' => Some(Some('"')),
-        '\u{2018}'..='\u{201b}' => Some(Some('\'')),
-        '\u{ad}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' => Some(None),
-        '\u{2060}'..='\u{2069}' | BYTE_ORDER_MARK => Some(None),
-        _ => None,
+        '\u{a0}' | '\u{1680}' | '\u{2000}'..='\u{200a}' | '\u{202f}' | '\u{205f}' | '\u{3000}' => Some(' '),
+        '\u{201c}'..='\u{201f}' | '\u{ab}' | '\u{bb}' => Some('"'),
+        '\u{2018}'..='\u{201b}' => Some('\''),
+        '\u{ad}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' => None,
+        '\u{2060}'..='\u{2069}' | BYTE_ORDER_MARK => None,
+        _ => Some(c),
     }
 }
 
@@ -94,36 +100,39 @@ pub fn typed(text: &str) -> Cow<'_, str> {
     if text.is_ascii() || first_disguised(text).is_none() {
         return Cow::Borrowed(text);
     }
-    text.chars().filter_map(|c| typed_as(c).unwrap_or(Some(c))).collect()
+    text.chars().filter_map(normalize).collect()
 }
 
 /// Converts a byte position in the [typed](typed) text to the position of the same character in `text` itself.
 #[must_use]
 pub fn byte_before_typing(text: &str, at: usize) -> usize {
-    let mut passed = 0;
-    let stands_there = |(_, c): &(usize, char)| {
-        let is_there = passed >= at;
-        passed += typed_as(*c).unwrap_or(Some(*c)).map_or(0, char::len_utf8);
-        is_there
-    };
-    text.char_indices().find(stands_there).map_or(text.len(), |(byte, _)| byte)
+    let mut typed_offset = 0;
+    for (offset, original) in text.char_indices() {
+        if typed_offset >= at {
+            return offset;
+        }
+        if let Some(typed) = normalize(original) {
+            typed_offset += typed.len_utf8();
+        }
+    }
+    text.len()
 }
 
 /// Returns the first invisible character, or look-alike of a space or a quote, with its byte position.
 #[must_use]
 pub fn first_disguised(text: &str) -> Option<(usize, char)> {
-    text.char_indices().find(|(_, c)| typed_as(*c).is_some())
+    text.char_indices().find(|(_, c)| normalize(*c) != Some(*c))
 }
 
 /// Returns how messages name a character that [`first_disguised`] found: `a no-break space (U+00A0)`.
 #[must_use]
 pub fn name_of_disguised(c: char) -> String {
-    let name = match (c, typed_as(c)) {
+    let name = match (c, normalize(c)) {
         ('\u{a0}' | '\u{202f}', _) => "a no-break space",
         (BYTE_ORDER_MARK, _) => "a byte-order mark",
         ('\u{ad}', _) => "a soft hyphen",
-        (_, Some(Some(' '))) => "a special space",
-        (_, Some(Some(_))) => "a typographic quote",
+        (_, Some(' ')) if c != ' ' => "a special space",
+        (_, Some(quote)) if quote != c => "a typographic quote",
         _ => "an invisible character",
     };
     format!("{name} (U+{:04X})", u32::from(c))
@@ -134,7 +143,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_is_read_however_it_was_saved() {
+    fn all_encodings_and_line_endings_are_decoded() {
         let text = "put é 𝄞\nget\n";
         let utf_16 = |mark: [u8; 2], bytes: fn(u16) -> [u8; 2]| {
             mark.into_iter().chain(text.encode_utf16().flat_map(bytes)).collect::<Vec<_>>()
@@ -154,21 +163,21 @@ mod tests {
     }
 
     #[test]
-    fn a_binary_file_is_told_from_text_with_a_wrong_byte() {
+    fn binary_detection_tolerates_a_stray_byte() {
         let utf_16_without_mark: Vec<_> = "put c1 a 1".encode_utf16().flat_map(u16::to_le_bytes).collect();
         for bytes in
             [&b"\x7fELF\x02\x01\x01\0\0\0\xe0\0"[..], b"\x1f\x8b\x08\0\xff", &[0; 10_000], &utf_16_without_mark]
         {
             assert!(is_binary(bytes), "{bytes:?}");
         }
-        let cut = ["a".repeat(TELLING_BYTES - 1).as_bytes(), "é".as_bytes()].concat();
+        let cut = ["a".repeat(SNIFFED_BYTES - 1).as_bytes(), "é".as_bytes()].concat();
         for bytes in [&b""[..], b"caf\xe9", b"put\0 2", b"\xff\xfea\0", b"\x1b[31mput\r\n\t", &cut] {
             assert!(!is_binary(bytes), "{bytes:?}");
         }
     }
 
     #[test]
-    fn what_looks_like_a_blank_a_quote_or_nothing_is_that() {
+    fn look_alikes_are_normalized() {
         assert_eq!(typed("put\u{a0}c1\u{2003}a\u{200b}b \u{201c}x\u{201d}\u{feff}"), "put c1 ab \"x\"");
         let text = "\u{200b}a\u{a0}\u{201c}b";
         assert_eq!([0, 1, 2, 3, 4].map(|at| byte_before_typing(text, at)), [0, 4, 6, 9, 10]);

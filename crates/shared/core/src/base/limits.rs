@@ -17,7 +17,7 @@ pub const CHUNK_BYTES: usize = 256 * 1024;
 /// The most bytes of blocks that a server reports in the `done` of one step, which must fit into one line. If it
 /// decides more in one step, it reports only the length and the digest of its chain.
 pub const CHANGES_BYTES: usize = 4 * 1024 * 1024;
-/// The most chunks of state that an included server sends in one step; the next step sends more. This is far below
+/// The most chunks of state that a built-in server sends in one step; the next step sends more. This is far below
 /// [`BYTES_IN_A_STEP`], since a chunk with a single large value is larger than [`CHUNK_BYTES`].
 pub const PIECES_IN_A_STEP: usize = 16;
 /// The most entries or blocks that a node may report when the master inspects its state.
@@ -51,7 +51,7 @@ pub const COMMAND: Span = Span::seconds(10);
 pub const STOPPING: Span = Span::seconds(10);
 /// How long a program with a network of its own may take to listen at its port and to be ready.
 pub const LISTENING: Span = Span::seconds(20);
-/// How long a server may listen at its port for itself only. Some start twice, and first only to set up a database.
+/// How long a server may listen on loopback only. Some start twice, and first only to set up a database.
 pub const LISTENING_FOR_ITSELF: Span = Span::seconds(3);
 /// How long a program for Maelstrom may take to answer `init`.
 pub const INIT_TIMEOUT: Span = Span::seconds(60);
@@ -84,12 +84,12 @@ pub const MISTAKES_SHOWN: usize = 100;
 pub const STDERR_LINES_SHOWN: usize = 20;
 /// The pause before an expected `get` is sent again after a wrong answer.
 pub const EXPECTED_GET_AGAIN: Span = Span::milliseconds(100);
-/// The most different patterns, which are lines with holes, in one block of unordered lines of a golden file. Each line
+/// The most different patterns, which are lines with wildcards, in one block of unordered lines of a golden file. Each line
 /// of a run is compared with all patterns of the block.
 pub const UNORDERED_PATTERNS: usize = 3_000;
 /// The most comparisons of a line with a pattern while one block of unordered lines is matched.
 pub const UNORDERED_COMPARISONS: usize = 10_000_000;
-/// The most attempts to bind the named holes of a pattern to a line while one block of unordered lines is matched.
+/// The most attempts to bind the named wildcards of a pattern to a line while one block of unordered lines is matched.
 pub const UNORDERED_TRIES: usize = 100_000;
 /// The most steps of the search for a maximum matching between the lines and the patterns of one block of unordered
 /// lines.
@@ -166,7 +166,8 @@ pub fn stabilize_limit(largest_delay: Span) -> Span {
 /// Returns the first of `items`, as many as take at most [`CHUNK_BYTES`] encoded but at least one, and whether there
 /// are more.
 pub fn piece<T>(items: impl Iterator<Item = T>, bytes_of: impl Fn(&T) -> usize) -> (Vec<T>, bool) {
-    let (mut piece, mut bytes) = (Vec::new(), 0);
+    let mut piece = Vec::new();
+    let mut bytes = 0;
     for item in items {
         bytes += bytes_of(&item);
         if bytes > CHUNK_BYTES && !piece.is_empty() {
@@ -182,7 +183,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_piece_is_not_longer_than_a_chunk_but_for_one_long_item() {
+    fn only_a_single_item_may_exceed_a_chunk() {
         let half = CHUNK_BYTES / 2;
         let piece_of = |sizes: &[usize]| piece(sizes.iter().copied(), |&size| size);
         assert_eq!(piece_of(&[]), (vec![], false));

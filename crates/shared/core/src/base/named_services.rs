@@ -67,20 +67,30 @@ impl NamedServices {
     /// Returns the servers that a word such as `db` or `db2` stands for. Other words stand for none.
     #[must_use]
     pub fn resolve(&self, word: &str) -> Vec<NodeName> {
-        let Some(service) = self.named(word.trim_end_matches(|c: char| c.is_ascii_digit())) else { return Vec::new() };
-        service.members().filter(|(name, _)| name == word || service.name == word).map(|(_, server)| server).collect()
+        let service_name = word.trim_end_matches(|c: char| c.is_ascii_digit());
+        let Some(service) = self.named(service_name) else { return Vec::new() };
+        if word == service_name {
+            return service.servers();
+        }
+        service.members().filter(|(name, _)| name == word).map(|(_, server)| server).collect()
     }
 
     /// Returns the number of a node within its service, or else its own.
     #[must_use]
     pub fn id_of(&self, node: NodeName) -> u32 {
-        self.of(node).map_or(node.number, |service| node.number - service.numbers.start + 1)
+        match self.of(node) {
+            Some(service) => node.number - service.numbers.start + 1,
+            None => node.number,
+        }
     }
 
     /// Returns the name of a node within its service, or else its own.
     #[must_use]
     pub fn name_of(&self, node: NodeName) -> String {
-        self.of(node).map_or_else(|| node.to_string(), |service| format!("{}{}", service.name, self.id_of(node)))
+        match self.of(node) {
+            Some(service) => format!("{}{}", service.name, self.id_of(node)),
+            None => node.to_string(),
+        }
     }
 
     /// Returns both names of a node, if it has two: `db2 (s4)`.
@@ -94,7 +104,8 @@ impl NamedServices {
     pub fn groups(&self, servers: impl IntoIterator<Item = NodeName>) -> Vec<Vec<NodeName>> {
         let mut groups = BTreeMap::<_, Vec<_>>::new();
         for server in servers {
-            groups.entry(self.of(server).map(|service| service.numbers.start)).or_default().push(server);
+            let first_member = self.of(server).map(|service| service.numbers.start);
+            groups.entry(first_member).or_default().push(server);
         }
         groups.into_values().collect()
     }
@@ -109,7 +120,8 @@ impl NamedServices {
     /// Calls a function that builds messages, and [renders](Self::render) each of them. The function must not act on a
     /// run, and must use [`NodeName::id`] for frozen texts and for paths.
     pub fn describe<T>(&self, build: impl FnOnce() -> T) -> T {
-        with_aliases(self.0.iter().map(|service| (service.name.clone(), service.numbers.clone())).collect(), build)
+        let aliases = self.0.iter().map(|service| (service.name.clone(), service.numbers.clone())).collect();
+        with_aliases(aliases, build)
     }
 
     /// Returns a frozen text as transcripts have it. The commands that it quotes keep their words, so a
@@ -118,8 +130,12 @@ impl NamedServices {
     pub fn in_transcript(&self, frozen: impl FnOnce() -> String) -> String {
         let text = self.describe(frozen);
         let Some(legend) = self.legend(&text) else { return text };
-        let end = text.split_once('\n').map_or(text.len(), |(heading, _)| heading.trim_end_matches(':').len());
-        format!("{} ({legend}){}", &text[..end], &text[end..])
+        let heading = match text.split_once('\n') {
+            Some((first_line, _)) => first_line.trim_end_matches(':'),
+            None => &text,
+        };
+        let rest = &text[heading.len()..];
+        format!("{heading} ({legend}){rest}")
     }
 
     /// Returns `s1 is api1, s4 is db2` for the members whose own names, `s4` or `server 4`, are among the words of a
@@ -129,11 +145,16 @@ impl NamedServices {
         if self.0.is_empty() {
             return None;
         }
+        // Both `server s4` and `server 4` become the one word `s4`.
         let text = text.replace("server s", "s").replace("server ", "s");
-        let nodes: BTreeSet<_> = text.split(|c: char| !c.is_alphanumeric()).filter_map(|it| self.member(it)).collect();
+        let words = text.split(|c: char| !c.is_alphanumeric());
+        let nodes: BTreeSet<_> = words.filter_map(|word| self.member(word)).collect();
+        if nodes.is_empty() {
+            return None;
+        }
         let entries: Vec<_> =
             nodes.into_iter().map(|node| format!("{} is {}", node.id(), self.name_of(node))).collect();
-        (!entries.is_empty()).then(|| entries.join(", "))
+        Some(entries.join(", "))
     }
 
     /// Returns the member with this name of its own, such as `s4`.
@@ -164,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn names_end_with_the_message_even_after_a_panic() {
+    fn aliases_are_restored_after_a_panic() {
         assert_eq!(services().render(NodeName::server(3)), "db2");
         assert!(std::panic::catch_unwind(|| services().describe(|| panic!("a bug"))).is_err());
         assert_eq!(NodeName::server(3).to_string(), "s3");

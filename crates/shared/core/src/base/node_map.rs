@@ -34,7 +34,7 @@ impl<T> NodeMap<T> {
     }
 
     /// Updates `first` after an insertion or a removal.
-    fn note_first(&mut self) {
+    fn update_hints(&mut self) {
         // Backwards, so that the first node of a kind is written last and stays.
         for (position, (name, _)) in self.entries.iter().enumerate().rev() {
             self.first[name.kind as usize] = (position, name.number);
@@ -44,13 +44,15 @@ impl<T> NodeMap<T> {
     /// Returns the value of a node.
     #[must_use]
     pub fn get(&self, name: NodeName) -> Option<&T> {
-        self.position(name).ok().map(|position| &self.entries[position].1)
+        let position = self.position(name).ok()?;
+        Some(&self.entries[position].1)
     }
 
     /// Returns the value of a node for changes.
     #[must_use]
     pub fn get_mut(&mut self, name: NodeName) -> Option<&mut T> {
-        self.position(name).ok().map(|position| &mut self.entries[position].1)
+        let position = self.position(name).ok()?;
+        Some(&mut self.entries[position].1)
     }
 
     /// Returns the value of a node for changes. A node without a value gets the default first.
@@ -58,11 +60,14 @@ impl<T> NodeMap<T> {
     where
         T: Default,
     {
-        let position = self.position(name).unwrap_or_else(|position| {
-            self.entries.insert(position, (name, T::default()));
-            self.note_first();
-            position
-        });
+        let position = match self.position(name) {
+            Ok(position) => position,
+            Err(position) => {
+                self.entries.insert(position, (name, T::default()));
+                self.update_hints();
+                position
+            }
+        };
         &mut self.entries[position].1
     }
 
@@ -78,7 +83,7 @@ impl<T> NodeMap<T> {
             Ok(position) => self.entries[position].1 = new,
             Err(position) => {
                 self.entries.insert(position, (name, new));
-                self.note_first();
+                self.update_hints();
             }
         }
     }
@@ -87,7 +92,7 @@ impl<T> NodeMap<T> {
     pub fn remove(&mut self, name: NodeName) -> Option<T> {
         let position = self.position(name).ok()?;
         let (_, removed) = self.entries.remove(position);
-        self.note_first();
+        self.update_hints();
         Some(removed)
     }
 
@@ -133,7 +138,7 @@ mod tests {
 
     /// The map equals a `BTreeMap` after any sequence of insertions and removals.
     #[test]
-    fn it_holds_what_a_search_tree_would() {
+    fn behaves_like_a_btree_map() {
         let mut rng = Rng::new(Draw::of(1));
         let (mut map, mut tree) = (NodeMap::default(), BTreeMap::new());
         for round in 0..20_000 {

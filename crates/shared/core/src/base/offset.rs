@@ -24,7 +24,7 @@ impl fmt::Display for Offset {
     }
 }
 
-/// The reason why a string is no offset.
+/// The reason why a string is not an offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotAnOffset {
     /// The text does not begin with a sign.
@@ -42,7 +42,8 @@ impl FromStr for Offset {
     type Err = NotAnOffset;
 
     fn from_str(text: &str) -> Result<Self, NotAnOffset> {
-        match text.strip_prefix(['+', '-']).ok_or(NotAnOffset::NoSign)?.parse() {
+        let unsigned = text.strip_prefix(['+', '-']).ok_or(NotAnOffset::NoSign)?;
+        match unsigned.parse() {
             Ok(span) if text.starts_with('+') => Ok(Self::Ahead(span)),
             Ok(span) => Ok(Self::Back(span)),
             Err(NotASpan::Shape) => Err(NotAnOffset::Shape),
@@ -56,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_offset_and_its_text_are_one() {
+    fn offset_round_trips_through_text() {
         let offsets = [
             ("+5s", Offset::Ahead(Span::seconds(5))),
             ("-200ms", Offset::Back(Span::milliseconds(200))),
@@ -71,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_offset_is_refused() {
+    fn invalid_offset_is_rejected() {
         for text in ["", "5s", "s", " +5s", "−5s"] {
             assert_eq!(text.parse::<Offset>(), Err(NotAnOffset::NoSign), "{text}");
         }

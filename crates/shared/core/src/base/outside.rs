@@ -41,36 +41,56 @@ impl FromStr for OutsideService {
     type Err = OutsideServiceError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let form = || OutsideServiceError::Form(text.to_owned());
-        let number = |port: &str| port.parse().ok().filter(|port| *port > 0).ok_or_else(form);
-        let (name, service) = text.split_once('=').map_or((None, text), |(name, service)| (Some(name), service));
+        let malformed = || OutsideServiceError::Form(text.to_owned());
+        let (alias, service) = match text.split_once('=') {
+            Some((alias, service)) => (Some(alias), service),
+            None => (None, text),
+        };
         // The last colon, since an IPv6 address has colons of its own.
-        let (host, host_port) = service.rsplit_once(':').ok_or_else(form)?;
-        let host_port = number(host_port)?;
-        let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
+        let (host, host_port) = service.rsplit_once(':').ok_or_else(malformed)?;
+        let host_port = parse_port(host_port).ok_or_else(malformed)?;
+        let host = strip_brackets(host).unwrap_or(host);
         // Without a name or port for the nodes, they use those of the real host.
-        let (name, port) = match name.map(|name| name.split_once(':').ok_or(name)) {
-            Some(Ok((name, port))) => (name, number(port)?),
-            Some(Err(name)) => (name, host_port),
+        let (name, port) = match alias {
+            Some(alias) => match alias.split_once(':') {
+                Some((name, port)) => (name, parse_port(port).ok_or_else(malformed)?),
+                None => (alias, host_port),
+            },
             None => (host, host_port),
         };
-        let is_name = |name: &str| !name.is_empty() && !name.contains(|c: char| c.is_whitespace() || "#:/".contains(c));
-        let taken = |what| {
-            let (name, service) = (name.to_owned(), service.to_owned());
-            Err(OutsideServiceError::TakenName { name, what, service })
-        };
-        // These names are refused because the node would reach something else under them than the service.
-        if name == "localhost" {
-            taken("the node itself")
-        } else if name.parse::<IpAddr>().is_ok() {
-            taken("an address in the cluster's private network")
-        } else if name.parse::<NodeName>().is_ok() {
-            taken("a cluster node")
-        } else if is_name(name) && (host.parse::<IpAddr>().is_ok() || is_name(host)) {
-            Ok(Self { name: name.to_owned(), port, host: host.to_owned(), host_port })
-        } else {
-            Err(form())
+        if let Some(what) = meaning_inside_node(name) {
+            return Err(OutsideServiceError::TakenName { name: name.to_owned(), what, service: service.to_owned() });
         }
+        let is_valid_host = host.parse::<IpAddr>().is_ok() || is_host_name(host);
+        if !is_host_name(name) || !is_valid_host {
+            return Err(malformed());
+        }
+        Ok(Self { name: name.to_owned(), port, host: host.to_owned(), host_port })
+    }
+}
+
+fn parse_port(text: &str) -> Option<u16> {
+    text.parse().ok().filter(|port| *port > 0)
+}
+
+fn strip_brackets(host: &str) -> Option<&str> {
+    host.strip_prefix('[')?.strip_suffix(']')
+}
+
+fn is_host_name(name: &str) -> bool {
+    !name.is_empty() && !name.contains(|c: char| c.is_whitespace() || "#:/".contains(c))
+}
+
+/// Returns what a node would reach under this name instead of the service, if anything.
+fn meaning_inside_node(name: &str) -> Option<&'static str> {
+    if name == "localhost" {
+        Some("the node itself")
+    } else if name.parse::<IpAddr>().is_ok() {
+        Some("an address in the cluster's private network")
+    } else if name.parse::<NodeName>().is_ok() {
+        Some("a cluster node")
+    } else {
+        None
     }
 }
 
@@ -79,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_service_has_a_name_that_no_node_has() {
+    fn malformed_services_and_reserved_names_are_rejected() {
         let read = str::parse::<OutsideService>;
         let service = |name: &str, port, host: &str, host_port| {
             Ok(OutsideService { name: name.to_owned(), port, host: host.to_owned(), host_port })

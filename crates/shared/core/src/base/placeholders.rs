@@ -21,26 +21,33 @@ pub fn fill_in_with_sums(word: &str, server: NodeName) -> String {
 /// Does the same as [`fill_in_with_sums`] for a server with this number and name.
 #[must_use]
 pub fn fill_in_as(word: &str, id: u32, name: String) -> String {
-    let sum_at = |(at, start): (usize, &str)| {
-        let (offset, _) = word[at + start.len()..].split_once('}')?;
-        if !offset.starts_with(['+', '-']) || word[..at].ends_with('$') {
-            return None;
+    let mut sums = BTreeMap::new();
+    for (start, opening) in word.match_indices("{id") {
+        let Some((addend, _)) = word[start + opening.len()..].split_once('}') else { continue };
+        let is_shell_variable = word[..start].ends_with('$');
+        if is_shell_variable || !addend.starts_with(['+', '-']) {
+            continue;
         }
-        let sum = i64::from(id) + i64::from(offset.parse::<i32>().ok()?);
-        Some((format!("{start}{offset}}}"), sum.to_string()))
-    };
-    let sums: BTreeMap<_, _> = word.match_indices("{id").filter_map(sum_at).collect();
-    let sums: Vec<_> = sums.iter().map(|(place, sum)| (place.as_str(), sum.clone())).collect();
-    fill_in_places(&fill_in_places(word, &sums), &[("{id}", id.to_string()), ("{name}", name)])
+        let Ok(number) = addend.parse::<i32>() else { continue };
+        let placeholder = format!("{opening}{addend}}}");
+        sums.insert(placeholder, i64::from(id) + i64::from(number));
+    }
+    let sums: Vec<_> = sums.iter().map(|(placeholder, sum)| (placeholder.as_str(), sum.to_string())).collect();
+    let with_sums = fill_in_places(word, &sums);
+    fill_in_places(&with_sums, &[("{id}", id.to_string()), ("{name}", name)])
 }
 
 /// Replaces each placeholder by its value. A placeholder in doubled braces becomes one in single braces.
 #[must_use]
-pub fn fill_in_places(word: &str, places: &[(&str, String)]) -> String {
-    places.iter().fold(word.to_owned(), |text, (place, value)| {
-        let doubled = format!("{{{place}}}");
-        text.split(&doubled).map(|part| part.replace(place, value)).collect::<Vec<_>>().join(place)
-    })
+pub fn fill_in_places(word: &str, values: &[(&str, String)]) -> String {
+    let mut text = word.to_owned();
+    for (placeholder, value) in values {
+        // Splitting at the escaped form keeps the placeholder inside it from being replaced.
+        let escaped = format!("{{{placeholder}}}");
+        let parts: Vec<_> = text.split(&escaped).map(|part| part.replace(placeholder, value)).collect();
+        text = parts.join(placeholder);
+    }
+    text
 }
 
 #[cfg(test)]
@@ -48,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_word_names_the_server_where_it_says_so_exactly() {
+    fn only_exact_placeholders_are_replaced() {
         let cases = [
             ("{id}", "7"),
             ("--data=/tmp/{name}/{id}{id}", "--data=/tmp/s7/77"),

@@ -25,7 +25,7 @@ impl Rng {
         self.key.numbered(self.drawn).below(bound)
     }
 
-    /// Draws the index of one of `count` things.
+    /// Draws the index of one of `count` items.
     pub fn index(&mut self, count: usize) -> usize {
         usize::try_from(self.below(count as u64)).expect("below a usize")
     }
@@ -35,24 +35,30 @@ impl Rng {
         self.below(count) == 0
     }
 
-    /// Draws one of `things`, each as often as the weight before it says; the first if all weights are 0.
-    pub fn weighted<T: Copy>(&mut self, things: &[(u64, T)]) -> T {
-        let all: u64 = things.iter().map(|(weight, _)| weight).sum();
-        let (drawn, mut sum) = (self.below(all.max(1)), 0);
-        let is_drawn = |(weight, _): &&(u64, T)| {
-            sum += weight;
-            drawn < sum
-        };
-        things.iter().find(is_drawn).unwrap_or(&things[0]).1
+    /// Draws one of `items`, each as often as the weight before it says; the first if all weights are 0.
+    pub fn weighted<T: Copy>(&mut self, items: &[(u64, T)]) -> T {
+        let total_weight: u64 = items.iter().map(|(weight, _)| weight).sum();
+        let drawn = self.below(total_weight.max(1));
+        let mut cumulative_weight = 0;
+        for &(weight, item) in items {
+            cumulative_weight += weight;
+            if drawn < cumulative_weight {
+                return item;
+            }
+        }
+        items[0].1
     }
 
-    /// Draws one of `things`, if there are any.
-    pub fn any_of<T: Copy>(&mut self, things: &[T]) -> Option<T> {
-        (!things.is_empty()).then(|| self.one_of(things))
+    /// Draws one of `items`, if there are any.
+    pub fn any_of<T: Copy>(&mut self, items: &[T]) -> Option<T> {
+        if items.is_empty() {
+            return None;
+        }
+        Some(self.one_of(items))
     }
 
-    /// Draws one of `things`.
-    pub fn one_of<T: Copy>(&mut self, things: &[T]) -> T {
-        things[self.index(things.len())]
+    /// Draws one of `items`.
+    pub fn one_of<T: Copy>(&mut self, items: &[T]) -> T {
+        items[self.index(items.len())]
     }
 }

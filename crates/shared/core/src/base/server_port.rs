@@ -11,7 +11,7 @@ use crate::base::placeholders::fill_in_with_sums;
 pub struct ServerPort(String);
 
 impl ServerPort {
-    /// Returns the port of a server, or `None` if the result is no port.
+    /// Returns the port of a server, or `None` if the result is not a port.
     #[must_use]
     pub fn of(&self, server: NodeName) -> Option<u16> {
         fill_in_with_sums(&self.0, server).parse().ok().filter(|port| *port > 0)
@@ -34,7 +34,11 @@ impl FromStr for ServerPort {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let port = text.parse::<u16>().map_or_else(|_| Self(text.to_owned()), Self::from);
+        let port = match text.parse::<u16>() {
+            // A plain number gets its canonical text, so that `080` equals `80`.
+            Ok(number) => Self::from(number),
+            Err(_) => Self(text.to_owned()),
+        };
         let is_valid = port.of(NodeName::server(1)).is_some();
         if is_valid { Ok(port) } else { Err("expected an integer from 1 to 65535, or a sum such as {id+7000}") }
     }

@@ -63,8 +63,8 @@ impl FromStr for Shard {
 
     fn from_str(text: &str) -> Result<Self, ShardError> {
         let (index, count) = text.split_once('/').ok_or(ShardError)?;
-        let (index, count): (NonZeroUsize, NonZeroUsize) =
-            (index.parse().map_err(|_| ShardError)?, count.parse().map_err(|_| ShardError)?);
+        let index: NonZeroUsize = index.parse().map_err(|_| ShardError)?;
+        let count: NonZeroUsize = count.parse().map_err(|_| ShardError)?;
         if index <= count { Ok(Self { count, index }) } else { Err(ShardError) }
     }
 }
@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_position_is_in_exactly_one_part() {
+    fn every_position_is_in_exactly_one_shard() {
         for count in 1..6 {
             let shards: Vec<Shard> = (1..=count).map(|index| format!("{index}/{count}").parse().unwrap()).collect();
             assert_eq!(shards[0].all().collect::<Vec<_>>(), shards);
@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn what_names_no_part() {
+    fn invalid_shard_is_rejected() {
         for text in ["", "1", "0/3", "4/3", "1/0", "-1/3", "1/3/2", "a/b", " 1/3"] {
             assert_eq!(text.parse::<Shard>(), Err(ShardError), "{text}");
         }

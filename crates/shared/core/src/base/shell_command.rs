@@ -39,32 +39,39 @@ impl ShellCommand {
     /// Appends an option with its value.
     pub fn option(self, name: &'static str, value: impl AsRef<OsStr>) -> Self {
         let value = value.as_ref();
+        // As a word of its own, a value with a leading dash would be taken for the next option.
         let separator = if value.as_bytes().starts_with(b"-") { '=' } else { ' ' };
         self.append(&format!("{name}{separator}{}", shell_word(value)))
     }
 
     /// Appends an option if it has a value.
     pub fn optional(self, name: &'static str, value: Option<impl Display>) -> Self {
-        value.into_iter().fold(self, |command, value| command.option(name, value.to_string()))
+        match value {
+            Some(value) => self.option(name, value.to_string()),
+            None => self,
+        }
     }
 
     /// Appends arguments that are passed on unchanged.
-    pub fn arguments(self, words: impl IntoIterator<Item = impl AsRef<OsStr>>) -> Self {
-        words.into_iter().fold(self, |command, word| command.append(&shell_word(word)))
+    pub fn arguments(mut self, words: impl IntoIterator<Item = impl AsRef<OsStr>>) -> Self {
+        for word in words {
+            self = self.append(&shell_word(word));
+        }
+        self
     }
 
     /// Appends a path as an operand.
     pub fn path(self, path: impl AsRef<Path>) -> Self {
         let path = path.as_ref();
-        let directory = if path.as_os_str().as_bytes().starts_with(b"-") { "." } else { "" };
-        self.arguments([Path::new(directory).join(path)])
+        let looks_like_option = path.as_os_str().as_bytes().starts_with(b"-");
+        if looks_like_option { self.arguments([Path::new(".").join(path)]) } else { self.arguments([path]) }
     }
 
     /// Appends the path of a script in a position where `master` also accepts a subcommand.
     pub fn script(self, path: impl AsRef<Path>) -> Self {
         let path = path.as_ref();
         let is_subcommand = SUBCOMMANDS.split(' ').any(|name| path == Path::new(name));
-        self.path(Path::new(if is_subcommand { "." } else { "" }).join(path))
+        if is_subcommand { self.path(Path::new(".").join(path)) } else { self.path(path) }
     }
 
     /// Redirects standard input from a file.

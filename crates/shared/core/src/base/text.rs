@@ -43,32 +43,44 @@ pub fn parse_decimal(text: &str, places: usize) -> Option<u64> {
 /// Returns a parser for a whole number on a command line, which must be within `range`.
 ///
 /// # Errors
-/// The parser fails if the text is no whole number or is out of range; the error says which numbers are valid.
+/// The parser fails if the text is not a whole number or is out of range; the error says which numbers are valid.
 pub fn whole_number<T: FromStr>(
     range: RangeInclusive<u64>,
 ) -> impl Fn(&str) -> Result<T, String> + Clone + Send + Sync {
     move |text| {
         let is_within = text.parse().is_ok_and(|number: u64| range.contains(&number));
-        let number = if is_within { text.parse().ok() } else { None };
-        number.ok_or_else(|| match (range.start(), range.end()) {
-            (least, &u64::MAX) => format!("expected an integer of at least {least}"),
-            (least, greatest) => format!("expected an integer from {least} to {greatest}"),
-        })
+        if is_within && let Ok(number) = text.parse() {
+            return Ok(number);
+        }
+        let least = range.start();
+        match *range.end() {
+            u64::MAX => Err(format!("expected an integer of at least {least}")),
+            greatest => Err(format!("expected an integer from {least} to {greatest}")),
+        }
     }
 }
 
 /// Returns the first characters of a string, with `…` if there are more.
 #[must_use]
 pub fn beginning(text: &str, chars: usize) -> String {
-    text.char_indices().nth(chars).map_or_else(|| text.to_owned(), |(end, _)| format!("{}…", &text[..end]))
+    match text.char_indices().nth(chars) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
 }
 
 /// Returns whether terminals and browsers show a character as it is. Control characters, whitespace other than the space,
 /// characters without a width or that change the direction of text, and those that XML forbids must be escaped.
 #[must_use]
 pub fn is_printable(c: char) -> bool {
-    let is_unseen = matches!(c, '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}');
-    !c.is_control() && !is_unseen && (c == ' ' || !c.is_whitespace())
+    match c {
+        ' ' => true,
+        // Zero-width characters, separators and bidirectional controls.
+        '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}' => false,
+        // XML forbids these.
+        '\u{fffe}' | '\u{ffff}' => false,
+        _ => !c.is_control() && !c.is_whitespace(),
+    }
 }
 
 /// Returns the items, separated by commas. Frozen texts depend on this form.
@@ -81,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_decimal_number_and_its_text_are_one() {
+    fn decimal_round_trips_through_text() {
         for (text, thousandths) in [("30", 30_000), ("0.99", 990), ("8.425", 8_425), ("0", 0)] {
             assert_eq!((parse_decimal(text, 3), decimal(thousandths, 3).as_str()), (Some(thousandths), text));
         }

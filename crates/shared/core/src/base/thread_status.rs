@@ -6,9 +6,9 @@ const TICK_MS: u64 = 10;
 /// What a thread does, and how much it has computed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ThreadStatus {
-    /// `R` if the thread runs or is ready to, `S` if it sleeps in a call; proc(5) lists the others.
+    /// `R` if the thread runs or is ready to, `S` if it sleeps in a syscall; proc(5) lists the others.
     pub state: char,
-    /// The processor time of the thread so far, in the program and in the kernel.
+    /// The CPU time of the thread so far, in the program and in the kernel.
     pub processor_ms: u64,
 }
 
@@ -16,9 +16,14 @@ impl ThreadStatus {
     /// Returns `None` if `stat` is not the text of such a file.
     pub fn parse(stat: &str) -> Option<Self> {
         // The name of the thread comes before, and may contain anything.
-        let mut fields = stat.rsplit_once(") ")?.1.split(' ');
+        let (_pid_and_name, rest) = stat.rsplit_once(") ")?;
+        let mut fields = rest.split(' ');
         let state = fields.next()?.chars().next()?;
-        let ticks: Option<u64> = fields.skip(10).take(2).map(|ticks| ticks.parse::<u64>().ok()).sum();
-        Some(Self { state, processor_ms: ticks? * TICK_MS })
+        // The state is field 3 in proc(5). `utime` and `stime` are fields 14 and 15.
+        let mut ticks = 0;
+        for field in fields.skip(10).take(2) {
+            ticks += field.parse::<u64>().ok()?;
+        }
+        Some(Self { state, processor_ms: ticks * TICK_MS })
     }
 }

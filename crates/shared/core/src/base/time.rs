@@ -81,7 +81,7 @@ impl fmt::Display for Span {
     }
 }
 
-/// The reason why a string is no duration.
+/// The reason why a string is not a duration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotASpan {
     /// The text is not a number followed by a unit.
@@ -115,8 +115,11 @@ impl FromStr for Span {
         let whole: u64 = whole.parse().map_err(|_| NotASpan::TooLong)?;
         let whole_us = whole.checked_mul(unit_us).ok_or(NotASpan::TooLong)?;
         let fraction_us = fraction_of(fraction, unit_us)?;
-        let span = whole_us.checked_add(fraction_us).map(Self);
-        span.filter(|span| *span <= limits::TIME_OF_A_RUN).ok_or(NotASpan::TooLong)
+        let span = Self(whole_us.checked_add(fraction_us).ok_or(NotASpan::TooLong)?);
+        if span > limits::TIME_OF_A_RUN {
+            return Err(NotASpan::TooLong);
+        }
+        Ok(span)
     }
 }
 
@@ -132,8 +135,9 @@ fn fraction_of(fraction: &str, unit_us: u64) -> Result<u64, NotASpan> {
         return Err(NotASpan::TooFine);
     }
     let scale = 10_u64.pow(u32::try_from(fraction.len()).expect("at most nine digits"));
-    let parts: u64 = fraction.parse().expect("at most nine digits");
-    if (parts * unit_us).is_multiple_of(scale) { Ok(parts * unit_us / scale) } else { Err(NotASpan::TooFine) }
+    let numerator: u64 = fraction.parse().expect("at most nine digits");
+    let scaled_us = numerator * unit_us;
+    if scaled_us.is_multiple_of(scale) { Ok(scaled_us / scale) } else { Err(NotASpan::TooFine) }
 }
 
 #[cfg(test)]
@@ -156,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_duration_is_refused() {
+    fn invalid_duration_is_rejected() {
         for text in ["", "5", "ms", "-5ms", "5 ms", "5.ms", ".5s", "5hours", "5e3s", "1..2s", "٣s"] {
             assert_eq!(text.parse::<Span>(), Err(NotASpan::Shape), "{text}");
         }

@@ -16,8 +16,12 @@ const SHORT_GROUP: usize = 40;
 /// last column.
 #[must_use]
 pub fn wrapped(text: &str, width: usize) -> String {
-    let lines = text.split('\n').map(|line| wrapped_line(line, width, &" ".repeat(indentation(line, width))));
-    lines.collect::<Vec<_>>().join("\n")
+    let mut lines = Vec::new();
+    for line in text.split('\n') {
+        let margin = " ".repeat(indentation(line, width));
+        lines.push(wrapped_line(line, width, &margin));
+    }
+    lines.join("\n")
 }
 
 /// Breaks one line, and begins each further line with `margin`.
@@ -27,12 +31,13 @@ pub fn wrapped_line(line: &str, width: usize, margin: &str) -> String {
         return line.to_owned();
     }
     let room = width.saturating_sub(display_width(margin));
-    let (mut text, mut column) = (String::new(), 0);
+    let mut text = String::new();
+    let mut column = 0;
     for (index, piece) in pieces(line, room).into_iter().enumerate() {
         let word = piece.trim_start_matches(' ');
-        // A word that fits no line stays behind its label, as in `saved: PATH`.
-        let is_behind_label = index == 1 && display_width(word) > room;
-        if index > 0 && column + display_width(piece) > width && !is_behind_label {
+        // A word that fits no line stays after its label, as in `saved: PATH`.
+        let stays_with_label = index == 1 && display_width(word) > room;
+        if index > 0 && column + display_width(piece) > width && !stays_with_label {
             text.extend(["\n", margin, word]);
             column = display_width(margin) + display_width(word);
         } else {
@@ -51,10 +56,18 @@ fn has_command(line: &str) -> bool {
 /// Returns the column at which the rest of a line begins.
 fn indentation(line: &str, width: usize) -> usize {
     let text = line.trim_start_matches(' ');
-    let own = line.len() - text.len();
-    let gaps = text.trim_end().match_indices("  ").map(|(gap, _)| text[gap..].trim_start_matches(' '));
-    let columns = gaps.map(|rest| display_width(&line[..line.len() - rest.len()]));
-    columns.filter(|column| *column <= width / 2).last().unwrap_or((own + HANGING).min(width / 2))
+    let own_indent = line.len() - text.len();
+    let max_indent = width / 2;
+    let mut indent = (own_indent + HANGING).min(max_indent);
+    // Two spaces separate the columns of a table. The last column that leaves enough room wins.
+    for (gap, _) in text.trim_end().match_indices("  ") {
+        let rest = text[gap..].trim_start_matches(' ');
+        let column = display_width(&line[..line.len() - rest.len()]);
+        if column <= max_indent {
+            indent = column;
+        }
+    }
+    indent
 }
 
 /// Splits a line at the places where it may be broken. Each piece begins with the spaces before it.
@@ -63,24 +76,40 @@ fn pieces(line: &str, room: usize) -> Vec<&str> {
     let mut rest = line.trim_end_matches(' ');
     while !rest.is_empty() {
         let text = rest.trim_start_matches(' ');
-        let group = group_length(text).filter(|length| display_width(&text[..*length]) <= SHORT_GROUP.min(room));
-        let group = group.unwrap_or(0);
-        let length = text[group..].find(' ').map_or(text.len(), |space| group + space);
-        let (piece, behind) = rest.split_at(rest.len() - text.len() + length);
+        let spaces = rest.len() - text.len();
+        let length = unbreakable_length(text, room);
+        let (piece, after) = rest.split_at(spaces + length);
         if display_width(&text[..length]) > room {
             pieces.extend(piece.split_inclusive('|'));
         } else {
             pieces.push(piece);
         }
-        rest = behind;
+        rest = after;
     }
     pieces
 }
 
+/// Returns the length of the first word of a string. The spaces within a short group do not end the word.
+fn unbreakable_length(text: &str, room: usize) -> usize {
+    let group_end = match group_length(text) {
+        Some(length) if display_width(&text[..length]) <= SHORT_GROUP.min(room) => length,
+        _ => 0,
+    };
+    match text[group_end..].find(' ') {
+        Some(space) => group_end + space,
+        None => text.len(),
+    }
+}
+
 /// Returns the length of the code or the optional part with which a string begins.
 fn group_length(text: &str) -> Option<usize> {
-    let (inner, end) = text.strip_prefix('`').zip(Some('`')).or_else(|| text.strip_prefix('[').zip(Some(']')))?;
-    inner.find(end).map(|length| length + 2)
+    let closing = match text.chars().next()? {
+        '`' => '`',
+        '[' => ']',
+        _ => return None,
+    };
+    let inner_length = text[1..].find(closing)?;
+    Some(inner_length + 2)
 }
 
 #[cfg(test)]
@@ -109,7 +138,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn only_blanks_change(text in "[a-cé語 `\\[\\]|\n]{0,60}", width in 0..30_usize) {
+        fn only_whitespace_changes(text in "[a-cé語 `\\[\\]|\n]{0,60}", width in 0..30_usize) {
             prop_assert_eq!(wrapped(&text, width).replace([' ', '\n'], ""), text.replace([' ', '\n'], ""));
         }
     }

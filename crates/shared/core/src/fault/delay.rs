@@ -111,19 +111,25 @@ fn normal(base: Span, jitter: Span, draw: Draw) -> Span {
 /// exponential draw is below one mean, the number of draws in that falling run is odd; then the first of them is the
 /// fraction of a mean. After a run of even length, one whole mean is added and the next round begins.
 fn exponential(mean: Span, draw: Draw) -> Span {
-    let mut numbers = 0..;
-    let mut next = || draw.numbered(numbers.next().expect("the numbers have no end")).below(ONE);
+    let mut draws = 0;
+    let mut next = || {
+        let value = draw.numbered(draws).below(ONE);
+        draws += 1;
+        value
+    };
     for whole in 0..LONGEST_TAIL {
         let first = next();
-        let (mut last, mut fell) = (first, 1_u64);
+        let mut last = first;
+        let mut run_length = 1_u64;
         loop {
             let drawn = next();
             if drawn >= last {
                 break;
             }
-            (last, fell) = (drawn, fell + 1);
+            last = drawn;
+            run_length += 1;
         }
-        if !fell.is_multiple_of(2) {
+        if !run_length.is_multiple_of(2) {
             let fraction = u128::from(first) * u128::from(mean.0) / u128::from(ONE);
             return mean.times(whole) + Span(u64::try_from(fraction).expect("less than the mean"));
         }
@@ -167,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn a_normal_draw_has_its_moments_and_its_bell() {
+    fn normal_delays_have_the_expected_moments_and_quantiles() {
         let drawn = drawn(Distribution::Normal, BASE, JITTER);
         let (mean, deviation) = moments(&drawn);
         assert!((99_800..=100_200).contains(&mean), "{mean}");
@@ -181,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn an_exponential_draw_has_its_moments_and_its_tail() {
+    fn exponential_delays_have_the_expected_moments_and_quantiles() {
         let drawn = drawn(Distribution::Exponential, BASE, JITTER);
         let (mean, deviation) = moments(&drawn);
         assert!((109_800..=110_200).contains(&mean), "{mean}");
@@ -195,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn no_draw_is_below_nothing_or_beyond_the_longest() {
+    fn delays_stay_within_their_bounds() {
         for distribution in [Distribution::Uniform, Distribution::Normal, Distribution::Exponential] {
             let base = Span::milliseconds(1);
             let drawn = drawn(distribution, base, JITTER);
@@ -208,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn a_part_of_a_microsecond_is_a_whole_one() {
+    fn transmission_time_is_rounded_up() {
         assert_eq!(time_to_send(125, 1_000_000), Span(1_000));
         assert_eq!(time_to_send(1, 3), Span(2_666_667));
         assert_eq!(time_to_send(1, u64::MAX), Span(1));

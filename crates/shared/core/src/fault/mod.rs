@@ -1,17 +1,22 @@
 //! All faults that a script can order, and the warning about a fault that had no effect.
 //!
-//! To add a fault (paths other than `trace/event.rs` are in splitbrain-orchestrator):
+//! To add a fault (paths are relative to `crates/main`):
 //! 1. Add a variant to [`LinkFault`], [`DiskFault`], [`ClockFault`] or [`CrashPoint`].
-//! 2. The compiler names each `match` that lists all faults: for links in `network/link.rs` and, for `printNetwork`, in
-//!    `experiment/commands/networks.rs`; for disks in `cluster/disk/faults.rs`, for clocks in `cluster/clock.rs`, for
-//!    crashes in `cluster/crash.rs`. For a fault of links, also add its effect on a message to `Link::transmit` in
-//!    `network/message.rs`, and to `Switch::picks_messages` if it picks single messages: the compiler names neither. A
-//!    fault that changes a message does so in `cluster/simulation/messages.rs`, and one whose effect the transcript
-//!    shows has a `MessageEvent` in `trace/event.rs`.
-//! 3. If the fault changes the files of a node, add that to `disk_fault` in `cluster/replay.rs`, which repeats it from
-//!    saved traces.
-//! 4. Add the fault to its command in `experiment/commands/`, which the compiler does not name either, and add a script
-//!    that shows it to `scripts/`. `CONTRIBUTING.md` says how to renew the generated table of `docs/reference/faults.md`.
+//! 2. Complete each `match` that the compiler reports:
+//!    - links: `proxy/src/link.rs`, and `commands/src/commands/networks.rs` for `printNetwork`;
+//!    - disks: `orchestrator/src/disk/faults.rs`;
+//!    - clocks: `orchestrator/src/clock.rs`;
+//!    - crashes: `orchestrator/src/crash.rs`.
+//!
+//! The compiler does not report the remaining steps:
+//!
+//! 3. Add the effect of a link fault to `Link::transmit` in `proxy/src/message.rs`, and to `Switch::picks_messages` if
+//!    it picks single messages. A fault that changes a message does so in `orchestrator/src/simulation/messages.rs`.
+//!    One that the transcript shows needs a `MessageEvent` in this crate's `trace/event.rs`.
+//! 4. If the fault changes a node's files, add that to `disk_fault` in `orchestrator/src/replay.rs`, which repeats it
+//!    from saved traces.
+//! 5. Add the fault to its command in `commands/src/commands/`, and a script that shows it to the repository's
+//!    `scripts/`. `CONTRIBUTING.md` says how to regenerate the table in `docs/reference/faults.md`.
 //!
 //! Deliberately missing: `kill`, `crash` without a point, and `pause`. They have no parameters to describe, and are
 //! functions of `SimulatedCluster` in splitbrain-orchestrator.
@@ -91,7 +96,7 @@ impl LinkFault {
 
 /// The command that cut a link. A link with cuts in both layers is open again when both are cleared.
 ///
-/// There are two layers because `joinServer` mends the cuts between a server that comes back and other nodes. It must
+/// There are two layers because `joinServer` heals the cuts between a server that comes back and other nodes. It must
 /// not put the server on the wrong side of a partition that is still in force.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum CutLayer {
@@ -145,14 +150,18 @@ impl MessageFilter {
     /// `tcp` selects `tcp:80` too.
     #[must_use]
     pub fn includes(&self, kind: &str) -> bool {
-        self.kind.as_deref().is_none_or(|selected| selected == kind || packet_protocol(kind) == Some(selected))
+        let Some(selected) = self.kind.as_deref() else { return true };
+        selected == kind || packet_protocol(kind) == Some(selected)
     }
 }
 
 /// Returns the protocol of a packet's type: `tcp` of `tcp:80`. `None` if the type is not that of a packet.
 #[must_use]
 pub fn packet_protocol(kind: &str) -> Option<&str> {
-    kind.split_once(':').map(|(protocol, _)| protocol).filter(|protocol| ["tcp", "udp"].contains(protocol))
+    match kind.split_once(':')? {
+        (protocol @ ("tcp" | "udp"), _port) => Some(protocol),
+        _ => None,
+    }
 }
 
 /// A fault with the messages that it applies to.
@@ -352,6 +361,9 @@ impl TrackedFault {
 
     /// Returns the warning about `command` if the fault had no effect.
     pub fn unused(self, command: &str, reason: NoEffect) -> Option<UnusedFault> {
-        (!self.has_effect).then(|| UnusedFault::new(self.line, command, reason))
+        if self.has_effect {
+            return None;
+        }
+        Some(UnusedFault::new(self.line, command, reason))
     }
 }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::{NodeName, Span, Time};
 
-/// How the name of a syscall as a place begins.
+/// The prefix of a [`StallCommand::place`] that names a syscall.
 pub const SYSCALL_PREFIX: &str = "syscall ";
 /// The syscalls before which a thread can be held. Each name also stands for its variants.
 pub const STALLED_SYSCALLS: [&str; 13] = [
@@ -95,9 +95,15 @@ pub struct Stall {
 impl fmt::Display for Stall {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let duration = self.command.duration.to_string();
-        let (number, unit) = duration.split_at(duration.find(char::is_alphabetic).unwrap_or_default());
+        let unit_start = duration.find(char::is_alphabetic).expect("a duration has a unit");
+        let (number, unit) = duration.split_at(unit_start);
         write!(formatter, "thread {} held for {number} {unit}", self.thread)?;
-        self.function.iter().try_for_each(|function| write!(formatter, " in {function}"))?;
-        self.next.iter().try_for_each(|next| write!(formatter, ", before {next}"))
+        if let Some(function) = &self.function {
+            write!(formatter, " in {function}")?;
+        }
+        if let Some(next) = &self.next {
+            write!(formatter, ", before {next}")?;
+        }
+        Ok(())
     }
 }

@@ -11,6 +11,15 @@ use crate::ip::{
 
 /// The length of the largest IP packet on a link.
 const MTU: usize = 1_500;
+// The offsets of the header fields that are filled in after a packet is assembled.
+const IPV4_LENGTH: usize = 2;
+const IPV4_IDENTIFICATION: usize = 4;
+const IPV4_CHECKSUM: usize = 10;
+const IPV6_PAYLOAD_LENGTH: usize = 4;
+const TCP_CHECKSUM: usize = 16;
+const UDP_CHECKSUM: usize = 6;
+const ICMP_CHECKSUM: usize = 2;
+
 /// The flag "congestion window reduced".
 const CWR: u8 = 0x80;
 
@@ -38,33 +47,46 @@ pub fn icmp_packet(from: IpAddr, to: IpAddr, marks: Marks, kind: u8, code: u8, q
 /// options. Returns `None` for any other packet.
 #[must_use]
 pub fn split_into_segments(packet: &[u8]) -> Option<Vec<Vec<u8>>> {
-    let whole = Segment::parse(packet).filter(|whole| packet.len() > MTU && !whole.has(Segment::SYN | Segment::RST))?;
+    let whole = Segment::parse(packet)?;
+    if packet.len() <= MTU || whole.has(Segment::SYN | Segment::RST) {
+        return None;
+    }
     let (from, to) = whole.ends();
-    let mut ip = packet[..packet.len() - IpPacket::parse(packet)?.transport.len()].to_vec();
-    let mss = MTU - (packet.len() - whole.data.len());
+    let ip_header_bytes = packet.len() - IpPacket::parse(packet)?.transport.len();
+    let mut ip = packet[..ip_header_bytes].to_vec();
+    let all_header_bytes = packet.len() - whole.data.len();
+    let mss = MTU - all_header_bytes;
     let mut segments = Vec::new();
-    for (offset, data) in (0..).step_by(mss).zip(whole.data.chunks(mss)) {
-        let mut header = TcpHeader {
-            sequence: whole.number.wrapping_add(offset as u32),
-            urgent_pointer: usize::from(whole.header.urgent_pointer).saturating_sub(offset) as u16,
-            ..whole.header
-        };
-        if offset > 0 {
-            header.flags &= !CWR;
-        }
-        if offset + data.len() < whole.data.len() {
-            header.flags &= !(Segment::PSH | Segment::FIN);
-        }
-        if header.urgent_pointer == 0 {
-            header.flags &= !Segment::URG;
-        }
+    for (index, data) in whole.data.chunks(mss).enumerate() {
+        let header = header_of_part(&whole, index * mss, data.len());
         segments.push(assemble(&ip, &tcp_header(from, to, header), data));
         if from.is_ipv4() {
-            let identification = u16::from_be_bytes([ip[4], ip[5]]).wrapping_add(1);
-            put(&mut ip, 4, identification.to_be_bytes());
+            let identification = u16::from_be_bytes([ip[IPV4_IDENTIFICATION], ip[IPV4_IDENTIFICATION + 1]]);
+            put(&mut ip, IPV4_IDENTIFICATION, identification.wrapping_add(1).to_be_bytes());
         }
     }
     Some(segments)
+}
+
+/// Returns the header for the `length` bytes at `offset` in the data of `whole`.
+fn header_of_part<'a>(whole: &Segment<'a>, offset: usize, length: usize) -> TcpHeader<'a> {
+    let mut header = TcpHeader {
+        sequence: whole.number.wrapping_add(offset as u32),
+        urgent_pointer: usize::from(whole.header.urgent_pointer).saturating_sub(offset) as u16,
+        ..whole.header
+    };
+    // CWR is signaled once, so only the first segment keeps it.
+    if offset > 0 {
+        header.flags &= !CWR;
+    }
+    // PSH and FIN mark the end of the data, so only the last segment keeps them.
+    if offset + length < whole.data.len() {
+        header.flags &= !(Segment::PSH | Segment::FIN);
+    }
+    if header.urgent_pointer == 0 {
+        header.flags &= !Segment::URG;
+    }
+    header
 }
 
 /// Returns an empty packet with the flags RST and ACK.
@@ -90,6 +112,7 @@ pub fn octets_of(address: IpAddr) -> Vec<u8> {
     }
 }
 
+/// Returns an IP header without its length and checksum, which [`assemble`] fills in.
 fn ip_header(from: IpAddr, to: IpAddr, marks: Marks, protocol: u8) -> Vec<u8> {
     const DO_NOT_FRAGMENT: u8 = 0x40;
     let Marks { hop_limit, traffic_class } = marks;
@@ -116,13 +139,15 @@ fn assemble(ip_header: &[u8], transport_header: &[u8], data: &[u8]) -> Vec<u8> {
     let total_length = packet.len() as u16;
     let (ip, transport) = packet.split_at_mut(ip_header.len());
     let length = transport.len() as u16;
-    let (protocol, addresses) = if ip[0] >> 4 == 4 {
-        put(ip, 2, total_length.to_be_bytes());
-        put(ip, 10, [0; 2]);
-        put(ip, 10, checksum(sum(ip)));
+    let is_ipv4 = ip[0] >> 4 == 4;
+    let (protocol, addresses) = if is_ipv4 {
+        put(ip, IPV4_LENGTH, total_length.to_be_bytes());
+        // The checksum covers its own field, which a copied header has set already.
+        put(ip, IPV4_CHECKSUM, [0; 2]);
+        put(ip, IPV4_CHECKSUM, checksum(sum(ip)));
         (ip[9], &ip[12..MIN_HEADER_BYTES])
     } else {
-        put(ip, 4, length.to_be_bytes());
+        put(ip, IPV6_PAYLOAD_LENGTH, length.to_be_bytes());
         (ip[6], &ip[8..IPV6_HEADER_BYTES])
     };
     // The pseudo-headers of both families differ only in the order of words and in zeros, which change no sum.
@@ -130,10 +155,11 @@ fn assemble(ip_header: &[u8], transport_header: &[u8], data: &[u8]) -> Vec<u8> {
         if protocol == ICMP_PROTOCOL { 0 } else { sum(addresses) + u64::from(protocol) + u64::from(length) };
     let checksum = checksum(pseudo_header + sum(transport));
     match protocol {
-        TCP_PROTOCOL => put(transport, 16, checksum),
+        TCP_PROTOCOL => put(transport, TCP_CHECKSUM, checksum),
         // In UDP, zero means that there is no checksum.
-        UDP_PROTOCOL => put(transport, 6, if checksum == [0; 2] { [0xff; 2] } else { checksum }),
-        _ => put(transport, 2, checksum),
+        UDP_PROTOCOL if checksum == [0; 2] => put(transport, UDP_CHECKSUM, [0xff; 2]),
+        UDP_PROTOCOL => put(transport, UDP_CHECKSUM, checksum),
+        _ => put(transport, ICMP_CHECKSUM, checksum),
     }
     packet
 }
@@ -141,10 +167,12 @@ fn assemble(ip_header: &[u8], transport_header: &[u8], data: &[u8]) -> Vec<u8> {
 /// Adds up 16-bit words (RFC 1071).
 fn sum(bytes: &[u8]) -> u64 {
     let (words, rest) = bytes.as_chunks();
+    // An odd last byte is padded with a zero.
     let last = rest.first().map_or(0, |byte| u64::from(*byte) << 8);
     words.iter().map(|word| u64::from(u16::from_be_bytes(*word))).sum::<u64>() + last
 }
 
+/// Folds the carries into 16 bits, and returns the ones' complement (RFC 1071).
 fn checksum(mut sum: u64) -> [u8; 2] {
     while sum > 0xffff {
         sum = (sum >> 16) + (sum & 0xffff);

@@ -77,7 +77,7 @@ impl PartialEq for Checked {
 impl Eq for Checked {}
 
 /// About how many bytes a block takes encoded, without its operation.
-const BYTES_BESIDE_OPERATION: usize = 320;
+const OVERHEAD_BYTES: usize = 320;
 
 impl Block {
     /// Creates a block that was not checked.
@@ -87,7 +87,7 @@ impl Block {
 
     /// Returns about how many bytes the block takes encoded.
     pub fn encoded_bytes(&self) -> usize {
-        BYTES_BESIDE_OPERATION + self.operation.encoded_bytes()
+        OVERHEAD_BYTES + self.operation.encoded_bytes()
     }
 
     /// Returns the block in the form in which it is printed and inspected. `height` counts from 1.
@@ -126,7 +126,7 @@ pub struct BlockRecord {
 impl BlockRecord {
     /// Returns about how many bytes the record takes encoded.
     pub fn encoded_bytes(&self) -> usize {
-        BYTES_BESIDE_OPERATION + self.operation.len()
+        OVERHEAD_BYTES + self.operation.len()
     }
 }
 

@@ -50,7 +50,8 @@ impl Chain {
     /// If the chain has blocks.
     pub fn resume(&mut self, length: u64, hash: Option<Hash>) {
         assert_eq!(self.length(), 0, "only an empty chain can resume");
-        (self.evicted, self.evicted_hash) = (length, hash);
+        self.evicted = length;
+        self.evicted_hash = hash;
     }
 
     /// Sets where evicted blocks are read from.
@@ -136,7 +137,8 @@ impl Chain {
 
     /// Returns the block at a height, from 1, if it is in memory.
     pub fn block(&self, height: u64) -> Option<&Rc<Block>> {
-        self.blocks.get(usize::try_from(height.checked_sub(self.evicted + 1)?).ok()?)
+        let index = height.checked_sub(self.evicted + 1)?;
+        self.blocks.get(usize::try_from(index).ok()?)
     }
 
     /// Returns the blocks after the first `skipped`, in order.
@@ -175,7 +177,10 @@ impl Chain {
     }
 
     fn last_hash(&self) -> Option<Hash> {
-        self.blocks.last().map_or(self.evicted_hash, |block| Some(block.hash))
+        match self.blocks.last() {
+            Some(block) => Some(block.hash),
+            None => self.evicted_hash,
+        }
     }
 
     /// Returns the number of blocks.
@@ -299,14 +304,18 @@ pub fn verify(records: &[BlockRecord]) -> Result<(), ChainError> {
 /// Checks that a block with this text has the least nonce that the nonce rule accepts, and the hash of its content.
 fn check_proof(height: u64, text: &str, nonce: Nonce, previous: Option<Hash>, found: Hash) -> Result<(), ChainError> {
     let least = Nonce::search(text);
-    if nonce == least {
-        let expected = hash::of_block(text, nonce, previous);
-        if found == expected { Ok(()) } else { Err(ChainError::Hash { height, expected, found }) }
-    } else if nonce.is_accepted_for(text) {
-        Err(ChainError::NotLeast { height, operation: text.to_owned(), nonce, least })
-    } else {
-        Err(ChainError::NonceRule { height, operation: text.to_owned(), nonce })
+    if nonce != least {
+        let operation = text.to_owned();
+        if nonce.is_accepted_for(text) {
+            return Err(ChainError::NotLeast { height, operation, nonce, least });
+        }
+        return Err(ChainError::NonceRule { height, operation, nonce });
     }
+    let expected = hash::of_block(text, nonce, previous);
+    if found != expected {
+        return Err(ChainError::Hash { height, expected, found });
+    }
+    Ok(())
 }
 
 #[cfg(test)]
@@ -335,7 +344,7 @@ mod tests {
     }
 
     #[test]
-    fn the_three_public_vectors() {
+    fn hashes_match_the_published_test_vectors() {
         let records = vectors();
         let found: Vec<_> = records.iter().map(|record| (record.nonce.0, record.hash.to_string())).collect();
         assert_eq!(found.iter().map(|(nonce, _)| *nonce).collect::<Vec<_>>(), [1, 0, 6]);
@@ -358,34 +367,34 @@ mod tests {
     }
 
     #[test]
-    fn every_change_of_a_block_is_found_and_named() {
-        let flaw = |change: fn(&mut Vec<BlockRecord>)| {
+    fn tampering_is_detected() {
+        let error = |change: fn(&mut Vec<BlockRecord>)| {
             let mut records = vectors();
             change(&mut records);
             verify(&records).unwrap_err()
         };
         let other = Hash([7; 32]);
-        assert!(matches!(flaw(|r| drop(r.remove(1))), ChainError::Height { expected: 2, found: 3 }));
-        assert!(matches!(flaw(|r| r.swap(0, 1)), ChainError::Height { expected: 1, found: 2 }));
-        assert!(matches!(flaw(|r| r[1].previous = None), ChainError::Link { height: 2, .. }));
-        assert!(matches!(flaw(|r| r[0].nonce = Nonce(0)), ChainError::NonceRule { height: 1, .. }));
-        assert!(matches!(flaw(|r| r[2].operation.push('z')), ChainError::NonceRule { height: 3, .. }));
+        assert!(matches!(error(|r| drop(r.remove(1))), ChainError::Height { expected: 2, found: 3 }));
+        assert!(matches!(error(|r| r.swap(0, 1)), ChainError::Height { expected: 1, found: 2 }));
+        assert!(matches!(error(|r| r[1].previous = None), ChainError::Link { height: 2, .. }));
+        assert!(matches!(error(|r| r[0].nonce = Nonce(0)), ChainError::NonceRule { height: 1, .. }));
+        assert!(matches!(error(|r| r[2].operation.push('z')), ChainError::NonceRule { height: 3, .. }));
         assert!(
-            matches!(flaw(|r| r[2].hash = Hash([7; 32])), ChainError::Hash { height: 3, found, .. } if found == Hash([7; 32]))
+            matches!(error(|r| r[2].hash = Hash([7; 32])), ChainError::Hash { height: 3, found, .. } if found == Hash([7; 32]))
         );
         assert!(matches!(
-            flaw(|r| r[0].hash = Hash([7; 32])),
+            error(|r| r[0].hash = Hash([7; 32])),
             ChainError::Hash { height: 1, found, .. } if found == Hash([7; 32])
         ));
         assert_eq!(other.to_string().parse(), Ok(other));
     }
 
     #[test]
-    fn a_nonce_that_the_rule_does_not_accept_is_not_appended() {
+    fn invalid_nonce_is_not_appended() {
         let mut chain = Chain::default();
         let request = RequestId { client: NodeName::client(1), session: 0, sequence: 1 };
-        let flaw = ChainError::NonceRule { height: 1, operation: "put a 1".to_owned(), nonce: Nonce(0) };
-        assert_eq!(chain.append(put("a", "1"), request, Nonce(0)), Err(flaw));
+        let error = ChainError::NonceRule { height: 1, operation: "put a 1".to_owned(), nonce: Nonce(0) };
+        assert_eq!(chain.append(put("a", "1"), request, Nonce(0)), Err(error));
         assert_eq!(chain.length(), 0);
     }
 
@@ -405,7 +414,7 @@ mod tests {
     }
 
     #[test]
-    fn a_nonce_that_is_accepted_but_not_the_least_is_found() {
+    fn non_minimal_nonce_is_rejected() {
         let mut records = vectors();
         records.truncate(1);
         let operation = records[0].operation.clone();

@@ -17,8 +17,10 @@ pub struct ChainDigest {
 impl ChainDigest {
     /// Returns the digest of the first `length` blocks. `length` must not be less than in an earlier call.
     pub fn of(&self, chain: &Chain, length: u64) -> u128 {
-        let (known, digest) = self.known.get();
-        let digest = chain.read(known, length).fold(digest, |digest, block| extend(digest, &block));
+        let (blocks_read, mut digest) = self.known.get();
+        for block in chain.read(blocks_read, length) {
+            digest = extend(digest, &block);
+        }
         self.known.set((length, digest));
         digest
     }
@@ -53,7 +55,7 @@ mod tests {
     }
 
     #[test]
-    fn it_goes_on_to_the_digest_of_the_whole_and_tells_clients_apart() {
+    fn digest_is_incremental_and_covers_the_client() {
         let chain_of_three = chain(&[1, 2, 3]);
         let followed = ChainDigest::default();
         followed.of(&chain_of_three, 1);

@@ -7,7 +7,7 @@ use serde::de::{Deserialize, Deserializer, Error as _, Visitor};
 use serde::ser::{Serialize, Serializer};
 use sha2::{Digest, Sha256};
 
-use crate::ledger::known;
+use crate::ledger::cache;
 use crate::ledger::nonce::Nonce;
 
 /// A SHA-256 digest. Its text is 64 lower-case hexadecimal digits.
@@ -17,7 +17,7 @@ pub struct Hash(pub [u8; 32]);
 /// Returns the hash of a block: SHA-256(operation ‖ nonce ‖ previous hash), without separators. The nonce is in
 /// decimal. For the first block the text `None` takes the place of the previous hash.
 pub fn of_block(operation: &str, nonce: Nonce, previous: Option<Hash>) -> Hash {
-    known::hash(operation, nonce, previous)
+    cache::hash(operation, nonce, previous)
 }
 
 /// Computes the hash of a block. `message` contains the operation, and the rest of the hashed text is appended to it.

@@ -11,10 +11,10 @@
 
 mod archive;
 pub mod block;
+mod cache;
 pub mod chain;
 mod digest;
 pub mod hash;
-mod known;
 pub mod nonce;
 pub mod record;
 

@@ -8,7 +8,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use crate::ledger::known;
+use crate::ledger::cache;
 
 /// A nonce, which makes the digest of an operation fit the nonce rule.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -18,7 +18,7 @@ pub struct Nonce(pub u64);
 impl Nonce {
     /// Returns the least nonce that the nonce rule accepts for an operation's canonical text.
     pub fn search(operation: &str) -> Self {
-        known::nonce(operation, || {
+        cache::nonce(operation, || {
             let prefix = Sha256::new_with_prefix(operation);
             (0..).map(Self).find(|nonce| nonce.completes(&prefix)).expect("three of sixteen digests are accepted")
         })
@@ -26,14 +26,15 @@ impl Nonce {
 
     /// Returns whether the nonce rule accepts this nonce for an operation's canonical text.
     pub fn is_accepted_for(self, operation: &str) -> bool {
-        known::is_known_least(self, operation) || self.completes(&Sha256::new_with_prefix(operation))
+        cache::is_known_least(self, operation) || self.completes(&Sha256::new_with_prefix(operation))
     }
 
     /// Returns whether the nonce rule accepts this nonce after the text that `prefix` has read.
     pub(super) fn completes(self, prefix: &Sha256) -> bool {
         let mut digest = prefix.clone();
         digest.update(itoa::Buffer::new().format(self.0));
-        digest.finalize().last().is_some_and(|last| last & 15 <= 2)
+        let last_hex_digit = digest.finalize()[31] & 0xf;
+        last_hex_digit <= 2
     }
 }
 

@@ -55,7 +55,7 @@ impl fmt::Display for Under {
 }
 
 /// About how many bytes a record takes encoded, without its texts.
-const BYTES_BESIDE_TEXTS: usize = 100;
+const OVERHEAD_BYTES: usize = 100;
 
 impl RequestRecord {
     /// Returns the record of a request and its operation.
@@ -65,18 +65,18 @@ impl RequestRecord {
 
     /// Returns about how many bytes the record takes encoded.
     pub fn encoded_bytes(&self) -> usize {
-        BYTES_BESIDE_TEXTS + self.operation.len()
+        OVERHEAD_BYTES + self.operation.len()
     }
 }
 
 impl EntryRecord {
     /// Returns about how many bytes the record takes encoded.
     pub fn encoded_bytes(&self) -> usize {
-        self.request.encoded_bytes()
-            + match &self.under {
-                Some(Under::Ballot(ballot)) => ballot.len(),
-                Some(Under::Term(_)) | None => 0,
-            }
+        let ballot_bytes = match &self.under {
+            Some(Under::Ballot(ballot)) => ballot.len(),
+            Some(Under::Term(_)) | None => 0,
+        };
+        self.request.encoded_bytes() + ballot_bytes
     }
 }
 
@@ -100,7 +100,10 @@ impl fmt::Display for EntryRecord {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { height, request, decided, under } = self;
         write!(formatter, "{height} {request} {}", if *decided { "decided" } else { "accepted" })?;
-        under.iter().try_for_each(|under| write!(formatter, " {under}"))
+        if let Some(under) = under {
+            write!(formatter, " {under}")?;
+        }
+        Ok(())
     }
 }
 
@@ -109,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn entries_are_what_the_documentation_says() {
+    fn entries_have_the_documented_format() {
         let request = RequestRecord { operation: "put b 2".to_owned(), client: NodeName::client(1), request: 2 };
         let entry = EntryRecord { height: 3, request, decided: false, under: Some(Under::Ballot("1.s2".to_owned())) };
         let json = r#"{"height":3,"operation":"put b 2","client":"c1","request":2,"decided":false,"ballot":"1.s2"}"#;

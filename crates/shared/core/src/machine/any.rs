@@ -102,22 +102,17 @@ pub trait AnyMachine {
 
 impl<M: Machine + 'static> AnyMachine for M {
     fn step(&mut self, now: Time, input: AnyInput<'_>, outputs: &mut Outputs) -> Result<(), InputError> {
+        // Declared here because the input borrows from it.
         let decoded;
-        let (from, payload) = match input {
-            AnyInput::Start { records } => return Ok(Machine::step(self, now, Input::Start { records }, outputs)?),
-            AnyInput::Timer { id } => return Ok(Machine::step(self, now, Input::Timer { id }, outputs)?),
-            AnyInput::Control(control) => return Ok(Machine::step(self, now, Input::Control(control), outputs)?),
+        let input = match input {
+            AnyInput::Start { records } => Input::Start { records },
+            AnyInput::Timer { id } => Input::Timer { id },
+            AnyInput::Control(control) => Input::Control(control),
             AnyInput::Message { from, payload: Payload::Text(body) } => {
                 decoded = decode::<M::Peer>(body)?;
-                (from, &decoded)
+                message_input(from, &decoded)?
             }
-            AnyInput::Message { from, payload } => (from, payload),
-        };
-        let input = match payload {
-            Payload::Request(request) => Input::Request { from, request },
-            Payload::Response(answer) => Input::Response { from, response: &answer.response },
-            Payload::Peer(message) => Input::Peer { from, message: downcast(&**message)? },
-            Payload::Text(_) | Payload::Packet(_) => unreachable!("a decoded body is neither text nor a packet"),
+            AnyInput::Message { from, payload } => message_input(from, payload)?,
         };
         Ok(Machine::step(self, now, input, outputs)?)
     }
@@ -147,6 +142,16 @@ impl<M: Machine + 'static> AnyMachine for M {
     }
 }
 
+/// Returns the input for a payload that is already decoded.
+fn message_input<P: Message>(from: NodeName, payload: &Payload) -> Result<Input<'_, P>, InputError> {
+    match payload {
+        Payload::Request(request) => Ok(Input::Request { from, request }),
+        Payload::Response(answer) => Ok(Input::Response { from, response: &answer.response }),
+        Payload::Peer(message) => Ok(Input::Peer { from, message: downcast(&**message)? }),
+        Payload::Text(_) | Payload::Packet(_) => unreachable!("a decoded body is neither text nor a packet"),
+    }
+}
+
 fn downcast<P: Message>(message: &dyn Message) -> Result<&P, InputError> {
     let any: &dyn Any = message;
     any.downcast_ref().ok_or_else(|| InputError::Unknown { kind: message.kind().to_owned() })
@@ -156,6 +161,7 @@ impl Payload {
     /// Returns the typed value of a request or an answer that is text, and any other payload unchanged.
     pub fn decoded(&self) -> Cow<'_, Self> {
         let Self::Text(body) = self else { return Cow::Borrowed(self) };
+        // `Infallible` has no messages, so those between servers stay text.
         decode::<Infallible>(body).map_or(Cow::Borrowed(self), Cow::Owned)
     }
 }
@@ -165,14 +171,14 @@ impl Payload {
 fn decode<P: Message>(body: &TextBody) -> Result<Payload, InputError> {
     let TextBody { kind, json, speaker: _ } = body;
     let is_request = Request::is_kind(kind) && expects_answer(json);
-    let request = if is_request { Request::decode(kind, json) } else { None };
-    let payload = request
-        .map(|request| request.map(Payload::request))
-        .or_else(|| Response::decode(kind, json).map(|response| response.map(Payload::response)))
-        .or_else(|| P::decode(kind, json).map(|message| message.map(Payload::peer)));
-    match payload {
-        Some(Ok(payload)) => Ok(payload),
-        Some(Err(source)) => Err(InputError::Shape { kind: kind.to_string(), source }),
-        None => Err(InputError::Unknown { kind: kind.to_string() }),
-    }
+    let payload = if is_request && let Some(request) = Request::decode(kind, json) {
+        request.map(Payload::request)
+    } else if let Some(response) = Response::decode(kind, json) {
+        response.map(Payload::response)
+    } else if let Some(message) = P::decode(kind, json) {
+        message.map(Payload::peer)
+    } else {
+        return Err(InputError::Unknown { kind: kind.to_string() });
+    };
+    payload.map_err(|source| InputError::Shape { kind: kind.to_string(), source })
 }

@@ -3,7 +3,7 @@
 //! A machine does no I/O, reads no clock, draws no random numbers without a key, and starts no thread. It receives the
 //! time and an input, and emits outputs in order. The same machine runs on the pipes of a process, in the master's
 //! memory, and over TCP. Its behaviour does not depend on where it runs, so a run of machines can be repeated, searched
-//! and shortened.
+//! and shrunk.
 //!
 //! Implement [`Machine`] for a protocol of your own. It then implements [`AnyMachine`], with which it runs in all these
 //! places.

@@ -154,7 +154,8 @@ impl Outputs {
     #[doc(hidden)]
     pub fn drain_records(&mut self) -> (impl Iterator<Item = Vec<u8>> + '_, impl Iterator<Item = Output> + '_) {
         let sync = (!self.records.is_empty()).then_some(Output::Sync);
-        (self.records.drain(..), self.early.drain(..).chain(sync).chain(self.others.drain(..)))
+        let after_records = self.early.drain(..).chain(sync).chain(self.others.drain(..));
+        (self.records.drain(..), after_records)
     }
 }
 
@@ -176,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_the_machine_does_first_the_disk_comes_before_what_is_sent() {
+    fn records_are_synced_before_messages_are_sent() {
         let to = NodeName::server(1);
         let mut outputs = Outputs::default();
         outputs.send(to, Payload::text("answer", "{}"));
@@ -191,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_put_again_stands_where_it_stood() {
+    fn reinserted_outputs_keep_their_order() {
         let to = NodeName::server(1);
         let mut first = Outputs::default();
         first.send(to, Payload::text("answer", "{}"));

@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_without_a_binary_form_goes_as_json() {
+    fn binary_encoding_defaults_to_json() {
         let mut bytes = Vec::new();
         Ball { speed: 3 }.encode_binary(&mut bytes);
         assert_eq!(bytes, br#"{"type":"ball","speed":3}"#);
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_message_is_refused_with_a_sentence() {
+    fn invalid_message_is_rejected_with_a_reason() {
         let refused = |bytes: &[u8]| Ball::decode_binary(bytes).unwrap_err().to_string();
         let sentences = [
             refused(b"\xff"),
@@ -280,7 +280,7 @@ mod tests {
 
     /// The rate of a link must not depend on whether the sender is a process.
     #[test]
-    fn a_body_is_as_long_typed_as_it_is_as_text() {
+    fn typed_and_text_bodies_have_equal_length() {
         let requests = [
             Request::Read(Read { msg_id: 7, session: 0, key: "é\n".into(), after: None }),
             Request::Write(Write { msg_id: 1, session: 3, key: "a".into(), value: "\"5\"".into(), clock: 12 }),

@@ -47,7 +47,10 @@ pub trait StandaloneMachine {
     /// # Errors
     /// See [`recover`](Self::recover).
     fn recover_all(&mut self, records: &[Vec<u8>]) -> Result<(), Violation> {
-        (1..).zip(records).try_for_each(|(number, record)| self.recover_numbered(number, record))
+        for (number, record) in (1..).zip(records) {
+            self.recover_numbered(number, record)?;
+        }
+        Ok(())
     }
 
     /// Applies a record, which errors call by its number.

@@ -17,18 +17,24 @@ pub struct StoreDigest(Cell<Option<u128>>);
 impl StoreDigest {
     /// Returns the digest of the store, whose keys and values are `pairs`. They are read only in the first call.
     pub fn of<'v>(&self, pairs: impl Iterator<Item = (&'v Value, &'v Value)>) -> u128 {
-        let computed = || pairs.fold(0_u128, |sum, (key, value)| sum.wrapping_add(digest_of(key, value)));
-        let digest = self.0.get().unwrap_or_else(computed);
+        if let Some(digest) = self.0.get() {
+            return digest;
+        }
+        let mut digest = 0_u128;
+        for (key, value) in pairs {
+            digest = digest.wrapping_add(digest_of(key, value));
+        }
         self.0.set(Some(digest));
         digest
     }
 
     /// Notes that a key has a new value, and which value it had before.
     pub fn replace(&mut self, key: &Value, old: Option<&Value>, new: &Value) {
-        if let Some(digest) = self.0.get_mut() {
-            let without = old.map_or(0, |old| digest_of(key, old));
-            *digest = digest.wrapping_sub(without).wrapping_add(digest_of(key, new));
+        let Some(digest) = self.0.get_mut() else { return };
+        if let Some(old) = old {
+            *digest = digest.wrapping_sub(digest_of(key, old));
         }
+        *digest = digest.wrapping_add(digest_of(key, new));
     }
 }
 
@@ -44,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_digest_that_follows_changes_is_that_of_the_result() {
+    fn incremental_digest_equals_recomputed_one() {
         let (key, other): (Value, Value) = ("a".into(), "b".into());
         let (text, integer): (Value, Value) = ("1".into(), Value::Integer(1));
         let mut followed = StoreDigest::default();

@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn every_format_keeps_it() {
+    fn operation_round_trips_through_json_and_binary() {
         let (key, value) = (Value::text("k"), Value::from_literal("[1]").unwrap());
         let put = Operation::Put { key: key.clone(), value: value.clone() };
         let cas = Operation::Cas { key: key.clone(), from: value, to: Value::Integer(1) };

@@ -62,13 +62,13 @@ impl Value {
 
     /// Returns the other value that prints the same, if there is one. The text `1` and the integer 1 are such a pair.
     pub fn look_alike(&self) -> Option<Self> {
-        match self {
-            // A literal that differs from its own repr, such as `0x10`, does not print alike.
-            Self::Text(text) => Self::from_literal(text)
-                .ok()
-                .filter(|alike| !matches!(alike, Self::Text(_)) && alike.to_string() == **text),
-            Self::Integer(_) | Self::Literal(_) => Some(Self::text(&self.to_string())),
+        let Self::Text(text) = self else { return Some(Self::text(&self.to_string())) };
+        let parsed = Self::from_literal(text).ok()?;
+        // A literal that differs from its own repr, such as `0x10`, does not print alike.
+        if matches!(parsed, Self::Text(_)) || parsed.to_string() != **text {
+            return None;
         }
+        Some(parsed)
     }
 
     /// Returns the value as Python prints it within a list, where a string has quotes.
@@ -98,10 +98,14 @@ impl Value {
 
     /// Returns about how many bytes the value takes on the wire.
     pub fn encoded_bytes(&self) -> usize {
+        const QUOTES: usize = 2;
+        const LONGEST_INTEGER: usize = "-9223372036854775808".len();
+        const WRAPPER: usize = r#"{"literal":""}"#.len();
         match self {
-            Self::Text(text) => text.len() + 2,
-            Self::Integer(integer) => 20 + if is_exact_everywhere(*integer) { 0 } else { 14 },
-            Self::Literal(repr) => repr.len() + 14,
+            Self::Text(text) => text.len() + QUOTES,
+            Self::Integer(integer) if is_safe_integer(*integer) => LONGEST_INTEGER,
+            Self::Integer(_) => LONGEST_INTEGER + WRAPPER,
+            Self::Literal(repr) => repr.len() + WRAPPER,
         }
     }
 }
@@ -200,10 +204,12 @@ enum Tagged<'a> {
 
 impl Serialize for Value {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        if !serializer.is_human_readable() {
+            return self.tagged().serialize(serializer);
+        }
         match self {
-            _ if !serializer.is_human_readable() => self.tagged().serialize(serializer),
             Self::Text(text) => serializer.serialize_str(text),
-            Self::Integer(integer) if is_exact_everywhere(*integer) => serializer.serialize_i64(*integer),
+            Self::Integer(integer) if is_safe_integer(*integer) => serializer.serialize_i64(*integer),
             Self::Integer(_) | Self::Literal(_) => {
                 let mut object = serializer.serialize_map(Some(1))?;
                 object.serialize_entry(LITERAL, &*self.repr())?;
@@ -214,7 +220,7 @@ impl Serialize for Value {
 }
 
 /// Returns whether an integer stays exact in programs that read all JSON numbers as floating point, as JavaScript does.
-fn is_exact_everywhere(integer: i64) -> bool {
+fn is_safe_integer(integer: i64) -> bool {
     /// The greatest integer n for which n + 1 is exact as well: `Number.MAX_SAFE_INTEGER`.
     const GREATEST: u64 = (1 << 53) - 1;
     integer.unsigned_abs() <= GREATEST
@@ -276,7 +282,7 @@ impl<'de> Visitor<'de> for JsonVisitor {
         if object.next_key::<Cow<'de, str>>()?.is_some() {
             return Err(A::Error::custom("an object used as a value must have exactly one key, `literal`"));
         }
-        Value::from_literal(&text).map_err(|misread| A::Error::custom(format!("invalid Python literal: {misread}")))
+        Value::from_literal(&text).map_err(|error| A::Error::custom(format!("invalid Python literal: {error}")))
     }
 }
 
@@ -313,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn the_wire_keeps_the_type() {
+    fn json_preserves_the_type() {
         for value in values() {
             let json = serde_json::to_string(&value).unwrap();
             assert_eq!(serde_json::from_str::<Value>(&json).unwrap(), value, "{json}");
@@ -327,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn a_literal_is_an_object_in_json_and_equals_what_it_says_in_short() {
+    fn json_literal_is_normalized() {
         let value = Value::from_literal("{'phone':-5}").unwrap();
         assert_eq!(serde_json::to_string(&value).unwrap(), r#"{"literal":"{'phone': -5}"}"#);
         let from = |json| serde_json::from_str::<Value>(json).unwrap();
@@ -337,7 +343,7 @@ mod tests {
     }
 
     #[test]
-    fn an_integer_that_javascript_would_round_is_a_literal_and_may_come_as_a_number() {
+    fn large_integer_is_written_as_literal_and_read_in_both_forms() {
         let greatest = 9_007_199_254_740_991;
         for (integer, json) in [
             (greatest, "9007199254740991"),
@@ -353,7 +359,7 @@ mod tests {
     }
 
     #[test]
-    fn a_format_without_kinds_of_its_own_keeps_the_type() {
+    fn binary_encoding_preserves_the_type() {
         for value in values() {
             let bytes = postcard::to_stdvec(&value).unwrap();
             assert_eq!(postcard::from_bytes::<Value>(&bytes).unwrap(), value, "{value}");

@@ -31,14 +31,20 @@ impl WrittenValues {
 
     /// Explains why `key` has no value, if only a key that prints alike was written.
     pub fn explain_key(&self, key: &Value) -> Option<String> {
-        let alike = key.look_alike().filter(|alike| self.has_key(alike) && !self.has_key(key))?;
-        Some(told_apart(&alike, key))
+        let alike = key.look_alike()?;
+        if self.has_key(key) || !self.has_key(&alike) {
+            return None;
+        }
+        Some(describe_mismatch(&alike, key))
     }
 
     /// Explains why `key` has another value than `expected`, if only a value that prints alike was written.
     pub fn explain_value(&self, key: &Value, expected: &Value) -> Option<String> {
-        let alike = expected.look_alike().filter(|alike| self.has(key, alike) && !self.has(key, expected))?;
-        Some(told_apart(&alike, expected))
+        let alike = expected.look_alike()?;
+        if self.has(key, expected) || !self.has(key, &alike) {
+            return None;
+        }
+        Some(describe_mismatch(&alike, expected))
     }
 
     fn values_of(&self, key: &Value) -> impl Iterator<Item = &Value> {
@@ -48,11 +54,11 @@ impl WrittenValues {
     }
 }
 
-fn told_apart(written: &Value, named: &Value) -> String {
-    format!("{} was written, but this command uses {}", in_words(written), in_words(named))
+fn describe_mismatch(written: &Value, named: &Value) -> String {
+    format!("{} was written, but this command uses {}", with_type(written), with_type(named))
 }
 
-fn in_words(value: &Value) -> String {
+fn with_type(value: &Value) -> String {
     let kind = match value {
         Value::Text(_) => "string",
         Value::Integer(_) => "integer",
@@ -66,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_prints_alike_and_differs_is_told_apart() {
+    fn type_mismatch_is_explained() {
         let (text, integer) = (Value::text, Value::Integer);
         let mut written = WrittenValues::default();
         written.note(&Operation::Put { key: text("x"), value: text("1") });

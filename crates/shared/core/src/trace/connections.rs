@@ -98,32 +98,62 @@ struct Connection {
     /// The initial sequence number of the side that connects. A SYN with another one opens another connection.
     first: u32,
     state: State,
-    /// The sequence number after the last byte that arrived: of the stream from the side that connects, and of the
-    /// stream back.
-    ends: [u32; 2],
-    /// The bytes that arrived in both directions.
-    bytes: [u64; 2],
-    /// The sequence numbers after the last bytes of both streams, once their senders have ended them.
-    stream_ends: [Option<u32>; 2],
+    /// The stream from the side that connects.
+    request: Stream,
+    /// The stream back.
+    response: Stream,
 }
 
 impl Connection {
-    /// Takes note that the sender of one stream has ended it. Returns the lengths of both streams, if that was the second
-    /// one to end.
-    fn end_stream(&mut self, way: usize, end: u32) -> Option<[u64; 2]> {
-        if self.stream_ends[way].replace(end).is_some() {
-            return None;
+    fn stream(&mut self, direction: Direction) -> &mut Stream {
+        match direction {
+            Direction::ToServer => &mut self.request,
+            Direction::ToClient => &mut self.response,
         }
-        let [Some(there), Some(back)] = self.stream_ends else { return None };
-        let on_way = [there.wrapping_sub(self.ends[0]), back.wrapping_sub(self.ends[1])];
-        Some([0, 1].map(|way| self.bytes[way] + u64::from(on_way[way])))
+    }
+}
+
+/// The direction of a segment. The client is the side that connects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Direction {
+    ToServer,
+    ToClient,
+}
+
+/// One direction of a connection.
+#[derive(Debug, Default)]
+struct Stream {
+    /// The sequence number after the last byte that arrived.
+    next: u32,
+    arrived_bytes: u64,
+    /// The sequence number of the FIN, once that is sent.
+    fin: Option<u32>,
+}
+
+impl Stream {
+    /// Counts the data up to the sequence number `end`, and returns how many bytes of it are new.
+    fn receive(&mut self, end: u32) -> u64 {
+        let new_bytes = end.wrapping_sub(self.next);
+        // Sequence numbers wrap around, so one that is more than half their range ahead is a retransmission.
+        if new_bytes > u32::MAX / 2 {
+            return 0;
+        }
+        self.next = end;
+        self.arrived_bytes += u64::from(new_bytes);
+        u64::from(new_bytes)
+    }
+
+    /// Returns the length of the whole stream, once its FIN is sent.
+    fn final_length(&self) -> Option<u64> {
+        let in_flight = self.fin?.wrapping_sub(self.next);
+        Some(self.arrived_bytes + u64::from(in_flight))
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     /// No answer to the first SYN has arrived.
-    Asked,
+    SynSent,
     /// The answer to the SYN has arrived.
     Open,
     /// The answer to the SYN was a reset.
@@ -139,18 +169,24 @@ struct Counts {
     refused: u64,
     unanswered: u64,
     reset: u64,
-    /// The bytes that arrived from the side that connects, and those back.
-    bytes: [u64; 2],
+    bytes_to_server: u64,
+    bytes_to_client: u64,
 }
 
 impl fmt::Display for Counts {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { opened, refused, unanswered, reset, bytes: [there, back] } = self;
-        let counted = [(opened, "opened"), (reset, "reset"), (refused, "refused"), (unanswered, "never answered")];
-        let counted =
-            counted.into_iter().filter(|(count, _)| **count > 0).map(|(count, what)| format!("{count} {what}"));
-        let bytes = (*opened > 0).then(|| format!("{there} B there, {back} B back"));
-        formatter.write_str(&counted.chain(bytes).collect::<Vec<_>>().join(", "))
+        let Self { opened, refused, unanswered, reset, bytes_to_server, bytes_to_client } = *self;
+        let outcomes = [(opened, "opened"), (reset, "reset"), (refused, "refused"), (unanswered, "never answered")];
+        let mut parts = Vec::new();
+        for (count, outcome) in outcomes {
+            if count > 0 {
+                parts.push(format!("{count} {outcome}"));
+            }
+        }
+        if opened > 0 {
+            parts.push(format!("{bytes_to_server} B there, {bytes_to_client} B back"));
+        }
+        formatter.write_str(&parts.join(", "))
     }
 }
 
@@ -190,80 +226,89 @@ impl Connections {
             return None;
         }
         self.number += 1;
-        let (first, port) = (segment.number, ends.1.port());
+        let first = segment.number;
+        let port = segment.to.port();
         let name = ConnectionName { number: self.number, from, to, port };
         let connection = Connection {
             name,
             first,
-            state: State::Asked,
-            ends: [first.wrapping_add(1), 0],
-            bytes: [0; 2],
-            stream_ends: [None; 2],
+            state: State::SynSent,
+            // The SYN takes one sequence number.
+            request: Stream { next: first.wrapping_add(1), ..Stream::default() },
+            response: Stream::default(),
         };
         self.last.insert(ends, connection);
         self.counts.entry((from, to, port)).or_default().unanswered += 1;
         Some((name, ConnectionEvent::Asked))
     }
 
+    /// Reports a connection as closed when the second side sends its FIN for the first time.
     fn note_end_of_stream(&mut self, segment: &Segment<'_>) -> Option<(ConnectionName, ConnectionEvent)> {
-        let (connection, way) = find(&mut self.last, segment)?;
+        let (connection, direction) = find(&mut self.last, segment)?;
         if connection.state != State::Open || !segment.has(Segment::FIN) {
             return None;
         }
-        let bytes = connection.end_stream(way, segment.end())?;
+        let earlier_fin = connection.stream(direction).fin.replace(segment.end());
+        if earlier_fin.is_some() {
+            return None;
+        }
+        let bytes = [connection.request.final_length()?, connection.response.final_length()?];
         Some((connection.name, ConnectionEvent::Closed { bytes }))
     }
 
     /// Takes note of a packet that arrives, and returns what it changes in its connection, other than the number of bytes.
     pub fn note_arrived(&mut self, packet: &[u8]) -> Option<(ConnectionName, ConnectionEvent)> {
         let segment = Segment::parse(packet)?;
-        let (connection, way) = find(&mut self.last, &segment)?;
+        let (connection, direction) = find(&mut self.last, &segment)?;
         let ConnectionName { from, to, port, .. } = connection.name;
         let counts = self.counts.entry((from, to, port)).or_default();
         let is_reset = segment.has(Segment::RST);
+        let is_from_server = direction == Direction::ToClient;
         let event = match connection.state {
-            State::Asked if way == 1 && is_reset => {
+            State::SynSent if is_from_server && is_reset => {
                 connection.state = State::Refused;
-                (counts.unanswered, counts.refused) = (counts.unanswered - 1, counts.refused + 1);
-                Some(ConnectionEvent::Refused)
+                counts.unanswered -= 1;
+                counts.refused += 1;
+                ConnectionEvent::Refused
             }
-            State::Asked if way == 1 && segment.has(Segment::SYN) => {
+            State::SynSent if is_from_server && segment.has(Segment::SYN) => {
                 connection.state = State::Open;
-                connection.ends[1] = segment.number.wrapping_add(1);
-                (counts.unanswered, counts.opened) = (counts.unanswered - 1, counts.opened + 1);
-                Some(ConnectionEvent::Opened)
+                connection.response.next = segment.number.wrapping_add(1);
+                counts.unanswered -= 1;
+                counts.opened += 1;
+                ConnectionEvent::Opened
             }
             State::Open if is_reset => {
                 connection.state = State::Reset;
                 counts.reset += 1;
-                Some(ConnectionEvent::Reset { bytes: connection.bytes })
+                ConnectionEvent::Reset { bytes: [connection.request.arrived_bytes, connection.response.arrived_bytes] }
             }
-            // A FIN has a sequence number as well, but is no byte of the stream.
+            // A FIN has a sequence number as well, but is not a byte of the stream.
             State::Open if !segment.data.is_empty() => {
-                let new = segment.end().wrapping_sub(connection.ends[way]);
-                // Sequence numbers wrap around. So a segment is new if it ends less than half their range after the
-                // last byte that arrived, and else it was sent again.
-                if new <= u32::MAX / 2 {
-                    connection.ends[way] = segment.end();
-                    connection.bytes[way] += u64::from(new);
-                    counts.bytes[way] += u64::from(new);
+                let new_bytes = connection.stream(direction).receive(segment.end());
+                match direction {
+                    Direction::ToServer => counts.bytes_to_server += new_bytes,
+                    Direction::ToClient => counts.bytes_to_client += new_bytes,
                 }
-                None
+                return None;
             }
-            State::Asked | State::Open | State::Refused | State::Reset => None,
+            State::SynSent | State::Open | State::Refused | State::Reset => return None,
         };
-        event.map(|event| (connection.name, event))
+        Some((connection.name, event))
     }
 }
 
-/// Returns the connection of a segment, and its direction: 0 from the side that connects, and 1 back.
+/// Returns the connection of a segment, and its direction.
 fn find<'c>(
     connections: &'c mut BTreeMap<Ends, Connection>,
     segment: &Segment<'_>,
-) -> Option<(&'c mut Connection, usize)> {
-    let there = segment.ends();
-    let (ends, way) = if connections.contains_key(&there) { (there, 0) } else { ((there.1, there.0), 1) };
-    Some((connections.get_mut(&ends)?, way))
+) -> Option<(&'c mut Connection, Direction)> {
+    let (source, destination) = segment.ends();
+    if connections.contains_key(&(source, destination)) {
+        Some((connections.get_mut(&(source, destination))?, Direction::ToServer))
+    } else {
+        Some((connections.get_mut(&(destination, source))?, Direction::ToClient))
+    }
 }
 
 impl Observer for ConnectionCounts {
@@ -336,7 +381,7 @@ mod tests {
     }
 
     #[test]
-    fn connections_with_the_same_ports_in_ipv4_and_ipv6_are_two() {
+    fn ipv4_and_ipv6_connections_are_distinct() {
         let in_ipv6 = |v4: &[u8]| {
             let prefix = [0xfd, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
             [&[0x60, 0, 0, 0, 0, 0, 6, 64][..], &prefix, &v4[12..16], &prefix, &v4[16..]].concat()
@@ -353,7 +398,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_count_once_and_a_packet_that_comes_again_is_no_other_connection() {
+    fn retransmissions_are_not_counted() {
         let mut counts = ConnectionCounts::default();
         let last = u32::MAX;
         for (packet, arrives) in [

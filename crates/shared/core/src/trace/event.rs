@@ -1,12 +1,12 @@
 //! The events of a run, with their fields. They are grouped by subject: the script, a node, an operation, a message.
 //!
 //! To add an event, add a variant to its group, and its number, name and fields to the `visit` below the group. Transcripts
-//! show events of the script in `experiment/transcript.rs`, and events of nodes and messages in `experiment/changes.rs`,
+//! show events of the script in `transcript.rs`, and events of nodes and messages in `changes.rs`,
 //! both in splitbrain-commands. `reading.rs` in splitbrain-diagram draws events by their names, and ignores new ones. Other
 //! observers match on groups, or on the few events that they need.
 //!
 //! The saved trace and the trace hash consist of these fields, and both are released formats. So numbers, names and the
-//! order of fields never change, and a new event takes the next number: 47.
+//! order of fields never change, and a new event takes the next number: 48.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
@@ -130,7 +130,7 @@ impl Event<'_> {
             }
             Self::Partitioned { text, display } => {
                 let visitor = visitor.kind(27, "partitioned").text("text", text);
-                visitor.saved_if_any("display", (display != text).then_some(display))
+                visitor.saved_if(display != text, "display", display)
             }
             Self::Stopped { text, reason } => visitor.kind(12, "stopped").text("text", text).saved("stop", reason),
             Self::End { counts } => visitor
@@ -236,7 +236,10 @@ impl ScriptEvent<'_> {
             Self::Command { line, text } => visitor.kind(0, "command").text("text", text).saved("script_line", line),
             Self::RoleResolved { role, servers } => {
                 let visitor = visitor.kind(22, "cast").text("role", role).saved("servers", servers);
-                servers.iter().fold(visitor, |visitor, server| visitor.hashed(server))
+                for server in *servers {
+                    visitor.hashed(server);
+                }
+                visitor
             }
             Self::ServiceNamed(service) => {
                 visitor.kind(47, "service").text("name", &service.name).saved("servers", service.servers())
@@ -252,12 +255,12 @@ impl ScriptEvent<'_> {
             Self::Warning { line, warning, display, details: _, is_undecided } => {
                 let visitor = visitor.kind(3, "warning").saved("script_line", line).text("text", warning.frozen());
                 let visitor = visitor.saved("display", display);
-                visitor.saved_if_any("undecided", is_undecided.then_some(true))
+                visitor.saved_if(*is_undecided, "undecided", true)
             }
             Self::Finding { line, text, kind, problems } => {
                 let visitor = visitor.kind(4, "finding").saved("script_line", line).text("text", text);
                 let visitor = visitor.saved("failure", kind);
-                visitor.saved_if_any("problems", (!problems.is_empty()).then_some(problems))
+                visitor.saved_if(!problems.is_empty(), "problems", problems)
             }
         }
     }
@@ -326,7 +329,7 @@ pub enum NodeEvent<'a> {
         /// The `type` of a message or a control message, or the `id` of a timer.
         kind: &'a str,
     },
-    /// The script runs a command at the node, beside its program.
+    /// The script runs a command at the node, alongside its program.
     CommandStarted {
         /// The number of the command in the run.
         number: u64,
@@ -385,8 +388,11 @@ impl NodeEvent<'_> {
                     visitor = visitor.saved("after", place);
                 }
                 let visitor = visitor.saved("files", files).saved("lost", losses).saved_if_any("message", *received);
-                let visitor = visitor.saved_if_any("unsent", (!unsent.is_empty()).then_some(unsent));
-                files.iter().fold(visitor, |visitor, (file, length)| visitor.hashed(file).hashed_number(*length))
+                let visitor = visitor.saved_if(!unsent.is_empty(), "unsent", unsent);
+                for (file, length) in *files {
+                    visitor.hashed(file).hashed_number(*length);
+                }
+                visitor
             }
             Self::DiskFault { fault, file } => {
                 let visitor = visitor.kind(16, "disk").text("node", node).text("fault", fault);
@@ -419,19 +425,10 @@ impl NodeEvent<'_> {
             Self::Printed { text } => visitor.kind(44, "output").text("node", node).text("text", text),
             // `now` is a field of `line`, and `changes` are in the last of the outputs, so neither is saved again.
             Self::Step { now: _, messages, line, outputs, changes: _, log, log_bytes } => {
-                let StepMessages { received, first_sent, leave_at, form } = messages;
-                let visitor = visitor.kind(8, "step").text("node", node).saved_if_any("message", *received);
-                let visitor = visitor.saved_if_any("first_sent", *first_sent);
-                let visitor = visitor.saved_if_any("leave_at", (!leave_at.is_empty()).then_some(leave_at));
-                let visitor = match form {
-                    StepForm::Whole => visitor.line("line", line).lines("outputs", outputs),
-                    StepForm::Packets => {
-                        let line = if is_known_input(line, *received) { &[] } else { *line };
-                        visitor.line("line", line).lines("outputs", &without_timers(outputs))
-                    }
-                };
+                visitor.kind(8, "step").text("node", node);
+                messages.visit(line, outputs, visitor);
                 // The log is not hashed, because a program may write the time of day into it.
-                visitor.saved_if_any("log", (!log.is_empty()).then_some(log)).saved_if_any("log_bytes", *log_bytes)
+                visitor.saved_if(!log.is_empty(), "log", log).saved_if_any("log_bytes", *log_bytes)
             }
         }
     }
@@ -439,7 +436,7 @@ impl NodeEvent<'_> {
 
 /// Returns whether the rest of the trace says what a node with a network received: the packet is among the outputs of its
 /// sender, and the only timer is that by which a supervisor continues its program.
-fn is_known_input(line: &[u8], received: Option<u64>) -> bool {
+fn is_redundant_input(line: &[u8], received: Option<u64>) -> bool {
     received.is_some() || line.starts_with(br#"{"src":"clock""#)
 }
 
@@ -447,7 +444,8 @@ fn is_known_input(line: &[u8], received: Option<u64>) -> bool {
 /// step shows the timer.
 fn without_timers(outputs: &[u8]) -> Vec<u8> {
     static FOR_CLOCK: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(r#""dest":"clock""#));
-    let (mut kept, mut start) = (Vec::new(), 0);
+    let mut kept = Vec::new();
+    let mut start = 0;
     for end in memchr::memchr_iter(b'\n', outputs) {
         let line = &outputs[start..=end];
         if FOR_CLOCK.find(line).is_none() {
@@ -480,6 +478,24 @@ pub struct StepMessages {
     pub leave_at: BTreeMap<u64, Time>,
     /// How much of the step is saved.
     pub form: StepForm,
+}
+
+impl StepMessages {
+    /// Passes the message numbers to a visitor, and then as much of the step's lines as its form keeps.
+    fn visit(&self, input: &[u8], outputs: &[u8], visitor: &mut impl FieldVisitor) {
+        visitor.saved_if_any("message", self.received);
+        visitor.saved_if_any("first_sent", self.first_sent);
+        visitor.saved_if(!self.leave_at.is_empty(), "leave_at", &self.leave_at);
+        match self.form {
+            StepForm::Whole => {
+                visitor.line("line", input).lines("outputs", outputs);
+            }
+            StepForm::Packets => {
+                let input = if is_redundant_input(input, self.received) { &[] } else { input };
+                visitor.line("line", input).lines("outputs", &without_timers(outputs));
+            }
+        }
+    }
 }
 
 /// The program of a node.
@@ -693,6 +709,11 @@ pub(super) trait FieldVisitor {
             Some(value) => self.saved(name, value),
             None => self,
         }
+    }
+
+    /// Receives a field that only the saved trace has, and only if the condition holds.
+    fn saved_if(&mut self, condition: bool, name: &str, value: impl Serialize) -> &mut Self {
+        if condition { self.saved(name, value) } else { self }
     }
 
     /// Receives the fields that identify a message.

@@ -37,7 +37,8 @@ impl Observer for TraceHash {
     fn observe(&mut self, header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         let mut state = self.state.borrow_mut();
         // The number of the event is left out: it follows from the order.
-        event.visit(state.hashed_number(header.at.0));
+        state.hashed_number(header.at.0);
+        event.visit(&mut *state);
         Ok(())
     }
 
@@ -95,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn every_difference_shows() {
+    fn different_events_give_different_hashes() {
         let (messages, changes) = (StepMessages::default(), StateChange::default());
         let step = |line, outputs| {
             Event::Node(

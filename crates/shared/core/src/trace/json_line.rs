@@ -65,16 +65,19 @@ impl FieldVisitor for JsonLine {
         self
     }
 
+    /// Adds a field that is an array with one element for each line.
     fn lines(&mut self, name: &str, lines: &[u8]) -> &mut Self {
         self.name(name);
-        // The start of the next line; 0 until the first one is written.
+        self.bytes.push(b'[');
         let mut start = 0;
         for end in memchr::memchr_iter(b'\n', lines) {
-            self.bytes.push(if start == 0 { b'[' } else { b',' });
+            if start > 0 {
+                self.bytes.push(b',');
+            }
             self.bytes.extend_from_slice(&lines[start..end]);
             start = end + 1;
         }
-        self.bytes.extend_from_slice(if start == 0 { b"[]" } else { b"]" });
+        self.bytes.push(b']');
         self
     }
 
@@ -88,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fields_stand_in_their_order_and_json_as_it_came() {
+    fn field_order_and_raw_json_are_preserved() {
         let mut line = JsonLine::default();
         line.begin().field("left", "over").end();
         let text = line

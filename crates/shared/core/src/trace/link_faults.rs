@@ -53,20 +53,22 @@ impl LinkGroups {
 
 impl FromIterator<(NodeName, NodeName)> for LinkGroups {
     fn from_iter<I: IntoIterator<Item = (NodeName, NodeName)>>(links: I) -> Self {
-        let mut of_sender: BTreeMap<NodeName, BTreeSet<NodeName>> = BTreeMap::new();
+        let mut recipients_by_sender: BTreeMap<NodeName, BTreeSet<NodeName>> = BTreeMap::new();
         for (from, to) in links {
-            of_sender.entry(from).or_default().insert(to);
+            recipients_by_sender.entry(from).or_default().insert(to);
         }
-        let all: BTreeSet<_> = of_sender.values().flatten().copied().collect();
-        let mut groups: BTreeMap<Vec<NodeName>, Vec<NodeName>> = BTreeMap::new();
-        for (sender, mut recipients) in of_sender {
+        let all: BTreeSet<_> = recipients_by_sender.values().flatten().copied().collect();
+        let mut senders_by_recipients: BTreeMap<Vec<NodeName>, Vec<NodeName>> = BTreeMap::new();
+        for (sender, mut recipients) in recipients_by_sender {
             // Senders that reach all others differ only in their own names, and share a pair if these are added.
-            if recipients.len() > 1 && recipients.len() + 1 == all.len() && all.contains(&sender) {
+            let reaches_all_others = all.contains(&sender) && recipients.len() + 1 == all.len();
+            if reaches_all_others && recipients.len() > 1 {
                 recipients.insert(sender);
             }
-            groups.entry(recipients.into_iter().collect()).or_default().push(sender);
+            senders_by_recipients.entry(recipients.into_iter().collect()).or_default().push(sender);
         }
-        let mut pairs: Vec<_> = groups.into_iter().map(|(recipients, senders)| (senders, recipients)).collect();
+        let mut pairs: Vec<_> =
+            senders_by_recipients.into_iter().map(|(recipients, senders)| (senders, recipients)).collect();
         pairs.sort();
         Self(pairs)
     }

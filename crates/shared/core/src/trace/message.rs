@@ -7,7 +7,7 @@ use crate::base::{NodeName, counted};
 /// The name of a message in the trace and in transcripts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MessageName<'a> {
-    /// The number of the message. Messages are numbered from 1 as nodes put them out. All packets have the number 0.
+    /// The number of the message. Messages are numbered from 1 as nodes emit them. All packets have the number 0.
     pub number: u64,
     /// The node that sent it.
     pub from: NodeName,
@@ -26,8 +26,9 @@ pub fn is_heartbeat(message_type: &str) -> bool {
 
 /// Why a message is lost.
 ///
-/// `network/message.rs` decides whether a message is lost when it is sent. `cluster/simulation/messages.rs` decides what is lost in
-/// flight, or because its recipient is dead, and `cluster/simulation/links.rs` what is lost while it is held.
+/// `message.rs` in splitbrain-proxy decides whether a message is lost when it is sent. In splitbrain-orchestrator,
+/// `simulation/messages.rs` decides what is lost in flight or because its recipient is dead, and `simulation/links.rs`
+/// what is lost while it is held.
 ///
 /// To add a reason, add a variant here and its word below. Traces and transcripts then show it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

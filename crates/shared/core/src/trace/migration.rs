@@ -68,12 +68,21 @@ impl Migration {
     /// Returns the line of a trace for the next line of the recording.
     pub fn convert(&mut self, line: &[u8]) -> serde_json::Result<&[u8]> {
         let Self { header: OldHeader { protocol, revision, setup, session, .. }, lines } = self;
-        let (node, mut output) = (setup.name, Vec::new());
+        let node = setup.name;
+        let mut output = Vec::new();
         let copy = |body: Box<RawValue>| move |out: &mut Vec<u8>| out.extend_from_slice(body.get().as_bytes());
+        // An input is an event of its own. An output is written to `output`, and wrapped in an event below.
         match serde_json::from_slice(line)? {
             OldLine::Start { now: at, records } => {
-                let (protocol, setup, revision) = (protocol.clone(), setup.clone(), *revision);
-                return Ok(lines.started(&MachineStart { at, protocol, revision, setup, session: *session, records }));
+                let start = MachineStart {
+                    at,
+                    protocol: protocol.clone(),
+                    revision: *revision,
+                    setup: setup.clone(),
+                    session: *session,
+                    records,
+                };
+                return Ok(lines.started(&start));
             }
             OldLine::Message { now, from, body } => {
                 return Ok(lines.step(now, |out, node, step| write_step(out, from, node, step, copy(body))));
@@ -106,27 +115,41 @@ impl Migration {
 
 /// Returns the kind of a finding that was saved without one, as far as diagrams need it, and completes its exhibits.
 pub fn upgrade_finding(text: &str, problems: &mut [Problem]) -> FailureKind {
-    for Problem { text, exhibit, .. } in problems {
-        let first = text.lines().next().unwrap_or_default().trim();
-        match exhibit {
-            Some(Exhibit::Cycle { steps, real_time, anomaly, .. }) => {
-                let is_of_time = |index: &usize| steps[*index].1 == "the next one begins after its end";
-                *real_time = (0..steps.len()).filter(is_of_time).collect();
-                first.split(':').next().unwrap_or(first).clone_into(anomaly);
-            }
-            Some(Exhibit::Expectation { expected, found, message }) => {
-                *message = first.strip_suffix(&format!(": expected {expected}; found {found}")).map(str::to_owned);
-            }
-            Some(Exhibit::Register { .. } | Exhibit::Elements { .. } | Exhibit::Unknown) | None => {}
-        }
+    for problem in problems {
+        complete_exhibit(problem);
     }
-    let first = text.lines().next().unwrap_or_default();
-    let reason = ["progress: violated: ", "available: violated: "].iter().find_map(|label| first.strip_prefix(label));
-    let probe = reason.and_then(|reason| Some((reason, reason.strip_prefix('`')?.split_once("` of ")?.0)));
-    probe.map_or(FailureKind::Command, |(reason, operation)| FailureKind::FailedProbe {
-        reason: reason.to_owned(),
-        operation: operation.to_owned(),
-    })
+    let heading = text.lines().next().unwrap_or_default();
+    parse_failed_probe(heading).unwrap_or(FailureKind::Command)
+}
+
+/// Recovers the fields that old exhibits lack from the text of their problem.
+fn complete_exhibit(problem: &mut Problem) {
+    let heading = problem.text.lines().next().unwrap_or_default().trim();
+    match &mut problem.exhibit {
+        Some(Exhibit::Cycle { steps, real_time, anomaly, .. }) => {
+            real_time.clear();
+            for (index, (_call, reason)) in steps.iter().enumerate() {
+                if reason == "the next one begins after its end" {
+                    real_time.push(index);
+                }
+            }
+            let name = heading.split(':').next().unwrap_or(heading);
+            name.clone_into(anomaly);
+        }
+        Some(Exhibit::Expectation { expected, found, message }) => {
+            let comparison = format!(": expected {expected}; found {found}");
+            *message = heading.strip_suffix(&comparison).map(str::to_owned);
+        }
+        Some(Exhibit::Register { .. } | Exhibit::Elements { .. } | Exhibit::Unknown) | None => {}
+    }
+}
+
+/// Parses a line such as ``progress: violated: `put a 1` of c1: no answer``.
+fn parse_failed_probe(heading: &str) -> Option<FailureKind> {
+    let labels = ["progress: violated: ", "available: violated: "];
+    let reason = labels.iter().find_map(|label| heading.strip_prefix(label))?;
+    let (operation, _) = reason.strip_prefix('`')?.split_once("` of ")?;
+    Some(FailureKind::FailedProbe { reason: reason.to_owned(), operation: operation.to_owned() })
 }
 
 #[cfg(test)]

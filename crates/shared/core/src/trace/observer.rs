@@ -136,11 +136,17 @@ pub struct Trace {
     interests: u8,
     events: u64,
     /// The indices of the observers that end with this attempt at the run.
-    of_attempt: Vec<usize>,
-    /// While the trace is muted: the other observers, and how many events they have received.
-    muted: Option<(Vec<Box<dyn Observer>>, u64)>,
+    attempt_observers: Vec<usize>,
+    muted: Option<MutedObservers>,
     /// The digest of the events of this attempt, if the run can start again.
     pub digest: Option<PrefixDigest>,
+}
+
+/// The observers that outlast an attempt, set aside while a restarted run repeats what they have seen.
+struct MutedObservers {
+    observers: Vec<Box<dyn Observer>>,
+    /// How many events they have received.
+    events: u64,
 }
 
 impl Trace {
@@ -157,17 +163,19 @@ impl Trace {
 
     /// Adds an observer that each attempt at the run adds again. It gets events while the trace is muted.
     pub fn add_for_attempt(&mut self, observer: Box<dyn Observer>) {
-        self.of_attempt.push(self.observers.len());
+        self.attempt_observers.push(self.observers.len());
         self.add(observer);
     }
 
     /// Passes nothing to the observers until [`unmute`](Self::unmute). Their interests remain.
     pub fn mute(&mut self) {
-        while let Some(index) = self.of_attempt.pop() {
+        // From the back, so that the remaining indices stay valid.
+        while let Some(index) = self.attempt_observers.pop() {
             self.observers.remove(index);
         }
         self.measurers.clear();
-        self.muted = Some((std::mem::take(&mut self.observers), self.events));
+        let observers = std::mem::take(&mut self.observers);
+        self.muted = Some(MutedObservers { observers, events: self.events });
     }
 
     /// Begins another attempt with a muted trace.
@@ -177,7 +185,7 @@ impl Trace {
 
     /// Lets the observers continue where they have stopped.
     pub fn unmute(&mut self) {
-        let Some((observers, events)) = self.muted.take() else { return };
+        let Some(MutedObservers { observers, events }) = self.muted.take() else { return };
         self.events = events;
         for observer in observers {
             self.add(observer);

@@ -56,11 +56,19 @@ pub fn packet_in_body(message_type: &str, body: &str) -> Option<Vec<u8>> {
         return None;
     }
     // The text of `packet_body` needs no JSON parser.
-    let rest =
-        body.strip_prefix(BEFORE_TYPE).and_then(|rest| rest.strip_prefix(message_type)?.strip_prefix(BEFORE_PACKET));
-    if let Some(packet) = rest.and_then(|rest| const_hex::decode(rest.strip_suffix(AFTER_PACKET)?).ok()) {
+    if let Some(packet) = parse_canonical_body(message_type, body) {
         return Some(packet);
     }
-    let PacketBody { packet, msg_id: None, in_reply_to: None } = serde_json::from_str(body).ok()? else { return None };
-    const_hex::decode(packet).ok()
+    let body: PacketBody<'_> = serde_json::from_str(body).ok()?;
+    if body.msg_id.is_some() || body.in_reply_to.is_some() {
+        return None;
+    }
+    const_hex::decode(body.packet).ok()
+}
+
+/// Decodes a body that is written exactly as [`packet_body`] writes it.
+fn parse_canonical_body(message_type: &str, body: &str) -> Option<Vec<u8>> {
+    let after_type = body.strip_prefix(BEFORE_TYPE)?.strip_prefix(message_type)?;
+    let hex = after_type.strip_prefix(BEFORE_PACKET)?.strip_suffix(AFTER_PACKET)?;
+    const_hex::decode(hex).ok()
 }

@@ -71,10 +71,15 @@ impl Observer for TraceLines {
             (*text).clone_into(&mut self.command);
         }
         let line = self.line.begin().field("event", header.event).field("at", header.at);
-        let faults = Some(std::mem::take(&mut self.faults)).filter(|faults| !faults.is_empty());
+        event.visit(line);
+        if !self.faults.is_empty() {
+            line.field("faults", std::mem::take(&mut self.faults));
+        }
         let is_last = matches!(event, Event::Stopped { .. } | Event::End { .. });
-        let gaps = (is_last && !self.gaps.is_empty()).then(|| std::mem::take(&mut self.gaps));
-        self.sink.bytes(event.visit(line).field_if_any("faults", faults).field_if_any("gaps", gaps).end())?;
+        if is_last && !self.gaps.is_empty() {
+            line.field("gaps", std::mem::take(&mut self.gaps));
+        }
+        self.sink.bytes(line.end())?;
         if is_last { self.sink.flush() } else { Ok(()) }
     }
 
@@ -90,8 +95,10 @@ impl Observer for TraceLines {
     }
 
     fn note_link_faults(&mut self, faults: &[FaultChange]) {
-        let text = |change: &FaultChange| if change.lifted { String::new() } else { self.command.clone() };
-        self.faults.extend(faults.iter().map(|change| FaultChange { text: text(change), ..change.clone() }));
+        for change in faults {
+            let text = if change.lifted { String::new() } else { self.command.clone() };
+            self.faults.push(FaultChange { text, ..change.clone() });
+        }
     }
 }
 
@@ -141,12 +148,23 @@ pub enum TraceError {
 /// Says what is wrong with the JSON of a line, without the parser's own count of lines.
 pub fn json_error_reason(error: &serde_json::Error) -> String {
     let text = error.to_string();
-    let reason = text.strip_suffix(&format!(" at line {} column {}", error.line(), error.column())).unwrap_or(&text);
-    match (error.is_data(), error.line()) {
-        (true, _) => reason.to_owned(),
-        (false, 1) => format!("invalid JSON at column {}: {reason}", error.column()),
-        (false, _) => format!("invalid JSON: {reason}"),
+    let location = format!(" at line {} column {}", error.line(), error.column());
+    let reason = text.strip_suffix(&location).unwrap_or(&text);
+    if error.is_data() {
+        reason.to_owned()
+    } else if error.line() == 1 {
+        format!("invalid JSON at column {}: {reason}", error.column())
+    } else {
+        format!("invalid JSON: {reason}")
     }
+}
+
+fn expect_recording_version(version: u32, known: u32) -> Result<(), TraceError> {
+    if version == known {
+        return Ok(());
+    }
+    let why = format!("the recording has format version {version}, but this release reads version {known}");
+    Err(TraceError::Recording { line: 1, why })
 }
 
 /// A saved trace, read line by line.
@@ -292,17 +310,20 @@ impl<'r> SavedTrace<'r> {
         trace.read_line()?;
         trace.migration = Migration::after(&trace.text);
         let header = serde_json::from_str(&trace.text).ok().filter(|header: &Header| header.format == FORMAT);
-        let (version, node, known) = match (header, &trace.migration) {
-            (Some(Header { version: TRACE_VERSION, recording: None, .. }), _) => return Ok(trace),
-            (Some(Header { version, recording: Some(node), .. }), _) => (version, node, RECORDING_VERSION),
-            (None, Some(Migration { header, .. })) => (header.format, header.setup.name, 1),
-            (Some(_) | None, _) => return Err(TraceError::Header),
-        };
-        if version != known {
-            let why = format!("the recording has format version {version}, but this release reads version {known}");
-            return Err(TraceError::Recording { line: 1, why });
+        if let Some(header) = header {
+            match header.recording {
+                Some(_) => expect_recording_version(header.version, RECORDING_VERSION)?,
+                None if header.version == TRACE_VERSION => {}
+                None => return Err(TraceError::Header),
+            }
+            trace.recorded = header.recording;
+        } else if let Some(migration) = &trace.migration {
+            expect_recording_version(migration.header.format, 1)?;
+            trace.recorded = Some(migration.header.setup.name);
+        } else {
+            return Err(TraceError::Header);
         }
-        Ok(Self { recorded: Some(node), ..trace })
+        Ok(trace)
     }
 
     /// Returns the standalone node, if the trace is a recording.
@@ -365,6 +386,7 @@ impl<'r> SavedTrace<'r> {
         &self.ending
     }
 
+    /// Reads the next line into `text`, in the current format. Returns its length, or 0 at the end of the input.
     fn read_line(&mut self) -> Result<usize, TraceError> {
         self.line += 1;
         // The line is read as bytes, because an incomplete one may end within a character.
@@ -391,12 +413,15 @@ impl<'r> SavedTrace<'r> {
                 return Err(TraceError::LongLine { line: self.line, bytes: bytes.len() });
             }
             if bytes.try_reserve(CHUNK_BYTES).is_err() {
-                return Err(TraceError::OutOfMemory { line: self.line, bytes: std::mem::take(bytes).len() });
+                // The buffer is freed, because reporting the error needs memory too.
+                let length = std::mem::take(bytes).len();
+                return Err(TraceError::OutOfMemory { line: self.line, bytes: length });
             }
             let read = self.input.by_ref().take(CHUNK_BYTES as u64).read_until(b'\n', bytes)?;
             if read < CHUNK_BYTES || bytes.ends_with(b"\n") {
                 return Ok(());
             }
+            // A large file of another kind may have no line break, and need not be read to its end.
             if self.line == 1 && !bytes.trim_ascii_start().starts_with(b"{") {
                 return Err(TraceError::Header);
             }

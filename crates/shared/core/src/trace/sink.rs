@@ -72,7 +72,7 @@ impl Sink {
     /// # Errors
     /// The stream is closed, or full.
     pub fn line(&self, text: impl std::fmt::Display) -> Result<(), SystemError> {
-        self.attempt(writeln!(self.stream.borrow_mut(), "{text}"))
+        self.check_write(writeln!(self.stream.borrow_mut(), "{text}"))
     }
 
     /// Writes bytes as they are.
@@ -80,7 +80,7 @@ impl Sink {
     /// # Errors
     /// The stream is closed, or full.
     pub fn bytes(&self, bytes: &[u8]) -> Result<(), SystemError> {
-        self.attempt(self.stream.borrow_mut().write_all(bytes))
+        self.check_write(self.stream.borrow_mut().write_all(bytes))
     }
 
     /// Flushes the stream.
@@ -88,7 +88,7 @@ impl Sink {
     /// # Errors
     /// The stream is closed, or full.
     pub fn flush(&self) -> Result<(), SystemError> {
-        self.attempt(self.stream.borrow_mut().flush())
+        self.check_write(self.stream.borrow_mut().flush())
     }
 
     /// Returns whether a write has found that the reader closed its end, as `head` does after some lines.
@@ -97,7 +97,7 @@ impl Sink {
         self.is_closed.get()
     }
 
-    fn attempt(&self, result: io::Result<()>) -> Result<(), SystemError> {
+    fn check_write(&self, result: io::Result<()>) -> Result<(), SystemError> {
         if result.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::BrokenPipe) {
             self.is_closed.set(true);
         }

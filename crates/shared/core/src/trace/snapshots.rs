@@ -25,8 +25,8 @@ pub struct Snapshot {
 impl Observer for TakenSnapshots {
     fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         if let Event::Script(ScriptEvent::Snapshot { line, name, text }) = event {
-            let (name, text) = ((*name).to_owned(), (*text).to_owned());
-            self.0.borrow_mut().push(Snapshot { line: *line, name, text });
+            let snapshot = Snapshot { line: *line, name: (*name).to_owned(), text: (*text).to_owned() };
+            self.0.borrow_mut().push(snapshot);
         }
         Ok(())
     }

@@ -24,8 +24,14 @@ pub const SDK_BANNER: &str = "Assertion output will be sent to: \"/sys/antithesi
 #[must_use]
 pub fn without_sdk_banner(output: &str) -> String {
     let mut parts = output.split(SDK_BANNER);
-    let first = parts.next();
-    first.into_iter().chain(parts.map(|it| it.strip_prefix("\n\n").or(it.strip_prefix('\n')).unwrap_or(it))).collect()
+    let mut text = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        // The banner's own line break goes too, and so does the empty line after it.
+        let part = part.strip_prefix('\n').unwrap_or(part);
+        let part = part.strip_prefix('\n').unwrap_or(part);
+        text.push_str(part);
+    }
+    text
 }
 
 /// What a node has written to the file of assertions since it first opened that.
@@ -149,39 +155,61 @@ impl AssertionReport {
     /// # Errors
     /// The line is not a JSON object, or its assertion lacks a field.
     pub fn parse(line: &str) -> Result<Option<Self>, String> {
-        let invalid = |why: &dyn std::fmt::Display| format!("{}: {}", shown(&why.to_string()), shown(line));
+        let invalid = |why: &dyn std::fmt::Display| format!("{}: {}", sanitize(&why.to_string()), sanitize(line));
         let mut fields: BTreeMap<String, Box<RawValue>> =
             serde_json::from_str(&quote_non_finite_numbers(line)).map_err(|_| invalid(&"not a JSON object"))?;
         let Some(assertion) = fields.remove("antithesis_assert") else { return Ok(None) };
-        let SdkAssertion { id, message, assert_type, hit, must_hit, condition, location, details } =
-            serde_json::from_str(assertion.get()).map_err(|error| invalid(&error))?;
-        let kind = match (assert_type, must_hit) {
-            (SdkAssertionType::Always, true) => AssertionKind::Always,
-            (SdkAssertionType::Always, false) => AssertionKind::AlwaysOrUnreachable,
-            (SdkAssertionType::Sometimes, _) => AssertionKind::Sometimes,
-            (SdkAssertionType::Reachability, true) => AssertionKind::Reachable,
-            (SdkAssertionType::Reachability, false) => AssertionKind::Unreachable,
-        };
-        let result = match (kind, condition.as_ref().and_then(truth_of)) {
-            _ if !hit => AssertionResult::Declared,
-            (AssertionKind::Unreachable, _) => AssertionResult::Failed,
-            (AssertionKind::Reachable, _) | (_, Some(true)) => AssertionResult::Held,
-            (_, None) if condition.is_some() => return Err(invalid(&"`condition` is a boolean in quotes")),
-            (_, None) => return Err(invalid(&"missing field `condition`")),
-            (AssertionKind::Sometimes, Some(false)) => AssertionResult::Declared,
-            (AssertionKind::Always | AssertionKind::AlwaysOrUnreachable, Some(false)) => AssertionResult::Failed,
-        };
-        let compact =
-            |raw: &str| serde_json::from_str::<Json>(raw).map_or_else(|_| raw.to_owned(), |it| it.to_string());
-        let details = details.map(|raw| compact(raw.get())).filter(|text| text != "{}");
+        let assertion: SdkAssertion = serde_json::from_str(assertion.get()).map_err(|error| invalid(&error))?;
+        let result = assertion.result().map_err(|reason| invalid(&reason))?;
         Ok(Some(Self {
-            id: shown(id.as_ref().unwrap_or(&message)),
-            message: shown(&message),
-            kind,
+            id: sanitize(assertion.id.as_ref().unwrap_or(&assertion.message)),
+            message: sanitize(&assertion.message),
+            kind: assertion.kind(),
             result,
-            place: place_of(&location),
-            details: details.map(|text| on_one_line(&beginning(&text, MAX_DETAILS_CHARACTERS)).into_owned()),
+            place: format_location(&assertion.location),
+            details: assertion.compact_details(),
         }))
+    }
+}
+
+impl SdkAssertion {
+    fn kind(&self) -> AssertionKind {
+        match self.assert_type {
+            SdkAssertionType::Always if self.must_hit => AssertionKind::Always,
+            SdkAssertionType::Always => AssertionKind::AlwaysOrUnreachable,
+            SdkAssertionType::Sometimes => AssertionKind::Sometimes,
+            SdkAssertionType::Reachability if self.must_hit => AssertionKind::Reachable,
+            SdkAssertionType::Reachability => AssertionKind::Unreachable,
+        }
+    }
+
+    fn result(&self) -> Result<AssertionResult, &'static str> {
+        if !self.hit {
+            return Ok(AssertionResult::Declared);
+        }
+        let if_false = match self.kind() {
+            AssertionKind::Unreachable => return Ok(AssertionResult::Failed),
+            AssertionKind::Reachable => return Ok(AssertionResult::Held),
+            // It may still hold later, or in another run.
+            AssertionKind::Sometimes => AssertionResult::Declared,
+            AssertionKind::Always | AssertionKind::AlwaysOrUnreachable => AssertionResult::Failed,
+        };
+        let condition = self.condition.as_ref().ok_or("missing field `condition`")?;
+        let is_true = truth_of(condition).ok_or("`condition` is a boolean in quotes")?;
+        Ok(if is_true { AssertionResult::Held } else { if_false })
+    }
+
+    /// Returns the details as one line of bounded length, unless they are empty.
+    fn compact_details(&self) -> Option<String> {
+        let raw = self.details.as_ref()?.get();
+        let compact = match serde_json::from_str::<Json>(raw) {
+            Ok(json) => json.to_string(),
+            Err(_) => raw.to_owned(),
+        };
+        if compact == "{}" {
+            return None;
+        }
+        Some(on_one_line(&beginning(&compact, MAX_DETAILS_CHARACTERS)).into_owned())
     }
 }
 
@@ -202,15 +230,19 @@ fn truth_of(condition: &Json) -> Option<bool> {
 /// Turns the numbers that JSON lacks, as Python and C++ write them, into strings.
 fn quote_non_finite_numbers(line: &str) -> String {
     const NUMBERS: [&str; 7] = ["NaN", "Infinity", "-Infinity", "nan", "-nan", "inf", "-inf"];
-    let (mut json, mut rest) = (String::with_capacity(line.len()), line);
-    let (mut is_in_string, mut is_escaped) = (false, false);
+    let mut json = String::with_capacity(line.len());
+    let mut rest = line;
+    let mut is_in_string = false;
+    let mut is_escaped = false;
     while let Some(character) = rest.chars().next() {
         if !is_in_string && let Some(number) = NUMBERS.into_iter().find(|number| rest.starts_with(number)) {
             json.extend(["\"", number, "\""]);
             rest = &rest[number.len()..];
             continue;
         }
-        is_in_string ^= character == '"' && !is_escaped;
+        if character == '"' && !is_escaped {
+            is_in_string = !is_in_string;
+        }
         is_escaped = character == '\\' && !is_escaped;
         json.push(character);
         rest = &rest[character.len_utf8()..];
@@ -218,17 +250,22 @@ fn quote_non_finite_numbers(line: &str) -> String {
     json
 }
 
-fn shown(text: &str) -> String {
+fn sanitize(text: &str) -> String {
     on_one_line(&beginning(text, MAX_TEXT_CHARACTERS)).into_owned()
 }
 
 /// Only the name of the file is kept: SDKs report absolute paths, which differ between hosts.
-fn place_of(location: &Json) -> Option<String> {
+fn format_location(location: &Json) -> Option<String> {
     let text_of = |field: &str| location[field].as_str().filter(|text| !text.is_empty());
     let file = text_of("file")?.rsplit('/').next()?;
-    let line = location["begin_line"].as_u64().map(|line| format!(":{line}")).unwrap_or_default();
-    let function = text_of("function").map(|function| format!(" in {function}")).unwrap_or_default();
-    Some(shown(&format!("{file}{line}{function}")))
+    let mut text = file.to_owned();
+    if let Some(line) = location["begin_line"].as_u64() {
+        text += &format!(":{line}");
+    }
+    if let Some(function) = text_of("function") {
+        text += &format!(" in {function}");
+    }
+    Some(sanitize(&text))
 }
 
 #[cfg(test)]

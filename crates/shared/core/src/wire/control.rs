@@ -1,4 +1,4 @@
-//! Orders and inspections that the master sends to nodes, and their answers.
+//! Control messages and inspections that the master sends to nodes, and their answers.
 
 use serde::{Deserialize, Serialize};
 
@@ -121,7 +121,11 @@ impl ReadMode {
 
     /// Returns the mode with this name.
     pub fn named(name: &str) -> Option<Self> {
-        [Self::Chain, Self::Index].into_iter().zip(Self::names()).find(|(_, known)| *known == name).map(|(it, _)| it)
+        match name {
+            "chain" => Some(Self::Chain),
+            "index" => Some(Self::Index),
+            _ => None,
+        }
     }
 }
 
@@ -145,7 +149,11 @@ impl PreVoteMode {
 
     /// Returns the mode with this name.
     pub fn named(name: &str) -> Option<Self> {
-        [Self::On, Self::Off].into_iter().zip(Self::names()).find(|(_, known)| *known == name).map(|(it, _)| it)
+        match name {
+            "on" => Some(Self::On),
+            "off" => Some(Self::Off),
+            _ => None,
+        }
     }
 }
 
@@ -210,7 +218,7 @@ pub struct InitOk {
     pub reset: Option<bool>,
 }
 
-/// The order `invoke`: the client must carry out an operation.
+/// The control message `invoke`: the client must execute an operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Invoke {
     /// The number that the client repeats as `in_reply_to`.
@@ -265,8 +273,8 @@ impl Completion {
     }
 }
 
-/// The order `stabilize`: the place of a server in the tree along which the stores of a component are gathered and
-/// spread.
+/// The control message `stabilize`: a server's position in the tree along which the stores of a component are gathered
+/// and spread.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StabilizeRound {
     /// The number of this round in the run, from 1. Servers repeat it in their messages.
@@ -277,11 +285,11 @@ pub struct StabilizeRound {
     pub children: Vec<NodeName>,
 }
 
-/// An order of the master to a node. Each order is a step.
+/// A control message from the master to a node. Each one is a step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub enum Control {
-    /// The client must carry out an operation.
+    /// The client must execute an operation.
     Invoke(Invoke),
     /// The client must send its requests to these servers from now on.
     Attach {
@@ -311,10 +319,10 @@ impl Control {
         }
     }
 
-    /// Decodes a body of the type `kind`. Returns `None` if `kind` is no type of an order.
+    /// Decodes a body of the type `kind`. Returns `None` if `kind` is not the type of a control message.
     ///
     /// # Errors
-    /// If the body has the type of an order but not its fields.
+    /// If the body has the type of a control message but not its fields.
     pub fn decode(kind: &str, body: &str) -> Option<serde_json::Result<Self>> {
         #[derive(Deserialize)]
         struct Servers {
@@ -325,7 +333,7 @@ impl Control {
             "attach" => Some(serde_json::from_str(body).map(|Servers { servers }| Self::Attach { servers })),
             "members" => Some(serde_json::from_str(body).map(|Servers { servers }| Self::Members { servers })),
             "stabilize" => Some(serde_json::from_str(body).map(Self::Stabilize)),
-            // The order has no fields to parse.
+            // The message has no fields to parse.
             "nominate" => Some(Ok(Self::Nominate)),
             _ => None,
         }
@@ -472,7 +480,7 @@ mod tests {
     }
 
     #[test]
-    fn orders_are_what_the_documentation_says() {
+    fn control_messages_have_the_documented_format() {
         let operation = Operation::Put { key: "a".into(), value: "1".into() };
         round_trip(
             &Control::Invoke(Invoke { msg_id: 7, limit: Span::seconds(10), operation }),

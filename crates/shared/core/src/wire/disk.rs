@@ -1,6 +1,6 @@
 //! The messages between a node and its disk: what the node did to its files, and whether the disk is full.
 //!
-//! A node writes its files itself, in its own folder, and reports each change here, in order among its other outputs.
+//! A node writes its files itself, in its own directory, and reports each change here, in order among its other outputs.
 //! So the master knows for every output what a power loss would leave.
 
 use std::borrow::Cow;
@@ -22,7 +22,7 @@ const LOG: &str = "log";
 /// The longest name of a file, in bytes.
 const FILE_NAME_BYTES: usize = 64;
 
-/// The name of a file in a node's folder: letters, digits, `_`, `-` and `.`, but no `.` at the beginning.
+/// The name of a file in a node's directory: letters, digits, `_`, `-` and `.`, but no `.` at the beginning.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(transparent)]
 pub struct FileName(Cow<'static, str>);
@@ -116,8 +116,8 @@ impl DiskOutput {
             Self::Truncate { file, length } => {
                 object.word("type", "truncate").word("file", file.as_str()).number("length", *length)
             }
-        }
-        .end();
+        };
+        object.end();
     }
 
     /// Parses the most common outputs, which splitbrain's own servers write at nearly every step, as
@@ -137,7 +137,7 @@ impl DiskOutput {
     /// If the body has such a type but not its fields.
     pub fn decode(kind: &str, body: &str) -> Option<serde_json::Result<Self>> {
         #[derive(Deserialize)]
-        struct Whole {
+        struct FileOnly {
             file: FileName,
         }
         #[derive(Deserialize)]
@@ -157,7 +157,7 @@ impl DiskOutput {
             "append" => {
                 Some(serde_json::from_str(body).map(|WithLength { file, length }| Self::Append { file, length }))
             }
-            "sync" => Some(serde_json::from_str(body).map(|Whole { file }| Self::Sync { file })),
+            "sync" => Some(serde_json::from_str(body).map(|FileOnly { file }| Self::Sync { file })),
             "rename" => Some(serde_json::from_str(body).map(|WithName { file, to }| Self::Rename { file, to })),
             "truncate" => {
                 Some(serde_json::from_str(body).map(|WithLength { file, length }| Self::Truncate { file, length }))
@@ -213,7 +213,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn disk_outputs_are_what_the_documentation_says() {
+    fn disk_outputs_have_the_documented_format() {
         let file = FileName::log;
         for (kind, output, expected) in [
             (
@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_lies_in_the_nodes_own_folder() {
+    fn file_name_cannot_leave_the_data_directory() {
         for name in ["", ".", "..", "a/b", "../log", "/etc/passwd", "a b", "é", "a\0", &"x".repeat(65)] {
             assert!(serde_json::from_value::<FileName>(name.into()).is_err(), "{name}");
         }

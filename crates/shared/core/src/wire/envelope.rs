@@ -17,7 +17,7 @@ use crate::wire::state::StateChange;
 
 /// The name of the pseudo-node for time. It receives `set_timer`, `cancel_timer` and `done`, and sends `timer`.
 pub const CLOCK: &str = "clock";
-/// The name of the pseudo-node for the script. It sends orders and inspections, and receives their answers.
+/// The name of the pseudo-node for the script. It sends control messages and inspections.
 pub const MASTER: &str = "master";
 /// The sender of `init` for programs that are written for Maelstrom, which has it from its first client.
 pub const FIRST_CLIENT: &str = "c0";
@@ -57,10 +57,14 @@ impl<'a> LineToNode<'a> {
         let (_dest, rest) = split_near(rest.strip_prefix(r#","dest":""#)?, b'"')?;
         let (now, rest) = split_near(rest.strip_prefix(r#","now":"#)?, b',')?;
         let (step, rest) = split_near(rest.strip_prefix(r#""step":"#)?, b',')?;
-        let body = rest.strip_prefix(r#""body":"#)?.strip_suffix('}').filter(|body| body.starts_with('{'))?;
-        let (now, step) = (Some(Time(now.parse().ok()?)), Some(step.parse().ok()?));
+        let body = rest.strip_prefix(r#""body":"#)?.strip_suffix('}')?;
         // An escape in the sender's name would have to be decoded: the JSON parser does that.
-        (!src.contains('\\')).then_some(Self { src: Cow::Borrowed(src), now, step, date: NodeDate::default(), body })
+        if !body.starts_with('{') || src.contains('\\') {
+            return None;
+        }
+        let now = Time(now.parse().ok()?);
+        let step = step.parse().ok()?;
+        Some(Self { src: Cow::Borrowed(src), now: Some(now), step: Some(step), date: NodeDate::default(), body })
     }
 }
 
@@ -84,7 +88,7 @@ pub struct LineFromNode<'a> {
 /// Returns the `type` of a body.
 ///
 /// # Errors
-/// If the body is no JSON object with a `type`.
+/// If the body is not a JSON object with a `type`.
 pub fn kind_of(body: &str) -> serde_json::Result<Cow<'_, str>> {
     #[derive(Deserialize)]
     struct Head<'a> {
@@ -92,11 +96,14 @@ pub fn kind_of(body: &str) -> serde_json::Result<Cow<'_, str>> {
         kind: Cow<'a, str>,
     }
     // Most bodies begin with their type: then the rest need not be parsed.
-    let first = body.strip_prefix(r#"{"type":""#).and_then(|rest| split_near(rest, b'"'));
-    match first {
-        Some((kind, _)) if !kind.contains('\\') => Ok(Cow::Borrowed(kind)),
-        Some(_) | None => serde_json::from_str(body).map(|Head { kind }| kind),
+    if let Some(rest) = body.strip_prefix(r#"{"type":""#)
+        && let Some((kind, _)) = split_near(rest, b'"')
+        && !kind.contains('\\')
+    {
+        return Ok(Cow::Borrowed(kind));
     }
+    let Head { kind } = serde_json::from_str(body)?;
+    Ok(kind)
 }
 
 /// The search for the name of the field that requests an answer.
@@ -135,11 +142,14 @@ impl SetTimer<'_> {
     /// # Errors
     /// If the body does not have the fields of a `set_timer`.
     pub fn decode(body: &str) -> serde_json::Result<SetTimer<'static>> {
-        let rest = body.strip_prefix(r#"{"type":"set_timer","id":"wake","after":"#);
-        if let Some(after) = rest.and_then(|rest| parse_whole(rest.strip_suffix('}')?)) {
+        if let Some(rest) = body.strip_prefix(r#"{"type":"set_timer","id":"wake","after":"#)
+            && let Some(digits) = rest.strip_suffix('}')
+            && let Some(after) = parse_whole(digits)
+        {
             return Ok(SetTimer { id: Cow::Borrowed(WAKE_TIMER), after: Span(after) });
         }
-        serde_json::from_str(body).map(|SetTimer { id, after }| SetTimer { id: Cow::Owned(id.into_owned()), after })
+        let SetTimer { id, after } = serde_json::from_str(body)?;
+        Ok(SetTimer { id: Cow::Owned(id.into_owned()), after })
     }
 }
 
@@ -195,7 +205,10 @@ impl Done {
     /// # Errors
     /// If the body does not have the fields of a `done`.
     pub fn decode(body: &str) -> serde_json::Result<Self> {
-        Self::parse_encoded(body).map_or_else(|| serde_json::from_str(body), Ok)
+        match Self::parse_encoded(body) {
+            Some(done) => Ok(done),
+            None => serde_json::from_str(body),
+        }
     }
 
     /// Parses the text that [`Done::encode`] writes for most steps. Returns `None` for any other text, valid or not.
@@ -335,7 +348,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_step_goes_down_with_time_and_number() {
+    fn step_line_has_time_and_step_number() {
         let mut line = Vec::new();
         let header = StepHeader::new(Time(150_000), 41);
         write_step(&mut line, "s2", NodeName::server(1), header, |out| out.extend_from_slice(b"{}"));
@@ -347,7 +360,7 @@ mod tests {
 
     /// Both parsers read the same from a line.
     #[test]
-    fn a_step_is_read_as_it_is_written() {
+    fn fast_parser_agrees_with_json_parser() {
         let mut line = Vec::new();
         let header = StepHeader::new(Time(7), 2);
         write_step(&mut line, "s2", NodeName::server(1), header, |out| {
@@ -382,14 +395,14 @@ mod tests {
     }
 
     #[test]
-    fn a_line_up_is_read_without_looking_into_its_body() {
+    fn body_from_a_node_stays_raw() {
         let up: LineFromNode<'_> =
             serde_json::from_str(r#"{ "body" : {"type": "x", "deep": [1, {}]}, "dest":"s2","src":"s1"}"#).unwrap();
         assert_eq!((&*up.src, &*up.dest, up.body.get()), ("s1", "s2", r#"{"type": "x", "deep": [1, {}]}"#));
     }
 
     #[test]
-    fn the_type_is_found_wherever_it_stands() {
+    fn type_field_is_found_at_any_position() {
         for body in [r#"{"type":"x","a":1}"#, r#"{ "a": {"type":"y"}, "type" : "x" }"#, r#"{"type":"\u0078"}"#] {
             assert_eq!(kind_of(body).unwrap(), "x", "{body}");
         }

@@ -93,12 +93,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_is_defined_as_definite_is() {
+    fn undefined_error_codes_are_indefinite() {
         for code in [ErrorCode::TIMEOUT, ErrorCode(13), ErrorCode(2), ErrorCode(1000), ErrorCode(u32::MAX)] {
             assert!(!code.is_definite(), "{code:?}");
         }
-        let ours = [ErrorCode::DEPENDENCIES_NOT_SATISFIED, ErrorCode::NO_SERVER];
-        for code in [ErrorCode::NOT_SUPPORTED, ErrorCode::KEY_DOES_NOT_EXIST, ErrorCode(30)].into_iter().chain(ours) {
+        let built_in = [ErrorCode::DEPENDENCIES_NOT_SATISFIED, ErrorCode::NO_SERVER];
+        for code in [ErrorCode::NOT_SUPPORTED, ErrorCode::KEY_DOES_NOT_EXIST, ErrorCode(30)].into_iter().chain(built_in)
+        {
             assert!(code.is_definite(), "{code:?}");
         }
     }

@@ -19,7 +19,7 @@ pub fn write_json(out: &mut Vec<u8>, body: &impl Serialize) {
 /// field is called `type`.
 ///
 /// # Panics
-/// If `fields` is no struct with named fields, or not representable in JSON: a bug of its type.
+/// If `fields` is not a struct with named fields, or not representable in JSON: a bug of its type.
 pub fn write_typed(out: &mut Vec<u8>, kind: &str, fields: &impl Serialize) {
     out.extend_from_slice(br#"{"type":""#);
     out.extend_from_slice(kind.as_bytes());
@@ -53,7 +53,8 @@ impl<'o> ObjectWriter<'o> {
     /// Appends a field, whose value `write` appends.
     #[inline]
     pub fn field(&mut self, name: &str, write: impl FnOnce(&mut Vec<u8>)) -> &mut Self {
-        write_name(self.out, !std::mem::replace(&mut self.has_fields, true), name);
+        write_name(self.out, !self.has_fields, name);
+        self.has_fields = true;
         write(self.out);
         self
     }
@@ -93,6 +94,7 @@ impl<'o> ObjectWriter<'o> {
     /// Ends the object.
     #[inline]
     pub fn end(&mut self) {
+        // The opening brace is written with the first field.
         self.out.extend_from_slice(if self.has_fields { b"}" } else { b"{}" });
     }
 }
@@ -113,15 +115,18 @@ pub fn write_number(out: &mut Vec<u8>, number: u64) {
 
 /// Parses a whole number as JSON writes it: decimal, without leading zeros.
 pub fn parse_whole(digits: &str) -> Option<u64> {
-    let is_whole = digits == "0" || digits.bytes().all(|byte| byte.is_ascii_digit()) && !digits.starts_with('0');
-    if is_whole { digits.parse().ok() } else { None }
+    let has_leading_zero = digits.len() > 1 && digits.starts_with('0');
+    if has_leading_zero || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
+    digits.parse().ok()
 }
 
 /// Splits a text at the first `separator`, an ASCII character. This is for separators within the first few bytes, where
 /// a loop is several times as fast as `split_once`.
 pub fn split_near(text: &str, separator: u8) -> Option<(&str, &str)> {
-    let place = text.bytes().position(|byte| byte == separator)?;
-    Some((&text[..place], &text[place + 1..]))
+    let index = text.bytes().position(|byte| byte == separator)?;
+    Some((&text[..index], &text[index + 1..]))
 }
 
 #[cfg(test)]
@@ -142,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn a_type_stands_before_the_fields() {
+    fn type_is_the_first_field() {
         #[derive(Serialize)]
         struct Nothing {}
         #[derive(Serialize)]
@@ -158,7 +163,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "the fields of `list` have no names")]
-    fn what_is_no_object_gets_no_type() {
+    fn write_typed_panics_without_named_fields() {
         write_typed(&mut Vec::new(), "list", &[1]);
     }
 }

@@ -27,7 +27,7 @@ pub use request::{Request, Response};
 pub use stamp::Stamp;
 pub use state::{Digest, ServerRole, StateChange};
 
-/// The environment variable with the folder for a server's files.
+/// The environment variable with the directory for a server's files.
 ///
 /// It is not a field of `init`: lines are hashed, compared and recorded, and a path is different on each machine.
 pub const DATA_FOLDER: &str = "SPLITBRAIN_DATA";

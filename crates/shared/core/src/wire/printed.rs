@@ -1,5 +1,5 @@
-//! Formats what consoles print, in the words of the courses: at a console of a script, and at that of a server or
-//! client by hand.
+//! Formats what consoles print, in the words of the courses: at a console of a script, and at that of a standalone
+//! server or client.
 //!
 //! Blocks, waiting requests and entries of a log are one line each, in their `Display` form; the rest is here.
 //!
@@ -17,10 +17,10 @@ use crate::wire::{ErrorBody, ErrorCode, ServerRole};
 /// Returns the answer to an operation: `success`, a value, or the name of the error.
 pub fn answer(operation: &Operation, completion: &Completion) -> String {
     match (operation, completion) {
-        (Operation::Get { .. }, Completion::Ok(InvokeOk { value, .. })) => {
-            let value = value.as_ref().map(|value| on_one_line(&value.to_string()).into_owned());
-            value.unwrap_or_else(|| ErrorCode::KEY_DOES_NOT_EXIST.name())
-        }
+        (Operation::Get { .. }, Completion::Ok(InvokeOk { value, .. })) => match value {
+            Some(value) => on_one_line(&value.to_string()).into_owned(),
+            None => ErrorCode::KEY_DOES_NOT_EXIST.name(),
+        },
         (Operation::Put { .. } | Operation::Cas { .. }, Completion::Ok(_)) => "success".to_owned(),
         (_, Completion::Error(ErrorBody { code, .. })) => code.name(),
     }
@@ -28,12 +28,11 @@ pub fn answer(operation: &Operation, completion: &Completion) -> String {
 
 /// Returns an operation as it is typed at a console: `put 'a' 1`.
 pub fn typed(operation: &Operation) -> String {
-    let (name, words): (_, &[&Value]) = match operation {
-        Operation::Put { key, value } => ("put", &[key, value]),
-        Operation::Get { key } => ("get", &[key]),
-        Operation::Cas { key, from, to } => ("cas", &[key, from, to]),
-    };
-    words.iter().fold(name.to_owned(), |typed, word| format!("{typed} {}", word.repr()))
+    match operation {
+        Operation::Put { key, value } => format!("put {} {}", key.repr(), value.repr()),
+        Operation::Get { key } => format!("get {}", key.repr()),
+        Operation::Cas { key, from, to } => format!("cas {} {} {}", key.repr(), from.repr(), to.repr()),
+    }
 }
 
 /// Returns whether the text of an error adds something to its name.
@@ -80,16 +79,20 @@ pub fn on_one_line(text: &str) -> Cow<'_, str> {
     if !text.contains(char::is_control) {
         return text.into();
     }
-    let escape = |letter: char| match letter.is_control() {
-        true => letter.escape_debug().to_string(),
-        false => letter.to_string(),
-    };
-    text.chars().map(escape).collect::<String>().into()
+    let mut line = String::new();
+    for character in text.chars() {
+        if character.is_control() {
+            line.extend(character.escape_debug());
+        } else {
+            line.push(character);
+        }
+    }
+    line.into()
 }
 
 /// Returns the line for a cut link of `node`: `s1 s2`, or `s1 -> s2` if only one direction is cut.
-pub fn cut_link(node: NodeName, other: NodeName, broken: CutDirection) -> String {
-    match broken {
+pub fn cut_link(node: NodeName, other: NodeName, direction: CutDirection) -> String {
+    match direction {
         CutDirection::Both => format!("{node} {other}"),
         CutDirection::Outgoing => format!("{node} -> {other}"),
         CutDirection::Incoming => format!("{other} -> {node}"),
@@ -101,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_is_success_or_the_value_bare_or_why_there_is_none() {
+    fn result_is_success_a_value_or_an_error_name() {
         let (get, put) = (Operation::Get { key: "k".into() }, Operation::Put { key: "k".into(), value: "v".into() });
         let ok = |value| Completion::Ok(InvokeOk { in_reply_to: 1, value, stamp: None });
         let error = |code| Completion::Error(ErrorBody { in_reply_to: 1, code, text: "because".to_owned() });
@@ -115,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn a_printed_line_stays_one_line() {
+    fn control_characters_are_escaped() {
         assert_eq!(on_one_line("a:é \"b\" \\n"), "a:é \"b\" \\n");
         assert_eq!(on_one_line("a:1\nb:2\u{1b}[31m"), "a:1\\nb:2\\u{1b}[31m");
     }
@@ -127,11 +130,11 @@ mod tests {
     }
 
     #[test]
-    fn a_part_and_a_broken_link_are_a_line_each() {
+    fn role_and_cut_link_print_as_one_line() {
         assert_eq!(role(ServerRole::Leader, 3, 0), "leader term=3 waiting=0");
         let (one, two) = (NodeName::server(1), NodeName::server(2));
         let lines = [CutDirection::Both, CutDirection::Outgoing, CutDirection::Incoming]
-            .map(|broken| cut_link(one, two, broken));
+            .map(|direction| cut_link(one, two, direction));
         assert_eq!(lines, ["s1 s2", "s1 -> s2", "s2 -> s1"]);
     }
 }

@@ -227,8 +227,14 @@ impl FilePattern {
 fn name_matches(pattern: &str, name: &str) -> bool {
     let Some((start, rest)) = pattern.split_once('*') else { return pattern == name };
     let (middle, end) = rest.rsplit_once('*').unwrap_or(("", rest));
-    let inner = name.strip_prefix(start).and_then(|name| name.strip_suffix(end));
-    inner.and_then(|inner| middle.split('*').try_fold(inner, |inner, part| Some(inner.split_once(part)?.1))).is_some()
+    let Some(after_start) = name.strip_prefix(start) else { return false };
+    let Some(mut unmatched) = after_start.strip_suffix(end) else { return false };
+    // The first occurrence of each part leaves the most room for the others, so no backtracking is needed.
+    for part in middle.split('*') {
+        let Some((_, after)) = unmatched.split_once(part) else { return false };
+        unmatched = after;
+    }
+    true
 }
 
 impl FailingCalls {
@@ -246,50 +252,61 @@ impl DiskLoss {
     /// Describes losses for a transcript: `3 writes to wal/0.wal (4,210 B) and the rename of state.tmp`.
     #[must_use]
     pub fn summary(losses: &[Self]) -> String {
-        let (mut merged, mut places) = (Vec::<Self>::new(), BTreeMap::new());
-        for loss in losses {
-            let place = *places.entry((loss.operation, &loss.file)).or_insert(merged.len());
-            match merged.get_mut(place) {
-                Some(earlier) => {
-                    earlier.calls.extend(&loss.calls);
-                    earlier.bytes = earlier.bytes.zip(loss.bytes).map(|(one, other)| one + other);
-                    earlier.is_torn |= loss.is_torn;
-                }
-                None => merged.push(loss.clone()),
-            }
-        }
+        let merged = Self::merge(losses);
+        // If there are too many, the count of the rest takes the last position.
         let named = if merged.len() > Self::NAMED { Self::NAMED - 1 } else { Self::NAMED };
         let mut parts: Vec<_> = merged.iter().take(named).map(ToString::to_string).collect();
+        // Mapped writes have no calls, and count as one change.
         let more: usize = merged.iter().skip(named).map(|loss| loss.calls.len().max(1)).sum();
-        parts.extend((more > 0).then(|| format!("{more} more changes")));
-        match parts.split_last() {
-            None => "nothing".to_owned(),
-            Some((only, [])) => only.clone(),
-            Some((last, others)) => format!("{} and {last}", others.join(", ")),
+        if more > 0 {
+            parts.push(format!("{more} more changes"));
         }
+        match parts.as_slice() {
+            [] => "nothing".to_owned(),
+            [only] => only.clone(),
+            [others @ .., last] => format!("{} and {last}", others.join(", ")),
+        }
+    }
+
+    /// Combines the losses with the same operation and file, in the order of their first appearance.
+    fn merge(losses: &[Self]) -> Vec<Self> {
+        let mut merged: Vec<Self> = Vec::new();
+        let mut indices = BTreeMap::new();
+        for loss in losses {
+            let index = *indices.entry((loss.operation, &loss.file)).or_insert(merged.len());
+            let Some(earlier) = merged.get_mut(index) else {
+                merged.push(loss.clone());
+                continue;
+            };
+            earlier.calls.extend(&loss.calls);
+            earlier.bytes = earlier.bytes.zip(loss.bytes).map(|(one, other)| one + other);
+            earlier.is_torn |= loss.is_torn;
+        }
+        merged
     }
 }
 
 /// Programs choose their file names, which must not forge lines of a transcript.
-fn shown(file: &str) -> impl fmt::Display {
+fn escaped(file: &str) -> impl fmt::Display {
     crate::wire::printed::on_one_line(file)
 }
 
 /// Writes the loss as transcripts do, so the text never changes.
 impl fmt::Display for DiskLoss {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (file, bytes) = (shown(&self.file), grouped(self.bytes.unwrap_or(0)));
+        let file = escaped(&self.file);
+        let bytes = grouped(self.bytes.unwrap_or(0));
         let torn = if self.is_torn { ", torn" } else { "" };
-        let some = |noun| match self.calls.len() {
+        let with_count = |noun| match self.calls.len() {
             1 => format!("the {noun}"),
             count => counted(count as u64, noun),
         };
         match self.operation {
             DiskOperation::MappedWrite => write!(formatter, "mapped writes to {file} ({bytes} B{torn})"),
-            DiskOperation::Resize => write!(formatter, "{} of {file}", some("new length")),
-            DiskOperation::Create => write!(formatter, "{} of {file}", some("creation")),
-            DiskOperation::Remove => write!(formatter, "{} of {file}", some("removal")),
-            DiskOperation::Rename => write!(formatter, "{} of {file}", some("rename")),
+            DiskOperation::Resize => write!(formatter, "{} of {file}", with_count("new length")),
+            DiskOperation::Create => write!(formatter, "{} of {file}", with_count("creation")),
+            DiskOperation::Remove => write!(formatter, "{} of {file}", with_count("removal")),
+            DiskOperation::Rename => write!(formatter, "{} of {file}", with_count("rename")),
             DiskOperation::Write | DiskOperation::Read | DiskOperation::Sync => {
                 write!(formatter, "{} to {file} ({bytes} B{torn})", counted(self.calls.len() as u64, "write"))
             }
@@ -300,8 +317,11 @@ impl fmt::Display for DiskLoss {
 /// Writes the call as transcripts do: `rename state.tmp to state`.
 impl fmt::Display for DiskCall {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{} {}", self.operation, shown(&self.file))?;
-        self.to.as_ref().map_or(Ok(()), |to| write!(formatter, " to {}", shown(to)))
+        write!(formatter, "{} {}", self.operation, escaped(&self.file))?;
+        if let Some(to) = &self.to {
+            write!(formatter, " to {}", escaped(to))?;
+        }
+        Ok(())
     }
 }
 

@@ -1,7 +1,7 @@
 //! Requests of clients and answers of servers: Maelstrom's lin-kv, with additional fields for causal sessions.
 //!
 //! A client repeats a request with the same `msg_id`, which is the operation's sequence number in the client's session.
-//! So (client, session, `msg_id`) identifies a request, and a server carries it out once. All additional fields are
+//! So (client, session, `msg_id`) identifies a request, and a server executes it once. All additional fields are
 //! optional, since clients and servers for Maelstrom do not have them.
 
 use serde::{Deserialize, Serialize};
@@ -141,7 +141,7 @@ impl Request {
         }
     }
 
-    /// Returns the identifier of the request, by which servers recognize its repetitions and carry it out once.
+    /// Returns the identifier of the request, by which servers recognize its repetitions and execute it once.
     pub fn id(&self, client: NodeName) -> RequestId {
         let (session, sequence) = match self {
             Self::Read(Read { msg_id, session, .. })
@@ -242,7 +242,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_write_is_maelstroms_with_two_fields_more() {
+    fn write_adds_session_and_clock_to_the_maelstrom_format() {
         let write = Write { msg_id: 3, session: 1, key: Value::text("a"), value: Value::text("1"), clock: 5 };
         let json = serde_json::to_string(&Request::Write(write.clone())).unwrap();
         assert_eq!(json, r#"{"type":"write","msg_id":3,"session":1,"key":"a","value":"1","clock":5}"#);
@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn a_plain_request_of_maelstroms_is_understood() {
+    fn plain_maelstrom_request_is_accepted() {
         let body = r#"{"type":"write","key":7,"value":3,"msg_id":1}"#;
         let Request::Write(write) = Request::decode("write", body).unwrap().unwrap() else { panic!("a write") };
         assert_eq!((write.key, write.value, write.session), (Value::Integer(7), Value::Integer(3), 0));

@@ -29,9 +29,11 @@ impl Digest {
     /// Parses 32 lower-case hexadecimal digits.
     fn read(text: &str) -> Option<Self> {
         // The decoder also accepts capitals and a prefix `0x`. They are refused, so that a digest has only one text.
-        let may_be_one = text.len() == 32 && !text.bytes().any(|letter| letter.is_ascii_uppercase());
-        let bytes = if may_be_one { const_hex::decode_to_array(text).ok() } else { None };
-        bytes.map(|bytes| Self(u128::from_be_bytes(bytes)))
+        if text.len() != 32 || text.bytes().any(|byte| byte.is_ascii_uppercase()) {
+            return None;
+        }
+        let bytes = const_hex::decode_to_array(text).ok()?;
+        Some(Self(u128::from_be_bytes(bytes)))
     }
 }
 
@@ -131,8 +133,7 @@ impl StateChange {
     /// Returns whether the step changed nothing.
     pub fn is_empty(&self) -> bool {
         let Self { digest, length, role, term, queued, store } = self;
-        let is_nothing_else = role.is_none() && term.is_none() && queued.is_none() && store.is_empty();
-        digest.is_none() && length.is_none() && is_nothing_else
+        digest.is_none() && length.is_none() && role.is_none() && term.is_none() && queued.is_none() && store.is_empty()
     }
 }
 
@@ -142,7 +143,7 @@ mod tests {
 
     /// Tests every combination of fields.
     #[test]
-    fn only_what_changed_is_written_and_it_is_read_again() {
+    fn every_combination_of_fields_round_trips() {
         let whole = StateChange {
             digest: Some(Digest(0xab)),
             length: Some(3),

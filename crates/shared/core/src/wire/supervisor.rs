@@ -180,11 +180,13 @@ pub const CRASH_SIGNALS: [(&str, i32); 7] =
 /// Returns the signal if a status of `wait` is that of a crash, or that of a shell whose last command has crashed.
 #[must_use]
 pub fn crash_signal(wait_status: i32) -> Option<i32> {
-    let signal = match wait_status & 0x7f {
-        0 => (wait_status >> 8) - 128,
-        signal => signal,
-    };
-    CRASH_SIGNALS.iter().any(|(_, number)| *number == signal).then_some(signal)
+    // `WTERMSIG` and `WEXITSTATUS` of wait(2).
+    let terminating_signal = wait_status & 0x7f;
+    let exit_code = wait_status >> 8;
+    // A shell reports a signal as the exit code 128 plus its number.
+    let signal = if terminating_signal == 0 { exit_code - 128 } else { terminating_signal };
+    let is_crash = CRASH_SIGNALS.iter().any(|(_, number)| *number == signal);
+    is_crash.then_some(signal)
 }
 
 /// Returns the names of the files with a command's stdout and stderr. The second exists only if stderr is separate.

@@ -14,12 +14,6 @@ pub struct LocatedLiteralError {
     pub range: Range<usize>,
 }
 
-impl LocatedLiteralError {
-    pub(super) fn new<T>(error: LiteralError, range: Range<usize>) -> Result<T, Self> {
-        Err(Self { error, range })
-    }
-}
-
 /// An error in a literal.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LiteralError {
@@ -89,6 +83,11 @@ pub enum LiteralError {
 }
 
 impl LiteralError {
+    /// Adds the byte range at which the error occurred.
+    pub(super) fn at(self, range: Range<usize>) -> LocatedLiteralError {
+        LocatedLiteralError { error: self, range }
+    }
+
     /// Returns whether a word with this error may be meant as a string without quotes.
     pub fn may_be_text(&self) -> bool {
         matches!(

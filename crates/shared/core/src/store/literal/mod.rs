@@ -12,14 +12,14 @@
 //! 3. Two members of a set, or two keys of a dict, are the same if Python considers them equal, as it does `1`, `1.0`
 //!    and `True`. The first of them stays, with the last value.
 //!
-//! Deliberately missing: bytes, complex numbers, names, operators, and calls (except `set()`). Adjacent texts are not
+//! Deliberately missing: bytes, complex numbers, names, operators, and calls (except `set()`). Adjacent strings are not
 //! joined either, because in a list they result from a forgotten comma.
 
 mod error;
 mod numbers;
 mod reader;
 mod repr;
-mod texts;
+mod strings;
 
 #[cfg(test)]
 mod tests;

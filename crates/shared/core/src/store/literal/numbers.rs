@@ -11,19 +11,21 @@ pub(super) fn read(line: &str, start: usize) -> Result<(Literal, usize), Located
     let rest = &line[start..];
     let sign = usize::from(rest.starts_with(['+', '-']));
     let end = start + sign + length(&rest[sign..]);
-    let (is_negative, digits, here) = (rest.starts_with('-'), &line[start + sign..end], start..end);
+    let is_negative = rest.starts_with('-');
+    let digits = &line[start + sign..end];
+    let span = start..end;
     if !digits.starts_with(|c: char| c.is_ascii_digit() || c == '.') {
         let c = rest.chars().next().unwrap_or_default();
-        return LocatedLiteralError::new(LiteralError::UnexpectedCharacter(c), start..start + c.len_utf8());
+        return Err(LiteralError::UnexpectedCharacter(c).at(start..start + c.len_utf8()));
     }
     let prefix = digits.get(..2).unwrap_or_default().to_ascii_lowercase();
     let literal = match prefix.as_str() {
-        "0x" => integer(&digits[2..], 16, is_negative, here)?,
-        "0o" => integer(&digits[2..], 8, is_negative, here)?,
-        "0b" => integer(&digits[2..], 2, is_negative, here)?,
-        _ if digits.ends_with(['j', 'J']) => return LocatedLiteralError::new(LiteralError::Complex, here),
-        _ if digits.contains(['.', 'e', 'E']) => float(digits, is_negative, here)?,
-        _ => integer(digits, 10, is_negative, here)?,
+        "0x" => integer(&digits[2..], 16, is_negative, span)?,
+        "0o" => integer(&digits[2..], 8, is_negative, span)?,
+        "0b" => integer(&digits[2..], 2, is_negative, span)?,
+        _ if digits.ends_with(['j', 'J']) => return Err(LiteralError::Complex.at(span)),
+        _ if digits.contains(['.', 'e', 'E']) => float(digits, is_negative, span)?,
+        _ => integer(digits, 10, is_negative, span)?,
     };
     Ok((literal, end))
 }
@@ -34,8 +36,8 @@ fn length(rest: &str) -> usize {
     let is_hexadecimal = rest.get(..2).is_some_and(|prefix| prefix.eq_ignore_ascii_case("0x"));
     let mut before = ' ';
     for (at, c) in rest.char_indices() {
-        let is_sign = matches!(c, '+' | '-') && matches!(before, 'e' | 'E') && !is_hexadecimal;
-        if !(c.is_alphanumeric() || matches!(c, '_' | '.') || is_sign) {
+        let is_exponent_sign = matches!(c, '+' | '-') && matches!(before, 'e' | 'E') && !is_hexadecimal;
+        if !(c.is_alphanumeric() || matches!(c, '_' | '.') || is_exponent_sign) {
             return at;
         }
         before = c;
@@ -45,34 +47,40 @@ fn length(rest: &str) -> usize {
 
 /// Removes the underscores from digits. Returns none if they break Python's rule: an underscore is between two digits,
 /// or follows a prefix such as `0x`.
-fn without_underscores(digits: &str, may_lead: bool) -> Option<String> {
-    let is_placed = !digits.ends_with('_') && !digits.contains("__") && (may_lead || !digits.starts_with('_'));
-    (is_placed && !digits.is_empty()).then(|| digits.replace('_', ""))
+fn without_underscores(digits: &str, has_prefix: bool) -> Option<String> {
+    if digits.is_empty() || digits.ends_with('_') || digits.contains("__") {
+        return None;
+    }
+    if digits.starts_with('_') && !has_prefix {
+        return None;
+    }
+    Some(digits.replace('_', ""))
 }
 
-fn integer(digits: &str, radix: u32, is_negative: bool, here: Range<usize>) -> Result<Literal, LocatedLiteralError> {
+fn integer(digits: &str, radix: u32, is_negative: bool, span: Range<usize>) -> Result<Literal, LocatedLiteralError> {
     let digits = without_underscores(digits, radix != 10);
     let Some(digits) = digits.filter(|digits| digits.chars().all(|digit| digit.is_digit(radix))) else {
-        return LocatedLiteralError::new(LiteralError::InvalidNumber, here);
+        return Err(LiteralError::InvalidNumber.at(span));
     };
     let significant = digits.trim_start_matches('0');
+    // Python accepts `00`, but not `07`, which was octal in Python 2.
     if radix == 10 && significant.len() < digits.len() && !significant.is_empty() {
-        return LocatedLiteralError::new(LiteralError::LeadingZero, here);
+        return Err(LiteralError::LeadingZero.at(span));
     }
     // A number of n decimal digits has at most 4n digits in any of the four bases. Longer ones are refused before the
     // conversion, which takes long for them.
     if significant.len() > limits::LITERAL_DIGITS * 4 {
-        return LocatedLiteralError::new(LiteralError::TooManyDigits, here);
+        return Err(LiteralError::TooManyDigits.at(span));
     }
     let decimal = if radix == 10 { significant.to_owned() } else { decimal(significant, radix) };
     if decimal.len() > limits::LITERAL_DIGITS {
-        return LocatedLiteralError::new(LiteralError::TooManyDigits, here);
+        return Err(LiteralError::TooManyDigits.at(span));
     }
-    Ok(Literal::Integer(match (decimal.is_empty(), is_negative) {
-        (true, _) => "0".to_owned(),
-        (false, true) => format!("-{decimal}"),
-        (false, false) => decimal,
-    }))
+    if decimal.is_empty() {
+        // Zero has no significant digits, and no sign.
+        return Ok(Literal::Integer("0".to_owned()));
+    }
+    Ok(Literal::Integer(if is_negative { format!("-{decimal}") } else { decimal }))
 }
 
 /// Returns the decimal digits of a number in another base, without leading zeros.
@@ -85,7 +93,8 @@ fn decimal(digits: &str, radix: u32) -> String {
         let mut carry = u64::from(digit);
         for limb in &mut limbs {
             let sum = *limb * u64::from(radix) + carry;
-            (*limb, carry) = (sum % LIMB, sum / LIMB);
+            *limb = sum % LIMB;
+            carry = sum / LIMB;
         }
         if carry > 0 {
             limbs.push(carry);
@@ -95,12 +104,15 @@ fn decimal(digits: &str, radix: u32) -> String {
     text.trim_start_matches('0').to_owned()
 }
 
-fn float(digits: &str, is_negative: bool, here: Range<usize>) -> Result<Literal, LocatedLiteralError> {
+fn float(digits: &str, is_negative: bool, span: Range<usize>) -> Result<Literal, LocatedLiteralError> {
     let mut parts = digits.split(['.', 'e', 'E', '+', '-']);
-    let is_placed = parts.all(|part| part.is_empty() || without_underscores(part, false).is_some());
+    let has_valid_underscores = parts.all(|part| part.is_empty() || without_underscores(part, false).is_some());
+    if !has_valid_underscores {
+        return Err(LiteralError::InvalidNumber.at(span));
+    }
     match digits.replace('_', "").parse::<f64>() {
-        Ok(number) if is_placed && number.is_infinite() => LocatedLiteralError::new(LiteralError::FloatTooLarge, here),
-        Ok(number) if is_placed => Ok(Literal::Float(if is_negative { -number } else { number })),
-        Ok(_) | Err(_) => LocatedLiteralError::new(LiteralError::InvalidNumber, here),
+        Ok(number) if number.is_infinite() => Err(LiteralError::FloatTooLarge.at(span)),
+        Ok(number) => Ok(Literal::Float(if is_negative { -number } else { number })),
+        Err(_) => Err(LiteralError::InvalidNumber.at(span)),
     }
 }

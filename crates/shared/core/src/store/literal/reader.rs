@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::base::limits;
 use crate::store::literal::error::{LiteralError, LocatedLiteralError};
-use crate::store::literal::{Literal, numbers, texts};
+use crate::store::literal::{Literal, numbers, strings};
 
 /// Reads the literal at the beginning of `text`, and returns it with its length in bytes. The rest of the text is
 /// ignored.
@@ -26,17 +26,15 @@ struct Reader<'t> {
 impl<'t> Reader<'t> {
     fn literal(&mut self) -> Result<Literal, LocatedLiteralError> {
         let start = self.at;
-        let Some(first) = self.peek() else { return LocatedLiteralError::new(LiteralError::Missing, start..start) };
+        let Some(first) = self.peek() else { return Err(LiteralError::Missing.at(start..start)) };
         match first {
-            '\'' | '"' => self.take(texts::read),
+            '\'' | '"' => self.take(strings::read),
             '0'..='9' | '.' | '+' | '-' => self.take(numbers::read),
             '(' => self.within(Self::tuple),
-            '[' => self.within(|reader, open| Ok(Literal::List(reader.members(open, ']')?.0))),
+            '[' => self.within(Self::list),
             '{' => self.within(Self::braces),
             c if c.is_alphabetic() || c == '_' => self.word(),
-            other => {
-                LocatedLiteralError::new(LiteralError::UnexpectedCharacter(other), start..start + other.len_utf8())
-            }
+            other => Err(LiteralError::UnexpectedCharacter(other).at(start..start + other.len_utf8())),
         }
     }
 
@@ -55,10 +53,10 @@ impl<'t> Reader<'t> {
         let start = self.at;
         let rest = self.rest();
         let length = rest.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(rest.len());
-        let (word, behind) = rest.split_at(length);
+        let (word, after) = rest.split_at(length);
         // Python's prefixes, such as `r` and `rb`, have at most two letters.
-        if behind.starts_with(['\'', '"']) && length <= 2 {
-            return self.take(texts::read_prefixed);
+        if after.starts_with(['\'', '"']) && length <= 2 {
+            return self.take(strings::read_prefixed);
         }
         self.at += length;
         match word {
@@ -66,11 +64,11 @@ impl<'t> Reader<'t> {
             "True" => Ok(Literal::Boolean(true)),
             "False" => Ok(Literal::Boolean(false)),
             // `{}` is an empty dict, so this call is the only way to write an empty set.
-            "set" if behind.starts_with("()") => {
+            "set" if after.starts_with("()") => {
                 self.at += 2;
                 Ok(Literal::Set(Vec::new()))
             }
-            _ => LocatedLiteralError::new(LiteralError::BareName(word.to_owned()), start..self.at),
+            _ => Err(LiteralError::BareName(word.to_owned()).at(start..self.at)),
         }
     }
 
@@ -82,13 +80,18 @@ impl<'t> Reader<'t> {
         let open = self.at;
         // The reader is recursive. Without a limit, a long text could overflow the stack.
         if self.depth == limits::LITERAL_DEPTH {
-            return LocatedLiteralError::new(LiteralError::TooDeeplyNested, open..open + 1);
+            return Err(LiteralError::TooDeeplyNested.at(open..open + 1));
         }
         self.depth += 1;
         self.at += 1;
         let literal = read(self, open);
         self.depth -= 1;
         literal
+    }
+
+    fn list(&mut self, open: usize) -> Result<Literal, LocatedLiteralError> {
+        let (members, _ends_with_comma) = self.members(open, ']')?;
+        Ok(Literal::List(members))
     }
 
     /// Reads a tuple. A single literal without a comma is not a tuple, but only in parentheses.
@@ -101,30 +104,32 @@ impl<'t> Reader<'t> {
     fn members(&mut self, open: usize, close: char) -> Result<(Vec<Literal>, bool), LocatedLiteralError> {
         let mut members = Vec::new();
         let mut after_comma = false;
-        while !self.closes(open, close)? {
+        while !self.skip_closing(open, close)? {
             members.push(self.literal()?);
-            after_comma = self.separator(open, close)?;
+            after_comma = self.skip_comma(open, close)?;
         }
         Ok((members, after_comma))
     }
 
     /// Reads a dict or a set. The first member determines which.
     fn braces(&mut self, open: usize) -> Result<Literal, LocatedLiteralError> {
-        let (mut pairs, mut members): (Vec<(Literal, Literal)>, Vec<Literal>) = Default::default();
+        let mut pairs: Vec<(Literal, Literal)> = Vec::new();
+        let mut members = Vec::new();
+        // The index at which each key first appeared, in whichever of the two lists is in use.
         let mut indices = BTreeMap::new();
-        while !self.closes(open, '}')? {
+        while !self.skip_closing(open, '}')? {
             let start = self.at;
             let key = self.literal()?;
             let Some(identity) = key.identity() else {
-                return LocatedLiteralError::new(LiteralError::Unhashable, start..self.at);
+                return Err(LiteralError::Unhashable.at(start..self.at));
             };
             let index = *indices.entry(identity).or_insert(pairs.len() + members.len());
             let value = self.value_after_colon()?;
-            let here = start..self.at;
+            let span = start..self.at;
             match value {
-                None if !pairs.is_empty() => return LocatedLiteralError::new(LiteralError::MissingColon, here),
+                None if !pairs.is_empty() => return Err(LiteralError::MissingColon.at(span)),
                 Some(_) if !members.is_empty() => {
-                    return LocatedLiteralError::new(LiteralError::SetMemberWithValue, here);
+                    return Err(LiteralError::SetMemberWithValue.at(span));
                 }
                 // The first of several equal members stays, as in Python.
                 None if index < members.len() => {}
@@ -133,7 +138,7 @@ impl<'t> Reader<'t> {
                 Some(value) if index < pairs.len() => pairs[index].1 = value,
                 Some(value) => pairs.push((key, value)),
             }
-            self.separator(open, '}')?;
+            self.skip_comma(open, '}')?;
         }
         // A fixed order makes equal sets print alike.
         members.sort_by_cached_key(Literal::value);
@@ -153,10 +158,10 @@ impl<'t> Reader<'t> {
     }
 
     /// Skips the closing bracket, if it is at this position. Returns whether it was.
-    fn closes(&mut self, open: usize, close: char) -> Result<bool, LocatedLiteralError> {
+    fn skip_closing(&mut self, open: usize, close: char) -> Result<bool, LocatedLiteralError> {
         self.skip_spaces();
         match self.peek() {
-            None => LocatedLiteralError::new(LiteralError::UnclosedBracket(close), open..open + 1),
+            None => Err(LiteralError::UnclosedBracket(close).at(open..open + 1)),
             Some(c) if c == close => {
                 self.at += 1;
                 Ok(true)
@@ -166,16 +171,16 @@ impl<'t> Reader<'t> {
     }
 
     /// Skips the comma after a member. Returns whether there was one: the last member may have none.
-    fn separator(&mut self, open: usize, close: char) -> Result<bool, LocatedLiteralError> {
+    fn skip_comma(&mut self, open: usize, close: char) -> Result<bool, LocatedLiteralError> {
         self.skip_spaces();
         match self.peek() {
-            None => LocatedLiteralError::new(LiteralError::UnclosedBracket(close), open..open + 1),
+            None => Err(LiteralError::UnclosedBracket(close).at(open..open + 1)),
             Some(',') => {
                 self.at += 1;
                 Ok(true)
             }
             Some(c) if c == close => Ok(false),
-            Some(c) => LocatedLiteralError::new(LiteralError::MissingComma, self.at..self.at + c.len_utf8()),
+            Some(c) => Err(LiteralError::MissingComma.at(self.at..self.at + c.len_utf8())),
         }
     }
 

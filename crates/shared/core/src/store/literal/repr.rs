@@ -1,4 +1,4 @@
-//! The form in which Python prints texts and floats within other literals.
+//! The form in which Python prints strings and floats within other literals.
 
 use std::fmt::{self, Write};
 
@@ -62,16 +62,24 @@ pub(super) fn write_text(text: &str, formatter: &mut impl Write) -> fmt::Result 
     formatter.write_char(quote)
 }
 
-/// Writes the fewest digits that stand for this number, with an exponent below 10^-4 and from 10^16 on (CPython's
-/// `float_repr_style` "short").
-pub(super) fn write_float(number: f64, formatter: &mut impl Write) -> fmt::Result {
+/// Returns the shortest text in scientific notation that parses back to this number.
+fn shortest_scientific(number: f64) -> String {
     let shortest = format!("{number:e}");
     // If two texts are equally short and equally near, Python prints the one that ends with an even digit. Rounding to
     // this number of digits resolves a tie in the same way.
     let digits = shortest.bytes().take_while(|byte| *byte != b'e').filter(u8::is_ascii_digit).count();
     let even = format!("{number:.places$e}", places = digits - 1);
-    let text = if even.parse() == Ok(number) { even } else { shortest };
-    let (sign, text) = text.strip_prefix('-').map_or(("", text.as_str()), |text| ("-", text));
+    if even.parse() == Ok(number) { even } else { shortest }
+}
+
+/// Writes the fewest digits that stand for this number, with an exponent below 10^-4 and from 10^16 on (CPython's
+/// `float_repr_style` "short").
+pub(super) fn write_float(number: f64, formatter: &mut impl Write) -> fmt::Result {
+    let text = shortest_scientific(number);
+    let (sign, text) = match text.strip_prefix('-') {
+        Some(unsigned) => ("-", unsigned),
+        None => ("", text.as_str()),
+    };
     let (mantissa, exponent) = text.split_once('e').expect("this format has an exponent");
     let exponent: i32 = exponent.parse().expect("an exponent is a small integer");
     let digits = mantissa.replace('.', "");

@@ -119,7 +119,7 @@ fn repr(text: &str) -> String {
             assert_eq!(length, text.len(), "{text}");
             literal.to_string()
         }
-        Err(misread) => panic!("{text}: {misread} at {:?}", misread.range),
+        Err(located) => panic!("{text}: {located} at {:?}", located.range),
     }
 }
 
@@ -137,14 +137,14 @@ fn a_set_is_printed_in_the_order_of_values() {
 }
 
 #[test]
-fn reading_stops_behind_the_literal() {
+fn parsing_stops_after_the_literal() {
     for (text, length) in [("1 2", 1), ("'a' 'b'", 3), ("{'a': 1})", 8), ("[1],", 3), ("''''''a", 6), ("-5,", 2)] {
         assert_eq!(read(text).unwrap().1, length, "{text}");
     }
 }
 
 #[test]
-fn what_is_wrong_is_said_where_it_is() {
+fn errors_have_their_spans() {
     let cases: &[(&str, LiteralError, std::ops::Range<usize>)] = &[
         ("", LiteralError::Missing, 0..0),
         ("a", LiteralError::BareName("a".to_owned()), 0..1),
@@ -192,22 +192,22 @@ fn what_is_wrong_is_said_where_it_is() {
         ("{1, {}}", LiteralError::Unhashable, 4..6),
         ("{(1, [])}", LiteralError::Unhashable, 1..8),
     ];
-    for (text, flaw, range) in cases {
-        let misread = read(text).expect_err(text);
-        assert_eq!((&misread.error, &misread.range), (flaw, range), "{text}");
+    for (text, expected, range) in cases {
+        let located = read(text).expect_err(text);
+        assert_eq!((&located.error, &located.range), (expected, range), "{text}");
     }
-    let behind = Value::from_literal("'a' ,").unwrap_err();
-    assert_eq!((behind.error, behind.range), (LiteralError::TrailingText, 4..5));
+    let trailing = Value::from_literal("'a' ,").unwrap_err();
+    assert_eq!((trailing.error, trailing.range), (LiteralError::TrailingText, 4..5));
 }
 
 #[test]
-fn literals_have_bounds() {
+fn depth_and_digits_are_limited() {
     let nested = |depth: usize| format!("{}{}", "[".repeat(depth), "]".repeat(depth));
     assert_eq!(repr(&nested(limits::LITERAL_DEPTH)), nested(limits::LITERAL_DEPTH));
     let deep = limits::LITERAL_DEPTH..limits::LITERAL_DEPTH + 1;
     for text in [nested(limits::LITERAL_DEPTH + 1), "[".repeat(1 << 20), "([[".repeat(1 << 18)] {
-        let misread = read(&text).unwrap_err();
-        assert_eq!((misread.error, misread.range), (LiteralError::TooDeeplyNested, deep.clone()));
+        let located = read(&text).unwrap_err();
+        assert_eq!((located.error, located.range), (LiteralError::TooDeeplyNested, deep.clone()));
     }
     let digits = "9".repeat(limits::LITERAL_DIGITS);
     assert_eq!(repr(&digits), digits);
@@ -240,7 +240,7 @@ fn literals() -> impl Strategy<Value = Literal> {
 
 proptest! {
     #[test]
-    fn what_is_printed_is_read_again(literal in literals()) {
+    fn repr_round_trips(literal in literals()) {
         let text = literal.to_string();
         let (again, length) = read(&text).unwrap();
         prop_assert_eq!(length, text.len());
@@ -249,14 +249,14 @@ proptest! {
     }
 
     #[test]
-    fn no_text_is_too_much(text in r#"[-+0-9a-fjxou_.'"\\\[\]{}(),: É]{0,40}"#) {
+    fn arbitrary_input_never_panics(text in r#"[-+0-9a-fjxou_.'"\\\[\]{}(),: É]{0,40}"#) {
         match read(&text) {
             Ok((literal, length)) => {
                 let printed = literal.to_string();
                 prop_assert!(length <= text.len());
                 prop_assert_eq!(read(&printed).unwrap().0.to_string(), printed);
             }
-            Err(misread) => prop_assert!(text.get(misread.range.clone()).is_some(), "{:?}", misread),
+            Err(located) => prop_assert!(text.get(located.range.clone()).is_some(), "{:?}", located),
         }
     }
 }

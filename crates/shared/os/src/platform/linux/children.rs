@@ -16,7 +16,7 @@ use nix::unistd::Pid;
 use rustix::process::{WaitId, WaitIdOptions};
 
 /// The largest number of scans for children. Each scan finds processes whose parents were killed after the scan before.
-const ROUNDS: usize = 1_000;
+const MAX_SCANS: usize = 1_000;
 
 /// Makes `waitid` report a child that has ended, without blocking or reaping.
 const PEEK: WaitPidFlag = WaitPidFlag::WEXITED.union(WaitPidFlag::WNOHANG).union(WaitPidFlag::WNOWAIT);
@@ -24,17 +24,24 @@ const PEEK: WaitPidFlag = WaitPidFlag::WEXITED.union(WaitPidFlag::WNOHANG).union
 /// Kills and reaps all children except `spared`, and then the children that it adopts because of that, until none is
 /// left.
 pub(super) fn end_children(spared: &BTreeSet<i32>) {
-    for _ in 0..ROUNDS {
+    for _ in 0..MAX_SCANS {
         if is_childless() {
             return;
         }
         // A scan of /proc is lazy, so each child is killed as soon as it is found. After the scan, a process that keeps
         // replacing itself would be gone already.
-        let found = children().filter(|child| !spared.contains(child)).map(Pid::from_raw);
-        let (killed, refused): (Vec<_>, Vec<_>) = found.partition(|&child| kill(child, Signal::SIGKILL).is_ok());
+        let mut killed = Vec::new();
+        let mut has_survivors = !spared.is_empty();
+        for child in children().filter(|child| !spared.contains(child)) {
+            let child = Pid::from_raw(child);
+            match kill(child, Signal::SIGKILL) {
+                Ok(()) => killed.push(child),
+                Err(_) => has_survivors = true,
+            }
+        }
         // Nothing was killed, and yet there are children. If none is spared and none refused the signal, one of them
         // started during the scan: scan again.
-        if killed.is_empty() && !(refused.is_empty() && spared.is_empty()) {
+        if killed.is_empty() && has_survivors {
             return;
         }
         // Reap the youngest first: the first process of a PID namespace, which is older, ends only after all others
@@ -48,7 +55,10 @@ pub(super) fn end_children(spared: &BTreeSet<i32>) {
 
 /// Reaps the children that have ended, except `child`, whose pid stays its own until it is reaped.
 pub(super) fn reap_all_but(child: Pid) {
-    while let Some(ended) = waitid(Id::All, PEEK).ok().and_then(|status| status.pid()) {
+    // An error means that there are no children.
+    while let Ok(status) = waitid(Id::All, PEEK)
+        && let Some(ended) = status.pid()
+    {
         // `waitid` would return `child` again and again. Others behind it are reaped at the end of the guard.
         if ended == child || waitpid(ended, Some(WaitPidFlag::WNOHANG)).is_err() {
             return;
@@ -83,10 +93,13 @@ fn listed_children() -> io::Result<BTreeSet<i32>> {
 fn scanned_children() -> impl Iterator<Item = i32> {
     // Errors are skipped: a process may end during the scan, and without /proc there is nothing to scan.
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    entries.filter_map(|entry| {
-        let pid = rustix::process::Pid::from_raw(entry.file_name().to_str()?.parse().ok()?)?;
-        // This succeeds only for a child, and costs much less than reading the parent from /proc.
-        let peek = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
-        rustix::process::waitid(WaitId::Pid(pid), peek).is_ok().then_some(pid.as_raw_pid())
-    })
+    let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+    pids.filter(|pid| is_child(*pid))
+}
+
+fn is_child(pid: i32) -> bool {
+    let Some(pid) = rustix::process::Pid::from_raw(pid) else { return false };
+    // This succeeds only for a child, and costs much less than reading the parent from /proc.
+    let peek = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+    rustix::process::waitid(WaitId::Pid(pid), peek).is_ok()
 }

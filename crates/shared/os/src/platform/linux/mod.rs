@@ -87,13 +87,15 @@ impl Platform for Linux {
     }
 
     fn forbid_core_dump(&self) {
-        // `RLIMIT_CORE` does not apply to dumps that go to a program.
+        // `RLIMIT_CORE` does not apply to dumps that go to a program. An error costs at most a needless dump.
         let _ = prctl::set_dumpable(false);
     }
 
     fn name_this_process(&self) {
         // The kernel names a process after its file, which for all nodes is `exe`.
-        if let Ok(name) = CString::new(env::args_os().next().unwrap_or_default().into_encoded_bytes()) {
+        let first_word = env::args_os().next().unwrap_or_default();
+        if let Ok(name) = CString::new(first_word.into_encoded_bytes()) {
+            // The name is only for `ps`, so an error is ignored.
             let _ = prctl::set_name(&name);
         }
     }
@@ -103,11 +105,13 @@ impl Platform for Linux {
     }
 
     fn cpus_of(&self, thread: Pid) -> Vec<usize> {
+        // An error gives the empty list, as on a platform without affinity.
         let set = sched_getaffinity(thread).unwrap_or_default();
         (0..CpuSet::count()).filter(|cpu| set.is_set(*cpu) == Ok(true)).collect()
     }
 
     fn set_cpus(&self, thread: Pid, cpus: &[usize]) {
+        // Affinity only affects speed, so errors are ignored.
         let mut set = CpuSet::new();
         for &cpu in cpus {
             let _ = set.set(cpu);
@@ -122,8 +126,12 @@ impl Platform for Linux {
         }
         let flags = if file.is_symlink() { AtFlags::SYMLINK_NOFOLLOW } else { AtFlags::empty() };
         let status = statx(CWD, path, flags, StatxFlags::BTIME).ok()?;
-        let time = Duration::new(status.stx_btime.tv_sec.try_into().ok()?, status.stx_btime.tv_nsec);
-        (status.stx_mask & StatxFlags::BTIME.bits() != 0).then(|| SystemTime::UNIX_EPOCH + time)
+        let has_birth_time = status.stx_mask & StatxFlags::BTIME.bits() != 0;
+        if !has_birth_time {
+            return None;
+        }
+        let seconds = status.stx_btime.tv_sec.try_into().ok()?;
+        Some(SystemTime::UNIX_EPOCH + Duration::new(seconds, status.stx_btime.tv_nsec))
     }
 
     /// This takes three syscalls, and `canonicalize` one for each component.

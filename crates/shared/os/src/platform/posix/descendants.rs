@@ -31,9 +31,13 @@ impl ProcessMark {
     #[must_use]
     pub fn unique() -> Self {
         static COUNT: AtomicU64 = AtomicU64::new(0);
-        // A pid alone may also be that of a process in a container.
-        let new = || Self(format!("{:08x}{:016x}", std::process::id(), getrandom::u64().unwrap_or(0)));
-        Self(format!("{}{:016x}", COMMON_PREFIX.get_or_init(new).0, COUNT.fetch_add(1, Ordering::Relaxed)))
+        let Self(prefix) = COMMON_PREFIX.get_or_init(|| {
+            // A process in a container may have the same pid. Without randomness, the pid alone has to do.
+            let random = getrandom::u64().unwrap_or(0);
+            Self(format!("{:08x}{random:016x}", std::process::id()))
+        });
+        let count = COUNT.fetch_add(1, Ordering::Relaxed);
+        Self(format!("{prefix}{count:016x}"))
     }
 
     /// Returns the beginning of all marks that this process has made, if there are any.
@@ -49,7 +53,7 @@ impl ProcessMark {
 
 /// A line of `ps`.
 #[derive(Clone, Copy, Debug)]
-struct Listed {
+struct ListedProcess {
     pid: Pid,
     parent: Pid,
     group: Pid,
@@ -58,6 +62,8 @@ struct Listed {
 
 /// Kills the processes whose marks begin with `mark`, those of the stopped `group`, and all that belong to them.
 pub(super) fn kill_marked(mark: &ProcessMark, group: Option<Pid>) {
+    // Groups are stopped until a scan finds no new one, and only then killed: orphans could not be traced to them.
+    // Errors of `killpg` are ignored, because a group may have ended since the scan.
     let mut stopped = BTreeSet::from_iter(group);
     for _ in 0..MAX_SCANS {
         let mut processes = parse(&list_processes(), mark);
@@ -82,14 +88,18 @@ pub(super) fn kill_marked(mark: &ProcessMark, group: Option<Pid>) {
 fn list_processes() -> String {
     let mut ps = Command::new("/bin/ps");
     ps.args(["xeww", "-o", "pid,ppid,pgid,command"]).env_clear().process_group(0);
-    ps.output().map(|output| String::from_utf8_lossy(&output.stdout).into_owned()).unwrap_or_default()
+    match ps.output() {
+        Ok(output) => String::from_utf8_lossy(&output.stdout).into_owned(),
+        // Without `ps`, the caller still kills the program's own group.
+        Err(_) => String::new(),
+    }
 }
 
-fn parse(listing: &str, mark: &ProcessMark) -> Vec<Listed> {
+fn parse(listing: &str, mark: &ProcessMark) -> Vec<ListedProcess> {
     let assignment = format!(" {VARIABLE}={}", mark.0);
     let parse_line = |line: &str| {
         let mut ids = line.split_whitespace().map_while(|word| word.parse().ok()).map(Pid::from_raw);
-        Some(Listed {
+        Some(ListedProcess {
             pid: ids.next()?,
             parent: ids.next()?,
             group: ids.next()?,
@@ -101,8 +111,9 @@ fn parse(listing: &str, mark: &ProcessMark) -> Vec<Listed> {
 }
 
 /// Adds to `groups` those of marked processes, and those of the children of their members.
-fn groups_of_program(processes: &[Listed], mut groups: BTreeSet<Pid>) -> BTreeSet<Pid> {
+fn groups_of_program(processes: &[ListedProcess], mut groups: BTreeSet<Pid>) -> BTreeSet<Pid> {
     let mut members = BTreeSet::new();
+    // A child may be listed before its parent, so this repeats until nothing is added.
     loop {
         let before = members.len();
         for process in processes {

@@ -72,6 +72,7 @@ impl Platform for Posix {
 
     fn kill_group(&self, group: Pid, mark: &ProcessMark) {
         // The group is only stopped at first, because its children are known by their parents.
+        // Errors are ignored: it may have ended already.
         let _ = killpg(group, Signal::SIGSTOP);
         descendants::kill_marked(mark, Some(group));
         let _ = killpg(group, Signal::SIGKILL);
@@ -84,6 +85,7 @@ impl Platform for Posix {
     }
 
     fn forbid_core_dump(&self) {
+        // An error costs at most a needless dump.
         let _ = setrlimit(Resource::Core, Rlimit { current: Some(0), maximum: Some(0) });
     }
 }

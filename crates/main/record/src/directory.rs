@@ -30,10 +30,10 @@ pub(super) const NODES: &str = "nodes";
 /// The names of a node's log and of the directories for its disk, for `{data}`, and for the results of commands, in the
 /// directory of the node.
 pub(super) const NODE_LOG: &str = "log";
-pub(super) const NODE_FOLDERS: [&str; 3] = ["data", "files", COMMANDS];
+pub(super) const NODE_DIRECTORIES: [&str; 3] = ["data", "files", COMMANDS];
 const COMMANDS: &str = "commands";
 
-/// The place for the record of a run.
+/// Where a run is recorded.
 pub enum RecordDestination {
     /// A temporary directory.
     Temporary {
@@ -54,20 +54,20 @@ pub enum RecordDestination {
 }
 
 /// Prepares the directory of a record. A temporary one is removed when the second value is dropped.
-pub(super) fn prepare(place: &RecordDestination) -> Result<(PathBuf, Option<TemporaryDirectory>), ToolError> {
-    let path = match place {
+pub(super) fn prepare(destination: &RecordDestination) -> Result<(PathBuf, Option<TemporaryDirectory>), ToolError> {
+    let path = match destination {
         RecordDestination::Temporary { .. } => {
             let temporary = make_temporary()?;
             return Ok((temporary.path().to_owned(), Some(temporary)));
         }
         RecordDestination::OfRunner { folder, .. } => folder,
         RecordDestination::Absent(path) => {
-            expect_folder(path)?;
+            ensure_directory(path)?;
             expect_empty(path)?;
             path
         }
         RecordDestination::Replaced(path) => {
-            expect_folder(path)?;
+            ensure_directory(path)?;
             expect_record(path)?;
             remove_earlier_record(path)?;
             path
@@ -90,9 +90,9 @@ pub(super) fn make(path: &Path) -> Result<(), SystemError> {
 }
 
 /// Creates the directory if it is absent, and fails if the path is something else.
-fn expect_folder(path: &Path) -> Result<(), ToolError> {
+fn ensure_directory(path: &Path) -> Result<(), ToolError> {
     match fs::metadata(path) {
-        Ok(found) if found.is_dir() => Ok(()),
+        Ok(metadata) if metadata.is_dir() => Ok(()),
         Ok(_) => Err(ToolError::usage(format!(
             "the --out path `{}` is not a directory; choose an empty directory, or one that does not exist yet",
             path.display()
@@ -116,11 +116,15 @@ fn expect_empty(path: &Path) -> Result<(), ToolError> {
 
 /// Returns the names in a directory, in ascending order.
 fn entries(path: &Path) -> Result<Vec<String>, SystemError> {
-    let name = |entry: io::Result<fs::DirEntry>| Ok(entry?.file_name().to_string_lossy().into_owned());
-    let names: io::Result<Vec<_>> = fs::read_dir(path).and_then(|folder| folder.map(name).collect());
-    let mut names = names.map_err(SystemError::while_trying(|| format!("read the directory {}", path.display())))?;
-    names.sort();
-    Ok(names)
+    let read = || -> io::Result<Vec<String>> {
+        let mut names = Vec::new();
+        for entry in fs::read_dir(path)? {
+            names.push(entry?.file_name().to_string_lossy().into_owned());
+        }
+        names.sort();
+        Ok(names)
+    };
+    read().map_err(SystemError::while_trying(|| format!("read the directory {}", path.display())))
 }
 
 /// The names of the files of a record.
@@ -137,21 +141,25 @@ fn expect_record(path: &Path) -> Result<(), ToolError> {
             path.display()
         )))
     };
-    let there: Vec<_> = FILES.into_iter().filter(|name| fs::symlink_metadata(path.join(name)).is_ok()).collect();
+    let present: Vec<_> = FILES.into_iter().filter(|name| fs::symlink_metadata(path.join(name)).is_ok()).collect();
     // A record contains plain files only. Anything else with these names belongs to the user.
-    if let Some(link_or_folder) = there.iter().find(|name| !is_file(&path.join(name))) {
-        return foreign(link_or_folder);
+    if let Some(link_or_directory) = present.iter().find(|name| !is_file(&path.join(name))) {
+        return foreign(link_or_directory);
     }
-    // A file may be shorter than the mark, if the run was killed while it wrote the first line.
-    let marked = [TRACE, HISTORY].map(|name| (name, head(&path.join(name))));
-    if let Some((name, _)) = marked.iter().find(|(_, head)| head.as_ref().is_some_and(|head| !MARK.starts_with(head))) {
-        return foreign(name);
+    let mut has_mark = false;
+    for name in [TRACE, HISTORY] {
+        let Some(head) = head(&path.join(name)) else { continue };
+        // A file may be shorter than the mark, if the run was killed while it wrote the first line.
+        if !MARK.starts_with(&head) {
+            return foreign(name);
+        }
+        has_mark |= head == MARK;
     }
     // A run that was killed early leaves all of its files, but some of them may be empty.
-    let is_record = there.len() == FILES.len() || marked.iter().any(|(_, head)| head.as_deref() == Some(MARK));
-    match there.first() {
+    let is_record = present.len() == FILES.len() || has_mark;
+    match present.first() {
         Some(first) if !is_record => foreign(first),
-        None if !node_folders(path)?.is_empty() => foreign(NODES),
+        None if !node_directories(path)?.is_empty() => foreign(NODES),
         Some(_) | None => Ok(()),
     }
 }
@@ -168,16 +176,17 @@ fn remove_earlier_record(path: &Path) -> Result<(), SystemError> {
     for name in FILES {
         remove_file(&path.join(name))?;
     }
-    if is_folder(&path.join(NODES)) {
-        remove_file(&path.join(NODES).join(SAVED_FILES))?;
-        remove_file(&path.join(NODES).join(LOOPS_FILE))?;
-        remove_member_links(&path.join(NODES))?;
+    let nodes = path.join(NODES);
+    if is_directory(&nodes) {
+        remove_file(&nodes.join(SAVED_FILES))?;
+        remove_file(&nodes.join(LOOPS_FILE))?;
+        remove_member_links(&nodes)?;
     }
-    for node in node_folders(path)? {
+    for node in node_directories(path)? {
         remove_file(&node.join(NODE_LOG))?;
         remove_file(&node.join(STACKS_FILE))?;
-        for folder in NODE_FOLDERS.map(|name| node.join(name)) {
-            or_absent(remove_tree(&folder), &folder)?;
+        for directory in NODE_DIRECTORIES.map(|name| node.join(name)) {
+            ignore_not_found(remove_tree(&directory), &directory)?;
         }
         // This fails if the user has put other files into the directory, which are kept.
         let _ = fs::remove_dir(&node);
@@ -187,9 +196,14 @@ fn remove_earlier_record(path: &Path) -> Result<(), SystemError> {
 
 /// Removes links such as `db2 -> s4`, because the next run may number its services differently.
 fn remove_member_links(nodes: &Path) -> Result<(), SystemError> {
-    for name in entries(nodes)?.into_iter().filter(|name| name.ends_with(|c: char| c.is_ascii_digit())) {
+    for name in entries(nodes)? {
+        if !name.ends_with(|c: char| c.is_ascii_digit()) {
+            continue;
+        }
         let link = nodes.join(name);
-        if fs::read_link(&link).is_ok_and(|target| target.to_string_lossy().parse::<NodeName>().is_ok()) {
+        // An error means that the entry is not a link.
+        let Ok(target) = fs::read_link(&link) else { continue };
+        if target.to_string_lossy().parse::<NodeName>().is_ok() {
             remove_file(&link)?;
         }
     }
@@ -206,28 +220,42 @@ pub fn recorded_loops(file: &Path) -> Result<RunLoops, SystemError> {
 }
 
 /// Returns the directories of the nodes in a record.
-pub(super) fn node_folders(path: &Path) -> Result<Vec<PathBuf>, SystemError> {
+pub(super) fn node_directories(path: &Path) -> Result<Vec<PathBuf>, SystemError> {
     let nodes = path.join(NODES);
-    if !is_folder(&nodes) {
+    if !is_directory(&nodes) {
         return Ok(Vec::new());
     }
     let names = entries(&nodes)?.into_iter().filter(|name| name.parse::<NodeName>().is_ok());
-    Ok(names.map(|name| nodes.join(name)).filter(|node| is_folder(node)).collect())
+    Ok(names.map(|name| nodes.join(name)).filter(|node| is_directory(node)).collect())
 }
 
 /// Returns the logs of all nodes in a record.
 #[must_use]
 pub fn node_logs(record: &Path) -> BTreeMap<NodeName, PathBuf> {
-    let log = |node: PathBuf| Some((node.file_name()?.to_str()?.parse().ok()?, node.join(NODE_LOG)));
-    node_folders(record).into_iter().flatten().filter_map(log).collect()
+    let mut logs = BTreeMap::new();
+    // Logs only add detail to a report, which an unreadable directory must not prevent.
+    for directory in node_directories(record).unwrap_or_default() {
+        if let Some(name) = directory.file_name()
+            && let Ok(node) = name.to_string_lossy().parse()
+        {
+            logs.insert(node, directory.join(NODE_LOG));
+        }
+    }
+    logs
 }
 
 /// Returns the name of a node within its service, which a link in the record shows, or else its own.
 #[must_use]
 pub fn name_in_record(record: &Path, node: NodeName) -> String {
-    let (nodes, own) = (record.join(NODES), node.to_string());
-    let is_link = |name: &String| fs::read_link(nodes.join(name)).is_ok_and(|target| target == Path::new(&own));
-    entries(&nodes).into_iter().flatten().find(is_link).unwrap_or(own)
+    let nodes = record.join(NODES);
+    let own_name = node.to_string();
+    // If the directory cannot be read, the node's own name is still correct.
+    for name in entries(&nodes).unwrap_or_default() {
+        if fs::read_link(nodes.join(&name)).is_ok_and(|target| target == Path::new(&own_name)) {
+            return name;
+        }
+    }
+    own_name
 }
 
 /// Returns the files with stacks in a record.
@@ -239,13 +267,18 @@ pub fn stack_files(record: &Path) -> Vec<PathBuf> {
 /// Returns the command that prints the stacks in a record, if it has any.
 #[must_use]
 pub fn stacks_command(record: &Path) -> Option<String> {
-    let (nodes, mut patterns) = (shell_word(record.join(NODES)), BTreeSet::new());
+    let nodes = shell_word(record.join(NODES));
+    let mut patterns = BTreeSet::new();
     for file in stack_files(record) {
+        let node = file.parent()?.file_name()?.to_str()?;
         // `*` would match the links of services too, and so print their files twice.
-        let names = file.parent()?.file_name()?.to_str()?.replace(|it: char| it.is_ascii_digit(), "[0-9]");
-        patterns.insert(format!("{nodes}/{names}/{STACKS_FILE}"));
+        let glob = node.replace(|c: char| c.is_ascii_digit(), "[0-9]");
+        patterns.insert(format!("{nodes}/{glob}/{STACKS_FILE}"));
     }
-    (!patterns.is_empty()).then(|| format!("cat {}", Vec::from_iter(patterns).join(" ")))
+    if patterns.is_empty() {
+        return None;
+    }
+    Some(format!("cat {}", Vec::from_iter(patterns).join(" ")))
 }
 
 /// Returns the path of a node's log in a record.
@@ -261,8 +294,15 @@ pub fn command_outputs(record: &Path) -> Vec<(u64, NodeName, PathBuf)> {
     let mut outputs = Vec::new();
     for node in node_logs(record).into_keys() {
         let directory = Path::new(NODES).join(node.to_string()).join(COMMANDS);
-        let output = |name: String| Some((name.split_once('.')?.0.parse().ok()?, node, directory.join(&name)));
-        outputs.extend(entries(&record.join(&directory)).into_iter().flatten().filter_map(output));
+        // A node that has run no command may lack the directory.
+        let Ok(names) = entries(&record.join(&directory)) else { continue };
+        for name in names {
+            if let Some((number, _extension)) = name.split_once('.')
+                && let Ok(number) = number.parse()
+            {
+                outputs.push((number, node, directory.join(&name)));
+            }
+        }
     }
     outputs.sort();
     outputs
@@ -271,25 +311,26 @@ pub fn command_outputs(record: &Path) -> Vec<(u64, NodeName, PathBuf)> {
 /// Returns the warnings in a record about the user's files that nodes have moved, one per line.
 #[must_use]
 pub fn saved_files(record: &Path) -> String {
+    // Most runs move no files, and then the list does not exist.
     fs::read_to_string(record.join(NODES).join(SAVED_FILES)).unwrap_or_default()
 }
 
 fn is_file(path: &Path) -> bool {
-    fs::symlink_metadata(path).is_ok_and(|found| found.is_file())
+    fs::symlink_metadata(path).is_ok_and(|metadata| metadata.is_file())
 }
 
 /// Returns whether a path is a directory. A link to a directory is not one, because its target does not belong to the
 /// record.
-fn is_folder(path: &Path) -> bool {
-    fs::symlink_metadata(path).is_ok_and(|found| found.is_dir())
+fn is_directory(path: &Path) -> bool {
+    fs::symlink_metadata(path).is_ok_and(|metadata| metadata.is_dir())
 }
 
 fn remove_file(path: &Path) -> Result<(), SystemError> {
-    or_absent(fs::remove_file(path), path)
+    ignore_not_found(fs::remove_file(path), path)
 }
 
 /// Turns the error that a removed file was absent into success.
-fn or_absent(removed: io::Result<()>, path: &Path) -> Result<(), SystemError> {
+fn ignore_not_found(removed: io::Result<()>, path: &Path) -> Result<(), SystemError> {
     match removed {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         removed => {

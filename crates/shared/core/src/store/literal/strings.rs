@@ -1,4 +1,4 @@
-//! Reads texts in single or triple quotes, with Python's escapes.
+//! Reads strings in single or triple quotes, with Python's escapes.
 
 use crate::store::literal::Literal;
 use crate::store::literal::error::{LiteralError, LocatedLiteralError};
@@ -12,13 +12,13 @@ pub(super) fn read(line: &str, start: usize) -> Result<(Literal, usize), Located
 pub(super) fn read_prefixed(line: &str, start: usize) -> Result<(Literal, usize), LocatedLiteralError> {
     let length = line[start..].find(['\'', '"']).unwrap_or_default();
     let prefix = &line[start..start + length];
-    let here = start..start + length;
+    let span = start..start + length;
     match prefix.to_ascii_lowercase().as_str() {
         "r" => quoted(line, start + length, Escapes::Kept),
         "u" => quoted(line, start + length, Escapes::Resolved),
-        "b" | "br" | "rb" => LocatedLiteralError::new(LiteralError::Bytes, here),
-        "f" | "fr" | "rf" => LocatedLiteralError::new(LiteralError::FormattedString, here),
-        _ => LocatedLiteralError::new(LiteralError::BareName(prefix.to_owned()), here),
+        "b" | "br" | "rb" => Err(LiteralError::Bytes.at(span)),
+        "f" | "fr" | "rf" => Err(LiteralError::FormattedString.at(span)),
+        _ => Err(LiteralError::BareName(prefix.to_owned()).at(span)),
     }
 }
 
@@ -42,7 +42,7 @@ fn quoted(line: &str, start: usize, escapes: Escapes) -> Result<(Literal, usize)
         let mut chars = rest.chars();
         match (chars.next(), chars.next()) {
             (None, _) | (Some('\\'), None) => {
-                return LocatedLiteralError::new(LiteralError::UnclosedString, start..line.trim_end().len());
+                return Err(LiteralError::UnclosedString.at(start..line.trim_end().len()));
             }
             // In a raw text the backslash stays, and a quote after it does not end the text.
             (Some('\\'), Some(escaped)) if escapes == Escapes::Kept => {
@@ -50,9 +50,9 @@ fn quoted(line: &str, start: usize, escapes: Escapes) -> Result<(Literal, usize)
                 at += 1 + escaped.len_utf8();
             }
             (Some('\\'), Some(_)) => at = escape(line, at, &mut text)?,
-            (Some(letter), _) => {
-                text.push(letter);
-                at += letter.len_utf8();
+            (Some(character), _) => {
+                text.push(character);
+                at += character.len_utf8();
             }
         }
     }
@@ -60,10 +60,10 @@ fn quoted(line: &str, start: usize, escapes: Escapes) -> Result<(Literal, usize)
 
 /// Appends the character that the escape at `at` stands for. Returns the position of the byte after the escape.
 fn escape(line: &str, at: usize, text: &mut String) -> Result<usize, LocatedLiteralError> {
-    let letter = line[at + 1..].chars().next().unwrap_or_default();
-    let behind = at + 1 + letter.len_utf8();
-    let simple = match letter {
-        '\\' | '\'' | '"' => letter,
+    let character = line[at + 1..].chars().next().unwrap_or_default();
+    let end = at + 1 + character.len_utf8();
+    let simple = match character {
+        '\\' | '\'' | '"' => character,
         'a' => '\u{7}',
         'b' => '\u{8}',
         'f' => '\u{c}',
@@ -75,34 +75,36 @@ fn escape(line: &str, at: usize, text: &mut String) -> Result<usize, LocatedLite
         'x' => return hexadecimal(line, at, 2, text),
         'u' => return hexadecimal(line, at, 4, text),
         'U' => return hexadecimal(line, at, 8, text),
-        'N' => return LocatedLiteralError::new(LiteralError::NamedLetter, at..behind),
+        'N' => return Err(LiteralError::NamedLetter.at(at..end)),
         // Python keeps the backslash of an unknown escape.
         other => {
             text.extend(['\\', other]);
-            return Ok(behind);
+            return Ok(end);
         }
     };
     text.push(simple);
-    Ok(behind)
+    Ok(end)
 }
 
 /// Appends the character of an octal escape, which has one to three digits.
 fn octal(line: &str, at: usize, text: &mut String) -> usize {
     let digits = line[at + 1..].bytes().take(3).take_while(|byte| (b'0'..=b'7').contains(byte)).count();
     let end = at + 1 + digits;
-    text.extend(u32::from_str_radix(&line[at + 1..end], 8).ok().and_then(char::from_u32));
+    let code = u32::from_str_radix(&line[at + 1..end], 8).expect("the caller has seen an octal digit");
+    text.push(char::from_u32(code).expect("three octal digits are below the surrogates"));
     end
 }
 
+/// Appends the character of an escape such as `\x41`, which must have exactly this many digits. Returns its end.
 fn hexadecimal(line: &str, at: usize, digits: usize, text: &mut String) -> Result<usize, LocatedLiteralError> {
     let found = line[at + 2..].bytes().take(digits).take_while(u8::is_ascii_hexdigit).count();
     let end = at + 2 + found;
     match u32::from_str_radix(&line[at + 2..end], 16) {
         Ok(number) if found == digits && number <= u32::from(char::MAX) => {
-            let surrogate = LocatedLiteralError { error: LiteralError::Surrogate, range: at..end };
-            text.push(char::from_u32(number).ok_or(surrogate)?);
+            let Some(character) = char::from_u32(number) else { return Err(LiteralError::Surrogate.at(at..end)) };
+            text.push(character);
             Ok(end)
         }
-        Ok(_) | Err(_) => LocatedLiteralError::new(LiteralError::IncompleteEscape, at..end),
+        Ok(_) | Err(_) => Err(LiteralError::IncompleteEscape.at(at..end)),
     }
 }

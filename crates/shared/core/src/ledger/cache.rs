@@ -13,25 +13,25 @@ use crate::ledger::nonce::Nonce;
 /// The capacity for nonces, and the capacity for hashes.
 const CACHE_ENTRIES: usize = 512;
 /// The longest operation that is cached, in bytes. Longer ones are not, because values may have megabytes.
-const LONGEST: usize = 256;
+const MAX_OPERATION_BYTES: usize = 256;
 
 #[derive(Default)]
 struct HashCache {
-    nonces: Vec<KnownNonce>,
-    hashes: Vec<KnownHash>,
+    nonces: Vec<CachedNonce>,
+    hashes: Vec<CachedHash>,
     /// A buffer for the text that is hashed. All hashes use the same one, which saves an allocation for each.
     text: String,
 }
 
 #[derive(Clone, Default)]
-struct KnownNonce {
-    /// The operation; empty if the place is free, because no operation has an empty text.
+struct CachedNonce {
+    /// The operation; empty if the slot is free, because no operation has an empty text.
     operation: String,
     nonce: Nonce,
 }
 
 #[derive(Clone, Default)]
-struct KnownHash {
+struct CachedHash {
     operation: String,
     nonce: Nonce,
     previous: Option<Hash>,
@@ -39,70 +39,76 @@ struct KnownHash {
 }
 
 thread_local! {
-    static KNOWN: RefCell<HashCache> = RefCell::default();
+    static CACHE: RefCell<HashCache> = RefCell::default();
 }
 
-/// Returns the two places for an operation whose block follows one with the hash `previous`. With only one place, two
-/// operations of a cluster would often evict each other at every server.
-fn places<'p, P: Clone + Default>(all: &'p mut Vec<P>, operation: &str, previous: Option<Hash>) -> &'p mut [P] {
-    all.resize(CACHE_ENTRIES, P::default());
-    let [a, b, c, d, ..] = previous.map_or([0; 32], |Hash(bytes)| bytes);
-    let number = xxh3_64(operation.as_bytes()) as usize ^ u32::from_le_bytes([a, b, c, d]) as usize;
-    let first = number % (CACHE_ENTRIES / 2) * 2;
-    &mut all[first..first + 2]
-}
-
-/// Returns the place of the wanted item, if it is one of the two, and otherwise the place that was not used last.
-fn place<P>(places: &mut [P], is_it: impl Fn(&P) -> bool) -> &mut P {
-    if !is_it(&places[0]) {
-        // The second place has the item, or it is the one that was not used last.
-        places.swap(0, 1);
+/// Returns the two slots in which an operation after the block `previous` may be cached. The cache is two-way
+/// set-associative: with one slot, two operations of a cluster would often evict each other at every server.
+fn set_for<'c, T: Clone + Default>(slots: &'c mut Vec<T>, operation: &str, previous: Option<Hash>) -> &'c mut [T] {
+    // The table is allocated at its first use.
+    slots.resize(CACHE_ENTRIES, T::default());
+    let mut key = xxh3_64(operation.as_bytes()) as usize;
+    if let Some(Hash([a, b, c, d, ..])) = previous {
+        key ^= u32::from_le_bytes([a, b, c, d]) as usize;
     }
-    &mut places[0]
+    let first = key % (CACHE_ENTRIES / 2) * 2;
+    &mut slots[first..first + 2]
+}
+
+/// Returns the matching slot of a set, or else the least recently used one. The slot moves to the front.
+fn slot_in<T>(set: &mut [T], is_match: impl Fn(&T) -> bool) -> &mut T {
+    if !is_match(&set[0]) {
+        set.swap(0, 1);
+    }
+    &mut set[0]
 }
 
 /// Returns the least nonce that the nonce rule accepts for an operation. If it is not cached, `search` computes it.
 pub(super) fn nonce(operation: &str, search: impl FnOnce() -> Nonce) -> Nonce {
-    if operation.len() > LONGEST {
+    if operation.len() > MAX_OPERATION_BYTES {
         return search();
     }
-    KNOWN.with_borrow_mut(|known| {
-        let known = place(places(&mut known.nonces, operation, None), |known| known.operation == operation);
-        // The place is free, or has another operation, which is evicted.
-        if known.operation != operation {
-            operation.clone_into(&mut known.operation);
-            known.nonce = search();
+    CACHE.with_borrow_mut(|cache| {
+        let set = set_for(&mut cache.nonces, operation, None);
+        let slot = slot_in(set, |slot| slot.operation == operation);
+        // The slot is free, or has another operation, which is evicted.
+        if slot.operation != operation {
+            operation.clone_into(&mut slot.operation);
+            slot.nonce = search();
         }
-        known.nonce
+        slot.nonce
     })
 }
 
 /// Returns whether the cache has this nonce as the least one for the operation.
 pub(super) fn is_known_least(nonce: Nonce, operation: &str) -> bool {
-    KNOWN.with_borrow_mut(|known| {
-        let mut places = places(&mut known.nonces, operation, None).iter();
-        places.any(|known| known.nonce == nonce && known.operation == operation)
+    CACHE.with_borrow_mut(|cache| {
+        let set = set_for(&mut cache.nonces, operation, None);
+        set.iter().any(|slot| slot.nonce == nonce && slot.operation == operation)
     })
 }
 
 /// Returns the hash of a block, from the cache if possible.
 pub(super) fn hash(operation: &str, nonce: Nonce, previous: Option<Hash>) -> Hash {
-    KNOWN.with_borrow_mut(|HashCache { hashes, text, .. }| {
+    CACHE.with_borrow_mut(|HashCache { hashes, text, .. }| {
         let mut compute = || {
             operation.clone_into(text);
             hash::of_linked(text, nonce, previous)
         };
-        if operation.len() > LONGEST {
+        if operation.len() > MAX_OPERATION_BYTES {
             return compute();
         }
-        let is_it =
-            |known: &KnownHash| known.nonce == nonce && known.previous == previous && known.operation == operation;
-        let known = place(places(hashes, operation, previous), is_it);
-        if !is_it(known) {
-            operation.clone_into(&mut known.operation);
-            (known.nonce, known.previous, known.hash) = (nonce, previous, None);
+        let is_match =
+            |slot: &CachedHash| slot.nonce == nonce && slot.previous == previous && slot.operation == operation;
+        let set = set_for(hashes, operation, previous);
+        let slot = slot_in(set, is_match);
+        if !is_match(slot) {
+            operation.clone_into(&mut slot.operation);
+            slot.nonce = nonce;
+            slot.previous = previous;
+            slot.hash = None;
         }
-        *known.hash.get_or_insert_with(compute)
+        *slot.hash.get_or_insert_with(compute)
     })
 }
 
@@ -112,9 +118,9 @@ mod tests {
 
     use super::*;
 
-    /// Uses more operations than there are places, each one twice, and after different blocks.
+    /// Uses more operations than there are slots, each one twice, and after different blocks.
     #[test]
-    fn what_is_remembered_is_what_would_be_computed() {
+    fn cached_results_equal_computed_ones() {
         for round in 0..2 {
             for number in 0..2 * CACHE_ENTRIES {
                 let operation = format!("put key{number} {}", "x".repeat(number % 300));
