@@ -84,8 +84,8 @@ pub const MISTAKES_SHOWN: usize = 100;
 pub const STDERR_LINES_SHOWN: usize = 20;
 /// The pause before an expected `get` is sent again after a wrong answer.
 pub const EXPECTED_GET_AGAIN: Span = Span::milliseconds(100);
-/// The most different patterns, which are lines with wildcards, in one block of unordered lines of a golden file. Each line
-/// of a run is compared with all patterns of the block.
+/// The most different patterns, which are lines with wildcards, in one block of unordered lines of a golden file.
+/// Each line of a run is compared with all patterns of the block.
 pub const UNORDERED_PATTERNS: usize = 3_000;
 /// The most comparisons of a line with a pattern while one block of unordered lines is matched.
 pub const UNORDERED_COMPARISONS: usize = 10_000_000;

@@ -149,13 +149,22 @@ enum SdkAssertionType {
     Reachability,
 }
 
+/// A line that is not a valid assertion. Both fields are shortened and escaped.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{reason}: {line}")]
+pub struct InvalidAssertion {
+    reason: String,
+    line: String,
+}
+
 impl AssertionReport {
     /// Parses a line of the file. Returns `None` for a valid line that is not about an assertion.
     ///
     /// # Errors
     /// The line is not a JSON object, or its assertion lacks a field.
-    pub fn parse(line: &str) -> Result<Option<Self>, String> {
-        let invalid = |why: &dyn std::fmt::Display| format!("{}: {}", sanitize(&why.to_string()), sanitize(line));
+    pub fn parse(line: &str) -> Result<Option<Self>, InvalidAssertion> {
+        let invalid =
+            |why: &dyn std::fmt::Display| InvalidAssertion { reason: sanitize(&why.to_string()), line: sanitize(line) };
         let mut fields: BTreeMap<String, Box<RawValue>> =
             serde_json::from_str(&quote_non_finite_numbers(line)).map_err(|_| invalid(&"not a JSON object"))?;
         let Some(assertion) = fields.remove("antithesis_assert") else { return Ok(None) };
@@ -274,7 +283,7 @@ mod tests {
 
     use super::*;
 
-    fn parsed(fields: &Json) -> Result<Option<AssertionReport>, String> {
+    fn parsed(fields: &Json) -> Result<Option<AssertionReport>, InvalidAssertion> {
         AssertionReport::parse(&json!({ "antithesis_assert": fields }).to_string())
     }
 
@@ -315,8 +324,8 @@ mod tests {
     #[test]
     fn other_events_are_skipped_and_broken_lines_are_errors() {
         assert_eq!(AssertionReport::parse(r#"{"antithesis_setup":{"status":"complete"}}"#), Ok(None));
-        assert_eq!(AssertionReport::parse("[1]"), Err("not a JSON object: [1]".to_owned()));
+        assert_eq!(AssertionReport::parse("[1]").unwrap_err().to_string(), "not a JSON object: [1]");
         let unevaluated = json!({"message": "m", "assert_type": "always", "must_hit": true, "hit": true});
-        assert!(parsed(&unevaluated).unwrap_err().starts_with("missing field `condition`"));
+        assert!(parsed(&unevaluated).unwrap_err().to_string().starts_with("missing field `condition`"));
     }
 }

@@ -1,7 +1,7 @@
 //! The messages between a node and its disk: what the node did to its files, and whether the disk is full.
 //!
-//! A node writes its files itself, in its own directory, and reports each change here, in order among its other outputs.
-//! So the master knows for every output what a power loss would leave.
+//! A node writes its files itself, in its own directory, and reports each change here, in order among its other
+//! outputs. So the master knows for every output what a power loss would leave.
 
 use std::borrow::Cow;
 use std::fmt;

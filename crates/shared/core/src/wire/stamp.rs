@@ -22,18 +22,22 @@ impl Stamp {
     /// # Errors
     /// Returns the message for the user if the clock is too great.
     pub fn check(&self) -> Result<(), String> {
-        check_clock(self.clock)
+        // The released API has a string here.
+        check_clock(self.clock).map_err(|error| error.to_string())
     }
 }
 
 /// Checks that a run can reach this Lamport clock.
 ///
 /// # Errors
-/// Returns the message for the user if the clock is too great.
-pub fn check_clock(clock: u64) -> Result<(), String> {
-    if clock <= limits::GREATEST_CLOCK {
-        Ok(())
-    } else {
-        Err(format!("the Lamport clock {clock} is greater than {}, which no run reaches", limits::GREATEST_CLOCK))
-    }
+/// The clock is greater than [`limits::GREATEST_CLOCK`].
+pub fn check_clock(clock: u64) -> Result<(), ClockTooLarge> {
+    if clock <= limits::GREATEST_CLOCK { Ok(()) } else { Err(ClockTooLarge { clock }) }
+}
+
+/// A Lamport clock that only a faulty node sends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the Lamport clock {clock} is greater than {}, which no run reaches", limits::GREATEST_CLOCK)]
+pub struct ClockTooLarge {
+    clock: u64,
 }
