@@ -21,7 +21,7 @@
 //! | `state.rs`, `tasks.rs`, `process.rs`, `thread.rs`, `ids.rs`, `id_map.rs` | the `Supervisor`, its processes and threads |
 //! | `scheduler.rs`, `run_queue.rs`, `go_runtime.rs` | decide which thread runs next, and when time advances |
 //! | `stops.rs`, `resumption.rs`, `action.rs` | resume a thread, dispatch its ptrace stops, and apply a handler's decision |
-//! | `syscalls/`, `seccomp.rs` | the syscall table, its handlers, and the filter |
+//! | `syscalls/`, `arguments.rs`, `seccomp.rs` | the syscall table, its handlers, their typed arguments, and the filter |
 //! | `syscall_buffer/` | answers reads and writes on TCP sockets without a stop |
 //! | `wait.rs`, `poller.rs`, `readiness.rs`, `epolls.rs`, `kernel_signals.rs` | why a thread is blocked, and what wakes it |
 //! | `descriptors.rs`, `lookup.rs`, `fd_passing.rs` | what each fd refers to, and its duplicate |
@@ -54,6 +54,7 @@
 mod abi;
 mod action;
 mod arch;
+mod arguments;
 mod assertions;
 mod breakpoints;
 mod captured_output;

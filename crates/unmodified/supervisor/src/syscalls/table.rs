@@ -9,6 +9,7 @@ use crate::arch::syscalls::*;
 use crate::arch::{
     HAS_MADV_FREE, HAS_POINTER_TAGS, KEEPS_FIRST_ARG, RESTARTS_AFTER_SIGNAL_STOP, SYS_fchmodat2, SYS_kexec_file_load,
 };
+use crate::arguments::{Syscall, TypedHandler as _};
 use crate::go_runtime::NETPOLL_EVENTS;
 use crate::namespaces;
 use crate::registers::{MARKED_POLL_ARG, TRAP_MARK};
@@ -22,6 +23,13 @@ use crate::wait::WaitReason;
 
 /// The highest number that has a row.
 pub const LAST_SYSCALL: i64 = 471;
+
+/// Turns a function with typed arguments into a [`Handler`].
+macro_rules! typed {
+    ($function:path) => {
+        |supervisor, tid, registers| $function.invoke(supervisor, &Syscall { tid, registers: *registers })
+    };
+}
 
 const fn stop(handler: Handler) -> Class {
     Class::Emulate { trap: Trap::Always, handler, cost: STOP_COST }
@@ -180,7 +188,7 @@ pub fn syscall_names_of_any_architecture() -> impl Iterator<Item = (i64, &'stati
 table! {
     // Time.
     (&[SYS_clock_gettime], stop(time::clock_gettime)),
-    (&[SYS_clock_getres], file_stop(time::clock_getres)),
+    (&[SYS_clock_getres], file_stop(typed!(time::clock_getres))),
     (&[SYS_gettimeofday], stop(time::gettimeofday)),
     (&[SYS_time], stop(time::time)),
     (&[SYS_times], stop(time::times)),

@@ -6,6 +6,7 @@ use rustix::io::Errno;
 use crate::abi::{Address, NULL, Plain as _, Rusage, Timespec, Timeval, Timezone, Tms};
 use crate::action::Handled;
 use crate::action::SyscallAction::{self, Block, Return, Throttle};
+use crate::arguments::Syscall;
 use crate::ids::Tid;
 use crate::registers::Registers;
 use crate::state::Supervisor;
@@ -29,10 +30,9 @@ pub fn clock_gettime(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers)
     Ok(return_after(pause, 0))
 }
 
-pub fn clock_getres(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [clock, result, ..] = syscall.args();
-    supervisor.cpu_clock(tid, ClockId::from_arg(clock))?;
-    supervisor.memory(tid).write_optional(result, &Timespec::from_nanoseconds(1)).map(|()| Return(0))
+pub fn clock_getres(supervisor: &mut Supervisor, call: &Syscall, clock: ClockId, result: Address) -> Handled {
+    supervisor.cpu_clock(call.tid, clock)?;
+    supervisor.memory(call.tid).write_optional(result, &Timespec::from_nanoseconds(1)).map(|()| Return(0))
 }
 
 pub fn gettimeofday(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
