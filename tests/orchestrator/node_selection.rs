@@ -315,3 +315,11 @@ fn a_gossip_client_is_told_that_it_is_cut_off_from_its_server() {
     assert_cases(start, &[("put c2 a 1", Verdict::Passed, advice), ("get c2 a", Verdict::Passed, advice)]);
     assert_eq!(run(start, "joinClient c2 s3\nput c2 a 1").reported, "");
 }
+
+#[test]
+fn a_name_in_a_condition_keeps_its_servers_for_the_command() {
+    let kept = "when old dies: restart old\nlet old = s2\ncrash s1\nexpect alive s1\nkill old\nexpect not alive s2";
+    let unwatched = "when s3 dies: kill old\nlet old = s2\nkill s3\nexpect not alive s2";
+    assert_cases(ELECTED, &[(kept, Verdict::Passed, ""), (unwatched, Verdict::Passed, "")]);
+    assert_cases(ELECTED, &[("crash leader\nrestart leader", Verdict::Passed, "`restart old`")]);
+}

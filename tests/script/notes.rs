@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::Read as _;
 
 use crate::golden::folder::{Folder, Said};
-use crate::support::binary::master_in;
+use crate::support::binary::{Run, golden, master_in};
 
 const CLUSTER: &str = "cluster servers=2 clients=1\n";
 
@@ -78,4 +78,21 @@ fn a_redirected_script_says_when_it_includes_another_file() {
     assert_eq!((named.out.as_str(), named.err.as_str()), ("x:near\n", ""));
     folder.write("a", folder.read("scripts/a"));
     assert_eq!(master(&folder, &[], Some("a")).err, "");
+}
+
+#[test]
+fn similar_failures_are_folded_only_within_one_line() {
+    let round = "async w$i = put c1 a 1\nexpect not answered w$i for 1s";
+    let script = format!("cluster servers=1 clients=1\ninclude b\nrepeat 30 as i\n{round}\nend\n");
+    let folder = Folder::with(&[("a", &script), ("b", "expect not alive s1\nexpect not alive s1\n")]);
+    let said = golden(&Run::start_in(folder.path(), &["scripts/a"], "").end());
+    assert_eq!(said.matches("failed: scripts/a:2:").count(), 2, "{said}");
+    assert_eq!(said.matches("failed: scripts/a:5:").count(), 3, "{said}");
+    assert!(said.contains("27 more like this failure"), "{said}");
+}
+
+#[test]
+fn an_empty_log_names_the_command_for_the_replicated_log() {
+    let said = golden(&Run::start(&[], "cluster servers=3 protocol=raft\nlog s1\n").end());
+    assert!(said.contains("`printLog`"), "{said}");
 }

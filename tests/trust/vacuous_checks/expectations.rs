@@ -192,3 +192,39 @@ fn yaml_has_for_in_each_notation() {
         assert_says(&directory.master("s.yaml"), 1, "for 1s` failed (\"mine\")");
     }
 }
+
+#[test]
+fn the_first_election_gives_a_check_no_extra_time() {
+    assert_cases(
+        "cluster servers=3 protocol=raft\n",
+        &[
+            ("expect alive leader within 1ms", 1, "within 1ms"),
+            ("expect term leader >= 1 within 1ms", 1, "no leader"),
+            ("expect alive leader within 5s", 0, ""),
+            ("wait 1ms\nexpect alive leader", 1, "no leader"),
+            ("wait 1ms\nmust crash leader", 1, "no leader"),
+            ("expect messages vote leader -> * == 0 for 2s", 5, "stands for no server"),
+            ("expect messages vote leader -> * >= 1 within 2s", 0, ""),
+        ],
+    );
+}
+
+#[test]
+fn a_check_that_cannot_fail_does_not_pass() {
+    assert_cases(
+        RAFT,
+        &[
+            ("kill all\nexpect messages append == 0 for 1s", 5, "no running server"),
+            ("pause s1\nexpect messages s1 -> s2 <= 3 for 1s", 5, "no running server"),
+            ("kill all\nasync b = get c1 a\nexpect messages append == 0 since b", 5, "no running server"),
+            ("kill all\nexpect leader count <= 1 for 1s", 5, "no running server"),
+            ("pause all\nexpect not leader == other for 1s", 5, "no running server"),
+            ("pause s1\nexpect alive s1 for 1s", 5, "no running server"),
+            ("kill all\nexpect messages transfer == 0\nexpect leader count == 0", 0, ""),
+            ("expect messages >= 0", 2, "true for every number"),
+            ("expect not term s1 < 0", 2, "true for every number"),
+            ("expect leader count >= 0", 0, "true for every number"),
+            ("async b = put c1 a 2\nexpect messages append <= 0 since b within 5s", 2, "write `for` in place"),
+        ],
+    );
+}

@@ -10,6 +10,7 @@ use splitbrain_script::{Diagnostic, DiagnosticReport, Phase, Role, Source, neare
 
 use crate::command::{LeaderUse, Script, Statement};
 use crate::commands::TABLE;
+use crate::commands::concurrency::check_repeated_role;
 use crate::commands::fault_periods::check_fault_periods;
 use crate::commands::stalls::{check_stalled_node, check_stalls};
 use crate::request_check::RequestCheck;
@@ -94,7 +95,8 @@ pub fn check(statements: &[Statement], chosen: Option<&'static Protocol>) -> Vec
 
 /// Returns the error in the arguments of a command, or of a command that is nested in it.
 pub(super) fn check_arguments(statement: &Statement) -> Option<Diagnostic> {
-    statement.and_nested().find_map(|one| one.action.argument_error(one.place)).or_else(|| {
+    let own_error = |one: &Statement| one.action.argument_error(one.place).or_else(|| check_repeated_role(one));
+    statement.and_nested().find_map(own_error).or_else(|| {
         let (words, place) =
             statement.and_nested().skip(1).find_map(|one| Some((one.action.facts().needs_own_line?, one.place)))?;
         let text = format!("a command with `{words}` cannot be part of `{}`", statement.typed_name);

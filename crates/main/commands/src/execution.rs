@@ -1,13 +1,15 @@
 //! Lets time pass: runs events one by one, and after each event the reactions of the script, such as `when` commands.
 
+use std::rc::Rc;
+
 use splitbrain_core::base::{Span, Time, limits};
 use splitbrain_core::trace::ScriptEvent;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_protocols::Consistency;
-use splitbrain_script::{Topic, WhenCondition};
+use splitbrain_script::Topic;
 
 use crate::command::Statement;
-use crate::state::{CheckOutcome, Experiment, HeldExit, WorkloadRun};
+use crate::state::{CheckOutcome, Experiment, HeldExit, PendingWhen, WorkloadRun};
 use splitbrain_orchestrator::{ConsoleWait, DiskExit, FaultSource, NodeExit, RunError, SimulatedCluster};
 
 /// Executes a command, and warns of network faults that the command cleared before they had an effect.
@@ -306,20 +308,26 @@ pub fn run_triggered_commands(experiment: &mut Experiment) -> Result<bool, RunEr
         }
         were_any = true;
         for watch in seen {
-            let (condition, when) = experiment.conditions.remove(&watch).expect("what is watched for waits here");
-            run_triggered(experiment, &condition, &when)?;
+            let when = experiment.conditions.remove(&watch).expect("what is watched for waits here");
+            run_triggered(experiment, when)?;
         }
     }
 }
 
-fn run_triggered(experiment: &mut Experiment, condition: &WhenCondition, when: &Statement) -> Result<(), RunError> {
+fn run_triggered(experiment: &mut Experiment, pending: PendingWhen) -> Result<(), RunError> {
+    let PendingWhen { condition, statement: when, names } = pending;
     let command = when.nested();
     let text = format!("{condition}: {}", command.canonical());
     let named_command = command.canonical_in(&experiment.settings.services);
     let display = experiment.render(format_args!("{condition}: {named_command}"));
     experiment.cluster.record(ScriptEvent::ConditionMet { text: &text, display: &display })?;
     experiment.has_triggered_fault |= is_fault(command);
-    experiment.on_behalf_of(Some((when.place.line, when.canonical())), |experiment| execute(experiment, command))?;
+    let latest_names = Rc::clone(&experiment.server_names);
+    Rc::make_mut(&mut experiment.server_names).extend(names);
+    let result =
+        experiment.on_behalf_of(Some((when.place.line, when.canonical())), |experiment| execute(experiment, command));
+    experiment.server_names = latest_names;
+    result?;
     experiment.run_monitor()?;
     handle_node_exits(experiment)
 }

@@ -15,6 +15,11 @@ pub fn refuse_without_leader(experiment: &mut Experiment, role: Role) -> Result<
         Some((_, limit)) => RunWarning::NoFirstElection(role.word(), limit),
         None => RunWarning::RoleWithoutLeader(role.word()),
     };
+    if role == Role::Leader && experiment.current_name() == "restart" {
+        let advice =
+            "a dead server is no longer the leader; write `let old = leader` before it dies, and `restart old`";
+        return experiment.refuse_with_details(&warning, advice);
+    }
     let advice = obstacle(experiment).unwrap_or_else(|| match expired {
         Some(_) => why_none_was_elected(experiment).to_owned(),
         None => {

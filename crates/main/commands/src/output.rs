@@ -1,9 +1,12 @@
 //! Observers that write plain standard output, and warnings on standard error.
 
+use std::cell::RefCell;
+use std::rc::Rc;
+
 use splitbrain_core::base::{NamedServices, SystemError};
 use splitbrain_core::trace::{Event, EventHeader, NodeEvent, Observer, ScriptEvent, Sink};
 
-use crate::state::MessageTally;
+use crate::state::{MessageSource, MessageTally};
 
 /// Where snapshots are shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,6 +70,8 @@ pub fn shows_warnings_twice(out: &Sink, err: &Sink) -> bool {
 pub struct Warnings {
     sink: Sink,
     script: String,
+    /// The run sets this before it records a message.
+    source: Rc<RefCell<MessageSource>>,
     warnings: MessageTally,
     failures: MessageTally,
 }
@@ -74,15 +79,20 @@ pub struct Warnings {
 impl Warnings {
     /// Creates an observer that prints to `sink`. `script` is the name of the script.
     #[must_use]
-    pub fn new(sink: Sink, script: &str) -> Self {
-        Self { sink, script: script.to_owned(), warnings: MessageTally::default(), failures: MessageTally::default() }
+    pub fn new(sink: Sink, script: &str, source: Rc<RefCell<MessageSource>>) -> Self {
+        Self {
+            sink,
+            script: script.to_owned(),
+            source,
+            warnings: MessageTally::default(),
+            failures: MessageTally::default(),
+        }
     }
 
     fn print_counts(&mut self) -> Result<(), SystemError> {
         for (noun, log) in [("warning", &mut self.warnings), ("failure", &mut self.failures)] {
-            for (line, text, count) in log.take_repeated() {
-                let (script, first) = (&self.script, text.lines().next().unwrap_or_default());
-                self.sink.line(format_args!("note: {script}:{line}: this {noun} occurred {count} times: {first}"))?;
+            for (line, note) in log.take_notes(noun) {
+                self.sink.line(format_args!("note: {}:{line}: {note}", self.script))?;
             }
         }
         Ok(())
@@ -94,12 +104,12 @@ impl Observer for Warnings {
         match event {
             Event::Script(ScriptEvent::Warning { line, display, details, .. }) => {
                 let text = if details.is_empty() { (*display).to_owned() } else { format!("{display}; {details}") };
-                if self.warnings.add(*line, &text) {
+                if self.warnings.add(*line, &self.source.borrow(), &text) {
                     self.sink.line(format_args!("warning: {}:{line}: {text}", self.script))?;
                 }
             }
             Event::Script(ScriptEvent::Finding { line, text, .. }) => {
-                let is_new = self.failures.add(*line, text);
+                let is_new = self.failures.add(*line, &self.source.borrow(), text);
                 if is_new {
                     self.sink.line(format_args!("failed: {}:{line}: {text}", self.script))?;
                 }

@@ -235,7 +235,7 @@ fn describe(command: &CommandInfo, width: usize) -> String {
     if !command.aliases.is_empty() {
         text.push_str(&format!("\nalso:    {}", command.aliases.join(", ")));
     }
-    text.push_str(&format!("\nexample: {}\n", command.example));
+    text.push_str(&format!("\nexample: {}\n", command.example_in_help()));
     let in_yaml = hint_in_yaml(command).replace("usage: ", "in YAML: ").replace("\nexample: ", "\n         ");
     text.extend(in_yaml.lines().map(|line| wrapped_line(line, width, "           ") + "\n"));
     text.push_str(match command.phase {

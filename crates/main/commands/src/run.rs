@@ -17,7 +17,7 @@ use splitbrain_core::wire::control::Revision;
 use splitbrain_core::wire::supervisor::NOT_STARTED;
 use splitbrain_core::wording::{NoEffect, RunWarning};
 use splitbrain_protocols::{Consistency, Protocol};
-use splitbrain_script::{Diagnostic, Nested, Phase, WhenCondition};
+use splitbrain_script::{Diagnostic, Nested, Phase};
 
 use crate::check::{check_arguments, check_command, needs_leader};
 use crate::command::{Script, Statement};
@@ -35,8 +35,8 @@ use crate::output::{PlainOutput, SnapshotOutput, Warnings, shows_warnings_twice}
 use crate::run::first_election::await_first_election;
 use crate::service_check::{check_listed_services, check_roles, check_service};
 use crate::state::{
-    DEFAULT_SEED, Evidence, Experiment, GapLog, ScriptFinding, ServiceGoal, Settings, UnansweredOperations,
-    WorkloadRun, certificate_hint,
+    DEFAULT_SEED, Evidence, Experiment, GapLog, PendingWhen, ScriptFinding, ServiceGoal, Settings,
+    UnansweredOperations, WorkloadRun, certificate_hint,
 };
 use crate::summary::LinkFaults;
 use crate::transcript::Transcript;
@@ -262,7 +262,7 @@ impl Runner {
         let (mut trace, gaps) = (Trace::default(), GapLog::new(err.clone(), script_name));
         // A transcript contains the warnings too. On a terminal the user would see them twice.
         if form == OutputForm::Plain || !shows_warnings_twice(&out, &err) {
-            trace.add(Box::new(Warnings::new(err, script_name)));
+            trace.add(Box::new(Warnings::new(err, script_name, gaps.source.clone())));
         }
         match form {
             OutputForm::Plain => trace.add(Box::new(PlainOutput::new(out, snapshots))),
@@ -436,7 +436,9 @@ impl Runner {
             detect_leader(&mut self.experiment)?;
         }
         await_first_election(&mut self.experiment, statement)?;
+        let begin = self.cluster().now();
         execute(&mut self.experiment, statement)?;
+        self.experiment.election_wait.has_script_waited |= takes_time(statement) && self.cluster().now() > begin;
         // In a fault period the next fault must be able to interrupt what a typed line has started.
         if !self.experiment.fault_periods.is_open {
             await_consoles(&mut self.experiment)?;
@@ -855,8 +857,8 @@ fn takes_time(statement: &Statement) -> bool {
 
 /// Returns a warning for each `when` command whose condition was never true.
 fn unused_conditions(experiment: &Experiment) -> Vec<UnusedFault> {
-    let unused = |(condition, when): &(WhenCondition, Statement)| {
-        UnusedFault::new(when.place.line, "when", NoEffect::NeverTrue(condition.to_string()))
+    let unused = |when: &PendingWhen| {
+        UnusedFault::new(when.statement.place.line, "when", NoEffect::NeverTrue(when.condition.to_string()))
     };
     experiment.conditions.values().map(unused).collect()
 }

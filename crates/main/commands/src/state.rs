@@ -35,7 +35,7 @@ pub use client_links::ClientLinks;
 pub use evidence::Evidence;
 pub use gaps::GapLog;
 pub use hints::{Hints, certificate_hint};
-pub use message_tally::MessageTally;
+pub use message_tally::{MessageSource, MessageTally};
 pub use node_commands::{CommandEnd, CommandOrder, CommandTicket, EndedCommand, NodeCommands, StartedCommands};
 pub use operations::{NamedOperation, OperationCommand, OperationTicket, PendingOperations};
 pub use read_back::{PlannedRead, ReadBack};
@@ -58,7 +58,9 @@ use splitbrain_script::WhenCondition;
 use crate::command::Statement;
 use crate::state::compared_outputs::ComparedOutputs;
 use crate::state::reports::Reports;
-use splitbrain_orchestrator::{RequestKinds, RunError, ServerProgram, SimulatedCluster, StartConfig, WatchId};
+use splitbrain_orchestrator::{
+    RequestKinds, RunError, SentMessages, ServerProgram, SimulatedCluster, StartConfig, WatchId,
+};
 use splitbrain_proxy::FaultId;
 
 /// A run in progress.
@@ -77,7 +79,7 @@ pub struct Experiment {
     pub node_commands: NodeCommands,
     pub workloads: Workloads,
     /// The `when` commands whose condition has not been true yet.
-    pub conditions: BTreeMap<WatchId, (WhenCondition, Statement)>,
+    pub conditions: BTreeMap<WatchId, PendingWhen>,
     /// The exits after typed lines that an `expect exit` may still claim.
     pub held_exits: Vec<HeldExit>,
     pub(super) compared_outputs: Option<ComparedOutputs>,
@@ -102,11 +104,25 @@ pub struct Experiment {
     has_begun: bool,
 }
 
+/// A `when` command whose condition has not been true yet.
+pub struct PendingWhen {
+    pub condition: WhenCondition,
+    pub statement: Statement,
+    /// The servers of the names in the condition. A later `let` does not change them for the command.
+    pub names: BTreeMap<String, Vec<NodeName>>,
+}
+
 /// Whether roles have waited for the first election.
 #[derive(Debug, Default)]
 pub struct ElectionWait {
     /// Whether any command has waited.
     pub has_waited: bool,
+    /// Whether the script has let time pass for another reason than the start of a node.
+    pub has_script_waited: bool,
+    /// When the current command began, if its wait counts toward its `within`.
+    pub began: Option<Time>,
+    /// The messages that had been sent by then, if they are counted.
+    pub earlier_messages: Option<SentMessages>,
     /// The time at which the last wait has ended without a leader, and its limit.
     pub expired: Option<(Time, Span)>,
 }

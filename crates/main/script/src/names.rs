@@ -36,6 +36,8 @@ pub(super) struct KnownNames {
     pub(super) readers: BTreeMap<NodeName, LineReader>,
     /// The names for servers, each with its latest definition.
     pub(super) servers: BTreeMap<String, NamedServers>,
+    /// The names in which a refused `let` has tried to save a result.
+    pub(super) refused_variables: Vec<String>,
     /// The named services. Their names, and those of their members, are also in `servers`.
     pub(super) services: NamedServices,
     /// Whether the script has directives, so that each `$name` was replaced, refused or escaped before it is parsed.

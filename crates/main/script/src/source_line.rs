@@ -98,7 +98,7 @@ impl<'t> SourceLine<'t> {
             (None, LineOrigin::Mapped(mapped)) if mapped.is_typed_line => ("NODES: TEXT".to_owned(), "s1: put a 1"),
             (None, LineOrigin::Mapped(_)) => return hint_in_yaml(command),
             (None, LineOrigin::Script | LineOrigin::Expanded(_) | LineOrigin::Prompt | LineOrigin::Standalone) => {
-                (command.usage(), command.example)
+                (command.usage(), command.example_in_help())
             }
             (Some(console), LineOrigin::Standalone) => (command.usage_by_hand(console), console.example_by_hand()),
             (

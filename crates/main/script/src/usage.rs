@@ -74,6 +74,18 @@ fn pair_in_usage(parameter: &Parameter) -> String {
     if parameter.is_optional { format!("[{pair}]") } else { pair }
 }
 
+impl CommandInfo {
+    /// Returns the text after `example: ` in help. For a block it has several lines.
+    #[must_use]
+    pub fn example_in_help(&self) -> &'static str {
+        if self.phase == Phase::Block {
+            "par\n           put c1 x 1\n           put c2 x 2\n         end"
+        } else {
+            self.example
+        }
+    }
+}
+
 /// Returns the command's example as a step in YAML.
 fn example_in_yaml(command: &CommandInfo) -> String {
     let name = name_in_yaml(command.name);

@@ -4,14 +4,16 @@ use splitbrain_core::store::Operation;
 use splitbrain_core::trace::ScriptEvent;
 use splitbrain_core::wire::Completion;
 use splitbrain_core::wording::RunWarning;
-use splitbrain_script::{BegunOperation, CommandInfo, Nested, NewOperation, Phase, WhenCondition, arguments};
+use splitbrain_script::{
+    BegunOperation, CommandInfo, Diagnostic, Nested, NewOperation, Phase, Role, Target, WhenCondition, arguments,
+};
 
 use crate::command::{Command, Statement};
 use crate::commands::operations::{await_answer, await_next, operation_command, report_answer, submit, warn_of_error};
 use crate::commands::programs::{Exec, await_end, report_commands, report_failure};
 use crate::execution::{execute, run_triggered_commands, settle};
 use crate::roles::resolve_roles;
-use crate::state::{BufferedOutput, Experiment, NamedOperation, StartedCommands};
+use crate::state::{BufferedOutput, Experiment, NamedOperation, PendingWhen, StartedCommands};
 use splitbrain_orchestrator::{RunError, SimulatedCluster};
 
 arguments! {
@@ -213,9 +215,45 @@ impl Command for When {
             }
             WhenCondition::Dies(_) => experiment.cluster.watches.await_death(&nodes),
         };
-        experiment.conditions.insert(watch, (self.condition.clone(), statement.clone()));
+        let mut names = (*experiment.server_names).clone();
+        names.retain(|name, _| self.condition.targets().any(|target| mentions(target, name)));
+        let pending = PendingWhen { condition: self.condition.clone(), statement: statement.clone(), names };
+        experiment.conditions.insert(watch, pending);
         Ok(())
     }
+}
+
+fn mentions(target: &Target, name: &str) -> bool {
+    match target {
+        Target::Named(named) => named.name == name,
+        Target::Except(exclusion) => exclusion.targets().any(|target| mentions(target, name)),
+        Target::Node(_) | Target::Role(_) => false,
+    }
+}
+
+/// Refuses a `when` whose command seems to be about the server of its condition, but would select another one.
+pub fn check_repeated_role(statement: &Statement) -> Option<Diagnostic> {
+    let When { condition } = statement.action.downcast::<When>()?;
+    let is_watched = |role| condition.targets().any(|target| *target == Target::Role(role));
+    statement.and_nested().skip(1).find_map(|command| {
+        let role = command.roles().find(|role| match role {
+            Role::Leader => is_watched(*role) && matches!(condition, WhenCondition::Dies(_)),
+            Role::Follower => is_watched(*role) || is_watched(Role::Followers),
+            Role::Random | Role::Majority | Role::Minority => is_watched(*role),
+            Role::All | Role::Followers => false,
+        })?;
+        let (name, reason) = match role {
+            Role::Leader => ("old", "a dead server is no longer the leader"),
+            _ => ("chosen", "the role is chosen again at random"),
+        };
+        let role = role.word();
+        let error = Diagnostic::new(format!("this `{role}` would not be the one in the condition"), command.place);
+        Some(
+            error
+                .label(reason)
+                .help(format!("write `let {name} = {role}` before this line, and use `{name}` in both places")),
+        )
+    })
 }
 
 /// Lets time pass until every operation has ended. Warns if the script never awaited the value of a `get`, or a write

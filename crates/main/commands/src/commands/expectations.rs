@@ -66,6 +66,9 @@ pub const CONDITIONS: [(&str, &str); 17] = [
 /// The shortest pause between two attempts. Without one, time might never reach the deadline.
 const MIN_INTERVAL: Span = Span::milliseconds(1);
 
+const ALWAYS_TRUE: &str = "this comparison is true for every number";
+const COMPARE_OTHERWISE: &str = "write one that can fail, such as `>= 1`";
+
 arguments! {
     /// `expect [not] CONDITION [within TIME [every INTERVAL]] [for DURATION] ["MESSAGE"]`
     pub struct Expect {
@@ -74,6 +77,21 @@ arguments! {
         interval: Option<Duration> => behind_with("every", "within"),
         duration: Option<Duration> => behind("for"),
         message: Option<Text> => at_end(),
+    }
+}
+
+impl Expect {
+    /// Returns the time within which the condition must become true.
+    pub fn time_limit(&self) -> Option<Span> {
+        // For these, `within` means `for`.
+        let is_lasting =
+            self.that.sense == ClaimSense::HoldsNot && matches!(self.that.claim, Claim::Output(..) | Claim::Exit(_));
+        self.time.filter(|_| !is_lasting)
+    }
+
+    /// Returns whether a count of messages must hold for a time.
+    pub fn limits_messages(&self) -> bool {
+        self.duration.is_some() && matches!(self.that.claim, Claim::Messages(_))
     }
 }
 
@@ -143,6 +161,10 @@ impl Command for Expect {
             && let Some(error) = lasting::argument_error(&self.that, self.time, duration, place)
         {
             return Some(error);
+        }
+        // Released scripts may compare the other numbers in this way, so those get a warning.
+        if is_always_true(&self.that) && matches!(self.that.claim, Claim::Messages(_) | Claim::Term(..)) {
+            return Some(Diagnostic::new(ALWAYS_TRUE, place).help(COMPARE_OTHERWISE));
         }
         // `alive majority` reads as "some majority is alive", but would pass or fail by chance.
         let is_side = |role: &Role| matches!(role, Role::Majority | Role::Minority);
@@ -298,7 +320,11 @@ fn expect(experiment: &mut Experiment, statement: &Statement, command: &Expect) 
     }
     let interval = interval.unwrap_or(limits::EXPECTED_GET_AGAIN);
     let wanted = *sense == ClaimSense::Holds;
-    let deadline = within.map(|within| experiment.cluster.now() + within);
+    if is_always_true(expectation) {
+        experiment.report_gap(Gap::warning(GapKind::NoEvidence, format!("{ALWAYS_TRUE}; {COMPARE_OTHERWISE}")))?;
+    }
+    let began = experiment.election_wait.began.unwrap_or(experiment.cluster.now());
+    let deadline = within.map(|within| began + within);
     let mut paused = None;
     let examined_nodes;
     let result = match claim {
@@ -429,6 +455,16 @@ fn describe_held_claim(
         return Ok(CheckOutcome::NotApplicable(reason));
     }
     Ok(CheckOutcome::held_for(servers.len(), "server"))
+}
+
+/// Returns whether an expectation only compares a number, and every number passes.
+fn is_always_true(Expectation { sense, claim, .. }: &Expectation) -> bool {
+    let comparison = match claim {
+        Claim::Messages(messages) => &messages.wanted,
+        Claim::Term(_, wanted) | Claim::ChainLength(_, wanted) | Claim::LeaderCount(wanted) => wanted,
+        _ => return false,
+    };
+    comparison.is_always(*sense == ClaimSense::Holds)
 }
 
 fn first_paused(experiment: &Experiment, nodes: &[NodeName]) -> Option<NodeName> {

@@ -19,7 +19,7 @@ use crate::roles::resolve_targets;
 use crate::state::{
     BufferedOutput, CheckOutcome, CommandEnd, CommandOrder, CommandTicket, EndedCommand, Experiment, StartedCommands,
 };
-use splitbrain_orchestrator::{ErrorStream, RequestKinds, RunError, SimulatedCluster};
+use splitbrain_orchestrator::{ErrorStream, RequestKinds, RunError, ServerProgram, SimulatedCluster};
 
 /// The remedy for a command that prints too much.
 pub const SHORTEN_OUTPUT: &str = "filter the output in the command, for example with `grep` or `sha256sum`";
@@ -178,6 +178,7 @@ impl Command for PrintLog {
             }
             _ => resolve_targets(experiment, statement, &self.nodes, SimulatedCluster::is_alive)?,
         };
+        let mut is_empty = nodes.iter().any(|node| experiment.cluster.is_alive(*node));
         for &node in &nodes {
             if !experiment.cluster.is_alive(node) {
                 experiment.refuse(&RunWarning::Dead(node))?;
@@ -189,7 +190,15 @@ impl Command for PrintLog {
                 String::new()
             };
             let lines = experiment.cluster.last_log_lines(node);
+            is_empty &= lines.is_empty();
             print_lines(experiment, &prefix, lines)?;
+        }
+        if is_empty
+            && matches!(experiment.settings.server_program, ServerProgram::Protocol(_))
+            && let Some((err, script)) = experiment.error_output()
+        {
+            let note = "`log` prints standard error, which is empty; for the replicated log, use `printLog`";
+            err.line(format_args!("note: {script}:{}: {note}", statement.place.line))?;
         }
         Ok(())
     }

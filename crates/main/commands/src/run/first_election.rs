@@ -1,14 +1,17 @@
 //! Waits for a cluster's first election, before a command with a role such as `leader`.
 //!
+//! A check never gets more time than the script has given it. The wait counts toward its `within`. Without `within`, a
+//! check waits only if the script has let no time pass yet.
+//!
 //! Deliberately missing: waiting for later elections. `kill old`, `wait 1s`, `expect alive leader` checks how fast a leader
 //! is replaced, and the seeds of a search depend on commands that find no leader after a fault.
 
-use splitbrain_core::base::limits;
+use splitbrain_core::base::{Span, limits};
 use splitbrain_core::wire::control::Revision;
 use splitbrain_script::{Nested, Phase, Role};
 
 use crate::command::Statement;
-use crate::commands::expectations::MustFail;
+use crate::commands::expectations::{Expect, MustFail};
 use crate::commands::programs::detect_leader;
 use crate::execution::{settle, wait, wait_until};
 use crate::leaderless::{has_had_leader, running_minority};
@@ -17,10 +20,13 @@ use splitbrain_orchestrator::RunError;
 
 /// Lets time pass until there is a leader, if a command needs one and none was elected yet.
 pub fn await_first_election(experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+    experiment.election_wait.began = None;
+    experiment.election_wait.earlier_messages = None;
+    let waits = |statement: &Statement| waits_for_leader(statement) && may_wait(experiment, statement);
     // The lines of a block begin at one instant, so the whole block waits.
     let is_needed = match (statement.command.phase, &experiment.block) {
-        (Phase::BlockEnd, Some(lines)) => lines.iter().any(waits_for_leader),
-        _ => waits_for_leader(statement),
+        (Phase::BlockEnd, Some(lines)) => lines.iter().any(waits),
+        _ => waits(statement),
     };
     if !is_needed || experiment.cluster.revision < Revision::Latest {
         return Ok(());
@@ -32,7 +38,12 @@ pub fn await_first_election(experiment: &mut Experiment, statement: &Statement) 
         return Ok(());
     }
     experiment.election_wait.has_waited = true;
-    let limit = limits::first_election_limit(experiment.settings.largest_delay());
+    let own_limit = own_limit(statement);
+    if own_limit.is_some() {
+        experiment.election_wait.began = Some(experiment.cluster.now());
+        experiment.election_wait.earlier_messages.clone_from(&experiment.cluster.sent_messages);
+    }
+    let limit = own_limit.unwrap_or_else(|| limits::first_election_limit(experiment.settings.largest_delay()));
     let deadline = experiment.cluster.now() + limit;
     while experiment.cluster.leader().is_none() {
         let now = experiment.cluster.now();
@@ -41,7 +52,7 @@ pub fn await_first_election(experiment: &mut Experiment, statement: &Statement) 
             break;
         }
         if experiment.settings.leader_command.is_some() {
-            wait(experiment, limits::EXPECTED_GET_AGAIN)?;
+            wait(experiment, limits::EXPECTED_GET_AGAIN.min(deadline - now))?;
             detect_leader(experiment)?;
         } else {
             wait_until(experiment, deadline - now, &mut |cluster| cluster.leader().is_some())?;
@@ -49,6 +60,20 @@ pub fn await_first_election(experiment: &mut Experiment, statement: &Statement) 
         settle(experiment)?;
     }
     Ok(())
+}
+
+/// Returns the time within which an expectation must become true.
+fn own_limit(statement: &Statement) -> Option<Span> {
+    statement.action.downcast::<Expect>()?.time_limit()
+}
+
+/// Returns whether a command can wait without changing what it asserts.
+fn may_wait(experiment: &Experiment, statement: &Statement) -> bool {
+    if !statement.command.is_check || own_limit(statement).is_some() {
+        return true;
+    }
+    !experiment.election_wait.has_script_waited
+        && !statement.action.downcast::<Expect>().is_some_and(Expect::limits_messages)
 }
 
 /// Returns whether a command resolves a role that needs a leader, as soon as it is executed.

@@ -3,14 +3,16 @@
 //! A [`RunWarning`] is also an event, and appears in transcripts. Any other gap is not, so golden files and trace hashes
 //! do not depend on it.
 
+use std::cell::RefCell;
 use std::collections::BTreeSet;
+use std::rc::Rc;
 
 use splitbrain_core::fault::UnusedFault;
 use splitbrain_core::gap::{Gap, Impact};
 use splitbrain_core::trace::{ScriptEvent, Sink};
 use splitbrain_core::wording::RunWarning;
 
-use crate::state::{Experiment, MessageTally};
+use crate::state::{Experiment, MessageSource, MessageTally};
 use splitbrain_orchestrator::RunError;
 
 /// The most gaps that an outcome lists. After that it only gets the first gap of each kind and impact.
@@ -30,6 +32,8 @@ pub struct GapLog {
     earlier_checks: u64,
     /// The warnings and failures that are events. Notes follow only the first of equal ones.
     pub(super) annotated: MessageTally,
+    /// The source of the latest of them, shared with the observer that prints them.
+    pub source: Rc<RefCell<MessageSource>>,
 }
 
 impl GapLog {
@@ -40,7 +44,7 @@ impl GapLog {
 
     /// Returns an empty log with the same output.
     pub fn for_next_attempt(&self) -> Self {
-        Self { output: self.output.clone(), ..Self::default() }
+        Self { output: self.output.clone(), source: Rc::clone(&self.source), ..Self::default() }
     }
 
     /// Forgets all gaps but the first `count`.
@@ -162,8 +166,9 @@ impl Experiment {
         let is_undecided = matches!(warning, RunWarning::Undecided(..));
         let impact = if is_undecided { Impact::Undecided } else { Impact::Warning };
         self.gaps.add(&Gap::new(warning.gap_kind(), impact, message.clone()).at(line));
+        let is_printed = self.count_message(line, &message);
         self.cluster.record(ScriptEvent::Warning { line, warning, display, details, is_undecided })?;
-        if self.gaps.annotated.add(line, &message) {
+        if is_printed {
             self.print_origin(line, &message, matches!(warning, RunWarning::Unused(..) | RunWarning::AtNode(..)))?;
         }
         Ok(())

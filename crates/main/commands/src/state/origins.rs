@@ -3,7 +3,7 @@
 
 use crate::command::Statement;
 use crate::inspection::quoted;
-use crate::state::Experiment;
+use crate::state::{Experiment, MessageSource};
 use splitbrain_orchestrator::RunError;
 
 /// The most commands that are listed after one message.
@@ -23,6 +23,16 @@ impl Experiment {
     /// Returns a note on the origin of the current command, if it is repeated or included.
     pub fn origin_note(&self) -> Option<String> {
         Some(format!("note: the command is at {}", self.origins.get(self.current()?)?.0))
+    }
+
+    /// Counts a warning or failure that is about to be recorded. Returns whether it will be printed.
+    pub(super) fn count_message(&mut self, line: usize, text: &str) -> bool {
+        let command = self.current().filter(|(current, _)| *current == line);
+        let origin = command.and_then(|command| self.origins.get(command));
+        let source = origin.map(|(origin, _)| MessageSource::of(origin)).unwrap_or_default();
+        let is_printed = self.gaps.annotated.add(line, &source, text);
+        self.gaps.source.replace(source);
+        is_printed
     }
 
     /// Returns notes on the earlier commands of a line that a message may be about: those with the name that it quotes,

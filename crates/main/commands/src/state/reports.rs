@@ -331,7 +331,8 @@ impl Experiment {
         self.report(FailureReport { check, kind: FailureKind::Command, text, frozen, problems: &[problem] }, None)
     }
 
-    fn current_name(&self) -> String {
+    /// Returns the name of the current command.
+    pub fn current_name(&self) -> String {
         self.current().and_then(|(_, text)| text.split(' ').next()).unwrap_or_default().to_owned()
     }
 
@@ -366,8 +367,9 @@ impl Experiment {
             summary,
         };
         self.reports.findings.push(finding);
+        let is_printed = self.count_message(line, text);
         self.cluster.record(ScriptEvent::Finding { line, text, kind: &kind, problems: shown })?;
-        if self.gaps.annotated.add(line, text) {
+        if is_printed {
             self.print_origin(line, text, false)?;
             self.print_stacks(text, program == Some(ProgramFailure::NotReady));
         }

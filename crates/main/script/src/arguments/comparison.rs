@@ -30,6 +30,12 @@ impl NumberCondition {
     pub fn fits(self, found: u64) -> bool {
         self.accepted.contains(&found.cmp(&self.number))
     }
+
+    /// Returns whether [`fits`](Self::fits) has this result for every number.
+    #[must_use]
+    pub fn is_always(self, result: bool) -> bool {
+        [0, self.number, u64::MAX].into_iter().all(|found| self.fits(found) == result)
+    }
 }
 
 /// Returns whether a word is an operator that compares numbers.

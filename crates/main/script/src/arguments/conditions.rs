@@ -25,6 +25,17 @@ pub enum WhenCondition {
     Dies(Vec<Target>),
 }
 
+impl WhenCondition {
+    /// Returns the watched nodes, and then the recipients.
+    pub fn targets(&self) -> impl Iterator<Item = &Target> {
+        let (nodes, recipients) = match self {
+            Self::Sends(nodes, message) => (nodes, message.to.as_deref()),
+            Self::Dies(nodes) => (nodes, None),
+        };
+        nodes.iter().chain(recipients.unwrap_or_default())
+    }
+}
+
 /// Selects messages by their type, and optionally by their recipient.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MessagePattern {

@@ -3,6 +3,7 @@
 //! A corrected line is shown only if it parses. Deliberately missing: accepting a guess, which would make it a synonym.
 
 mod expectations;
+mod vocabulary;
 
 use crate::command::Phase;
 use crate::diagnostic::Diagnostic;
@@ -28,6 +29,14 @@ impl<A> LineParser<A> {
             return;
         }
         let words = words_of(line.text);
+        // The error at the `let` explains the uses of its name too.
+        let is_refused = |word: &&str| self.known.refused_variables.iter().any(|name| name == word);
+        if before > 0 && words.first() == Some(&"expect") && words.iter().any(is_refused) {
+            return self.diagnostics.keep_first(before);
+        }
+        if let ["let", name, "=", "term" | "ballot" | "get", _, ..] = words[..] {
+            self.known.refused_variables.push(name.to_owned());
+        }
         let show = |text: &str| shown(text, line.is_mapped());
         let (advice, meant) = if let Some(lines) = self.corrected(line, &words) {
             let all: Vec<_> = lines.lines().map(show).collect();
@@ -80,6 +89,12 @@ impl<A> LineParser<A> {
     fn corrections(&self, words: &[&str]) -> Vec<String> {
         let mut lines = rephrased(words);
         lines.extend(expectations::rephrased(words));
+        lines.extend(vocabulary::rephrased(words));
+        if let ["joinServer", name] = words
+            && self.known.servers.contains_key(*name)
+        {
+            lines.push(format!("restart {name}"));
+        }
         let Some(command) = words.first().and_then(|name| self.table.find(name)) else { return lines };
         let is_keyword = |word| command.parameters.iter().any(|parameter| parameter.keyword() == Some(word));
         let is_key = |word| command.parameters.iter().any(|parameter| parameter.key() == Some(word));
@@ -166,7 +181,9 @@ fn example_for(words: &[&str]) -> Option<(&'static str, &'static str)> {
             ("to count messages, write a line such as", "expect messages append s1 -> s2 >= 1")
         }
         ["check", ..] => ("to check the run so far, write a line such as", "verify linearizable"),
-        ["parallel", ..] => ("to start commands together, put them in a block that begins with", "par"),
+        ["parallel" | "concurrently" | "concurrent" | "together", ..] => {
+            ("to start commands together, put them in a block that begins with", "par")
+        }
         ["wait", "until", ..] => {
             ("to wait for a condition, write a line such as", "expect leader count == 1 within 10s")
         }
@@ -174,7 +191,7 @@ fn example_for(words: &[&str]) -> Option<(&'static str, &'static str)> {
         ["delete" | "del" | "remove", ..] => {
             ("keys cannot be deleted; overwrite the value, as in", "put c1 color none")
         }
-        _ => return None,
+        _ => return vocabulary::example_for(words),
     })
 }
 

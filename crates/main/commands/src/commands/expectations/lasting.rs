@@ -75,6 +75,7 @@ pub(super) fn watch_claim(
         return Ok(Some(CheckResult::undecided(GapKind::NoEvidence, found)));
     }
     let begin = experiment.cluster.now();
+    let was_frozen = is_frozen(experiment, claim, servers, wanted);
     let (watched, named) = (claim.clone(), servers.map(<[_]>::to_vec));
     let mut before = None;
     let violation = watch(experiment, duration, move |experiment| {
@@ -91,9 +92,31 @@ pub(super) fn watch_claim(
     if violation.is_some() {
         return Ok(violation);
     }
+    if was_frozen && is_frozen(experiment, claim, servers, wanted) {
+        return Ok(Some(without_running_server()));
+    }
     // A server may report a wrong digest.
     let last = find_violation(experiment, claim, servers, wanted)?;
     Ok(last.map(|result| with_time(result, begin, experiment.cluster.now())))
+}
+
+/// Returns whether every server that could refute a claim is dead or paused.
+fn is_frozen(experiment: &Experiment, claim: &Claim, named: Option<&[NodeName]>, wanted: bool) -> bool {
+    let is_running = |server: &NodeName| experiment.cluster.is_running(*server);
+    match claim {
+        Claim::Alive(_) => wanted && !named.unwrap_or_default().iter().any(is_running),
+        // A client can end an operation without a server.
+        Claim::Answered(_) => false,
+        _ => !experiment.servers.iter().any(is_running),
+    }
+}
+
+/// Returns the result of a check that has held only because nothing could happen.
+pub(super) fn without_running_server() -> CheckResult {
+    CheckResult::undecided(
+        GapKind::NoEvidence,
+        "no running server that could make it fail; `restart` or `resume` one first",
+    )
 }
 
 fn find_violation(

@@ -16,14 +16,14 @@ use splitbrain_script::{
 
 use crate::claims::CheckResult;
 use crate::command::Statement;
-use crate::commands::expectations::lasting::watch;
+use crate::commands::expectations::lasting::{watch, without_running_server};
 use crate::execution::{advance_or_idle, settle};
 use crate::inspection::quoted;
 use crate::roles::resolve_roles;
 use crate::state::Experiment;
 use splitbrain_orchestrator::{RunError, SentMessages, ServerProgram};
 
-/// Returns the error in a count that begins at the check, if its result is certain before the run.
+/// Returns the error in a count whose `within` or `for` cannot change its result.
 pub(super) fn argument_error(
     claim: &MessageCountClaim,
     sense: ClaimSense,
@@ -31,10 +31,14 @@ pub(super) fn argument_error(
     duration: Option<Span>,
     place: SourceSpan,
 ) -> Option<Diagnostic> {
-    if claim.since.is_some() {
-        return None;
-    }
     let holds_at_once = claim.wanted.fits(0) == (sense == ClaimSense::Holds);
+    if claim.since.is_some() {
+        return (within.is_some() && holds_at_once).then(|| {
+            Diagnostic::new("this count would pass before the messages are sent", place)
+                .label("`within` ends as soon as the condition holds")
+                .help("to limit the messages during that time, write `for` in place of `within`")
+        });
+    }
     let (message, help) = match (within, duration) {
         (Some(_), Some(_)) => (
             "a count of messages cannot have both `within` and `for`",
@@ -72,8 +76,10 @@ pub(super) fn check_messages(
         };
         counter.begin_after(earlier, format!(" since `{name}` began"));
     } else if deadline.is_some() || duration.is_some() {
-        counter.begin_after(sent_messages(experiment), " since this check began".to_owned());
+        let earlier = experiment.election_wait.earlier_messages.as_ref().unwrap_or(sent_messages(experiment));
+        counter.begin_after(earlier, " since this check began".to_owned());
     }
+    let had_evidence = counter.has_evidence(experiment);
     while let Some(deadline) = deadline
         && counter.check(experiment).holds != Some(wanted)
         && experiment.cluster.now() < deadline
@@ -85,10 +91,14 @@ pub(super) fn check_messages(
     if let Some(duration) = duration
         && result.holds == Some(wanted)
     {
+        let counter = counter.clone();
         let find = move |experiment: &mut Experiment| {
             Ok(Some(counter.check(experiment)).filter(|result| result.holds != Some(wanted)))
         };
         result = watch(experiment, duration, find)?.unwrap_or(result);
+    }
+    if result.holds == Some(wanted) && !had_evidence && !counter.has_evidence(experiment) {
+        return Ok(without_running_server());
     }
     Ok(match doubt_about_type(experiment, claim) {
         None => result,
@@ -98,6 +108,7 @@ pub(super) fn check_messages(
 }
 
 /// Counts the messages that a claim selects.
+#[derive(Clone)]
 struct MessageCounter {
     filter: MessageFilter,
     /// The nodes at each end of the links. `None` stands for all, including the clients of workloads.
@@ -107,6 +118,9 @@ struct MessageCounter {
     /// The number of messages before the count begins, and that point in words.
     earlier: u64,
     beginning: String,
+    /// The nodes under test, and how many messages of any kind they sent before the count begins.
+    senders: BTreeSet<NodeName>,
+    earlier_activity: u64,
 }
 
 impl MessageCounter {
@@ -129,6 +143,8 @@ impl MessageCounter {
             wanted: claim.wanted,
             earlier: 0,
             beginning: String::new(),
+            senders: experiment.servers.clone(),
+            earlier_activity: 0,
         };
         let Some(links) = &claim.links else { return Ok(Ok(counter)) };
         let roles = resolve_roles(experiment, statement, |_, _| true)?;
@@ -141,6 +157,13 @@ impl MessageCounter {
         if !directed.iter().any(|(from, to)| cluster.have_link(*from, *to)) {
             return Ok(Err("no link between these nodes".to_owned()));
         }
+        // An idle client that only `*` includes says nothing about the servers.
+        let named: BTreeSet<_> = claim.ends().flat_map(nodes_of).collect();
+        let mut senders: BTreeSet<_> = directed.iter().map(|(from, _)| *from).collect();
+        if !senders.is_disjoint(&experiment.servers) {
+            senders.retain(|node| experiment.servers.contains(node) || named.contains(node));
+        }
+        counter.senders = senders;
         counter.ways = links.ways;
         counter.ends = [&links.from, &links.to].map(|end| match end {
             LinkEnd::All => None,
@@ -152,7 +175,20 @@ impl MessageCounter {
     /// Leaves these messages out of the count. `beginning` describes that point.
     fn begin_after(&mut self, earlier: &SentMessages, beginning: String) {
         self.earlier = self.count(earlier);
+        self.earlier_activity = self.activity(earlier);
         self.beginning = beginning;
+    }
+
+    /// Returns whether a sender is running, or is known to have run since the count began.
+    fn has_evidence(&self, experiment: &Experiment) -> bool {
+        let sent = sent_messages(experiment);
+        self.senders.iter().any(|node| experiment.cluster.is_running(*node))
+            || self.activity(sent) > self.earlier_activity
+            || self.count(sent) > self.earlier
+    }
+
+    fn activity(&self, sent: &SentMessages) -> u64 {
+        sent.count(|_| true, |(from, _)| self.senders.contains(&from))
     }
 
     fn count(&self, sent: &SentMessages) -> u64 {
