@@ -66,7 +66,7 @@ impl Clock {
         }
         // The clock shows a microsecond from the instant on at which it is complete, so the division rounds up.
         let millionths = u128::from((reading - self.node_base).0) * u128::from(MILLION) - u128::from(self.fraction);
-        saturating(self.master_base, millionths.div_ceil(u128::from(self.rate.0)))
+        saturating_add(self.master_base, millionths.div_ceil(u128::from(self.rate.0)))
     }
 
     /// Returns the clock after a fault at `master`.
@@ -102,7 +102,7 @@ impl Clock {
         let elapsed = u128::from((master - self.master_base).0);
         let millionths = u128::from(self.fraction) + elapsed * u128::from(self.rate.0);
         let fraction = u64::try_from(millionths % u128::from(MILLION)).expect("less than a million");
-        (saturating(self.node_base, millionths / u128::from(MILLION)), fraction)
+        (saturating_add(self.node_base, millionths / u128::from(MILLION)), fraction)
     }
 }
 
@@ -119,8 +119,22 @@ pub struct NodeClock {
     timers_delayed_until: Time,
     /// The sum of the clock's jumps, in microseconds.
     jumped: i64,
-    /// The faults that have made the clock wrong, and when, as long as no step and no timer has depended on it.
-    unseen: Vec<(TrackedFault, ClockFault, Time)>,
+    /// The faults that have made the clock wrong, as long as no step and no timer has depended on it.
+    unseen: Vec<UnseenFault>,
+}
+
+/// A clock fault that has had no effect yet.
+#[derive(Debug)]
+struct UnseenFault {
+    tracked: TrackedFault,
+    fault: ClockFault,
+    set_at: Time,
+}
+
+impl UnseenFault {
+    fn warning(&self) -> Option<UnusedFault> {
+        self.tracked.unused("clock", NoEffect::ClockUnread)
+    }
 }
 
 /// How wrong the clock of a node is.
@@ -188,7 +202,10 @@ impl NodeClock {
     /// Like [`when`](Self::when), but returns `None` for a reading from before the clock's last change.
     #[must_use]
     pub fn time_of(&self, reading: Time) -> Option<Time> {
-        (reading >= self.clock.node_base).then(|| self.when(reading))
+        if reading < self.clock.node_base {
+            return None;
+        }
+        Some(self.when(reading))
     }
 
     /// Returns when a timer with this deadline is due. That is never before `master`, the present time.
@@ -218,47 +235,53 @@ impl NodeClock {
     /// no longer have an effect.
     pub fn set_fault(&mut self, fault: ClockFault, has_date: bool, line: usize, master: Time) -> Vec<UnusedFault> {
         let new = TrackedFault::new(line);
-        let (before, date_before) = (self.clock.rebased(master), self.date);
+        let before = self.clock.rebased(master);
+        let date_before = self.date;
         match fault {
             ClockFault::Jump { offset } if has_date => self.date = self.date.after(offset),
             ClockFault::Jump { .. } | ClockFault::Rate { .. } => self.clock = self.clock.after(fault, master),
         }
-        let (old, new_reading) = (before.reading(master), self.clock.reading(master));
-        let delay = (self.delay_of_timers + (old - new_reading)).0.saturating_sub((new_reading - old).0);
+        let old_reading = before.reading(master);
+        let new_reading = self.clock.reading(master);
+        // Subtracting times saturates, so at least one of these is zero.
+        let moved_back = old_reading - new_reading;
+        let moved_ahead = new_reading - old_reading;
+        let delay = (self.delay_of_timers + moved_back).0.saturating_sub(moved_ahead.0);
         // A date that jumps back delays the timers that wait for a date.
         self.delay_of_timers = Span(delay.saturating_add_signed(date_before.offset - self.date.offset));
         if matches!(fault, ClockFault::Jump { .. }) {
-            self.jumped = self.jumped.saturating_add_unsigned(new_reading.0).saturating_sub_unsigned(old.0);
+            self.jumped = self.jumped.saturating_add_unsigned(new_reading.0).saturating_sub_unsigned(old_reading.0);
             self.timers_delayed_until = master + self.delay_of_timers;
         }
         if self.clock.rebased(master) == before && self.date == date_before {
             return Vec::from_iter(new.unused("clock", NoEffect::ClockUnchanged));
         }
+        self.track_fault(UnseenFault { tracked: new, fault, set_at: master })
+    }
+
+    /// Remembers a fault that has just changed the clock. Returns the warnings about the unseen faults that it undoes.
+    fn track_fault(&mut self, new: UnseenFault) -> Vec<UnusedFault> {
         let is_true = self.is_true();
+        let is_rate = |unseen: &UnseenFault| matches!(unseen.fault, ClockFault::Rate { .. });
         // A rate that is replaced at the same instant has had no effect. After that the clock still shows what it has
         // gained or lost.
-        let is_replaced = |(_, old, at): &mut (TrackedFault, ClockFault, Time)| {
-            is_true || *at == master && matches!((*old, fault), (ClockFault::Rate { .. }, ClockFault::Rate { .. }))
-        };
-        let replaced = self
-            .unseen
-            .extract_if(.., is_replaced)
-            .filter_map(|(old, ..)| old.unused("clock", NoEffect::ClockUnread))
-            .collect();
+        let is_replaced =
+            |old: &mut UnseenFault| is_true || (old.set_at == new.set_at && is_rate(old) && is_rate(&new));
+        let replaced = self.unseen.extract_if(.., is_replaced).filter_map(|old| old.warning()).collect();
         // A correct rate is no fault, even if the clock stays wrong by what it has gained or lost.
-        if !is_true && fault != (ClockFault::Rate { rate: ClockRate::TRUE }) {
-            self.unseen.push((new, fault, master));
+        if !is_true && new.fault != (ClockFault::Rate { rate: ClockRate::TRUE }) {
+            self.unseen.push(new);
         }
         replaced
     }
 
     /// Returns the faults that have had no effect so far.
     pub fn unused_faults(&self) -> impl Iterator<Item = UnusedFault> {
-        self.unseen.iter().filter_map(|(fault, ..)| fault.unused("clock", NoEffect::ClockUnread))
+        self.unseen.iter().filter_map(UnseenFault::warning)
     }
 }
 
-fn saturating(base: Time, microseconds: u128) -> Time {
+fn saturating_add(base: Time, microseconds: u128) -> Time {
     Time(u64::try_from(microseconds + u128::from(base.0)).unwrap_or(u64::MAX))
 }
 

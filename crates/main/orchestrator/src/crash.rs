@@ -1,4 +1,4 @@
-//! A crash that the script has ordered for a later output or disk call of a node.
+//! A crash that the script has scheduled for a later output or disk call of a node.
 
 use splitbrain_core::base::NodeName;
 use splitbrain_core::fault::{AwaitedMessage, CrashPoint, UnusedFault};
@@ -10,10 +10,10 @@ use splitbrain_protocols::node::NodeOutput;
 #[derive(Clone, Debug)]
 pub(super) struct PendingCrash {
     pub point: CrashPoint,
-    /// The line of the script with the order.
+    /// The line of the script that has scheduled it.
     pub line: usize,
     /// Whether `verify` has cancelled the crash.
-    pub is_called_off: bool,
+    pub is_cancelled: bool,
 }
 
 /// A `crash S at call N`. It happens at that call, even if the script has not reached the command yet.
@@ -35,15 +35,20 @@ impl PendingCrash {
     /// Returns after how many of these outputs the crash happens, or `None` if it does not happen within them.
     /// In `effects`, `None` is a sync that a slow disk finishes.
     pub fn within<'e>(&mut self, mut effects: impl Iterator<Item = Option<&'e NodeOutput>> + Clone) -> Option<usize> {
+        if self.is_cancelled {
+            return None;
+        }
         match &mut self.point {
-            _ if self.is_called_off => None,
             // The supervisor counts these.
             CrashPoint::AfterCalls(_) => None,
             CrashPoint::AfterOutputs(left) => {
                 let count = effects.count() as u64;
-                let happen = (*left <= count).then_some(*left);
-                *left = left.saturating_sub(count);
-                happen.and_then(|happen| usize::try_from(happen).ok())
+                if *left > count {
+                    *left -= count;
+                    return None;
+                }
+                let before_crash = std::mem::take(left);
+                usize::try_from(before_crash).ok()
             }
             CrashPoint::AtMessage { message, is_sent } => {
                 let is_awaited = |effect: Option<&NodeOutput>| match effect {
@@ -52,7 +57,8 @@ impl PendingCrash {
                     }
                     _ => false,
                 };
-                effects.position(is_awaited).map(|at| at + usize::from(*is_sent))
+                let index = effects.position(is_awaited)?;
+                Some(if *is_sent { index + 1 } else { index })
             }
         }
     }
@@ -60,7 +66,7 @@ impl PendingCrash {
     /// Returns the warning about a crash that has not happened.
     pub fn unused(&self, name: NodeName) -> UnusedFault {
         let reason = match &self.point {
-            _ if self.is_called_off => NoEffect::CrashCancelled(name),
+            _ if self.is_cancelled => NoEffect::CrashCancelled(name),
             CrashPoint::AfterOutputs(_) => NoEffect::TooFewOutputs(name),
             CrashPoint::AfterCalls(_) => NoEffect::TooFewCalls(name),
             CrashPoint::AtMessage { message: AwaitedMessage { kind, to }, .. } => match to {

@@ -1,15 +1,27 @@
-//! The cluster: nodes, their network, disks and clocks, driven by one event queue in virtual time.
+//! The orchestrator: starts, steps, pauses and kills the nodes of a cluster, and controls their clocks and disks.
 //!
-//! A run is one totally ordered sequence of events. Most events are steps: a node gets one line, and answers with all
-//! its outputs before the next event. So two runs of a script in virtual time have the same trace, whether the nodes
-//! are processes or in memory.
+//! A run is one totally ordered sequence of events, which [`SimulatedCluster::run_next_event`] takes from one queue.
+//! Most events are *steps*: a node gets one input, and responds with all its outputs before the next event. The
+//! orchestrator then executes these outputs. It passes messages through the [proxy](splitbrain_proxy), queues timers,
+//! and records what was written and synced. Virtual time advances only between events. So two runs of a script in
+//! virtual time have the same trace, whether the nodes are processes or in memory.
 //!
-//! `simulation` is the cluster itself, and `queue.rs` orders the events. The master controls the disk (`disk`) and the
-//! clock (`clock.rs`) of each node, so that it can give them faults. `hosts` has the traits that start nodes, and
-//! runs nodes in memory; splitbrain-process runs them as processes.
-//! `node_spec.rs` says what a node runs, and `runtime.rs` how. `replay.rs` replays a saved trace or a recording.
+//! A [`Spawner`] starts each node, and a [`Host`] represents it until it dies. If a node's [`Runtime`] has no virtual
+//! time, the whole run follows the wall clock instead, and is not deterministic.
 //!
-//! Deliberately missing: the commands of scripts, which are in [`experiment`](splitbrain_commands).
+//! | Module | Contents |
+//! |---|---|
+//! | `simulation` | The cluster and its event loop. Start with `state.rs` and `steps.rs`. |
+//! | `queue.rs` | The order of events. |
+//! | `hosts` | The traits for starting and stepping nodes, and their implementation in memory. |
+//! | `node_spec.rs`, `runtime.rs` | What a node runs, and how. |
+//! | `disk`, `crash.rs` | Disk faults, scheduled crashes, and the data that survives them. |
+//! | `clock.rs` | Clocks that drift and jump. |
+//! | `console` | The output of programs, as checks see it. |
+//! | `run_error.rs`, `protocol_error.rs` | The reasons why a run stops early. |
+//! | `replay` | Gives nodes their recorded inputs, and compares the outputs. |
+//!
+//! Deliberately missing: the commands of scripts, and the code that starts processes. Both build on this crate.
 
 mod clock;
 mod console;

@@ -77,13 +77,14 @@ impl NodeSpec {
 
     /// Returns all texts in which placeholders are replaced.
     pub fn templates(&self) -> impl Iterator<Item = &String> {
-        let of_access = match &self.access {
+        let access_commands = match &self.access {
             Some(Access::Adapter(words)) => vec![words],
             Some(Access::Commands(commands)) => vec![&commands.read, &commands.write],
             Some(Access::Gateway(..)) | None => Vec::new(),
         };
-        let lists = [&self.words, &self.client, &self.names].into_iter().chain(of_access);
-        lists.flatten().chain(self.environment.iter().map(|(_, value)| value)).chain(self.folder.path())
+        let lists = [&self.words, &self.client, &self.names].into_iter().chain(access_commands);
+        let environment_values = self.environment.iter().map(|(_, value)| value);
+        lists.flatten().chain(environment_values).chain(self.folder.path())
     }
 
     /// Returns whether a node of this kind runs a program on a terminal.
@@ -231,7 +232,8 @@ impl ServerProgram {
     /// Returns the stalls of a node, if the option `threads` applies to it.
     #[must_use]
     pub fn threads_of(&self, node: NodeName) -> Option<ThreadPlan> {
-        Some(self.spec_of(node)?.options.threads.as_ref()?.of_node(node))
+        let plan = self.spec_of(node)?.options.threads.as_ref()?;
+        Some(plan.of_node(node))
     }
 
     /// Returns whether its nodes share one machine: `network=localhost`.

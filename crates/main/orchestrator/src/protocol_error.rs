@@ -10,13 +10,13 @@ use splitbrain_core::wire::envelope::GiveUp;
 use splitbrain_core::wording::log_in_words;
 
 /// Returns the line that a node was about to take when it died. A program with a network of its own takes no lines.
-fn what_it_had(line: &Quoted) -> String {
+fn describe_last_input(line: &Quoted) -> String {
     let line = line.to_string();
     if line.is_empty() { line } else { format!("\n  while handling: {line}") }
 }
 
 /// Returns what a node has written in a step that it did not end. `last` is the last line of it.
-fn what_it_said(last: Option<&Quoted>, activity: Activity) -> String {
+fn describe_last_output(last: Option<&Quoted>, activity: Activity) -> String {
     match (last, activity) {
         (None, Activity::Waits) => "it wrote no output; does it flush its standard output?".to_owned(),
         (None, Activity::Computes) => {
@@ -143,7 +143,7 @@ pub enum ProtocolError {
     /// The node did not end a step with `done` in time.
     #[error(
         "did not finish handling an input within {seconds} s (--step-limit)\n  input: {line}\n  {}",
-        what_it_said(last.as_ref(), *activity)
+        describe_last_output(last.as_ref(), *activity)
     )]
     StepTimeout {
         /// The line that the node was given.
@@ -205,7 +205,7 @@ pub enum ProtocolError {
     #[error("closed its standard input but did not exit")]
     ClosedInput,
     /// The node died in a step, or just before one.
-    #[error("died: {how}{}", what_it_had(line))]
+    #[error("died: {how}{}", describe_last_input(line))]
     Died {
         /// The signal or exit status, or for a node in memory the reason.
         how: String,
@@ -360,8 +360,11 @@ impl Quoted {
     #[must_use]
     pub fn beginning_of(line: &[u8]) -> Self {
         let text = String::from_utf8_lossy(&line[..line.len().min(QUOTABLE_BYTES)]);
-        let end = (0..=limits::QUOTED_BYTES.min(text.len())).rev().find(|&end| text.is_char_boundary(end));
-        Self(format!("{}…", printable(&text[..end.unwrap_or(0)])))
+        let mut end = limits::QUOTED_BYTES.min(text.len());
+        while !text.is_char_boundary(end) {
+            end -= 1;
+        }
+        Self(format!("{}…", printable(&text[..end])))
     }
 }
 
@@ -447,7 +450,7 @@ mod tests {
     }
 
     #[test]
-    fn json_is_quoted_as_it_stands() {
+    fn json_is_quoted_verbatim() {
         let line = r#"{"key":"it's \"a\" \\ b\n"}"#;
         assert_eq!(Quoted::new(line.as_bytes()).to_string(), line);
     }

@@ -18,7 +18,6 @@ use splitbrain_core::machine::Payload;
 use splitbrain_core::trace::MessageName;
 use splitbrain_core::wire::control::Control;
 use splitbrain_core::wire::disk::DiskSpace;
-
 use splitbrain_proxy::{HoldBypass, LinkEnds};
 
 /// The class of an event. At one instant, events are ordered by class.
@@ -261,19 +260,26 @@ impl EventQueue {
         self.pop_if(|key| key.at <= until)
     }
 
-    /// Takes the next event if `is_meant` says so of its position.
-    pub fn pop_if(&mut self, is_meant: impl Fn(EventKey) -> bool) -> Option<(EventKey, QueuedEvent)> {
-        let next = self.next().filter(|next| is_meant(*next))?;
+    /// Takes the next event if its key satisfies `is_wanted`.
+    pub fn pop_if(&mut self, is_wanted: impl Fn(EventKey) -> bool) -> Option<(EventKey, QueuedEvent)> {
+        let next = self.next()?;
+        if !is_wanted(next) {
+            return None;
+        }
         let is_in_order = self.in_order.front().is_some_and(|(key, _)| *key == next);
         let (key, event) = if is_in_order { self.in_order.pop_front()? } else { self.others.pop_first()? };
         // If the event is a message that is deferred now, `defer` counts it again.
-        self.messages -= u64::from(event.message().is_some());
+        if event.message().is_some() {
+            self.messages -= 1;
+        }
         Some((key, event))
     }
 
     /// Defers an event until its paused node is resumed. Returns how many events wait for that node now.
     pub fn defer(&mut self, node: NodeName, event: QueuedEvent) -> usize {
-        self.messages += u64::from(event.message().is_some());
+        if event.message().is_some() {
+            self.messages += 1;
+        }
         let deferred = self.deferred.entry(node).or_default();
         deferred.push(event);
         deferred.len()
@@ -286,7 +292,9 @@ impl EventQueue {
             let timer = if let QueuedEvent::Timer(timer) = &event { Some(timer.id.clone()) } else { None };
             // Not `add_message`, because deferred messages are counted already.
             let key = self.add(now, Class::Deferred, Span(0), event);
-            timers.extend(timer.map(|id| (id, key)));
+            if let Some(id) = timer {
+                timers.push((id, key));
+            }
         }
         timers
     }
@@ -326,12 +334,12 @@ impl EventQueue {
     pub fn events_until(&self, now: Time) -> impl Iterator<Item = (EventKey, &QueuedEvent)> {
         let mut in_order = self.in_order.iter().map(|(key, event)| (*key, event)).peekable();
         let mut others = self.others.iter().map(|(key, event)| (*key, event)).peekable();
-        let in_sequence = std::iter::from_fn(move || match (in_order.peek(), others.peek()) {
+        let merged = std::iter::from_fn(move || match (in_order.peek(), others.peek()) {
             (Some((one, _)), Some((other, _))) if other < one => others.next(),
             (Some(_), _) => in_order.next(),
             (None, _) => others.next(),
         });
-        in_sequence.take_while(move |(key, _)| key.at <= now)
+        merged.take_while(move |(key, _)| key.at <= now)
     }
 
     /// Returns the number of events that are due. Events that wait for paused nodes are not counted.
@@ -354,10 +362,10 @@ impl EventQueue {
 
     /// Returns when the last of certain messages is due.
     #[must_use]
-    pub fn last_arrival(&self, is_meant: impl Fn(&MessageDue) -> bool) -> Option<Time> {
-        let is_meant = |event: &QueuedEvent| event.message().is_some_and(&is_meant);
-        let in_order = self.in_order.iter().rfind(|(_, event)| is_meant(event)).map(|(key, _)| key.at);
-        let others = self.others.iter().rfind(|(_, event)| is_meant(event)).map(|(key, _)| key.at);
+    pub fn last_arrival(&self, is_wanted: impl Fn(&MessageDue) -> bool) -> Option<Time> {
+        let is_wanted = |event: &QueuedEvent| event.message().is_some_and(&is_wanted);
+        let in_order = self.in_order.iter().rfind(|(_, event)| is_wanted(event)).map(|(key, _)| key.at);
+        let others = self.others.iter().rfind(|(_, event)| is_wanted(event)).map(|(key, _)| key.at);
         in_order.max(others)
     }
 }
@@ -393,7 +401,7 @@ mod tests {
     }
 
     #[test]
-    fn at_one_instant_messages_come_before_timers_and_the_earlier_made_first() {
+    fn simultaneous_events_are_ordered_by_class_then_creation() {
         let mut queue = EventQueue::default();
         let timer = |queue: &mut EventQueue, at, id: &str| queue.add_timer(on_time(at), timer_due(at, id));
         timer(&mut queue, 5, "first");
@@ -419,7 +427,7 @@ mod tests {
 
     /// Messages that overtake others are in another part of the queue than the rest, and so are timers.
     #[test]
-    fn events_come_by_their_time_however_they_were_added() {
+    fn events_are_ordered_by_time() {
         let mut queue = EventQueue::default();
         for (number, at) in (1..).zip([10, 30, 20, 30, 5, 40]) {
             queue.add_message(Time(at), message(number));
@@ -439,7 +447,7 @@ mod tests {
     }
 
     #[test]
-    fn timers_that_are_moved_to_one_instant_come_by_their_deadlines_and_then_as_they_were_set() {
+    fn moved_timers_are_ordered_by_deadline_then_creation() {
         let mut queue = EventQueue::default();
         let keys = [(30, "last"), (20, "second"), (10, "first"), (20, "third")]
             .map(|(at, id)| queue.add_timer(on_time(at), timer_due(at, id)));

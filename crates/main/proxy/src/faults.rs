@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use splitbrain_core::base::{Draw, NodeName};
-use splitbrain_core::fault::{FaultRule, LinkFault, packet_protocol};
+use splitbrain_core::fault::{FaultRule, FilterAction, LinkFault, packet_protocol};
 
 use crate::registry::FaultId;
 
@@ -31,7 +31,7 @@ pub(super) struct ActiveFault {
     draw_key: Draw,
 }
 
-/// Faults with the same message type and filter action, of which all or none have an end; the oldest first. Never empty.
+/// Faults with the same message type that [act alike](act_alike), the oldest first. Never empty.
 type Stack = Vec<ActiveFault>;
 
 /// The faults of one kind on one link.
@@ -42,16 +42,40 @@ pub(super) struct FaultSet {
     /// The stacks for each message type. Types without faults are absent.
     typed: BTreeMap<String, Vec<Stack>>,
     /// The number of faults that were set.
-    serials: u64,
+    next_serial: u64,
+    /// The random draws so far, by message type.
     draws: BTreeMap<String, DrawCounts>,
 }
 
-/// How many messages of one type have drawn, from which follows how many each fault has seen.
+/// Counts the draws for one message type. One shared counter is cheaper than one for each fault.
 #[derive(Clone, Debug, Default)]
 struct DrawCounts {
     total: u64,
-    /// For each first draw after faults were set: the number of faults set by then, and the earlier `total`.
-    marks: Vec<(u64, u64)>,
+    /// One for each draw that was the first after new faults were set, the oldest first.
+    checkpoints: Vec<DrawCheckpoint>,
+}
+
+#[derive(Clone, Debug)]
+struct DrawCheckpoint {
+    faults_set: u64,
+    earlier_draws: u64,
+}
+
+impl DrawCounts {
+    /// Counts a draw that happens after `faults_set` faults were set.
+    fn count(&mut self, faults_set: u64) {
+        let has_new_faults = self.checkpoints.last().is_none_or(|last| last.faults_set < faults_set);
+        if has_new_faults {
+            self.checkpoints.push(DrawCheckpoint { faults_set, earlier_draws: self.total });
+        }
+        self.total += 1;
+    }
+
+    /// Returns the number of draws since the fault with this serial was set. There must have been one.
+    fn since_fault(&self, serial: u64) -> u64 {
+        let first_after = self.checkpoints.partition_point(|checkpoint| checkpoint.faults_set <= serial);
+        self.total - self.checkpoints[first_after].earlier_draws
+    }
 }
 
 impl FaultSet {
@@ -60,18 +84,14 @@ impl FaultSet {
     }
 
     pub fn insert(&mut self, id: FaultId, ends: (NodeName, NodeName), rule: FaultRule, draw_key: Draw) {
-        let precedence = Precedence { is_selective: !rule.is_for_whole_link(), serial: self.serials };
-        self.serials += 1;
-        let class = |rule: &FaultRule| {
-            let action = if let LinkFault::Filter(action) = rule.fault { Some(action) } else { None };
-            (action, rule.filter.next.is_some())
-        };
+        let precedence = Precedence { is_selective: !rule.is_for_whole_link(), serial: self.next_serial };
+        self.next_serial += 1;
         let stacks = match &rule.filter.kind {
             Some(message_type) => self.typed.entry(message_type.clone()).or_default(),
             None => &mut self.untyped,
         };
         let new = ActiveFault { id, rule, ends, precedence, draw_key };
-        match stacks.iter_mut().find(|stack| class(&stack[0].rule) == class(&new.rule)) {
+        match stacks.iter_mut().find(|stack| act_alike(&stack[0].rule, &new.rule)) {
             Some(stack) => stack.push(new),
             None => stacks.push(vec![new]),
         }
@@ -103,23 +123,23 @@ impl FaultSet {
     pub fn draw(&mut self, message_type: &str) -> Option<(&ActiveFault, Draw)> {
         let serial = self.deciding(message_type, |_| true)?.precedence.serial;
         let counts = self.draws.entry(message_type.to_owned()).or_default();
-        if counts.marks.last().is_none_or(|(serials, _)| *serials < self.serials) {
-            counts.marks.push((self.serials, counts.total));
-        }
-        counts.total += 1;
-        let (_, unseen) = counts.marks[counts.marks.partition_point(|(serials, _)| *serials <= serial)];
-        let seen = counts.total - unseen;
-        self.deciding(message_type, |_| true).map(|fault| (fault, fault.draw_key.named(message_type).numbered(seen)))
+        counts.count(self.next_serial);
+        let seen = counts.since_fault(serial);
+        let fault = self.deciding(message_type, |_| true)?;
+        Some((fault, fault.draw_key.named(message_type).numbered(seen)))
     }
 
     /// Counts a message against the limit of the fault that decided about it. Returns whether that was its last one.
     pub fn count_down(&mut self, message_type: &str, precedence: Precedence) -> bool {
         let mut is_used_up = false;
         for selector in selectors(message_type) {
-            let newest = self.stacks_mut(selector).into_iter().flatten().filter_map(|stack| stack.last_mut());
+            let Some(stacks) = self.stacks_mut(selector) else { continue };
+            let newest = stacks.iter_mut().filter_map(|stack| stack.last_mut());
             for fault in newest.filter(|fault| fault.precedence == precedence) {
-                fault.rule.filter.next = fault.rule.filter.next.map(|next| next - 1);
-                is_used_up = fault.rule.filter.next == Some(0);
+                if let Some(remaining) = &mut fault.rule.filter.next {
+                    *remaining -= 1;
+                    is_used_up = *remaining == 0;
+                }
             }
         }
         is_used_up
@@ -146,19 +166,35 @@ impl FaultSet {
         removed
     }
 
+    /// Calls `take` on each stack of one message type, and returns the faults that it has removed.
     fn remove_from(&mut self, selector: Option<&str>, take: impl Fn(&mut Stack) -> Stack) -> Vec<ActiveFault> {
         let Some(stacks) = self.stacks_mut(selector) else { return Vec::new() };
         let removed = stacks.iter_mut().flat_map(take).collect();
         stacks.retain(|stack| !stack.is_empty());
-        if let (Some(message_type), true) = (selector, stacks.is_empty()) {
+        if stacks.is_empty()
+            && let Some(message_type) = selector
+        {
             self.typed.remove(message_type);
         }
         removed
     }
 
     fn stacks_mut(&mut self, selector: Option<&str>) -> Option<&mut Vec<Stack>> {
-        selector.map_or(Some(&mut self.untyped), |message_type| self.typed.get_mut(message_type))
+        match selector {
+            Some(message_type) => self.typed.get_mut(message_type),
+            None => Some(&mut self.untyped),
+        }
     }
+}
+
+/// Returns whether two faults have the same filter action, and both or neither are limited by `next`.
+fn act_alike(one: &FaultRule, other: &FaultRule) -> bool {
+    filter_action(one) == filter_action(other) && one.filter.next.is_some() == other.filter.next.is_some()
+}
+
+/// Returns the action of a `drop`, `hold` or `deliver` fault.
+pub(super) fn filter_action(rule: &FaultRule) -> Option<FilterAction> {
+    if let LinkFault::Filter(action) = rule.fault { Some(action) } else { None }
 }
 
 /// Returns the types of the filters that [include](splitbrain_core::fault::MessageFilter::includes) a message of this type.

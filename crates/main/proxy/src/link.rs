@@ -9,7 +9,7 @@ use splitbrain_core::base::{Draw, NodeKind, NodeName, Time};
 use splitbrain_core::fault::{CutLayer, FaultRule, LinkFault};
 
 use crate::faults::{ActiveFault, FaultSet};
-use crate::registry::{FaultId, FaultRegistry};
+use crate::registry::{FaultId, FaultRegistry, Transition};
 
 /// The two ends of one direction of a link: sender and recipient.
 pub type LinkEnds = (NodeName, NodeName);
@@ -22,6 +22,7 @@ pub fn both_ways(one: NodeName, other: NodeName) -> [LinkEnds; 2] {
 
 /// Returns whether both ends of a link are clients.
 #[must_use]
+#[inline]
 pub fn is_between_clients((from, to): LinkEnds) -> bool {
     from.kind == NodeKind::Client && to.kind == NodeKind::Client
 }
@@ -88,7 +89,8 @@ impl Link {
         draw_key: Draw,
         registry: &mut FaultRegistry,
     ) -> bool {
-        let (kind, filter) = (FaultKind::of(rule.fault), &rule.filter);
+        let kind = FaultKind::of(rule.fault);
+        let filter = &rule.filter;
         // A probability of 0 for the next few messages is a fault of its own instead, which exempts them.
         if rule.fault.is_nothing() && filter.next.is_none() {
             return self.clear_of_kind(kind, registry, |faults| match filter.kind.as_deref() {
@@ -105,10 +107,10 @@ impl Link {
         // added, so that the earlier fault applies again after them.
         if filter.next.is_none() {
             let is_replaced =
-                |other: &FaultRule| (other.is_for_whole_link(), &other.filter) == (is_for_whole_link, filter);
+                |other: &FaultRule| other.is_for_whole_link() == is_for_whole_link && other.filter == *filter;
             self.clear_of_kind(kind, registry, |faults| faults.remove_of_type(filter.kind.as_deref(), &is_replaced));
         }
-        registry.note_change(id, rule.fault, ends, 1);
+        registry.note_change(id, rule.fault, ends, Transition::Set);
         self.faults.entry(kind).or_default().insert(id, ends, rule.clone(), draw_key);
         true
     }
@@ -127,6 +129,7 @@ impl Link {
         }
     }
 
+    /// Clears the faults of one kind that `remove` takes out. Returns whether there were any.
     fn clear_of_kind(
         &mut self,
         kind: FaultKind,
@@ -147,7 +150,7 @@ impl Link {
             (kind == FaultKind::Rate, kind, fault.precedence)
         });
         for fault in &cleared {
-            registry.note_change(fault.id, fault.rule.fault, fault.ends, -1);
+            registry.note_change(fault.id, fault.rule.fault, fault.ends, Transition::Cleared);
             registry.remove_link(fault.id);
         }
         if self.rate().is_none() {
@@ -165,11 +168,13 @@ impl Link {
     pub fn begin_epoch(&mut self, stopped: u64, registry: &mut FaultRegistry) {
         self.count_cut_effect(stopped, registry);
         self.epoch += 1;
-        (self.last_arrival, self.busy_until) = (Time(0), Time(0));
+        // The lost messages must not delay those of the new epoch.
+        self.last_arrival = Time(0);
+        self.busy_until = Time(0);
     }
 
     /// Counts one effect of each cut and hold of this link: something that needed the link was done without it.
-    pub fn count_absence(&self, registry: &mut FaultRegistry) {
+    pub fn count_probe(&self, registry: &mut FaultRegistry) {
         self.count_cut_effect(1, registry);
         if let Some(hold) = self.whole_hold() {
             registry.count_effect(hold.id, 1);

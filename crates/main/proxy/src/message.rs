@@ -1,8 +1,8 @@
 //! Decides for each message whether it is lost, held, delayed or duplicated on its link.
 //!
-//! [`Switch::send`] decides when a message is sent, in this order. A cut loses the message. Then the newest `drop`,
+//! [`Proxy::send`] decides when a message is sent, in this order. A cut loses the message. Then the newest `drop`,
 //! `hold` or `deliver` that applies decides whether it passes. Then it may be lost at random. Then duplication,
-//! reordering, the rate and the delay decide when it arrives, and whether twice. [`Switch::arrive`] decides again when
+//! reordering, the rate and the delay decide when it arrives, and whether twice. [`Proxy::arrive`] decides again when
 //! the message reaches the end of the link, where a `hold` that was set meanwhile stops it. A cut that was set
 //! meanwhile shows in the link's epoch.
 
@@ -11,10 +11,10 @@ use splitbrain_core::fault::{CERTAIN, DeliveryOrder, FaultRule, FilterAction, Li
 use splitbrain_core::machine::Payload;
 use splitbrain_core::trace::{LossReason, MessageEvent};
 
-use crate::faults::{ActiveFault, Precedence};
+use crate::faults::{ActiveFault, Precedence, filter_action};
 use crate::link::{FaultKind, Link, LinkEnds};
+use crate::proxy::Proxy;
 use crate::registry::{FaultId, FaultRegistry};
-use crate::switch::Switch;
 
 /// A message that is sent, or that was held and is sent on.
 #[derive(Clone, Copy, Debug)]
@@ -111,13 +111,15 @@ pub enum ArrivalResult {
 }
 
 /// Messages.
-impl Switch {
+impl Proxy {
     /// Decides about a message that is sent.
+    #[inline]
     pub fn send(&mut self, message: &SentMessage<'_>) -> SendResult {
         self.links.get_or_default((message.from, message.to)).send(message, &mut self.registry)
     }
 
     /// Decides about a message of the type `kind` that has reached the end of its link.
+    #[inline]
     pub fn arrive(&mut self, ends: LinkEnds, kind: &str, hold_bypass: HoldBypass) -> ArrivalResult {
         match self.links.get_mut(ends) {
             Some(link) => link.arrive(kind, hold_bypass, &mut self.registry),
@@ -200,9 +202,11 @@ impl Link {
         }
         // All faults draw before one of them decides. So `loss` changes no later draw of `delay`, and a script from
         // which a fault is removed still fails in the same way.
-        let [loss, duplicate, reorder, delay] =
-            [FaultKind::Loss, FaultKind::Duplicate, FaultKind::Reorder, FaultKind::Delay]
-                .map(|kind| self.draw(kind, message.payload.kind()));
+        let message_type = message.payload.kind();
+        let loss = self.draw(FaultKind::Loss, message_type);
+        let duplicate = self.draw(FaultKind::Duplicate, message_type);
+        let reorder = self.draw(FaultKind::Reorder, message_type);
+        let delay = self.draw(FaultKind::Delay, message_type);
         match loss {
             // `deliver` saves the message from being lost at random. The trace mentions that only if the draw would
             // have lost it.
@@ -211,27 +215,20 @@ impl Link {
             Some(_) | None => {}
         }
         let duplicate = duplicate.filter(|duplicate| self.choose(*duplicate, registry));
-        let drawn = delay.map(DrawnFault::delay);
+        let drawn_delay = delay.map(DrawnFault::delay);
         // If messages take no time on this link, there is none in flight to overtake.
-        let span = drawn.map_or(message.default_delay(), |(span, _)| span);
+        let span = drawn_delay.map_or(message.default_delay(), |(span, _)| span);
         let takes_time = self.rate().is_some() || span != Span(0) || self.last_arrival > message.now;
-        let overtakes = takes_time && reorder.is_some_and(|reorder| self.choose(reorder, registry));
+        let overtakes = match reorder {
+            Some(reorder) if takes_time => self.choose(reorder, registry),
+            Some(_) | None => false,
+        };
         let arrival = if overtakes {
             Arrival { at: message.now, event: Some(MessageEvent::Reordered) }
         } else {
-            self.arrival(message, drawn, registry)
+            self.arrival(message, drawn_delay, registry)
         };
-        let copy = duplicate.map(|duplicate| {
-            if let LinkFault::Duplicate { lag: lag @ Span(1..), .. } = duplicate.deciding.fault {
-                let at = arrival.at + lag;
-                return Arrival { at, event: Some(MessageEvent::Delayed { by: at - message.now }) };
-            }
-            // The duplicate has a draw of its own, derived from that of the message: so it changes no draw of later
-            // messages.
-            let of_copy = |delay: DrawnFault<'_>| DrawnFault { draw: delay.draw.named("copy"), ..delay }.delay();
-            let drawn = delay.map(of_copy);
-            self.arrival(message, drawn, registry)
-        });
+        let copy = duplicate.map(|duplicate| self.arrival_of_copy(message, arrival.at, duplicate, delay, registry));
         // The delay has no effect on a message that overtakes others, but still has one on its duplicate.
         if (!overtakes || duplicate.is_some())
             && let Some(delay) = delay
@@ -245,6 +242,26 @@ impl Link {
         SendResult::Passes(Transit { epoch: self.epoch, arrival, copy, hold_bypass, let_through })
     }
 
+    /// Returns when the duplicate of a message arrives: a fixed lag after the original, or else after its own delay.
+    fn arrival_of_copy(
+        &mut self,
+        message: &SentMessage<'_>,
+        original_arrival: Time,
+        duplicate: DrawnFault<'_>,
+        delay: Option<DrawnFault<'_>>,
+        registry: &mut FaultRegistry,
+    ) -> Arrival {
+        if let LinkFault::Duplicate { lag, .. } = duplicate.deciding.fault
+            && lag > Span(0)
+        {
+            let at = original_arrival + lag;
+            return Arrival { at, event: Some(MessageEvent::Delayed { by: at - message.now }) };
+        }
+        // Deriving this draw from that of the original changes no draw of later messages.
+        let own_delay = delay.map(|delay| DrawnFault { draw: delay.draw.named("copy"), ..delay });
+        self.arrival(message, own_delay.map(DrawnFault::delay), registry)
+    }
+
     /// Returns when a message arrives that is sent now: never before a message that was sent earlier, unless its delay
     /// is one by which messages overtake each other.
     fn arrival(
@@ -255,12 +272,15 @@ impl Link {
     ) -> Arrival {
         let now = message.now;
         let rate = self.rate();
-        let leaves = match rate {
+        let departure = match rate {
             Some((bits_per_second, id)) => {
                 registry.count_effect(id, 1);
                 // Only the body counts. The envelope belongs to the node protocol and not to the protocol under test,
                 // and its length changes with the number of digits of the step.
-                let length = message.packet_length.map_or_else(|| message.payload.length(), |length| length as u64);
+                let length = match message.packet_length {
+                    Some(length) => length as u64,
+                    None => message.payload.length(),
+                };
                 self.busy_until = now.max(self.busy_until) + time_to_send(length, bits_per_second);
                 self.busy_until
             }
@@ -268,12 +288,12 @@ impl Link {
         };
         let (span, order) = delay.unwrap_or((message.default_delay(), DeliveryOrder::AsSent));
         let at = match order {
-            DeliveryOrder::AsSent => self.last_arrival.max(leaves + span),
-            DeliveryOrder::ByDelay => leaves + span,
+            DeliveryOrder::AsSent => self.last_arrival.max(departure + span),
+            DeliveryOrder::ByDelay => departure + span,
         };
         self.last_arrival = self.last_arrival.max(at);
         let is_set_by_script = delay.is_some() || rate.is_some();
-        let event = is_set_by_script.then(|| MessageEvent::Delayed { by: at - now });
+        let event = if is_set_by_script { Some(MessageEvent::Delayed { by: at - now }) } else { None };
         Arrival { at, event }
     }
 
@@ -327,6 +347,7 @@ struct DrawnFault<'m> {
 }
 
 impl DrawnFault<'_> {
+    /// Returns whether the draw falls within the probability of the fault.
     fn is_chosen(self) -> bool {
         self.draw.below(CERTAIN) < self.deciding.fault.chance()
     }
@@ -347,10 +368,9 @@ impl Link {
         message_type: &'m str,
         which: impl Fn(FilterAction, &FaultRule) -> bool,
     ) -> Option<(DecidingFault<'m>, FilterAction)> {
-        let action = |rule: &FaultRule| if let LinkFault::Filter(action) = rule.fault { Some(action) } else { None };
-        let is_selected = |rule: &FaultRule| action(rule).is_some_and(|action| which(action, rule));
+        let is_selected = |rule: &FaultRule| filter_action(rule).is_some_and(|action| which(action, rule));
         let filter = self.faults.get(&FaultKind::Filter)?.deciding(message_type, is_selected)?;
-        Some((DecidingFault::of(filter, message_type), action(&filter.rule)?))
+        Some((DecidingFault::of(filter, message_type), filter_action(&filter.rule)?))
     }
 
     /// Draws for a message, and returns the fault of this kind that decides.

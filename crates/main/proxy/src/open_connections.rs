@@ -66,21 +66,14 @@ struct Endpoint {
 
 impl OpenConnections {
     /// Notes a packet that a node sends, whether it will arrive or not.
-    pub fn note_sent(&mut self, (from, to): LinkEnds, segment: &Segment<'_>) {
+    pub fn note_sent(&mut self, link: LinkEnds, segment: &Segment<'_>) {
         let (key, sender) = key_of(segment);
         self.packets += 1;
         if segment.is_initial_syn() && !self.connections.get(&key).is_some_and(|old| old.has_syn(sender, segment)) {
             self.make_room();
-            let nodes = if sender == 0 { [from, to] } else { [to, from] };
-            let endpoints =
-                nodes.map(|node| Endpoint { node, sent: None, arrived: None, acknowledged: None, fin: None });
-            let (source, destination) = segment.ends();
-            // The nodes of a shared machine name the listener's port, and all others the lower one.
-            let is_shared =
-                destination.ip().is_loopback() || source.ip().is_loopback() || source.ip() == destination.ip();
-            let service_port = if is_shared { destination.port() } else { source.port().min(destination.port()) };
-            self.connections.insert(key, Connection { endpoints, service_port, is_reset: false, last_used: 0 });
+            self.connections.insert(key, Connection::opened_by(segment, link, sender));
         }
+        // A RST may be lost, so it ends the connection only when it arrives.
         if segment.has(Segment::RST) {
             return;
         }
@@ -94,6 +87,7 @@ impl OpenConnections {
         if segment.has(Segment::FIN) {
             endpoint.fin = Some(segment.next_number());
         }
+        // A reset connection stays, so that its stray packets are recognized.
         if connection.is_closed() && !connection.is_reset {
             self.connections.remove(&key);
         }
@@ -122,9 +116,12 @@ impl OpenConnections {
             if connection.is_reset || !links.contains(&connection.nodes()) {
                 continue;
             }
-            (connection.is_reset, self.has_resets) = (true, true);
+            connection.is_reset = true;
+            self.has_resets = true;
             for (recipient, endpoint) in connection.endpoints.iter().enumerate() {
-                resets.extend(endpoint.expected().into_iter().map(|number| connection.rst(key, recipient, number)));
+                for number in endpoint.expected() {
+                    resets.push(connection.rst(key, recipient, number));
+                }
             }
         }
         resets
@@ -132,17 +129,27 @@ impl OpenConnections {
 
     /// Returns whether a packet belongs to a connection that was reset. Such a packet must not arrive.
     #[must_use]
+    #[inline]
     pub fn is_stray(&self, packet: &[u8]) -> bool {
-        let connection = |segment| self.connections.get(&key_of(&segment).0);
-        self.has_resets && Segment::parse(packet).and_then(connection).is_some_and(|connection| connection.is_reset)
+        if !self.has_resets {
+            return false;
+        }
+        let Some(segment) = Segment::parse(packet) else { return false };
+        let (key, _) = key_of(&segment);
+        self.connections.get(&key).is_some_and(|connection| connection.is_reset)
     }
 
     /// Returns the reply to a stray packet, whose sender has not accepted a RST yet. A RST gets no reply.
     #[must_use]
     pub fn reply_to_stray(&self, packet: &[u8]) -> Option<InjectedReset> {
-        let segment = Segment::parse(packet).filter(|segment| !segment.has(Segment::RST))?;
+        let segment = Segment::parse(packet)?;
+        if segment.has(Segment::RST) {
+            return None;
+        }
         let (key, sender) = key_of(&segment);
-        Some(self.connections.get(&key)?.rst(&key, sender, segment.acknowledged()?))
+        let connection = self.connections.get(&key)?;
+        let expected = segment.acknowledged()?;
+        Some(connection.rst(&key, sender, expected))
     }
 
     /// Forgets half of the connections if the table is full: first those that are not established, then the idlest.
@@ -150,14 +157,26 @@ impl OpenConnections {
         if self.connections.len() < MAX_CONNECTIONS {
             return;
         }
-        let worth = |connection: &Connection| (connection.is_established(), connection.last_used);
-        let mut worths: Vec<_> = self.connections.values().map(worth).collect();
-        let median = *worths.select_nth_unstable(MAX_CONNECTIONS / 2).1;
-        self.connections.retain(|_, connection| worth(connection) >= median);
+        let priority = |connection: &Connection| (connection.is_established(), connection.last_used);
+        let mut priorities: Vec<_> = self.connections.values().map(priority).collect();
+        let (_, &mut median, _) = priorities.select_nth_unstable(MAX_CONNECTIONS / 2);
+        self.connections.retain(|_, connection| priority(connection) >= median);
     }
 }
 
 impl Connection {
+    /// Returns the connection that a SYN opens. `sender` is the index of the SYN's sender in the key.
+    fn opened_by(syn: &Segment<'_>, (from, to): LinkEnds, sender: usize) -> Self {
+        let nodes = if sender == 0 { [from, to] } else { [to, from] };
+        let endpoints = nodes.map(|node| Endpoint { node, sent: None, arrived: None, acknowledged: None, fin: None });
+        let (source, destination) = syn.ends();
+        // The nodes of a shared machine name the listener's port, and all others the lower one.
+        let is_shared = destination.ip().is_loopback() || source.ip().is_loopback() || source.ip() == destination.ip();
+        let service_port = if is_shared { destination.port() } else { source.port().min(destination.port()) };
+        Self { endpoints, service_port, is_reset: false, last_used: 0 }
+    }
+
+    /// Returns its two nodes, in ascending order.
     fn nodes(&self) -> LinkEnds {
         let [one, other] = &self.endpoints;
         (one.node.min(other.node), one.node.max(other.node))
@@ -176,24 +195,30 @@ impl Connection {
     /// Returns whether both FINs are acknowledged.
     fn is_closed(&self) -> bool {
         let [one, other] = &self.endpoints;
-        [(one, other), (other, one)]
-            .iter()
-            .all(|(sender, peer)| sender.fin.is_some() && sender.fin == peer.acknowledged)
+        one.is_fin_acknowledged_by(other) && other.is_fin_acknowledged_by(one)
     }
 
+    /// Builds a RST with the sequence number `number` for the endpoint at the index `recipient`.
     fn rst(&self, key: &[SocketAddr; 2], recipient: usize, number: u32) -> InjectedReset {
-        let (from, to) = (&self.endpoints[1 - recipient], &self.endpoints[recipient]);
+        let sender = 1 - recipient;
+        let from = &self.endpoints[sender];
+        let to = &self.endpoints[recipient];
         // An endpoint that waits for the reply to its SYN checks only the acknowledgment number.
-        let packet = reset_packet(key[1 - recipient], key[recipient], number, to.sent.unwrap_or(0));
+        let packet = reset_packet(key[sender], key[recipient], number, to.sent.unwrap_or(0));
         InjectedReset { link: (from.node, to.node), port: self.service_port, packet }
     }
 }
 
 impl Endpoint {
+    fn is_fin_acknowledged_by(&self, peer: &Self) -> bool {
+        self.fin.is_some() && self.fin == peer.acknowledged
+    }
+
     /// Returns the sequence numbers that it may expect next. There are none if it does not know of the connection.
     fn expected(&self) -> Vec<u32> {
         let mut numbers: Vec<_> = self.acknowledged.into_iter().chain(self.arrived).collect();
         numbers.dedup();
+        // An endpoint that has sent only its SYN accepts any sequence number.
         if numbers.is_empty() && self.sent.is_some() { vec![0] } else { numbers }
     }
 }
@@ -268,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn each_endpoint_gets_the_numbers_that_it_may_expect_and_only_once() {
+    fn reset_sends_each_expected_sequence_number_once() {
         let mut bench = Bench::established();
         bench.deliver(Client, ACK, (u32::MAX, 7), 11);
         bench.send(Server, ACK, (7, u32::MAX), 100);
@@ -277,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn a_syn_that_has_not_arrived_is_refused_and_stopped() {
+    fn reset_refuses_syn_in_flight() {
         let mut bench = Bench::new();
         let syn = bench.send(Client, SYN, (99, 0), 0);
         assert_eq!(bench.reset(), [(Client, 0, 100)]);
@@ -297,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn a_connection_is_forgotten_when_it_has_ended() {
+    fn closed_connection_is_forgotten() {
         let mut bench = Bench::established();
         bench.deliver(Client, Segment::FIN | ACK, (u32::MAX, 7), 0);
         bench.deliver(Server, Segment::FIN | ACK, (7, 0), 0);

@@ -12,8 +12,9 @@ use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
 use splitbrain_core::ip::{Segment, acknowledgment_packet, reset_packet};
 use splitbrain_core::wire::ports::LastPacket;
 
-/// Linux's shortest retransmission timeout, and the time that its 8 retransmissions for a closed socket take.
+/// Linux's shortest retransmission timeout.
 const FIRST_TIMEOUT: Span = Span::milliseconds(200);
+/// The time that Linux's 8 retransmissions for a closed socket take.
 const LIFETIME: Span = Span::milliseconds(102_200);
 
 /// The connections that have outlived their nodes.
@@ -29,9 +30,16 @@ struct Orphan {
     since: Time,
     /// The segments that the peer has not acknowledged, each with the sequence number after it.
     unacknowledged: Vec<(u32, LastPacket)>,
-    /// The sequence number after the FIN, and that after the last byte that the node had received.
+    /// The sequence number after the FIN.
     sent: u32,
+    /// The sequence number after the last byte that the node had received.
     received: u32,
+}
+
+impl Orphan {
+    fn has_expired(&self, now: Time) -> bool {
+        now >= self.since + LIFETIME
+    }
 }
 
 /// What the machine does with a segment in place of a node.
@@ -59,7 +67,7 @@ impl OrphanedConnections {
     /// Takes over the connections of a node that dies, from its last packets. Returns when to call
     /// [`OrphanedConnections::retransmit`].
     pub fn adopt(&mut self, owner: (NodeName, Incarnation), packets: &[LastPacket], now: Time) -> Time {
-        self.connections.retain(|_, orphan| now < orphan.since + LIFETIME);
+        self.connections.retain(|_, orphan| !orphan.has_expired(now));
         for packet in packets {
             let Some(segment) = Segment::parse(&packet.bytes) else { continue };
             if segment.has(Segment::RST) {
@@ -68,7 +76,8 @@ impl OrphanedConnections {
             }
             let new = || Orphan { owner, since: now, unacknowledged: Vec::new(), sent: 0, received: 0 };
             let orphan = self.connections.entry(segment.ends()).or_insert_with(new);
-            (orphan.sent, orphan.received) = (segment.next_number(), segment.acknowledged().unwrap_or(0));
+            orphan.sent = segment.next_number();
+            orphan.received = segment.acknowledged().unwrap_or(0);
             orphan.unacknowledged.push((segment.next_number(), packet.clone()));
         }
         now + FIRST_TIMEOUT
@@ -79,12 +88,19 @@ impl OrphanedConnections {
     pub fn retransmit(&self, owner: (NodeName, Incarnation), now: Time) -> Option<(Vec<LastPacket>, Time)> {
         let is_waiting = |orphan: &&Orphan| orphan.owner == owner && !orphan.unacknowledged.is_empty();
         let waiting = self.connections.values().filter(is_waiting);
-        let since = waiting.clone().next().map(|orphan| orphan.since).filter(|since| now < *since + LIFETIME)?;
+        // All connections of one incarnation were adopted at the same time.
+        let first = waiting.clone().next()?;
+        if first.has_expired(now) {
+            return None;
+        }
         let packets = waiting.flat_map(|orphan| &orphan.unacknowledged).map(|(_, packet)| packet.clone());
-        Some((packets.collect(), now + (now - since) + FIRST_TIMEOUT))
+        // Exponential backoff: the sum of all earlier timeouts plus the first is twice the last.
+        let elapsed = now - first.since;
+        Some((packets.collect(), now + elapsed + FIRST_TIMEOUT))
     }
 
     /// Notes a packet of a live node. A new connection replaces an orphan with the same endpoints.
+    #[inline]
     pub fn note_sent(&mut self, packet: &[u8]) {
         if !self.connections.is_empty()
             && let Some(segment) = Segment::parse(packet).filter(Segment::is_initial_syn)
@@ -97,20 +113,24 @@ impl OrphanedConnections {
 
     /// Handles a segment that arrives. Returns `None` if it is not for an orphan.
     pub fn answer(&mut self, segment: &Segment<'_>, now: Time) -> Option<MachineAnswer> {
-        let ends = (segment.ends().1, segment.ends().0);
-        let orphan = self.connections.get_mut(&ends).filter(|orphan| now < orphan.since + LIFETIME)?;
-        if segment.has(Segment::RST) || !segment.data.is_empty() && is_after(segment.end(), orphan.received) {
+        let (live, dead) = segment.ends();
+        let ends = (dead, live);
+        let orphan = self.connections.get_mut(&ends)?;
+        if orphan.has_expired(now) {
+            return None;
+        }
+        let has_new_data = !segment.data.is_empty() && is_after(segment.end(), orphan.received);
+        if segment.has(Segment::RST) || has_new_data {
             self.connections.remove(&ends);
             return Some(MachineAnswer::rejecting(segment));
         }
         if let Some(acknowledged) = segment.acknowledged() {
             orphan.unacknowledged.retain(|(end, _)| is_after(*end, acknowledged));
         }
-        Some(if segment.has(Segment::FIN) {
-            MachineAnswer::Packet(acknowledgment_packet(ends.0, ends.1, orphan.sent, segment.next_number()))
-        } else {
-            MachineAnswer::Silence
-        })
+        if !segment.has(Segment::FIN) {
+            return Some(MachineAnswer::Silence);
+        }
+        Some(MachineAnswer::Packet(acknowledgment_packet(dead, live, orphan.sent, segment.next_number())))
     }
 }
 

@@ -46,20 +46,21 @@ impl Partition {
     /// no group is a group of its own; a client in no group keeps its links.
     #[must_use]
     pub fn into_groups(groups: &[Vec<NodeName>], all: &[NodeName]) -> Self {
-        let groups = distinct(groups);
-        let group_of = |node: NodeName| groups.iter().position(|group| group.contains(&node));
-        let alone = all.iter().filter(|node| node.is_server() && group_of(**node).is_none());
-        let groups: Vec<_> = groups.iter().cloned().chain(alone.map(|&node| vec![node])).collect();
-        let group_of = |node: NodeName| groups.iter().position(|group| group.contains(&node));
-        let links = all.iter().flat_map(|&from| all.iter().map(move |&to| (from, to)));
-        let (mut cuts, mut mends) = (BTreeSet::new(), BTreeSet::new());
-        for (from, to) in links.filter(|&(from, to)| from != to) {
-            match (group_of(from), group_of(to)) {
-                (Some(one), Some(other)) if one == other => mends.insert((from, to)),
-                (Some(_), Some(_)) => cuts.insert((from, to)),
-                // One end is a client in no group, whose links stay as they are.
-                (Some(_), None) | (None, Some(_)) | (None, None) => false,
-            };
+        let mut groups = distinct(groups);
+        let ungrouped_servers = all.iter().filter(|node| node.is_server() && group_index(&groups, **node).is_none());
+        let singletons: Vec<_> = ungrouped_servers.map(|&server| vec![server]).collect();
+        groups.extend(singletons);
+        let mut cuts = BTreeSet::new();
+        let mut mends = BTreeSet::new();
+        for (from, to) in links_among(all) {
+            // The links of a client in no group stay as they are.
+            let Some(from_group) = group_index(&groups, from) else { continue };
+            let Some(to_group) = group_index(&groups, to) else { continue };
+            if from_group == to_group {
+                mends.insert((from, to));
+            } else {
+                cuts.insert((from, to));
+            }
         }
         Self { cuts, mends, sides: Sides::Groups(groups) }
     }
@@ -85,7 +86,7 @@ impl Partition {
     pub fn bridge(servers: &[NodeName]) -> Self {
         let (first, second) = servers.split_at(servers.len() / 2);
         let bridge = second.first().copied();
-        let half = |server: NodeName| first.contains(&server);
+        let is_in_first_half = |server: NodeName| first.contains(&server);
         let sides = match second.split_first() {
             Some((bridge, rest)) if !first.is_empty() && !rest.is_empty() => {
                 Sides::Bridge([first.to_vec(), rest.to_vec()], *bridge)
@@ -93,7 +94,7 @@ impl Partition {
             Some(_) | None => Sides::Groups(vec![servers.to_vec()]),
         };
         Self::by_direction(servers, sides, |from, to| {
-            half(from) == half(to) || Some(from) == bridge || Some(to) == bridge
+            is_in_first_half(from) == is_in_first_half(to) || Some(from) == bridge || Some(to) == bridge
         })
     }
 
@@ -109,33 +110,51 @@ impl Partition {
         let others = count / 2;
         let sees = |one: usize, other: usize| {
             let apart = one.abs_diff(other);
+            let ring_distance = apart.min(count - apart);
             // `apart == others` compares positions, not distances in the ring. So each server has one opposite; only of
             // an odd number of servers, the one in the middle has two.
-            apart.min(count - apart) <= others / 2 || (others % 2 == 1 && apart == others)
+            let is_opposite = apart == others;
+            let needs_opposite = others % 2 == 1;
+            ring_distance <= others / 2 || (needs_opposite && is_opposite)
         };
-        let place = |server: NodeName| servers.iter().position(|&other| other == server).expect("one of them");
+        let index_of = |server: NodeName| servers.iter().position(|&other| other == server).expect("one of them");
         let heard_by = |(to, name): (usize, &NodeName)| {
             let seen = (0..count).filter(|&from| from != to && sees(from, to));
             (*name, seen.map(|from| servers[from]).collect())
         };
         let sides = Sides::Ring(servers.iter().enumerate().map(heard_by).collect());
-        Self::by_direction(servers, sides, |from, to| sees(place(from), place(to)))
+        Self::by_direction(servers, sides, |from, to| sees(index_of(from), index_of(to)))
     }
 
     /// Returns the partition that cuts the links between two servers for which `passes` is false, and restores the
     /// others.
     fn by_direction(servers: &[NodeName], sides: Sides, passes: impl Fn(NodeName, NodeName) -> bool) -> Self {
-        let links = servers.iter().flat_map(|&from| servers.iter().map(move |&to| (from, to)));
-        let (mends, cuts) = links.filter(|(from, to)| from != to).partition(|&(from, to)| passes(from, to));
+        let (mends, cuts) = links_among(servers).partition(|&(from, to)| passes(from, to));
         Self { cuts, mends, sides }
     }
+}
+
+/// Returns both directions between any two of these nodes.
+fn links_among(nodes: &[NodeName]) -> impl Iterator<Item = LinkEnds> {
+    let pairs = nodes.iter().flat_map(move |&from| nodes.iter().map(move |&to| (from, to)));
+    pairs.filter(|(from, to)| from != to)
+}
+
+fn group_index(groups: &[Vec<NodeName>], node: NodeName) -> Option<usize> {
+    groups.iter().position(|group| group.contains(&node))
 }
 
 /// Returns the groups without empty ones. A node that is in several groups stays only in the first of them.
 fn distinct(groups: &[Vec<NodeName>]) -> Vec<Vec<NodeName>> {
     let mut seen = BTreeSet::new();
-    let mut new = |group: &Vec<NodeName>| group.iter().copied().filter(|&node| seen.insert(node)).collect::<Vec<_>>();
-    groups.iter().map(&mut new).filter(|group| !group.is_empty()).collect()
+    let mut distinct = Vec::new();
+    for group in groups {
+        let new_nodes: Vec<_> = group.iter().copied().filter(|&node| seen.insert(node)).collect();
+        if !new_nodes.is_empty() {
+            distinct.push(new_nodes);
+        }
+    }
+    distinct
 }
 
 fn names(nodes: &[NodeName]) -> String {
@@ -163,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn in_a_ring_of_majorities_each_sees_a_majority_both_ways_and_no_two_the_same() {
+    fn majorities_ring_is_symmetric_with_distinct_majorities() {
         for count in 3..=50 {
             let servers = servers(count);
             let ring = Partition::majorities_ring(&servers);
@@ -191,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn halves_and_one_have_the_servers_in_their_order() {
+    fn halves_and_one_keep_server_order() {
         let halves = Partition::halves(&servers(5));
         assert_eq!(halves.sides.to_string(), "s1 s2 | s3 s4 s5");
         assert_eq!((halves.cuts.len(), halves.mends.len()), (12, 8));
@@ -202,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bridge_hears_both_halves_and_they_each_other_only_through_it() {
+    fn only_bridge_reaches_both_halves() {
         let bridge = Partition::bridge(&servers(5));
         assert_eq!(bridge.sides.to_string(), "s1 s2 | s4 s5, s3 with both");
         assert_each_link_once(&bridge, 5);
@@ -214,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_in_no_group_is_alone_if_it_is_a_server_and_in_all_if_it_is_a_client() {
+    fn ungrouped_server_is_isolated_and_ungrouped_client_is_not() {
         let (named, unnamed) = (NodeName::client(8), NodeName::client(9));
         let all = [S(1), S(2), S(3), S(4), named, unnamed];
         let groups = [vec![S(1), named], vec![S(2), S(3)]];

@@ -24,12 +24,14 @@ pub struct PortTable {
 impl PortTable {
     /// Returns whether any live node shares its ports.
     #[must_use]
+    #[inline]
     pub fn is_in_use(&self) -> bool {
         !self.unseen.is_empty()
     }
 
     /// Returns whether this node is alive and shares its ports.
     #[must_use]
+    #[inline]
     pub fn has(&self, node: NodeName) -> bool {
         self.unseen.contains_key(&node)
     }
@@ -56,30 +58,44 @@ impl PortTable {
 
     /// Returns the changes that a node has not seen yet.
     pub fn take_unseen(&mut self, node: NodeName, now: Time) -> Vec<PortChange> {
-        while let Some(&(_, key)) = self.expiries.first().filter(|(at, _)| *at <= now) {
-            self.replace(key, None);
-        }
-        let change = |key @ (node, socket): SocketKey| {
-            let claim = self.claims.get(&key);
-            let claim = claim.map(|(claim, at)| PortClaim { expires_in: at.map(|at| at - now), ..claim.clone() });
-            PortChange { node, socket, claim }
-        };
-        self.unseen.get_mut(&node).map(std::mem::take).unwrap_or_default().into_keys().map(change).collect()
+        self.expire_claims(now);
+        let Some(unseen) = self.unseen.get_mut(&node) else { return Vec::new() };
+        let sockets = std::mem::take(unseen).into_keys();
+        sockets.map(|(node, socket)| PortChange { node, socket, claim: self.claim_at((node, socket), now) }).collect()
     }
 
+    fn expire_claims(&mut self, now: Time) {
+        while let Some(&(expiry, key)) = self.expiries.first()
+            && expiry <= now
+        {
+            self.replace(key, None);
+        }
+    }
+
+    /// Returns the claim of a socket, with its expiry relative to `now`.
+    fn claim_at(&self, key: SocketKey, now: Time) -> Option<PortClaim> {
+        let (claim, expiry) = self.claims.get(&key)?;
+        Some(PortClaim { expires_in: expiry.map(|at| at - now), ..claim.clone() })
+    }
+
+    /// Replaces or removes the claim of a socket, and marks that as unseen for all other nodes.
     fn replace(&mut self, key: SocketKey, new: Option<(PortClaim, Option<Time>)>) {
         let old = self.claims.remove(&key);
         if let Some((_, Some(at))) = old {
             self.expiries.remove(&(at, key));
         }
-        for (_, unseen) in self.unseen.iter_mut().filter(|(node, _)| **node != key.0) {
+        let (owner, _) = key;
+        for (_, unseen) in self.unseen.iter_mut().filter(|(node, _)| **node != owner) {
             let is_known = *unseen.entry(key).or_insert(old.is_some());
+            // A node that never saw the claim need not learn of its removal.
             if !is_known && new.is_none() {
                 unseen.remove(&key);
             }
         }
         if let Some((claim, expiry)) = new {
-            self.expiries.extend(expiry.map(|at| (at, key)));
+            if let Some(at) = expiry {
+                self.expiries.insert((at, key));
+            }
             self.claims.insert(key, (claim, expiry));
         }
     }

@@ -29,7 +29,7 @@ pub struct FaultRegistry {
     /// How often each command was executed, by its canonical text.
     occurrences: BTreeMap<String, u64>,
     /// The number of commands so far.
-    given: u64,
+    registered: u64,
     /// The changes of links until [`FaultRegistry::take_changes`]. `None` if nobody asks for them.
     changes: Option<Vec<LinkChange>>,
     /// The faults in force, by the number of their command.
@@ -40,8 +40,22 @@ pub struct FaultRegistry {
     effective_lines: BTreeSet<usize>,
 }
 
-/// The number of a command, the kind of its fault, a link, and 1 if the fault has begun there or -1 if it was cleared.
-type LinkChange = (u64, &'static str, (NodeName, NodeName), i32);
+/// A fault that was set or cleared on one link.
+#[derive(Clone, Debug)]
+struct LinkChange {
+    /// The number of the command that has set the fault.
+    command: u64,
+    fault: &'static str,
+    ends: (NodeName, NodeName),
+    transition: Transition,
+}
+
+/// What has happened to a fault on one link.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Transition {
+    Set,
+    Cleared,
+}
 
 /// The effects of a command's faults so far.
 #[derive(Clone, Debug)]
@@ -63,27 +77,30 @@ impl FaultRegistry {
     pub fn register(&mut self, seed: u64, line: usize, command: &'static str, text: &str) -> FaultId {
         let occurrence = self.occurrences.entry(text.to_owned()).or_default();
         *occurrence += 1;
-        self.given += 1;
+        self.registered += 1;
         let draw = Draw::of(seed).named(text).numbered(*occurrence);
-        FaultId { number: self.given, line, command, draw }
+        FaultId { number: self.registered, line, command, draw }
     }
 
     /// Records that a command's fault is in force on one more link, for messages of this type, or of all types.
-    pub fn add_link(&mut self, id: FaultId, kind: Option<&str>) {
+    pub(crate) fn add_link(&mut self, id: FaultId, kind: Option<&str>) {
         let new = || FaultEffects { id, kind: kind.map(str::to_owned), links: 0, decided: 0, effects: 0 };
         self.in_force.entry(id.number).or_insert_with(new).links += 1;
     }
 
     /// Records that a command's fault is in force on one link less. After the last link the fault is over.
-    pub fn remove_link(&mut self, id: FaultId) {
+    pub(crate) fn remove_link(&mut self, id: FaultId) {
         let effects = self.effects(id);
         effects.links -= 1;
         if effects.links == 0 {
             let over = self.in_force.remove(&id.number).expect("looked at above");
-            self.unused.extend(over.unused());
+            if let Some(warning) = over.unused() {
+                self.unused.push(warning);
+            }
         }
     }
 
+    /// Returns whether a command's fault is still in force on any link.
     pub fn is_in_force(&self, id: FaultId) -> bool {
         self.in_force.contains_key(&id.number)
     }
@@ -93,45 +110,44 @@ impl FaultRegistry {
         self.changes.get_or_insert_default();
     }
 
-    /// Records that a fault has begun on a link, with a `sign` of 1, or was cleared there, with -1.
-    pub fn note_change(&mut self, id: FaultId, fault: LinkFault, ends: (NodeName, NodeName), sign: i32) {
+    /// Records that a fault was set or cleared on a link.
+    pub(crate) fn note_change(
+        &mut self,
+        id: FaultId,
+        fault: LinkFault,
+        ends: (NodeName, NodeName),
+        transition: Transition,
+    ) {
         if let Some(changes) = &mut self.changes {
-            changes.push((id.number, fault.name(), ends, sign));
+            changes.push(LinkChange { command: id.number, fault: fault.name(), ends, transition });
         }
     }
 
     /// Returns the changes of links since the last call, by command and kind. Changes that undo each other are left out.
+    #[inline]
     pub fn take_changes(&mut self) -> Vec<FaultChange> {
-        let Some(changes) = self.changes.as_mut().filter(|changes| !changes.is_empty()) else { return Vec::new() };
-        let mut sums: BTreeMap<_, i32> = BTreeMap::new();
-        for (command, fault, ends, sign) in changes.drain(..) {
-            *sums.entry((command, fault, ends)).or_default() += sign;
+        // This runs for every event, and few events change a link.
+        match &mut self.changes {
+            Some(changes) if !changes.is_empty() => net_changes(std::mem::take(changes)),
+            Some(_) | None => Vec::new(),
         }
-        let mut groups: BTreeMap<_, Vec<(NodeName, NodeName)>> = BTreeMap::new();
-        for ((command, fault, ends), sum) in sums.into_iter().filter(|(_, sum)| *sum != 0) {
-            groups.entry((command, fault, sum < 0)).or_default().push(ends);
-        }
-        let changes = groups.into_iter().map(|((command, fault, lifted), links)| {
-            let (fault, links) = (fault.to_owned(), links.into_iter().collect());
-            FaultChange { command, fault, lifted, links, text: String::new() }
-        });
-        changes.collect()
     }
 
     /// Records that a command's fault decided about a message, and whether it had an effect on it.
-    pub fn count_message(&mut self, id: FaultId, has_effect: bool) {
+    pub(crate) fn count_message(&mut self, id: FaultId, has_effect: bool) {
         self.effects(id).decided += 1;
         self.count_effect(id, u64::from(has_effect));
     }
 
     /// Records a number of effects of a command's fault.
-    pub fn count_effect(&mut self, id: FaultId, times: u64) {
+    pub(crate) fn count_effect(&mut self, id: FaultId, times: u64) {
         self.effects(id).effects += times;
         if times > 0 {
             self.effective_lines.insert(id.line);
         }
     }
 
+    /// Returns the script lines whose faults have had an effect on a link.
     pub fn effective_lines(&self) -> &BTreeSet<usize> {
         &self.effective_lines
     }
@@ -162,8 +178,37 @@ impl FaultRegistry {
     }
 }
 
+/// Cancels changes that undo each other, and groups the links of the others by command and kind.
+fn net_changes(changes: Vec<LinkChange>) -> Vec<FaultChange> {
+    let mut balances: BTreeMap<_, i32> = BTreeMap::new();
+    for LinkChange { command, fault, ends, transition } in changes {
+        let balance = balances.entry((command, fault, ends)).or_default();
+        match transition {
+            Transition::Set => *balance += 1,
+            Transition::Cleared => *balance -= 1,
+        }
+    }
+    let mut groups: BTreeMap<_, Vec<(NodeName, NodeName)>> = BTreeMap::new();
+    for ((command, fault, ends), balance) in balances {
+        if balance != 0 {
+            let is_cleared = balance < 0;
+            groups.entry((command, fault, is_cleared)).or_default().push(ends);
+        }
+    }
+    let mut net = Vec::new();
+    for ((command, fault, is_cleared), links) in groups {
+        let links = links.into_iter().collect();
+        net.push(FaultChange { command, fault: fault.to_owned(), lifted: is_cleared, links, text: String::new() });
+    }
+    net
+}
+
 impl FaultEffects {
+    /// Returns the warning if the faults have had no effect.
     fn unused(&self) -> Option<UnusedFault> {
+        if self.effects > 0 {
+            return None;
+        }
         let Self { id: FaultId { line, command, .. }, kind, decided, .. } = self;
         let kind = kind.as_ref().map(|kind| format!("{kind} ")).unwrap_or_default();
         let reason = match decided {
@@ -171,6 +216,6 @@ impl FaultEffects {
             1 => NoEffect::OneMessageSpared(kind),
             decided => NoEffect::MessagesSpared(kind, *decided),
         };
-        (self.effects == 0).then(|| UnusedFault::new(*line, command, reason))
+        Some(UnusedFault::new(*line, command, reason))
     }
 }

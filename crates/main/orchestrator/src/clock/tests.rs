@@ -18,7 +18,7 @@ fn clock(orders: &[(u64, ClockFault)]) -> Clock {
 }
 
 #[test]
-fn a_clock_that_nobody_touched_is_true() {
+fn default_clock_is_correct() {
     let clock = Clock::default();
     assert!(clock.is_true());
     assert_eq!((clock.reading(Time(7)), clock.when(Time(7))), (Time(7), Time(7)));
@@ -26,7 +26,7 @@ fn a_clock_that_nobody_touched_is_true() {
 }
 
 #[test]
-fn a_fast_clock_is_ahead_and_its_times_come_sooner() {
+fn fast_clock_reaches_deadlines_sooner() {
     let clock = clock(&[(1_000, rate("1.5"))]);
     assert!(!clock.is_true());
     let readings = [1_000, 1_001, 1_002, 1_003, 2_000].map(|master| clock.reading(Time(master)).0);
@@ -36,7 +36,7 @@ fn a_fast_clock_is_ahead_and_its_times_come_sooner() {
 }
 
 #[test]
-fn a_slow_clock_is_behind_and_its_times_come_later() {
+fn slow_clock_reaches_deadlines_later() {
     let clock = clock(&[(0, rate("0.001"))]);
     assert_eq!([0, 999, 1_000, 1_999, 5_000_000].map(|master| clock.reading(Time(master)).0), [0, 0, 1, 1, 5_000]);
     assert_eq!([0, 1, 2, 5_000].map(|reading| clock.when(Time(reading)).0), [0, 1_000, 2_000, 5_000_000]);
@@ -44,7 +44,7 @@ fn a_slow_clock_is_behind_and_its_times_come_later() {
 
 /// The clock keeps the time that it has gained.
 #[test]
-fn a_clock_that_runs_right_again_is_still_wrong() {
+fn restoring_rate_keeps_accumulated_drift() {
     let clock = clock(&[(0, rate("2")), (1_000, rate("1"))]);
     assert!(!clock.is_true());
     assert_eq!((clock.reading(Time(1_500)), clock.when(Time(2_500))), (Time(2_500), Time(1_500)));
@@ -60,13 +60,13 @@ fn jumps_go_ahead_and_back() {
 }
 
 #[test]
-fn no_clock_shows_less_than_nothing() {
+fn jump_back_saturates_at_zero() {
     let clock = clock(&[(10, rate("1.5")), (11, jump("-1s")), (11, rate("1"))]);
     assert_eq!([11, 12].map(|master| clock.reading(Time(master)).0), [0, 1]);
 }
 
 #[test]
-fn the_end_of_time_is_no_overflow() {
+fn maximum_time_does_not_overflow() {
     let fast = clock(&[(0, rate("1000")), (1_000_000_000_000, jump("+1000000s"))]);
     assert_eq!(fast.reading(Time(u64::MAX)), Time(u64::MAX));
     let slow = clock(&[(1, rate("0.001"))]);
@@ -101,13 +101,13 @@ fn a_clock() -> impl Strategy<Value = (Clock, Time)> {
 
 proptest! {
     #[test]
-    fn a_clock_goes_back_at_orders_only((clock, at) in a_clock(), one in 0..1_000_000_000_000_u64, other: u32) {
+    fn clock_is_monotonic_between_faults((clock, at) in a_clock(), one in 0..1_000_000_000_000_u64, other: u32) {
         let earlier = at + Span(one);
         prop_assert!(clock.reading(earlier) <= clock.reading(earlier + Span(u64::from(other))));
     }
 
     #[test]
-    fn it_shows_a_time_from_the_instant_on_that_is_told((clock, at) in a_clock(), later in 0..1_000_000_000_000_u64) {
+    fn when_returns_first_instant_of_reading((clock, at) in a_clock(), later in 0..1_000_000_000_000_u64) {
         let wanted = clock.reading(at) + Span(later);
         let instant = clock.when(wanted);
         prop_assert!(clock.reading(instant) >= wanted);
@@ -116,7 +116,7 @@ proptest! {
 
     /// Repeating the present rate has no effect, however often it is done: rounding errors do not add up.
     #[test]
-    fn orders_that_change_nothing_change_nothing(
+    fn neutral_faults_change_no_reading(
         (clock, at) in a_clock(),
         steps in prop::collection::vec(0..1_000_u64, 1..50),
     ) {
@@ -131,7 +131,7 @@ proptest! {
     }
 
     #[test]
-    fn ahead_and_back_again_is_where_it_was((clock, at) in a_clock(), by in 0..1_000_000_000_000_u64, later: u32) {
+    fn opposite_jumps_cancel_out((clock, at) in a_clock(), by in 0..1_000_000_000_000_u64, later: u32) {
         let there = clock.after(ClockFault::Jump { offset: Offset::Ahead(Span(by)) }, at);
         let back = there.after(ClockFault::Jump { offset: Offset::Back(Span(by)) }, at);
         let later = at + Span(u64::from(later));
@@ -140,7 +140,7 @@ proptest! {
 
     /// The expected time is computed in one step, in millionths of a microsecond.
     #[test]
-    fn it_runs_at_its_rate(fault in a_rate(), at in 0..1_000_000_000_000_u64, later in 0..1_000_000_000_000_u64) {
+    fn clock_advances_at_its_rate(fault in a_rate(), at in 0..1_000_000_000_000_u64, later in 0..1_000_000_000_000_u64) {
         let ClockFault::Rate { rate } = fault else { unreachable!("it is one") };
         let clock = Clock::default().after(fault, Time(at));
         let expected = (u128::from(at) * 1_000_000 + u128::from(later) * u128::from(rate.0)) / 1_000_000;

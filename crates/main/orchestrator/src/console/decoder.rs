@@ -51,14 +51,17 @@ impl TerminalDecoder {
         text
     }
 
+    /// Advances the parser of escape sequences, and appends the character to `text` if it is outside of one.
     fn add(&mut self, character: char, text: &mut String) {
         self.sequence = match (self.sequence, character) {
             (_, '\x1b') => Sequence::Escape,
             (_, '\n') => {
                 text.push('\n');
-                (self.has_text, self.has_returned) = (false, false);
+                self.has_text = false;
+                self.has_returned = false;
                 Sequence::None
             }
+            // Parameter and intermediate bytes continue a sequence, and any other byte ends it.
             (Sequence::Escape, '[') | (Sequence::Control, ' '..='?') => Sequence::Control,
             (Sequence::Escape, ']') => Sequence::String(0),
             (Sequence::Escape, ' '..='/') => Sequence::Escape,
@@ -77,7 +80,11 @@ impl TerminalDecoder {
         if character == '\r' {
             self.has_returned = self.has_text;
         } else if character == '\t' || !character.is_control() {
-            text.extend(std::mem::take(&mut self.has_returned).then_some('\n'));
+            // The line break waits for more text, so that CR LF ends only one line.
+            if self.has_returned {
+                text.push('\n');
+                self.has_returned = false;
+            }
             text.push(character);
             self.has_text = true;
         }
@@ -96,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn only_text_remains() {
+    fn escape_sequences_are_stripped() {
         let cases: [(&[u8], &str); 7] = [
             (b"\x1b[1;32mok\x1b[0m\tdone\n", "ok\tdone\n"),
             (b"a\r\nb\r\r\n", "a\nb\n"),
@@ -112,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn the_text_does_not_depend_on_the_pieces() {
+    fn text_does_not_depend_on_chunk_boundaries() {
         const BYTES: &[u8] = b"\x1b\x1b[]0;m\x07\\\r\n a\xc3\xa9\xe2\x82\xac\xf0\xff";
         for seed in 0..2_000 {
             let byte = |index| BYTES[Draw::of(seed).numbered(index).below(BYTES.len() as u64) as usize];

@@ -87,10 +87,8 @@ impl NodeConsole {
         if before.has_unread_input != status.has_unread_input || before.is_busy != status.is_busy {
             self.last_activity = now;
         }
-        if before.has_unread_input
-            && !status.has_unread_input
-            && let Some(awaited) = self.awaited.as_mut()
-        {
+        let has_read_line = before.has_unread_input && !status.has_unread_input;
+        if has_read_line && let Some(awaited) = self.awaited.as_mut() {
             awaited.since = now;
         }
     }
@@ -106,6 +104,7 @@ impl NodeConsole {
         })
     }
 
+    /// Returns the bytes that were appended to the log since the last read.
     fn read_log(&mut self) -> io::Result<Vec<u8>> {
         let log = match &self.log {
             Some(log) => log,
@@ -113,11 +112,13 @@ impl NodeConsole {
         };
         let end = log.metadata()?.len();
         // A program without a terminal can truncate its log.
-        let start = if end < self.offset { 0 } else { self.offset }.max(end.saturating_sub(MAX_READ_BYTES));
+        let first_unread = if end < self.offset { 0 } else { self.offset };
+        let start = first_unread.max(end.saturating_sub(MAX_READ_BYTES));
         let mut bytes = vec![0; (end - start) as usize];
         let length = if bytes.is_empty() { 0 } else { log.read_at(&mut bytes, start)? };
         bytes.truncate(length);
-        let skipped = start.saturating_sub(std::mem::replace(&mut self.offset, start + length as u64));
+        let skipped = start.saturating_sub(self.offset);
+        self.offset = start + length as u64;
         if skipped > 0 {
             self.has_skipped_output = true;
             bytes.splice(..0, format!("\n[{skipped} bytes are only in the log]\n").into_bytes());
@@ -131,8 +132,13 @@ impl NodeConsole {
         for piece in text.split_inclusive('\n') {
             self.partial_line.push_str(piece);
             if piece.ends_with('\n') {
-                let has_shown_prompt = std::mem::take(&mut self.has_shown_prompt);
-                lines.extend(Some(self.take_line()).filter(|line| !(line.is_empty() && has_shown_prompt)));
+                let line = self.take_line();
+                // A bare newline after a prompt ends a line that the trace already has.
+                let only_ends_prompt = line.is_empty() && self.has_shown_prompt;
+                if !only_ends_prompt {
+                    lines.push(line);
+                }
+                self.has_shown_prompt = false;
             }
         }
         let is_prompt = !self.status.is_busy && !self.partial_line.trim_start().is_empty();

@@ -10,11 +10,13 @@ use splitbrain_core::wire::assertion::without_sdk_banner;
 #[derive(Debug, Default)]
 pub struct ConsoleOutput {
     text: String,
-    /// The offsets, among all bytes that the program has printed, of the end of the text, of the last typed line, of
-    /// the last check, and of the end of the old output.
+    /// The offset of the end of `text`. All offsets count from the first byte that the program has printed.
     end: usize,
+    /// The offset at which the last line was typed.
     typed: usize,
+    /// The offset up to which a check has seen the output.
     checked: usize,
+    /// The offset of the end of the old output.
     old: usize,
     /// The incomplete line before the first typed line. `None` until a line is typed.
     prompt: Option<String>,
@@ -54,12 +56,13 @@ impl ConsoleOutput {
         self.prompt.is_some()
     }
 
-    /// Returns [all output](Self::all) without what says nothing: the SDK's banner, and the next prompt.
+    /// Returns [all output](Self::all) without the SDK's banner and the next prompt.
     #[must_use]
     pub fn response(&self) -> String {
         let text = without_sdk_banner(self.all().text);
         let text = text.trim_end();
-        text.strip_suffix(self.prompt.as_deref().unwrap_or_default()).unwrap_or(text).trim().to_owned()
+        let prompt = self.prompt.as_deref().unwrap_or_default();
+        text.strip_suffix(prompt).unwrap_or(text).trim().to_owned()
     }
 
     /// Returns whether the program has printed something since an action of the script first reached it.
@@ -83,7 +86,10 @@ impl ConsoleOutput {
     }
 
     pub(crate) fn note_command_end(&mut self) {
-        self.command_start.take_if(|start| *start == self.end);
+        let has_printed_nothing = self.command_start == Some(self.end);
+        if has_printed_nothing {
+            self.command_start = None;
+        }
     }
 
     pub(crate) fn is_starting(&self) -> bool {
@@ -104,17 +110,22 @@ impl ConsoleOutput {
         self.end += text.len();
         // Dropping in large parts keeps the cost linear.
         if self.text.len() > 2 * CONSOLE_BYTES {
-            self.text.drain(..self.text.len() - last_bytes(&self.text, CONSOLE_BYTES).len());
+            let kept = last_bytes(&self.text, CONSOLE_BYTES).len();
+            self.text.drain(..self.text.len() - kept);
         }
     }
 
     /// Records that a line is typed at the program.
     pub fn note_own_line(&mut self) {
-        self.prompt.get_or_insert_with(|| self.text.rsplit('\n').next().unwrap_or_default().trim().to_owned());
+        if self.prompt.is_none() {
+            let incomplete_line = self.text.rsplit('\n').next().unwrap_or_default();
+            self.prompt = Some(incomplete_line.trim().to_owned());
+        }
         self.typed = self.end;
         self.end_startup();
     }
 
+    /// Records that a line is typed at any program, which makes the checked output old.
     pub(crate) fn note_other_line(&mut self) {
         self.old = self.checked;
     }
@@ -136,7 +147,11 @@ impl<'o> OutputView<'o> {
 
 /// Returns the whole characters among the last bytes of a text.
 fn last_bytes(text: &str, count: usize) -> &str {
-    (text.len().saturating_sub(count)..=text.len()).find_map(|start| text.get(start..)).unwrap_or_default()
+    let mut start = text.len().saturating_sub(count);
+    while !text.is_char_boundary(start) {
+        start += 1;
+    }
+    &text[start..]
 }
 
 #[cfg(test)]

@@ -26,11 +26,11 @@ pub(super) struct DiskFaults {
 
 impl DiskFaults {
     /// Returns the faults that can be cleared, each with the warning for a fault that had no effect.
-    fn all(&self, no_full_disk: NoEffect) -> impl Iterator<Item = (TrackedFault, &'static str, NoEffect)> {
+    fn all(&self, reason_for_full: NoEffect) -> impl Iterator<Item = (TrackedFault, &'static str, NoEffect)> {
         let single = [
             (self.lie, "lie", NoEffect::NoSyncSkipped),
             (self.torn, "torn", NoEffect::NoPowerFailure),
-            (self.full, "full", no_full_disk),
+            (self.full, "full", reason_for_full),
             (self.slow.map(|(_, fault)| fault), "slow", NoEffect::NoSyncDelayed),
         ];
         let failing = self.failing.iter().map(|(_, fault)| (*fault, "fail", NoEffect::NoCallFailed));
@@ -38,8 +38,8 @@ impl DiskFaults {
     }
 
     fn unused(&self, program: &ProgramDisk) -> Vec<UnusedFault> {
-        let no_full_disk = if program.setup.is_some() { NoEffect::NoCallFailed } else { NoEffect::NoExitOnFullDisk };
-        self.all(no_full_disk).filter_map(|(fault, command, reason)| fault.unused(command, reason)).collect()
+        let reason_for_full = if program.setup.is_some() { NoEffect::NoCallFailed } else { NoEffect::NoExitOnFullDisk };
+        self.all(reason_for_full).filter_map(|(fault, command, reason)| fault.unused(command, reason)).collect()
     }
 }
 
@@ -107,10 +107,12 @@ impl NodeDisk {
             let _access = files.owner_access();
             let is_chosen = |(path, length): &(String, u64)| offset < *length && pattern.matches(path);
             if let Some((path, _)) = files.all_files()?.into_iter().find(is_chosen) {
-                self.detached_file = files.detach(&path)?.then(|| path.clone());
+                let was_copied = files.detach(&path)?;
+                self.detached_file = if was_copied { Some(path.clone()) } else { None };
                 files.flip(&path, offset)?;
-                (self.is_damaged, self.has_gaps) = (true, true);
-                (self.faults.changed, self.faults.flipped) = (Some(line), Some(line));
+                self.note_silent_damage();
+                self.faults.changed = Some(line);
+                self.faults.flipped = Some(line);
                 return Ok(Some(path));
             }
         }
@@ -134,6 +136,13 @@ impl NodeDisk {
         if had_unsynced_data { None } else { torn.unused("torn", NoEffect::AllSynced) }
     }
 
+    /// Records that a fault has corrupted or dropped a part of the data, without telling the node.
+    pub(super) fn note_silent_damage(&mut self) {
+        self.is_damaged = true;
+        self.has_gaps = true;
+    }
+
+    /// Flips a bit in the node's log file. Returns a warning if the file is too short.
     fn flip(&mut self, offset: u64, flip: TrackedFault) -> Result<Vec<UnusedFault>, SystemError> {
         let _access = self.files.owner_access();
         let file = FileName::log();
@@ -143,22 +152,28 @@ impl NodeDisk {
         if offset >= reported.min(found) {
             return Ok(Vec::from_iter(flip.unused("flip", NoEffect::NoSuchByte)));
         }
-        self.detached_file = self.files.detach(file.as_str())?.then(|| file.to_string());
+        let was_copied = self.files.detach(file.as_str())?;
+        self.detached_file = if was_copied { Some(file.to_string()) } else { None };
         self.files.flip(file.as_str(), offset)?;
-        (self.is_damaged, self.has_gaps) = (true, true);
+        self.note_silent_damage();
         self.faults.changed = Some(flip.line);
         Ok(Vec::new())
     }
 
+    /// Deletes all files. Returns a warning if there were none.
     fn wipe(&mut self, wipe: TrackedFault) -> Result<Vec<UnusedFault>, SystemError> {
         let mut was_empty = self.lengths.is_empty();
         for files in std::iter::once(&self.files).chain(&self.unreported_files) {
-            was_empty &= !files.wipe()?;
+            let had_files = files.wipe()?;
+            if had_files {
+                was_empty = false;
+            }
         }
         self.lengths.clear();
         // An empty disk is not a gap: the server knows that it has lost everything.
         self.is_damaged |= !was_empty;
-        (self.faults.changed, self.faults.flipped) = (Some(wipe.line), None);
+        self.faults.changed = Some(wipe.line);
+        self.faults.flipped = None;
         let unused = if was_empty { wipe.unused("wipe", NoEffect::EmptyDisk) } else { None };
         Ok(Vec::from_iter(unused))
     }
@@ -179,9 +194,11 @@ impl NodeDisk {
     /// only at a start, unless the node is a supervised program, because other nodes read their disks only then.
     pub fn exit_cause(&mut self, state: NodeState) -> Option<FaultSource> {
         if self.program.setup.is_some() {
-            let flipped = self.faults.flipped.map(|line| FaultSource { line, effect: DiskExitCause::Contents });
-            if let Some(cause) = self.program.last_failure.clone().or(flipped) {
-                return Some(cause);
+            if let Some(failure) = &self.program.last_failure {
+                return Some(failure.clone());
+            }
+            if let Some(line) = self.faults.flipped {
+                return Some(FaultSource { line, effect: DiskExitCause::Contents });
             }
         } else if let Some(full) = &mut self.faults.full {
             full.has_effect = true;

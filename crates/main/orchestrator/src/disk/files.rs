@@ -33,16 +33,16 @@ impl NodeFiles {
     ///
     /// # Errors
     /// If there are files, or the directory cannot be read.
-    pub fn check_empty(&self) -> Result<(), SystemError> {
+    pub(crate) fn check_empty(&self) -> Result<(), SystemError> {
         if self.names()?.is_empty() {
             return Ok(());
         }
-        let place = match self {
+        let location = match self {
             Self::Folder(directory) => directory.display().to_string(),
             Self::Memory(_) => "memory".to_owned(),
         };
         let source = io::Error::other("the directory is not empty; it contains files from another run");
-        Err(SystemError { attempt: format!("use {place} for a node's files"), source })
+        Err(SystemError { attempt: format!("use {location} for a node's files"), source })
     }
 
     /// Returns the names of everything that is there, sorted.
@@ -65,23 +65,23 @@ impl NodeFiles {
     ///
     /// # Errors
     /// If a directory cannot be read.
-    pub fn all_files(&self) -> Result<Vec<(String, u64)>, SystemError> {
+    pub(crate) fn all_files(&self) -> Result<Vec<(String, u64)>, SystemError> {
         let mut found = Vec::new();
         for name in self.names()? {
-            match (self, self.length(&name)?) {
-                (_, Some(length)) => found.push((name, length)),
-                (Self::Folder(directory), None) if directory.join(&name).is_dir() => {
-                    let below = Self::Folder(directory.join(&name)).all_files()?;
-                    found.extend(below.into_iter().map(|(path, length)| (format!("{name}/{path}"), length)));
+            if let Some(length) = self.length(&name)? {
+                found.push((name, length));
+            } else if let Self::Folder(directory) = self
+                && directory.join(&name).is_dir()
+            {
+                for (path, length) in Self::Folder(directory.join(&name)).all_files()? {
+                    found.push((format!("{name}/{path}"), length));
                 }
-                (_, None) => {}
             }
         }
         Ok(found)
     }
 
-    /// Returns the length of a file in bytes. `None` if there is no file with this name, but nothing, or a directory,
-    /// link or pipe.
+    /// Returns the length of a file in bytes. `None` if it is missing, or is not a regular file.
     ///
     /// # Errors
     /// If the directory cannot be accessed.
@@ -89,7 +89,7 @@ impl NodeFiles {
         match self {
             Self::Folder(directory) => {
                 let path = directory.join(name);
-                let found = if_there(fs::symlink_metadata(&path)).map_err(failed("stat", &path))?;
+                let found = if_exists(fs::symlink_metadata(&path)).map_err(failed("stat", &path))?;
                 Ok(found.filter(fs::Metadata::is_file).map(|metadata| metadata.len()))
             }
             Self::Memory(directory) => Ok(directory.with(|files| files.get(name).map(|bytes| bytes.len() as u64))),
@@ -104,7 +104,7 @@ impl NodeFiles {
         match self {
             Self::Folder(directory) => {
                 let path = directory.join(name);
-                let Some(file) = if_there(open_in_place(&path)).map_err(failed("open", &path))? else {
+                let Some(file) = if_exists(open_no_follow(&path)).map_err(failed("open", &path))? else {
                     return Ok(Vec::new());
                 };
                 let mut bytes = Vec::new();
@@ -121,7 +121,7 @@ impl NodeFiles {
 
     /// Makes all directories accessible, whatever modes the node has given them, while the result lives.
     #[must_use]
-    pub fn owner_access(&self) -> Option<OwnerAccess> {
+    pub(crate) fn owner_access(&self) -> Option<OwnerAccess> {
         match self {
             Self::Folder(directory) => Some(OwnerAccess::to_directories(directory)),
             Self::Memory(_) => None,
@@ -143,6 +143,7 @@ impl NodeFiles {
         if file.nlink() == 1 {
             return Ok(false);
         }
+        // Hard links inside the directory must keep sharing their content.
         let mut names: Vec<_> = self.all_files()?.into_iter().map(|(name, _)| directory.join(name)).collect();
         names.retain(|name| name.symlink_metadata().is_ok_and(|other| other.ino() == file.ino()));
         detach_from_other_links(&names).map_err(failed("copy", &path))
@@ -161,7 +162,7 @@ impl NodeFiles {
                 }
                 self.detach(name)?;
                 let _access = OwnerAccess::to_write(&path);
-                open_in_place(&path).and_then(|file| file.set_len(length)).map_err(failed("cut", &path))
+                open_no_follow(&path).and_then(|file| file.set_len(length)).map_err(failed("cut", &path))
             }
             Self::Memory(directory) => {
                 let length = usize::try_from(length).unwrap_or(usize::MAX);
@@ -185,7 +186,7 @@ impl NodeFiles {
                 let path = directory.join(name);
                 let _access = OwnerAccess::to_write(&path);
                 let flip = || {
-                    let file = open_in_place(&path)?;
+                    let file = open_no_follow(&path)?;
                     let mut byte = [0];
                     file.read_exact_at(&mut byte, offset)?;
                     file.write_all_at(&[byte[0] ^ FLIPPED_BIT], offset)
@@ -217,8 +218,9 @@ impl NodeFiles {
             }
             Self::Memory(directory) => {
                 directory.with(|files| {
-                    let bytes = files.remove(name);
-                    files.extend(bytes.map(|bytes| (to.to_owned(), bytes)));
+                    if let Some(bytes) = files.remove(name) {
+                        files.insert(to.to_owned(), bytes);
+                    }
                 });
                 Ok(())
             }
@@ -233,18 +235,20 @@ impl NodeFiles {
         if let Self::Folder(directory) = self
             && directory.is_symlink()
         {
-            return fs::remove_file(directory).map(|()| true).map_err(failed("remove", directory));
+            fs::remove_file(directory).map_err(failed("remove", directory))?;
+            return Ok(true);
         }
         let _access = self.owner_access();
         let had_files = !self.names()?.is_empty();
-        self.remove_others(|_| false).map(|()| had_files)
+        self.remove_others(|_| false)?;
+        Ok(had_files)
     }
 
     /// Removes everything except the files for whose names `keep` returns `true`.
     ///
     /// # Errors
     /// If something cannot be removed.
-    pub fn remove_others(&self, keep: impl Fn(&str) -> bool) -> Result<(), SystemError> {
+    pub(crate) fn remove_others(&self, keep: impl Fn(&str) -> bool) -> Result<(), SystemError> {
         let directory = match self {
             Self::Folder(directory) => directory,
             Self::Memory(directory) => {
@@ -266,7 +270,7 @@ impl NodeFiles {
 
 /// Opens a file without following a link, and without waiting for the other end of a pipe. The node may have put
 /// anything in the place of its file.
-fn open_in_place(path: &Path) -> io::Result<File> {
+fn open_no_follow(path: &Path) -> io::Result<File> {
     let flags = OFlag::O_NOFOLLOW | OFlag::O_NONBLOCK;
     OpenOptions::new().read(true).write(true).custom_flags(flags.bits()).open(path)
 }
@@ -277,11 +281,12 @@ fn entries(directory: &Path) -> Result<Vec<DirEntry>, SystemError> {
     if directory.is_symlink() {
         return Ok(Vec::new());
     }
-    let entries = if_there(fs::read_dir(directory)).and_then(|entries| entries.into_iter().flatten().collect());
+    let entries = if_exists(fs::read_dir(directory)).and_then(|entries| entries.into_iter().flatten().collect());
     entries.map_err(failed("read the directory", directory))
 }
 
-fn if_there<T>(found: io::Result<T>) -> io::Result<Option<T>> {
+/// Turns `ENOENT` into `None`.
+fn if_exists<T>(found: io::Result<T>) -> io::Result<Option<T>> {
     match found {
         Ok(found) => Ok(Some(found)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -312,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_and_memory_obey_alike() {
+    fn directory_and_memory_behave_alike() {
         let (_folder, both) = both();
         for files in both {
             assert!(files.check_empty().is_err());
@@ -352,7 +357,7 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_that_was_never_made_holds_nothing() {
+    fn missing_directory_is_empty() {
         let files = NodeFiles::Folder(PathBuf::from("/proc/none/data"));
         assert_eq!(files.length("log").unwrap(), None);
         files.check_empty().unwrap();

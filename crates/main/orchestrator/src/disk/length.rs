@@ -54,7 +54,8 @@ impl FileLength {
         let unsynced = std::mem::take(&mut self.unsynced);
         match unsynced.split_last() {
             Some((last, before)) if tears => {
-                let middle = (before.last().copied().unwrap_or(self.synced) + last) / 2;
+                let start_of_last = before.last().copied().unwrap_or(self.synced);
+                let middle = (start_of_last + last) / 2;
                 self.synced = middle;
                 (1, Some(middle))
             }

@@ -54,7 +54,7 @@ pub struct NodeDisk {
     /// Whether a fault has removed synced data, or prevented a sync.
     pub is_damaged: bool,
     /// Whether a fault has removed a part of the data, or prevented a part from getting to the disk. The server cannot
-    /// notice that, other than an empty disk.
+    /// notice that, unlike an empty disk.
     pub has_gaps: bool,
 }
 
@@ -149,9 +149,10 @@ impl NodeDisk {
         Ok(())
     }
 
-    /// Takes an output that the crash of the node prevents, before the node dies. The node has written its files
-    /// already when the crash is decided: what it truncated is lost. Compared with what the master knows, the file may
-    /// also be longer, by appends in the same part of the step.
+    /// Discards an output that comes after the node's crash point.
+    ///
+    /// The node has finished its step before the crash is decided. So a truncation has already destroyed data, and is
+    /// recorded anyway. A truncation to more than the known length only concerns appends that are discarded too.
     pub fn cut_off(&mut self, output: DelayedEffect) {
         if let DelayedEffect::Effect(NodeOutput::Disk(DiskOutput::Truncate { file, length }), _) = &output
             && let Some(state) = self.lengths.get_mut(file).filter(|state| state.length() > *length)
@@ -172,11 +173,11 @@ impl NodeDisk {
         let Some(state) = self.lengths.get_mut(file) else { return };
         match &mut self.faults.lie {
             Some(lie) => {
-                // A sync without new data is not missed by anybody.
-                let is_left_undone = state.unsynced_appends() > 0;
-                lie.has_effect |= is_left_undone;
-                self.is_damaged |= is_left_undone;
-                self.has_gaps |= is_left_undone;
+                // Skipping a sync without new data has no effect.
+                if state.unsynced_appends() > 0 {
+                    lie.has_effect = true;
+                    self.note_silent_damage();
+                }
             }
             None => state.sync_up_to(length),
         }
@@ -210,11 +211,11 @@ impl NodeDisk {
         // What the slow disk had not finished is lost with the node.
         self.busy_until = Time(0);
         if matches!(death, Death::Refused | Death::Ended) {
-            self.note_cuts()?;
+            self.note_truncations()?;
         } else {
             self.check_lengths()?;
         }
-        let mut left = match death {
+        let mut remains = match death {
             Death::Refused | Death::Ended => DiskAfterCrash::default(),
             Death::Killed => DiskAfterCrash { unreported_writes: self.unreported_writes()?, ..Default::default() },
             Death::Crashed => DiskAfterCrash { unreported_writes: self.unreported_writes()?, ..self.lose_power() },
@@ -227,9 +228,9 @@ impl NodeDisk {
         self.files.remove_others(|name| lengths.keys().any(|file| file.as_str() == name))?;
         for (file, state) in lengths {
             self.files.cut(file.as_str(), state.length())?;
-            left.files.push((file.clone(), state.length()));
+            remains.files.push((file.clone(), state.length()));
         }
-        Ok(left)
+        Ok(remains)
     }
 
     /// Checks that the node has written everything that it reported.
@@ -259,9 +260,10 @@ impl NodeDisk {
     fn unreported_writes(&self) -> Result<Vec<UnreportedWrite>, SystemError> {
         let mut unreported = Vec::new();
         for name in self.files.names()? {
-            let state = self.lengths.iter().find(|(file, _)| file.as_str() == name).map(|(_, state)| state.length());
+            let known = self.lengths.iter().find(|(file, _)| file.as_str() == name);
+            let reported = known.map(|(_, state)| state.length());
             let found = self.files.length(&name)?.unwrap_or(0);
-            match state {
+            match reported {
                 Some(reported) if found > reported => {
                     unreported.push(UnreportedWrite::Tail(found - reported, name));
                 }
@@ -274,7 +276,7 @@ impl NodeDisk {
 
     /// Records truncations by a node that exited by itself. It may have truncated the torn end of a file when it
     /// started, and had no chance to report that.
-    fn note_cuts(&mut self) -> Result<(), DiskError> {
+    fn note_truncations(&mut self) -> Result<(), DiskError> {
         for (file, state) in &mut self.lengths {
             let found = self.files.length(file.as_str())?.unwrap_or(0);
             if found < state.length() {

@@ -60,7 +60,9 @@ impl NodeDisk {
 
     /// Counts a call, and records the effect of the fault that has hit it.
     pub fn note_call(&mut self, call: &DiskCall) {
-        self.program.calls = call.number.unwrap_or(self.program.calls);
+        if let Some(number) = call.number {
+            self.program.calls = number;
+        }
         let access = match call.operation {
             DiskOperation::Read => DiskAccess::Reads,
             DiskOperation::Sync => DiskAccess::Syncs,
@@ -75,24 +77,32 @@ impl NodeDisk {
             // The program has recovered, so a later exit has another reason.
             self.program.last_failure = None;
         }
-        let (fault, effect) = match call.fault {
-            Some(CallFault::Full) => (self.faults.full.as_mut(), Some(DiskExitCause::Full)),
-            Some(CallFault::Fail) => {
-                // A sync of everything fails for the sake of any file.
-                let is_hit = |calls: &FailingCalls| {
-                    calls.include(access, &call.file) || call.file == "." && calls.access == access
-                };
-                let failing = self.faults.failing.iter_mut().find(|(calls, _)| is_hit(calls));
-                (failing.map(|(_, fault)| fault), Some(DiskExitCause::Failed))
+        self.note_fault_effect(call, access);
+    }
+
+    /// Marks the fault that has hit a call as effective, and remembers it as a possible cause of the program's exit.
+    fn note_fault_effect(&mut self, call: &DiskCall, access: DiskAccess) {
+        match call.fault {
+            Some(CallFault::Full) => {
+                let Some(full) = &mut self.faults.full else { return };
+                full.has_effect = true;
+                self.program.last_failure = Some(FaultSource { line: full.line, effect: DiskExitCause::Full });
             }
-            Some(CallFault::Lie) => (self.faults.lie.as_mut(), None),
-            Some(CallFault::Slow | CallFault::Crash | CallFault::WriteBack) | None => return,
-        };
-        let Some(fault) = fault else { return };
-        fault.has_effect = true;
-        match effect {
-            Some(effect) => self.program.last_failure = Some(FaultSource { line: fault.line, effect }),
-            None => (self.is_damaged, self.has_gaps) = (true, true),
+            Some(CallFault::Fail) => {
+                // A sync of the whole directory fails if that of any file would.
+                let is_hit = |calls: &FailingCalls| {
+                    calls.include(access, &call.file) || (call.file == "." && calls.access == access)
+                };
+                let Some((_, fail)) = self.faults.failing.iter_mut().find(|(calls, _)| is_hit(calls)) else { return };
+                fail.has_effect = true;
+                self.program.last_failure = Some(FaultSource { line: fail.line, effect: DiskExitCause::Failed });
+            }
+            Some(CallFault::Lie) => {
+                let Some(lie) = &mut self.faults.lie else { return };
+                lie.has_effect = true;
+                self.note_silent_damage();
+            }
+            Some(CallFault::Slow | CallFault::Crash | CallFault::WriteBack) | None => {}
         }
     }
 }

@@ -19,7 +19,10 @@ impl NodeDisk {
     /// Returns when each output of a step happens, or `None` for an output that does not wait for this disk. The result
     /// is empty if the disk is not slow.
     pub fn due_times(&mut self, now: Time, outputs: &[NodeOutput]) -> Vec<Option<Time>> {
-        if self.is_slow(now) { outputs.iter().map(|output| self.due_time(now, output)).collect() } else { Vec::new() }
+        if !self.is_slow(now) {
+            return Vec::new();
+        }
+        outputs.iter().map(|output| self.due_time(now, output)).collect()
     }
 
     /// Returns whether anything waits for this disk now, or would wait if it synced.
@@ -28,6 +31,7 @@ impl NodeDisk {
         self.faults.slow.is_some() || self.busy_until > now
     }
 
+    /// Returns until when an output waits, if it does. A sync keeps the disk busy for longer.
     fn due_time(&mut self, now: Time, output: &NodeOutput) -> Option<Time> {
         match output {
             NodeOutput::Disk(DiskOutput::Sync { .. }) => {
@@ -45,7 +49,7 @@ impl NodeDisk {
             | NodeOutput::CancelTimer { .. }
             | NodeOutput::Disk(_) => return None,
         }
-        (self.busy_until > now).then_some(self.busy_until)
+        if self.busy_until > now { Some(self.busy_until) } else { None }
     }
 
     /// Queues an output that waits for this disk. `message` is the number of the output if it is a message.
@@ -53,13 +57,14 @@ impl NodeDisk {
     /// # Errors
     /// If the output is a sync of a file that does not exist.
     pub fn delay(&mut self, output: NodeOutput, message: u64) -> Result<(), DiskError> {
-        self.delayed.push_back(match output {
+        let effect = match output {
             NodeOutput::Disk(DiskOutput::Sync { file }) => {
                 let length = self.file(&file)?.length();
                 DelayedEffect::Sync(file, length)
             }
             output => DelayedEffect::Effect(output, message),
-        });
+        };
+        self.delayed.push_back(effect);
         Ok(())
     }
 
@@ -108,7 +113,9 @@ impl NodeDisk {
             if let DelayedEffect::Sync(synced, length) = delayed
                 && synced == file
             {
-                self.finish_sync(file, std::mem::take(length));
+                self.finish_sync(file, *length);
+                // The entry stays, since the event queue has an event for it, but it has nothing left to sync.
+                *length = 0;
                 *synced = to.clone();
             }
         }

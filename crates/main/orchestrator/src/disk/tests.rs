@@ -106,7 +106,7 @@ const CRASHES: [Death; 2] = [Death::Crashed, Death::CrashedAfter { outputs: 3, p
 // What survives.
 
 #[test]
-fn a_kill_leaves_what_was_appended_and_a_crash_what_was_synced() {
+fn kill_keeps_appended_data_and_crash_only_synced_data() {
     for death in [Death::Killed, Death::Refused] {
         let mut bench = Bench::new();
         bench.append("log", 10).sync("log").append("log", 5).append("log", 3);
@@ -121,7 +121,7 @@ fn a_kill_leaves_what_was_appended_and_a_crash_what_was_synced() {
 }
 
 #[test]
-fn what_a_kill_left_unsynced_a_later_crash_takes() {
+fn crash_loses_data_left_unsynced_by_kill() {
     let mut bench = Bench::new();
     bench.append("log", 10).sync("log").append("log", 5);
     assert_eq!(bench.left_by(Death::Killed), (log(15), no_losses()));
@@ -129,7 +129,7 @@ fn what_a_kill_left_unsynced_a_later_crash_takes() {
 }
 
 #[test]
-fn what_a_kill_left_unsynced_a_later_sync_saves() {
+fn sync_saves_data_left_unsynced_by_kill() {
     let mut bench = Bench::new();
     bench.append("log", 10);
     bench.die(Death::Killed);
@@ -138,7 +138,7 @@ fn what_a_kill_left_unsynced_a_later_sync_saves() {
 }
 
 #[test]
-fn a_file_that_was_never_synced_is_left_empty() {
+fn crash_empties_never_synced_file() {
     let mut bench = Bench::new();
     bench.append("log", 10).append("vote", 1).sync("vote");
     let left = vec![("log".to_owned(), 0), ("vote".to_owned(), 1)];
@@ -146,7 +146,7 @@ fn a_file_that_was_never_synced_is_left_empty() {
 }
 
 #[test]
-fn a_sync_is_of_its_file_only() {
+fn sync_covers_only_its_file() {
     let mut bench = Bench::new();
     bench.append("log", 10).append("vote", 4).sync("log").append("vote", 4);
     let left = vec![("log".to_owned(), 10), ("vote".to_owned(), 0)];
@@ -155,7 +155,7 @@ fn a_sync_is_of_its_file_only() {
 
 /// How much a node has written before its death is a matter of luck, so a run must not depend on it.
 #[test]
-fn what_a_node_wrote_and_never_said_is_gone_after_any_death() {
+fn any_death_removes_unreported_writes() {
     for death in [Death::Killed, Death::Crashed, Death::Refused] {
         let mut bench = Bench::new();
         bench.append("log", 10).sync("log");
@@ -166,7 +166,7 @@ fn what_a_node_wrote_and_never_said_is_gone_after_any_death() {
 }
 
 #[test]
-fn what_was_cut_off_is_gone_at_once_and_for_good() {
+fn truncation_is_immediate_and_durable() {
     let mut bench = Bench::new();
     bench.append("log", 10).sync("log").append("log", 5).truncate("log", 12);
     assert_eq!(bench.left_by(Death::Killed), (log(12), no_losses()));
@@ -182,7 +182,7 @@ fn what_was_cut_off_is_gone_at_once_and_for_good() {
 }
 
 #[test]
-fn a_renamed_file_takes_its_state_along_and_replaces_the_other() {
+fn rename_keeps_sync_state_and_replaces_target() {
     let mut bench = Bench::new();
     bench.append("vote", 3).sync("vote").append("vote.new", 5).sync("vote.new").append("vote.new", 2);
     bench.disk.apply(&DiskOutput::Rename { file: name("vote.new"), to: name("vote") }).unwrap();
@@ -193,7 +193,7 @@ fn a_renamed_file_takes_its_state_along_and_replaces_the_other() {
 // Faults and what survives.
 
 #[test]
-fn under_a_lie_no_sync_is_done_until_it_is_lifted_and_a_later_sync_makes_up_for_it() {
+fn lying_disk_skips_syncs_until_healed() {
     let mut bench = Bench::new();
     bench.append("log", 10).sync("log").set_fault(DiskFault::Lie).append("log", 5).sync("log").append("log", 5);
     assert_eq!(bench.left_by(Death::Crashed), (log(10), vec!["log 2".to_owned()]));
@@ -205,7 +205,7 @@ fn under_a_lie_no_sync_is_done_until_it_is_lifted_and_a_later_sync_makes_up_for_
 }
 
 #[test]
-fn a_tear_is_in_the_middle_of_the_last_append_of_each_file() {
+fn torn_crash_halves_last_append_of_each_file() {
     let mut bench = Bench::new();
     bench.append("log", 10).sync("log").append("log", 4).append("log", 6).append("vote", 3).set_fault(DiskFault::Torn);
     let left = vec![("log".to_owned(), 17), ("vote".to_owned(), 1)];
@@ -216,7 +216,7 @@ fn a_tear_is_in_the_middle_of_the_last_append_of_each_file() {
 }
 
 #[test]
-fn a_tear_waits_for_a_crash_and_a_kill_is_none() {
+fn kill_does_not_consume_torn_fault() {
     let mut bench = Bench::new();
     bench.set_fault(DiskFault::Torn).append("log", 8);
     assert_eq!(bench.left_by(Death::Killed), (log(8), no_losses()));
@@ -224,7 +224,7 @@ fn a_tear_waits_for_a_crash_and_a_kill_is_none() {
 }
 
 #[test]
-fn a_tear_that_found_nothing_says_so_and_is_over() {
+fn torn_fault_without_unsynced_data_warns_and_clears() {
     let mut bench = Bench::new();
     bench.set_fault(DiskFault::Torn).append("log", 8).sync("log");
     let unused = bench.die(Death::Crashed).unused_fault;
@@ -236,7 +236,7 @@ fn a_tear_that_found_nothing_says_so_and_is_over() {
 }
 
 #[test]
-fn a_torn_end_may_be_cut_off_by_a_node_that_then_ends_by_itself() {
+fn node_may_truncate_torn_tail_before_exiting() {
     let mut bench = Bench::new();
     bench.set_fault(DiskFault::Torn).append("log", 10).sync("log").append("log", 8);
     assert_eq!(bench.left_by(Death::Crashed).0, log(14));
@@ -245,7 +245,7 @@ fn a_torn_end_may_be_cut_off_by_a_node_that_then_ends_by_itself() {
 }
 
 #[test]
-fn a_flip_changes_one_bit_of_the_log_and_a_second_one_changes_it_back() {
+fn flip_inverts_one_bit_and_second_flip_restores_it() {
     let mut bench = Bench::new();
     bench.append("log", 3).set_fault(DiskFault::Flip { offset: 1 });
     bench.directory.with(|files| assert_eq!(files["log"], [7, 6, 7]));
@@ -258,7 +258,7 @@ fn a_flip_changes_one_bit_of_the_log_and_a_second_one_changes_it_back() {
 }
 
 #[test]
-fn a_flip_where_a_node_only_says_that_there_is_something_does_nothing() {
+fn flip_beyond_actual_length_has_no_effect() {
     let mut bench = Bench::new();
     bench.disk.apply(&DiskOutput::Append { file: name("log"), length: 5 }).unwrap();
     assert_eq!(
@@ -268,7 +268,7 @@ fn a_flip_where_a_node_only_says_that_there_is_something_does_nothing() {
 }
 
 #[test]
-fn a_wiped_disk_holds_nothing() {
+fn wipe_removes_all_files() {
     let mut bench = Bench::new();
     bench.append("log", 8).sync("log").append("vote", 1);
     bench.die(Death::Killed);
@@ -282,7 +282,7 @@ fn a_wiped_disk_holds_nothing() {
 // Reports that cannot be true.
 
 #[test]
-fn what_a_node_cannot_have_done_is_refused() {
+fn impossible_report_is_rejected() {
     let file = || name("log");
     let mut bench = Bench::new();
     for output in [
@@ -309,7 +309,7 @@ fn what_a_node_cannot_have_done_is_refused() {
 }
 
 #[test]
-fn a_file_that_is_shorter_than_its_node_said_is_found_at_its_death_and_when_it_is_renamed() {
+fn short_file_is_detected_at_death_and_rename() {
     for written in [0, 4] {
         let mut bench = Bench::new();
         bench.write("log", written);
@@ -331,7 +331,7 @@ impl Bench {
 }
 
 #[test]
-fn a_disk_begins_empty() {
+fn new_disk_must_be_empty() {
     let mut bench = Bench::new();
     bench.write("log", 1);
     assert!(NodeDisk::new(NodeFiles::Memory(bench.directory.clone()), None).is_err());
@@ -340,7 +340,7 @@ fn a_disk_begins_empty() {
 // Faults without effect, and faults that make a node exit.
 
 #[test]
-fn each_fault_that_did_nothing_is_told_when_it_is_lifted_or_replaced_and_at_the_end() {
+fn unused_fault_is_reported_when_cleared_or_replaced_and_at_end() {
     let slow = DiskFault::Slow { by: Span::milliseconds(5) };
     let mut bench = Bench::new();
     for (fault, text) in [
@@ -363,7 +363,7 @@ fn each_fault_that_did_nothing_is_told_when_it_is_lifted_or_replaced_and_at_the_
 }
 
 #[test]
-fn a_fault_that_did_something_is_not_told() {
+fn effective_fault_is_not_reported() {
     let mut bench = Bench::new();
     bench.set_fault(DiskFault::Lie).set_fault(DiskFault::Full).append("log", 2).sync("log");
     assert_eq!(bench.exit_cause(NodeState::Running), Some(LINE));
@@ -372,14 +372,14 @@ fn a_fault_that_did_something_is_not_told() {
 }
 
 #[test]
-fn a_sync_of_what_is_synced_already_is_none_that_a_lie_leaves_undone() {
+fn redundant_sync_is_no_effect_of_lie() {
     let mut bench = Bench::new();
     bench.append("log", 2).sync("log").set_fault(DiskFault::Lie).sync("log");
     assert_eq!(bench.unused_after(DiskFault::Heal), ["`lie` did nothing: no sync was left undone"]);
 }
 
 #[test]
-fn a_node_may_end_because_its_disk_is_full_or_at_its_start_because_of_what_is_on_it() {
+fn full_disk_excuses_exit_and_corruption_excuses_failed_start() {
     let mut bench = Bench::new();
     bench.append("log", 2).sync("log").set_fault(DiskFault::Lie);
     assert_eq!((bench.exit_cause(NodeState::Starting), bench.exit_cause(NodeState::Running)), (None, None));
@@ -451,7 +451,7 @@ fn slow(milliseconds: u64) -> DiskFault {
 }
 
 #[test]
-fn on_a_slow_disk_the_sync_takes_its_time_and_what_follows_waits_for_it() {
+fn slow_sync_delays_later_outputs() {
     let mut bench = Bench::new();
     bench.set_fault(slow(50));
     assert_eq!(
@@ -462,7 +462,7 @@ fn on_a_slow_disk_the_sync_takes_its_time_and_what_follows_waits_for_it() {
 }
 
 #[test]
-fn steps_that_overlap_wait_one_after_the_other_and_a_sync_is_of_its_own_length() {
+fn slow_syncs_queue_and_each_covers_its_own_length() {
     let mut bench = Bench::new();
     bench.set_fault(slow(50));
     bench.delay(0, keeping(512, [send("first")]));
@@ -477,7 +477,7 @@ fn steps_that_overlap_wait_one_after_the_other_and_a_sync_is_of_its_own_length()
 }
 
 #[test]
-fn a_disk_that_is_ready_and_one_that_was_healed_hold_nothing_up() {
+fn idle_or_healed_disk_delays_nothing() {
     let mut bench = Bench::new();
     bench.set_fault(slow(50));
     bench.delay(0, keeping(512, []));
@@ -489,7 +489,7 @@ fn a_disk_that_is_ready_and_one_that_was_healed_hold_nothing_up() {
 
 /// A sync that was begun before the disk was healed still takes its time, and later effects do not overtake it.
 #[test]
-fn what_was_begun_before_a_heal_is_waited_for() {
+fn heal_does_not_shorten_pending_sync() {
     let mut bench = Bench::new();
     bench.set_fault(slow(50));
     bench.delay(0, keeping(512, []));
@@ -502,7 +502,7 @@ fn what_was_begun_before_a_heal_is_waited_for() {
 
 /// An answer must not overtake the sync of what it is about, because a crash could still remove that.
 #[test]
-fn no_time_is_no_delay_and_keeps_the_order() {
+fn zero_sync_time_keeps_order() {
     let mut bench = Bench::new();
     bench.set_fault(slow(0));
     assert_eq!(
@@ -512,7 +512,7 @@ fn no_time_is_no_delay_and_keeps_the_order() {
 }
 
 #[test]
-fn neither_a_rename_nor_a_cut_waits() {
+fn rename_and_truncate_do_not_wait() {
     let mut bench = Bench::new();
     bench.set_fault(slow(50)).write("log", 512);
     let others = [
@@ -529,7 +529,7 @@ fn neither_a_rename_nor_a_cut_waits() {
 }
 
 #[test]
-fn a_sync_of_what_was_cut_off_meanwhile_saves_what_is_left() {
+fn pending_sync_of_truncated_file_saves_remainder() {
     let mut bench = Bench::new();
     bench.append("log", 20).truncate("log", 8);
     bench.disk.finish_sync(&name("log"), 20);
@@ -537,7 +537,7 @@ fn a_sync_of_what_was_cut_off_meanwhile_saves_what_is_left() {
 }
 
 #[test]
-fn a_sync_of_a_file_that_is_not_there_is_refused_at_once() {
+fn sync_of_missing_file_is_rejected_at_once() {
     let mut bench = Bench::new();
     bench.set_fault(slow(50));
     let sync = NodeOutput::Disk(DiskOutput::Sync { file: name("none") });
@@ -545,7 +545,7 @@ fn a_sync_of_a_file_that_is_not_there_is_refused_at_once() {
 }
 
 #[test]
-fn death_is_the_end_of_what_a_slow_disk_had_begun() {
+fn death_cancels_pending_syncs() {
     let mut bench = Bench::new();
     bench.set_fault(slow(50));
     bench.delay(0, keeping(512, [send("answer")]));

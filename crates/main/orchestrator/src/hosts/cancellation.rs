@@ -61,6 +61,7 @@ impl Cancellation {
 
     /// Cancels the command, unless it has ended meanwhile.
     pub fn request(&self) {
+        // The exchange fails if there is no command left to cancel.
         let _ = self.0.compare_exchange(ALLOWED, REQUESTED, Ordering::AcqRel, Ordering::Acquire);
     }
 }

@@ -1,11 +1,10 @@
 //! Ends a run early: after SIGINT, SIGTERM or SIGHUP, and at the limit of its wall time.
 //!
-//! A thread waits for the signal (in splitbrain-process), and then ends every node. The main thread may be blocked on a node at that time. It
-//! reads the end of that node's pipe, finds that the run is interrupted, and ends the run as usual.
+//! A separate thread waits for the signal, and then kills every node. The main thread may be blocked on a node at that
+//! time. It reads EOF from that node's pipe, finds that the run is interrupted, and ends the run as usual.
 //!
 //! At the prompt SIGINT may end a single command instead: see [`Cancellation`].
 
-use splitbrain_core::run_directory::remove_tree;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
@@ -13,6 +12,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use nix::unistd::Pid;
+use splitbrain_core::run_directory::remove_tree;
 
 use crate::hosts::cancellation::Cancellation;
 use crate::hosts::waits::{OngoingWait, Waits};
@@ -115,8 +115,10 @@ impl Interruption {
     /// Returns the reason to end the run early, if there is one.
     #[must_use]
     pub fn early_end(&self) -> Option<RunError> {
+        if self.happened() {
+            return Some(RunError::Interrupted);
+        }
         match self.reached_limit.load(Ordering::Acquire) {
-            _ if self.happened() => Some(RunError::Interrupted),
             0 => None,
             seconds => Some(LimitReached::WallTime { seconds, busy: None }.into()),
         }
@@ -183,9 +185,9 @@ impl Interruption {
     pub fn remove_temporary(&self) {
         // The lock is held throughout, so that no other thread exits in the middle of the removal.
         let mut leftovers = self.leftovers();
-        let directory = leftovers.temporary_directory.take();
+        let Some(directory) = leftovers.temporary_directory.take() else { return };
         // An error is ignored: the main thread may be removing the directory at the same time.
-        let _ = directory.as_deref().map(remove_tree);
+        let _ = remove_tree(&directory);
     }
 
     fn leftovers(&self) -> MutexGuard<'_, Leftovers> {
@@ -199,7 +201,7 @@ mod tests {
 
     /// This is what happens at the second signal.
     #[test]
-    fn the_temporary_directory_goes_with_the_run() {
+    fn temporary_directory_is_removed() {
         let directory = tempfile::tempdir().unwrap().keep();
         std::fs::write(directory.join("file"), "").unwrap();
         let interruption = Interruption::default();

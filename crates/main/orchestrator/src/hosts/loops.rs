@@ -10,14 +10,15 @@ use splitbrain_core::wire::loops::{KnownLoop, LoopLocation};
 /// A loop, and how far the run had come when a node found it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LoopDiscovery {
-    pub seed: u64,
-    pub finder: NodeName,
-    pub place: LoopLocation,
+    pub(crate) seed: u64,
+    pub(crate) finder: NodeName,
+    pub(crate) place: LoopLocation,
     /// For each node that had started: its latest incarnation, and the first step of that which was not recorded.
-    pub next_steps: BTreeMap<NodeName, (Incarnation, u64)>,
+    pub(crate) next_steps: BTreeMap<NodeName, (Incarnation, u64)>,
 }
 
 impl LoopDiscovery {
+    /// Returns the loop as one incarnation knows it: only from the discovery on, so that earlier steps repeat exactly.
     fn for_node(&self, node: NodeName, incarnation: Incarnation) -> Option<KnownLoop> {
         let (from_step, is_expected) = match self.next_steps.get(&node) {
             Some(&(latest, _)) if incarnation < latest => return None,
@@ -38,7 +39,7 @@ impl RunLoops {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns what a supervisor is told. The loops of a record do not count in a run with another seed.
+    /// Returns what a supervisor is told. The loops of a saved run do not count in a run with another seed.
     #[must_use]
     pub fn for_node(&self, seed: u64, node: NodeName, incarnation: Incarnation) -> Vec<KnownLoop> {
         let mut loops = Vec::new();

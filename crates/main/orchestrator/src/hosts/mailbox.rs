@@ -20,9 +20,10 @@ pub struct SupervisorMailbox {
     pub readiness: Option<ReadinessProbe>,
     /// The changes of other nodes' ports under `network=localhost`, which the host sends before the next step.
     pub foreign_ports: Vec<PortChange>,
-    pub own_ports: Vec<PortChange>,
-    pub program_end: Option<ProgramEnd>,
-    pub console_status: ConsoleStatus,
+    /// The changes of the node's own ports under `network=localhost`.
+    pub(crate) own_ports: Vec<PortChange>,
+    pub(crate) program_end: Option<ProgramEnd>,
+    pub(crate) console_status: ConsoleStatus,
     /// The directory for the output of commands.
     pub output_directory: PathBuf,
     /// The commands that have not exited, by their numbers.
@@ -65,7 +66,7 @@ impl SupervisorMailbox {
 
     /// Returns the handle of the command with this number. Call this before the supervisor is told to start the
     /// command, which may exit in that same step.
-    pub fn expect_command(&mut self, number: u64) -> NodeCommand {
+    pub(crate) fn expect_command(&mut self, number: u64) -> NodeCommand {
         let exit = self.commands.entry(number).or_default().clone();
         NodeCommand::Supervised(number, self.output_directory.clone(), exit)
     }

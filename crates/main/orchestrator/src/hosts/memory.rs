@@ -13,7 +13,8 @@ use splitbrain_protocols::node::log::MemoryFolder;
 use splitbrain_protocols::node::{self, StepInput, StepOutput, SteppedNode, Storage};
 
 use crate::disk::NodeFiles;
-use crate::hosts::{Host, LineCapture, NodeStart, Spawner};
+use crate::hosts::host::Host;
+use crate::hosts::spawner::{LineCapture, NodeStart, Spawner};
 use crate::node_spec::ServerProgram;
 use crate::protocol_error::{ProtocolError, Quoted};
 use crate::runtime::Runtime;
@@ -35,21 +36,25 @@ impl Spawner for InMemory {
 
     fn spawn(&mut self, node: NodeStart<'_>) -> Result<Box<dyn Host>, SystemError> {
         let NodeStart { name, program, files, lines, .. } = node;
-        let program = match (name.is_server(), program) {
-            (false, program) => Ok(node::client(program.consistency())),
-            (true, ServerProgram::Protocol(protocol)) => Ok(node::server(protocol)),
-            (true, ServerProgram::User(spec)) => Err(SystemError {
-                attempt: format!("run `{}` in memory", spec.words.join(" ")),
-                source: std::io::Error::other("a custom program must run as a separate process; remove --in-process"),
-            }),
-        }?;
-        let storage = match (name.is_server(), files) {
-            (true, NodeFiles::Memory(directory)) => {
-                let place = FileName::log().to_string();
-                let medium = Box::new(directory.file(&place));
-                Some(Storage { medium, place })
+        if !name.is_server() {
+            let client = node::client(program.consistency());
+            return Ok(Box::new(MemoryHost::new(name, client, None, lines)));
+        }
+        let program = match program {
+            ServerProgram::Protocol(protocol) => node::server(protocol),
+            ServerProgram::User(spec) => {
+                let attempt = format!("run `{}` in memory", spec.words.join(" "));
+                let reason = "a custom program must run as a separate process; remove --in-process";
+                return Err(SystemError { attempt, source: std::io::Error::other(reason) });
             }
-            (true, NodeFiles::Folder(_)) | (false, _) => None,
+        };
+        let storage = match files {
+            NodeFiles::Memory(directory) => {
+                let file_name = FileName::log().to_string();
+                let medium = Box::new(directory.file(&file_name));
+                Some(Storage { medium, place: file_name })
+            }
+            NodeFiles::Folder(_) => None,
         };
         Ok(Box::new(MemoryHost::new(name, program, storage, lines)))
     }

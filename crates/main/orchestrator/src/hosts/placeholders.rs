@@ -26,15 +26,14 @@ pub struct Servers<'a> {
 pub fn fill_in_with_network(word: &str, server: NodeName, servers: Servers<'_>, data: &Path) -> String {
     let services = servers.services;
     let mut word = fill_in_as(word, services.id_of(server), services.name_of(server));
-    let peers = services.of(server).map(NamedService::servers);
-    word = fill_in_servers(&word, "servers", Servers { names: peers.as_deref().unwrap_or(servers.names), ..servers });
+    let own_service = services.of(server).map(NamedService::servers);
+    let peers = own_service.as_deref().unwrap_or(servers.names);
+    word = fill_in_servers(&word, "servers", Servers { names: peers, ..servers });
     for service in services.all() {
         word = fill_in_servers(&word, &service.name, Servers { names: &service.servers(), ..servers });
     }
-    fill_in_places(
-        &word,
-        &[("{address}", (servers.address_of)(server).to_string()), ("{data}", data.display().to_string())],
-    )
+    let address = (servers.address_of)(server);
+    fill_in_places(&word, &[("{address}", address.to_string()), ("{data}", data.display().to_string())])
 }
 
 /// Replaces `{LIST:PATTERN}` by the pattern for each server, with commas between them. In the pattern `NAME` stands
@@ -42,17 +41,17 @@ pub fn fill_in_with_network(word: &str, server: NodeName, servers: Servers<'_>, 
 fn fill_in_servers(word: &str, list: &str, servers: Servers<'_>) -> String {
     let Servers { names, services, address_of } = servers;
     let Some((before, rest)) = word.split_once(&format!("{{{list}:")) else { return word.to_owned() };
-    let Some((pattern, behind)) = rest.split_once('}') else { return word.to_owned() };
-    let behind = fill_in_servers(behind, list, servers);
+    let Some((pattern, after)) = rest.split_once('}') else { return word.to_owned() };
+    let after = fill_in_servers(after, list, servers);
     if list != "servers" && !is_service_list(before, pattern) {
-        return format!("{before}{{{list}:{pattern}}}{behind}");
+        return format!("{before}{{{list}:{pattern}}}{after}");
     }
-    let of = |name: NodeName| {
+    let expand = |name: NodeName| {
         let filled = pattern.replace("NAME", &services.name_of(name)).replace("ADDRESS", &address_of(name).to_string());
         filled.replace("ID", &services.id_of(name).to_string())
     };
-    let filled: Vec<_> = names.iter().copied().map(of).collect();
-    format!("{before}{}{behind}", filled.join(","))
+    let filled: Vec<_> = names.iter().copied().map(expand).collect();
+    format!("{before}{}{after}", filled.join(","))
 }
 
 /// Returns whether `{WORD:PATTERN}` after the text `before` lists a service. `${db:-x}` and `{db: 1}` do not.

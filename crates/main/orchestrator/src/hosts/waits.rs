@@ -1,7 +1,7 @@
 //! Tells the user where a run is and what it waits for, when that takes seconds of wall time.
 //!
-//! 1. Nothing is told, and no text is made, before [`Waits::announce`]. No wait changes the run or enters its trace.
-//! 2. Of waits within each other only the innermost is told, and only once.
+//! 1. Nothing is formatted or printed before [`Waits::announce`]. No wait changes the run or enters its trace.
+//! 2. Of nested waits only the innermost is reported, and only once.
 //! 3. Each notice doubles the time before the next one, so that a slow run does not flood the terminal.
 //! 4. Progress is drawn only while an [`OngoingRun`] exists, and is erased before its drop returns.
 
@@ -17,7 +17,7 @@ use splitbrain_core::base::{NodeName, SystemError, Time};
 const FIRST_NOTICE_DELAY: Duration = Duration::from_secs(3);
 /// How long a run lasts before it shows progress.
 const PROGRESS_DELAY: Duration = Duration::from_secs(2);
-/// The interval at which waits are looked at.
+/// The interval at which waits are polled.
 const TICK: Duration = Duration::from_millis(250);
 
 /// The waits of a run. Clones share them.
@@ -65,21 +65,22 @@ pub struct OngoingWait(Option<(Waits, u64)>);
 struct Notices {
     print: fn(&str),
     notice_delay: Duration,
-    /// The waits that were not told, by their numbers: what each waits for, and for how long it has.
+    /// The waits that were not reported, by their numbers: what each waits for, and for how long it has.
     unreported: BTreeMap<u64, (String, Duration)>,
     /// The number of waits that have begun.
     begun: u64,
 }
 
 impl Waits {
-    /// Lets `print` tell long waits from now on. It is called on other threads.
+    /// Lets `print` report long waits from now on. It is called on other threads.
     ///
     /// # Errors
     /// No thread can be started.
     pub fn announce(&self, print: fn(&str)) -> Result<(), SystemError> {
         self.0.notices.get_or_init(|| Mutex::new(Notices::new(print)));
         let shared = Arc::downgrade(&self.0);
-        let watch = move || {
+        // The weak reference lets the thread end with the run.
+        let monitor = move || {
             while let Some(waits) = Weak::upgrade(&shared).map(Self) {
                 sleep(TICK);
                 if let Some(mut notices) = waits.notices() {
@@ -88,13 +89,15 @@ impl Waits {
                 waits.tick_progress();
             }
         };
-        let thread = std::thread::Builder::new().name("waits".to_owned()).spawn(watch);
+        let thread = std::thread::Builder::new().name("waits".to_owned()).spawn(monitor);
         thread.map(drop).map_err(SystemError::while_trying(|| "start the thread that reports long waits".to_owned()))
     }
 
     /// Begins a wait. `awaited` returns the words after "waiting for", with the limit.
     pub fn begin(&self, awaited: impl FnOnce() -> String) -> OngoingWait {
-        OngoingWait(self.notices().map(|mut notices| (self.clone(), notices.begin(awaited()))))
+        let Some(mut notices) = self.notices() else { return OngoingWait(None) };
+        let number = notices.begin(awaited());
+        OngoingWait(Some((self.clone(), number)))
     }
 
     /// Resets the delay before the next notice to that of the first. The prompt does this for each command.
@@ -106,8 +109,12 @@ impl Waits {
 
     /// Reports a wait whose time the caller measures, if it has lasted long enough. Returns whether it was reported.
     pub fn tell_if_long(&self, waited: Duration, awaited: impl FnOnce() -> String) -> bool {
-        let notices = self.notices().filter(|notices| waited >= notices.notice_delay);
-        notices.map(|mut notices| notices.tell(&awaited())).is_some()
+        let Some(mut notices) = self.notices() else { return false };
+        if waited < notices.notice_delay {
+            return false;
+        }
+        notices.report(&awaited());
+        true
     }
 
     fn notices(&self) -> Option<MutexGuard<'_, Notices>> {
@@ -138,20 +145,24 @@ impl Waits {
         }
     }
 
-    pub fn note_rerun(&self, until: Option<Time>) {
+    /// Notes up to which time the run repeats an earlier attempt, if it does.
+    pub(crate) fn note_rerun(&self, until: Option<Time>) {
         if let Some(mut progress) = self.progress() {
             progress.rerun_until = until;
         }
     }
 
+    /// Notes the script line of the current command, or 0 if there is none.
     pub fn note_line(&self, line: usize) {
         self.0.line.store(line, Ordering::Relaxed);
     }
 
+    /// Notes the time of the run.
     pub fn note_time(&self, now: Time) {
         self.0.now_us.store(now.0, Ordering::Relaxed);
     }
 
+    /// Begins a run, whose progress is shown once it has lasted long enough.
     pub fn begin_run(&self) -> OngoingRun {
         if let Some(mut progress) = self.progress() {
             progress.lasted = Some(Duration::ZERO);
@@ -165,10 +176,14 @@ impl Waits {
         *lasted += TICK;
         if *lasted > PROGRESS_DELAY {
             let RunPosition { line, now } = self.position();
-            let place = if line == 0 { "to the end".to_owned() } else { format!("line {line}") };
-            let mut parts = vec![format!("running {place}"), format!("at {now} s")];
-            parts.extend(progress.rerun_until.map(|until| format!("repeating up to a spin loop at {until} s")));
-            parts.extend(progress.computing.map(|node| format!("{node} is computing")));
+            let position = if line == 0 { "to the end".to_owned() } else { format!("line {line}") };
+            let mut parts = vec![format!("running {position}"), format!("at {now} s")];
+            if let Some(until) = progress.rerun_until {
+                parts.push(format!("repeating up to a spin loop at {until} s"));
+            }
+            if let Some(node) = progress.computing {
+                parts.push(format!("{node} is computing"));
+            }
             (progress.draw)(&parts);
         }
     }
@@ -212,14 +227,16 @@ impl Notices {
         for (_, waited) in self.unreported.values_mut() {
             *waited += TICK;
         }
+        let Some(innermost) = self.unreported.last_entry() else { return };
+        let (_, waited) = innermost.get();
         // `>`, and not `>=`: the first tick may come right after the wait began.
-        if let Some(innermost) = self.unreported.last_entry().filter(|wait| wait.get().1 > self.notice_delay) {
+        if *waited > self.notice_delay {
             let (awaited, _) = innermost.remove();
-            self.tell(&awaited);
+            self.report(&awaited);
         }
     }
 
-    fn tell(&mut self, awaited: &str) {
+    fn report(&mut self, awaited: &str) {
         (self.print)(&format!("note: waiting for {awaited}"));
         self.unreported.clear();
         self.notice_delay = self.notice_delay.saturating_mul(2);
@@ -253,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn the_innermost_wait_is_told_once_and_the_next_one_later() {
+    fn innermost_wait_is_reported_once_with_backoff() {
         let mut notices = Notices::new(|line| PRINTED.lock().unwrap().push(line.to_owned()));
         let printed_within = |notices: &mut Notices, seconds: u32| {
             for _ in 0..seconds * 4 {

@@ -43,7 +43,9 @@ impl WallClock {
         if nix::poll::ppoll(pipes, Some(left.into()), None) != Err(nix::Error::ENOSYS) {
             return false;
         }
-        let _ = poll(pipes, u16::try_from(left.as_micros().div_ceil(1_000)).unwrap_or(u16::MAX));
+        // Without `ppoll`, the timeout is in milliseconds. Rounding it down would make the caller spin.
+        let timeout_ms = u16::try_from(left.as_micros().div_ceil(1_000)).unwrap_or(u16::MAX);
+        let _ = poll(pipes, timeout_ms);
         false
     }
 }

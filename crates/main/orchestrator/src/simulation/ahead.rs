@@ -12,7 +12,7 @@
 
 use std::collections::BTreeMap;
 
-use splitbrain_core::base::NodeName;
+use splitbrain_core::base::{NodeName, Time};
 use splitbrain_core::machine::AnyInput;
 use splitbrain_protocols::node::StepInput;
 
@@ -46,30 +46,21 @@ impl SimulatedCluster {
     /// Gives nodes their inputs from `next`, which is executed now, and from the events after it that are due.
     /// Returns the position of the last event whose input a node has.
     pub(super) fn give_ahead(&mut self, next_key: EventKey, next: &QueuedEvent) -> Option<EventKey> {
-        let goes_by_wall_clock = self.wall_clock.is_some();
-        // A `when` command may give nodes other inputs as soon as its watch is triggered.
-        if !(goes_by_wall_clock || self.ahead.is_allowed) || !self.watches.is_empty() || self.is_monitored {
+        if !self.should_look_ahead(next) {
             return None;
         }
-        // A step may take a port that the next step of another node must find taken.
-        if self.ports.is_in_use() {
-            return None;
-        }
-        if self.ahead.events_to_skip > 0 {
-            self.ahead.events_to_skip -= 1;
-            return None;
-        }
-        // The node got this input at an earlier event, and all that is due now was examined then.
-        if !goes_by_wall_clock && self.nodes.get(next.node()).is_some_and(|node| node.inputs_ahead > 0) {
-            return None;
-        }
+        let is_real_time = self.wall_clock.is_some();
+        let limit = if is_real_time { LOOK_AHEAD_IN_REAL_TIME } else { LOOK_AHEAD };
         let mut last = None;
+        // Computed at most once, since that reads all nodes.
         let mut may_hear_of_death = None;
         let mut seen: BTreeMap<NodeName, InputsSeen> = BTreeMap::new();
         let events = std::iter::once((next_key, next)).chain(self.queue.events_until(self.now));
-        for (key, event) in events.take(if goes_by_wall_clock { LOOK_AHEAD_IN_REAL_TIME } else { LOOK_AHEAD }) {
+        for (key, event) in events.take(limit) {
             // Reset below when a node gets an input, so that only events after the last such input are skipped.
-            self.ahead.events_to_skip += usize::from(goes_by_wall_clock && key != next_key);
+            if is_real_time && key != next_key {
+                self.ahead.events_to_skip += 1;
+            }
             let name = event.node();
             let inputs = seen.entry(name).or_default();
             if inputs.is_blocked {
@@ -77,31 +68,18 @@ impl SimulatedCluster {
             }
             // Taken back below if the node has this input or gets it now.
             inputs.is_blocked = true;
-            let is_certain = goes_by_wall_clock
-                || name.is_server()
-                || inputs.given == 0
-                    && !*may_hear_of_death
-                        .get_or_insert_with(|| self.nodes.values().any(SimulatedNode::is_dead_or_may_die));
-            if !is_certain {
-                continue;
+            if !is_real_time && !name.is_server() {
+                // A client's next operation, or the news of its server's death, may have to come first.
+                let any_may_die = || self.nodes.values().any(SimulatedNode::is_dead_or_may_die);
+                if inputs.given > 0 || *may_hear_of_death.get_or_insert_with(any_may_die) {
+                    continue;
+                }
             }
             let Some(input) = self.certain_input(event) else { continue };
             let Some(node) = self.nodes.get_mut(name).filter(|node| node.runs()) else { continue };
-            if inputs.given >= node.inputs_ahead {
-                // If the node crashes in the step of one input, it must not have the next. Programs that run in real
-                // time cannot take inputs early, and do not see the node's clock, which is read below.
-                if inputs.given > 0 && node.pending_crash.is_some() || !node.capabilities().virtual_time {
-                    continue;
-                }
-                // An order for its disk may have to come before the input.
-                if node.disk.program.setup.is_some() {
-                    continue;
-                }
-                let header = node.clock.show(self.now, node.steps + 1 + inputs.given);
-                if !node.stepped().is_some_and(|process| process.give_ahead(header, StepInput::Input(input))) {
-                    continue;
-                }
-                node.inputs_ahead += 1;
+            let has_input_already = inputs.given < node.inputs_ahead;
+            if !has_input_already && !node.try_give_ahead(input, inputs.given, self.now) {
+                continue;
             }
             *inputs = InputsSeen { given: inputs.given + 1, is_blocked: false };
             last = Some(key);
@@ -115,22 +93,72 @@ impl SimulatedCluster {
         last
     }
 
+    /// Returns whether to examine the events from `next` on. Counts `next` if it is one of the events to skip.
+    fn should_look_ahead(&mut self, next: &QueuedEvent) -> bool {
+        let is_real_time = self.wall_clock.is_some();
+        if !is_real_time && !self.ahead.is_allowed {
+            return false;
+        }
+        // A `when` command may give nodes other inputs as soon as its watch is triggered.
+        if !self.watches.is_empty() || self.is_monitored {
+            return false;
+        }
+        // A step may take a port that the next step of another node must find taken.
+        if self.ports.is_in_use() {
+            return false;
+        }
+        if self.ahead.events_to_skip > 0 {
+            self.ahead.events_to_skip -= 1;
+            return false;
+        }
+        // In virtual time, if the node got this input at an earlier event, all that is due now was examined then.
+        is_real_time || self.nodes.get(next.node()).is_none_or(|node| node.inputs_ahead == 0)
+    }
+
     /// Returns the input that an event gives its node, or `None` if that is not certain yet.
     pub(super) fn certain_input<'e>(&self, event: &'e QueuedEvent) -> Option<AnyInput<'e>> {
         match event {
             QueuedEvent::Message(message) => {
                 let payload = &message.payload;
                 let is_held = self.switch.would_hold(message.link(), payload.kind(), message.hold_bypass);
+                if is_held || self.loss_reason(message).is_some() {
+                    return None;
+                }
                 let from = payload.speaker().unwrap_or(message.from);
-                (!is_held && self.loss_reason(message).is_none()).then_some(AnyInput::Message { from, payload })
+                Some(AnyInput::Message { from, payload })
             }
             QueuedEvent::Control(name, incarnation, DeferredControl::Control(control)) => {
-                self.is_incarnation_alive(*name, *incarnation).then_some(AnyInput::Control(control))
+                if self.is_incarnation_alive(*name, *incarnation) { Some(AnyInput::Control(control)) } else { None }
             }
             QueuedEvent::Control(_, _, DeferredControl::DiskSpace(_))
             | QueuedEvent::Disk(..)
             | QueuedEvent::Retransmission(..)
             | QueuedEvent::Timer(_) => None,
         }
+    }
+}
+
+impl SimulatedNode {
+    /// Queues an input early, after the `given` ones that the node has already. Returns whether that was possible.
+    fn try_give_ahead(&mut self, input: AnyInput<'_>, given: u64, now: Time) -> bool {
+        // If the node crashes in the step of one input, it must not have the next.
+        if given > 0 && self.pending_crash.is_some() {
+            return false;
+        }
+        // Programs in real time cannot take inputs early, and must not count as having seen the clock.
+        if !self.capabilities().virtual_time {
+            return false;
+        }
+        // A control message for its disk may have to come before the input.
+        if self.disk.program.setup.is_some() {
+            return false;
+        }
+        let header = self.clock.show(now, self.steps + 1 + given);
+        let Some(process) = self.stepped() else { return false };
+        let is_queued = process.give_ahead(header, StepInput::Input(input));
+        if is_queued {
+            self.inputs_ahead += 1;
+        }
+        is_queued
     }
 }

@@ -13,6 +13,7 @@ pub struct Assertions {
     by_id: BTreeMap<String, KnownAssertion>,
     /// For each `sometimes` or `reachable` assertion that has held, the node at which it did first, in that order.
     pub first_reached_at: Vec<NodeName>,
+    /// The failed assertions that the script has yet to report.
     pub unreported_failures: Vec<CommandFailure>,
     outputs: BTreeMap<(NodeName, Incarnation), AssertionOutput>,
 }
@@ -30,6 +31,7 @@ pub struct KnownAssertion {
 }
 
 impl Assertions {
+    /// Records that a program has declared or evaluated an assertion.
     pub(super) fn note(&mut self, node: NodeName, at: Time, report: AssertionReport) {
         let AssertionReport { id, message, kind, result, place, details } = report;
         let new = || KnownAssertion { message: message.clone(), kind, has_held: false, has_failed: false };
@@ -38,9 +40,15 @@ impl Assertions {
             self.first_reached_at.push(node);
         }
         known.has_held |= result == AssertionResult::Held;
-        if result == AssertionResult::Failed && !std::mem::replace(&mut known.has_failed, true) {
-            let lines = [place.map(|it| format!("\n  at {it}")), details.map(|it| format!("\n  details: {it}"))];
-            let evidence = lines.into_iter().flatten().collect();
+        if result == AssertionResult::Failed && !known.has_failed {
+            known.has_failed = true;
+            let mut evidence = String::new();
+            if let Some(location) = place {
+                evidence += &format!("\n  at {location}");
+            }
+            if let Some(details) = details {
+                evidence += &format!("\n  details: {details}");
+            }
             self.unreported_failures.push(CommandFailure::AssertionFailed(node, kind.name(), message, at, evidence));
         }
     }
@@ -60,11 +68,11 @@ impl Assertions {
         if node_with(AssertionOutput::Complete).is_some() {
             return None;
         }
-        // A correct program that writes only violations looks the same.
+        let node = node_with(AssertionOutput::Empty)?;
+        // This is only a warning, because a correct program that writes only violations looks the same.
         let message = format!(
-            "{} opened the file of assertions, but wrote nothing, so violations may have stayed in a buffer; flush \
-             each line, and declare an assertion at startup",
-            node_with(AssertionOutput::Empty)?
+            "{node} opened the file of assertions, but wrote nothing, so violations may have stayed in a buffer; flush \
+             each line, and declare an assertion at startup"
         );
         Some(Gap::warning(GapKind::UnreadableAssertion, message))
     }

@@ -13,6 +13,7 @@ pub struct Attempts {
     pub(super) reruns: usize,
     /// Where the observers have stopped, while the trace is muted.
     pub(super) goal: Option<AbandonedStep>,
+    /// Whether this attempt has found a spin loop, so that the run must start again.
     pub is_abandoned: bool,
     /// Whether the user has had time to edit files between commands.
     pub is_interactive: bool,
@@ -22,6 +23,7 @@ pub struct Attempts {
     pub obstacle: Option<String>,
 }
 
+/// The step in which an attempt was abandoned. The next attempt must reach it with the same trace.
 #[derive(Clone, Copy)]
 pub(super) struct AbandonedStep {
     pub(super) node: NodeName,
@@ -32,6 +34,7 @@ pub(super) struct AbandonedStep {
 }
 
 impl AbandonedStep {
+    /// Returns the error for an attempt that has not repeated the run up to this step.
     pub fn divergence(&self) -> RunError {
         let attempt = format!("repeat the run up to the spin loop of {} at {} s", self.node, self.at);
         let why = "the nodes behaved differently the second time; make the loop block or sleep, or see `Two runs of a \

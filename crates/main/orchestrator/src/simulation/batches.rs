@@ -3,7 +3,7 @@
 //! Unlike in `ahead.rs`, no step overtakes that of another node, because nodes may share files. The master still
 //! executes the steps one by one, and must not notice between two of them that the program is further:
 //! - The supervisor declines the rest of a batch after a step that has an event or has written to the log.
-//! - There is no batch if the master may read the log, give an order, or end the node or the run between the steps.
+//! - There is no batch if the master may read the log, send a control message, or end the node or the run in between.
 //!
 //! Deliberately missing: timers and later instants. Few steps would gain, because another node's step is usually next.
 
@@ -20,15 +20,18 @@ const MAX_OFFERS: u64 = 16;
 impl SimulatedCluster {
     /// Offers the messages that follow `next`, which is executed now. The caller has nothing to do before `until`.
     pub(super) fn offer_batch(&mut self, next: &QueuedEvent, until: Time) {
-        let (name, now) = (next.node(), self.now);
+        let name = next.node();
+        let now = self.now;
         let is_message = |event: &QueuedEvent| matches!(event, QueuedEvent::Message(message) if message.to == name);
         let is_followed = self.queue.events_until(now).next().is_some_and(|(_, event)| is_message(event));
-        if !(is_followed
-            && is_message(next)
-            && now < until
-            && self.may_batch(name)
-            && self.certain_input(next).is_some())
-        {
+        if !is_followed || !is_message(next) {
+            return;
+        }
+        // At `until`, the script may act between any two events.
+        if now >= until {
+            return;
+        }
+        if !self.may_batch(name) || self.certain_input(next).is_none() {
             return;
         }
         for (index, (_, event)) in (1..=MAX_OFFERS).zip(self.queue.events_until(now)) {
@@ -38,12 +41,14 @@ impl SimulatedCluster {
             let Some(input) = self.certain_input(event) else { break };
             let node = self.nodes.get_mut(name).expect("it runs");
             let header = node.clock.show(now, node.steps + 1 + index);
-            if !node.stepped().is_some_and(|process| process.offer(header, StepInput::Input(input))) {
+            let Some(process) = node.stepped() else { break };
+            if !process.offer(header, StepInput::Input(input)) {
                 break;
             }
         }
     }
 
+    /// Returns whether nothing can observe or stop the node between the steps of a full batch.
     fn may_batch(&mut self, name: NodeName) -> bool {
         let is_undisturbed = self.watches.is_empty() && !self.ports.is_in_use();
         let is_within_limits = self.steps.all + MAX_OFFERS < limits::EVENTS_IN_A_RUN

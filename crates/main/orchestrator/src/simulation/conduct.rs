@@ -1,7 +1,7 @@
 //! Watches user programs for common errors that no check would name: exceptions in threads, answers that
 //! match no request, output that is never flushed, wrong senders, spin loops, and storms of messages.
 //!
-//! Only a wrong sender ends the run. All else is a hint: no event, and so in no trace or hash unless a finding quotes it.
+//! Only a wrong sender ends the run. All else is a hint: no event, and so in no trace or hash unless a failure quotes it.
 //!
 //! Deliberately missing: answers between servers. The master does not know which of their messages are requests.
 
@@ -35,9 +35,10 @@ const STORM_WINDOW: Span = Span::seconds(1);
 pub struct Conduct {
     programs: BTreeMap<NodeName, ProgramConduct>,
     /// The logs of these servers, and of all programs on terminals.
-    pub logs: BTreeMap<NodeName, PathBuf>,
+    pub(crate) logs: BTreeMap<NodeName, PathBuf>,
     /// What the last crash has taken from each program on a terminal, if anything.
     pub crash_losses: BTreeMap<NodeName, String>,
+    /// The reports of sanitizers, such as AddressSanitizer.
     pub sanitizers: Sanitizers,
     callers: BTreeMap<NodeName, CallerRequests>,
     /// The first answer that matched no request, while a request stayed unanswered.
@@ -99,7 +100,7 @@ struct CallerRequests {
     suspect: Option<UnmatchedAnswer>,
 }
 
-/// What the cluster tells.
+/// Recording what nodes do.
 impl Conduct {
     pub(super) fn note_spin_loop(&mut self, node: NodeName, found: SpinLoop) {
         if self.spin_loops.len() < MAX_SPIN_LOOPS {
@@ -126,16 +127,20 @@ impl Conduct {
 
     pub(super) fn note_received(&mut self, from: NodeName, to: NodeName, kind: &str) {
         let Some(program) = self.programs.get_mut(&to) else { return };
-        self.window_requests += u64::from(from.kind == NodeKind::Client);
+        if from.kind == NodeKind::Client {
+            self.window_requests += 1;
+        }
         let types = program.received.entry(from).or_default();
         if types.len() < MAX_TYPES && !types.contains(kind) {
             types.insert(kind.to_owned());
         }
     }
 
+    /// Counts a message in the current window, and records the first storm.
     pub(super) fn note_sent(&mut self, now: Time, from: NodeName, to: NodeName, kind: &str) {
         if now >= self.window_start + STORM_WINDOW {
-            (self.window_start, self.window_requests) = (now, 0);
+            self.window_start = now;
+            self.window_requests = 0;
             for program in self.programs.values_mut() {
                 program.sent_in_window.clear();
             }
@@ -152,7 +157,8 @@ impl Conduct {
         let Some(count) = counts.get_mut(kind) else { return };
         *count += 1;
         if *count >= STORM_MESSAGES.max(self.window_requests * STORM_PER_REQUEST) {
-            let (kind, start) = (kind.to_owned(), self.window_start);
+            let kind = kind.to_owned();
+            let start = self.window_start;
             self.storm = Some(MessageStorm { sender: from, kind, count: *count, start, end: now });
         }
     }
@@ -162,9 +168,10 @@ impl Conduct {
     pub(super) fn wrong_source(&self, from: NodeName, to: NodeName, payload: &Payload) -> Option<NodeName> {
         let source = payload.speaker()?;
         let types = self.programs.get(&from)?.received.get(&source);
+        // A full set may have missed the type, so the sender gets the benefit of the doubt.
         let is_passed_on = types.is_some_and(|types| types.len() == MAX_TYPES || types.contains(payload.kind()));
         let is_for_client = source.kind == NodeKind::Client && to != from;
-        (!is_passed_on && !is_for_client).then_some(source)
+        if is_passed_on || is_for_client { None } else { Some(source) }
     }
 
     pub(super) fn note_request(&mut self, caller: NodeName, server: NodeName, body: &Json) {
@@ -173,18 +180,27 @@ impl Conduct {
         }
         let Some(id) = body["msg_id"].as_u64() else { return };
         let requests = self.callers.entry(caller).or_default();
-        self.unmatched_answer = self.unmatched_answer.take().or(requests.suspect.take());
+        // The caller has given up on its last request, which confirms the suspicion.
+        let suspect = requests.suspect.take();
+        if self.unmatched_answer.is_none() {
+            self.unmatched_answer = suspect;
+        }
         requests.unanswered.insert(id, body["type"].as_str().unwrap_or_default().to_owned());
         requests.last_id = id;
     }
 
+    /// Matches a response with its request. One that matches none is suspect while the last request is unanswered.
     pub(super) fn note_answer(&mut self, server: NodeName, caller: NodeName, body: &Json) {
         let Some(CallerRequests { unanswered, last_id, suspect }) = self.callers.get_mut(&caller) else { return };
-        let answered = body["in_reply_to"].as_u64().filter(|id| unanswered.remove(id).is_some());
-        if answered == Some(*last_id) {
-            *suspect = None;
+        if let Some(id) = body["in_reply_to"].as_u64()
+            && unanswered.remove(&id).is_some()
+        {
+            if id == *last_id {
+                *suspect = None;
+            }
+            return;
         }
-        if answered.is_some() || suspect.is_some() {
+        if suspect.is_some() {
             return;
         }
         let Some(request) = unanswered.get(last_id) else { return };
@@ -211,7 +227,10 @@ impl Conduct {
 
     /// Returns the first exception in the log of each server that has one. This is slow, because it reads the logs.
     pub fn exceptions(&self) -> impl Iterator<Item = (NodeName, Quoted)> {
-        self.logs.iter().filter_map(|(node, log)| Some((*node, Quoted::whole(&exception_in_file(log)?))))
+        self.logs.iter().filter_map(|(node, log)| {
+            let exception = exception_in_file(log)?;
+            Some((*node, Quoted::whole(&exception)))
+        })
     }
 
     /// Returns the servers that have sent no message, each with whether a client has asked it anything.

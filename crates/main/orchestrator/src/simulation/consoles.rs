@@ -28,14 +28,14 @@ impl SimulatedCluster {
     /// Returns whether the last program of a node had a terminal.
     #[must_use]
     pub fn has_terminal(&self, name: NodeName) -> bool {
-        let console = self.nodes.get(name).and_then(|node| node.console.as_ref());
+        let console = self.console_of(name);
         console.is_some_and(|console| console.kind == ConsoleKind::Terminal)
     }
 
     /// Returns whether a running program has not come back for the line after the last typed one.
     #[must_use]
     pub fn is_handling_line(&self, name: NodeName) -> bool {
-        let console = self.nodes.get(name).and_then(|node| node.console.as_ref());
+        let console = self.console_of(name);
         self.runs_program(name) && console.is_some_and(|console| console.status.is_handling_line)
     }
 
@@ -71,52 +71,71 @@ impl SimulatedCluster {
         if !self.has_terminal(name) {
             self.read_console(name)?;
         }
-        Ok(self.nodes.get_mut(name).and_then(|node| node.console.as_mut()).map(|console| &mut console.output))
+        Ok(self.console_mut(name).map(|console| &mut console.output))
     }
 
     /// Ends the waits for responses that are complete, and returns what is left.
     pub fn console_wait(&mut self) -> ConsoleWait {
-        let (now, mut wait) = (self.now, None);
+        let now = self.now;
+        let mut earliest_end = None;
         for name in self.awaited_consoles.clone() {
             let node = self.node(name);
             let can_respond = node.runs() && node.runs_program();
             let end = node.console.as_ref().and_then(NodeConsole::end_of_wait);
-            if can_respond && let Some(end) = end.filter(|end| *end > now) {
-                wait = Some(wait.map_or(end, |other| end.min(other)));
+            if can_respond
+                && let Some(end) = end
+                && end > now
+            {
+                if earliest_end.is_none_or(|earliest| end < earliest) {
+                    earliest_end = Some(end);
+                }
                 continue;
             }
-            let is_unread = node.console.as_mut().is_some_and(|console| {
+            let mut is_unread = false;
+            if let Some(console) = &mut node.console {
                 console.awaited = None;
-                can_respond && console.status.has_unread_input
-            });
+                is_unread = can_respond && console.status.has_unread_input;
+            }
             self.awaited_consoles.remove(&name);
             if is_unread {
                 return ConsoleWait::Unread(name);
             }
         }
-        wait.map_or(ConsoleWait::Over, ConsoleWait::Until)
+        match earliest_end {
+            Some(end) => ConsoleWait::Until(end),
+            None => ConsoleWait::Over,
+        }
     }
 
     /// Gives a node the console of the program that it has just spawned, if that has one.
     pub(super) fn open_console(&mut self, name: NodeName) {
-        let now = self.now;
-        let spec = self.spec_of(name).filter(|spec| !spec.words_of(name.kind).is_empty());
-        let kind = spec.map(|spec| spec.options.console);
-        let node = self.node(name);
-        let start = node.probe().map(|probe| probe.log_start);
-        let log = node.process().map(|process| process.log().to_owned()).zip(start);
-        node.console = kind.zip(log).map(|(kind, (path, offset))| NodeConsole::new(kind, path, offset, now));
+        let console = self.new_console(name);
+        self.node(name).console = console;
         if self.has_terminal(name) {
             self.awaited_consoles.insert(name);
         }
     }
 
-    /// Takes note of what a step has done at the node's console.
+    /// Returns `None` unless the node runs a program with a network.
+    fn new_console(&mut self, name: NodeName) -> Option<NodeConsole> {
+        let spec = self.spec_of(name)?;
+        if spec.words_of(name.kind).is_empty() {
+            return None;
+        }
+        let kind = spec.options.console;
+        let node = self.node(name);
+        let log_start = node.probe()?.log_start;
+        let log = node.process()?.log().to_owned();
+        Some(NodeConsole::new(kind, log, log_start, self.now))
+    }
+
+    /// Records what a step has done at the node's console.
     pub(super) fn follow_console(&mut self, name: NodeName) -> Result<(), RunError> {
         let now = self.now;
         let node = self.node(name);
-        let status = node.supervisor().map(|supervisor| supervisor.console_status);
-        let Some((console, status)) = node.console.as_mut().zip(status) else { return Ok(()) };
+        let Some(supervisor) = node.supervisor() else { return Ok(()) };
+        let status = supervisor.console_status;
+        let Some(console) = &mut node.console else { return Ok(()) };
         console.set_status(status, now);
         if console.kind == ConsoleKind::Terminal || console.awaited.is_some() {
             self.read_console(name)?;
@@ -127,17 +146,26 @@ impl SimulatedCluster {
     /// Returns whether a node is responding to a typed line.
     pub(super) fn responds_to_line(&mut self, name: NodeName) -> bool {
         let now = self.now;
-        self.node(name).console.as_ref().is_some_and(|console| {
-            console.awaited.is_some_and(|awaited| awaited.cause == ResponseCause::TypedLine)
-                && console.end_of_wait().is_some_and(|end| now <= end)
-        })
+        let Some(console) = &self.node(name).console else { return false };
+        let is_for_line = console.awaited.is_some_and(|awaited| awaited.cause == ResponseCause::TypedLine);
+        is_for_line && console.end_of_wait().is_some_and(|end| now <= end)
     }
 
+    pub(super) fn console_of(&self, name: NodeName) -> Option<&NodeConsole> {
+        self.nodes.get(name)?.console.as_ref()
+    }
+
+    fn console_mut(&mut self, name: NodeName) -> Option<&mut NodeConsole> {
+        self.nodes.get_mut(name)?.console.as_mut()
+    }
+
+    /// Reads a node's new output, and records the lines of a terminal in the trace.
     fn read_console(&mut self, name: NodeName) -> Result<(), RunError> {
         let now = self.now;
-        let Some(console) = self.nodes.get_mut(name).and_then(|node| node.console.as_mut()) else { return Ok(()) };
+        let Some(console) = self.console_mut(name) else { return Ok(()) };
         let lines = console.read(now)?;
-        if std::mem::take(&mut console.has_skipped_output) && console.kind == ConsoleKind::Terminal {
+        let has_skipped_output = std::mem::take(&mut console.has_skipped_output);
+        if has_skipped_output && console.kind == ConsoleKind::Terminal {
             let message = self.services.render(format_args!(
                 "{name} printed more than 16 MiB at once, and the transcript has only the end; print less"
             ));

@@ -43,10 +43,13 @@ impl SimulatedCluster {
     /// Gives a node a step if its date has jumped since the last one. A paused node gets it when it is resumed.
     pub(super) fn announce_date_jump(&mut self, name: NodeName) {
         let node = self.node(name);
-        match (node.clock.has_unseen_date_jump(), node.runs()) {
-            (true, true) => self.set_timer(name, Cow::Borrowed(JUMP_TIMER), Span(0)),
-            (true, false) => self.note_pause_effect(name),
-            (false, _) => {}
+        if !node.clock.has_unseen_date_jump() {
+            return;
+        }
+        if node.runs() {
+            self.set_timer(name, Cow::Borrowed(JUMP_TIMER), Span(0));
+        } else {
+            self.note_pause_effect(name);
         }
     }
 }

@@ -26,13 +26,15 @@ impl SimulatedCluster {
     ) -> Result<Vec<UnusedFault>, RunError> {
         self.spawner.save_user_files(name);
         if matches!(fault, DiskFault::Wipe) {
+            // A later crash must not restore wiped files from the supervisor's undo log.
             self.node(name).disk.program.has_saved_log = false;
             self.report_file_change(name, &DiskOrder::Forget)?;
         }
         let node = self.node(name);
         let room_before = node.disk.room();
         let unused = node.disk.set_fault(fault, line)?.into_iter().map(|unused| unused.of(name)).collect();
-        let (room, is_alive) = (node.disk.room(), node.is_alive());
+        let room = node.disk.room();
+        let is_alive = node.is_alive();
         self.report_detached_file(name);
         self.record(Event::Node(name, NodeEvent::DiskFault { fault, file: None }))?;
         // The master does not intercept writes, so it tells the node when its disk becomes full or has space again.
@@ -64,17 +66,18 @@ impl SimulatedCluster {
             },
             _ => return self.set_disk_fault(name, fault, line),
         };
-        self.record(Event::Node(
-            name,
-            NodeEvent::DiskFault { fault, file: Some(file.as_ref().unwrap_or(&pattern.0)) },
-        ))?;
+        let file_or_pattern = file.as_ref().unwrap_or(&pattern.0);
+        self.record(Event::Node(name, NodeEvent::DiskFault { fault, file: Some(file_or_pattern) }))?;
         self.report_detached_file(name);
-        if let (DiskFault::Flip { offset }, Some(file)) = (fault, file) {
+        if let DiskFault::Flip { offset } = fault
+            && let Some(file) = file
+        {
             self.report_file_change(name, &DiskOrder::Flipped { file, offset })?;
         }
         Ok(unused.into_iter().map(|unused| unused.of(name)).collect())
     }
 
+    /// Warns if the last `flip` had to replace a file with a copy.
     fn report_detached_file(&mut self, name: NodeName) {
         let Some(file) = self.node(name).disk.detached_file.take() else { return };
         let message = self.services.render(format_args!(
@@ -90,7 +93,7 @@ impl SimulatedCluster {
         self.nodes.get(name).is_some_and(|node| node.disk.has_fault())
     }
 
-    /// Returns whether a crash of this node is ordered for later, or its clock is wrong.
+    /// Returns whether a crash of this node is scheduled, or its clock is wrong.
     #[must_use]
     pub fn has_pending_fault(&self, name: NodeName) -> bool {
         self.has_pending_crash(name) || self.nodes.get(name).is_some_and(|node| !node.clock.is_true())
@@ -108,21 +111,21 @@ impl SimulatedCluster {
         self.nodes.get(name).map(|node| node.clock.error())
     }
 
-    /// Returns whether a crash of this node is ordered for later.
+    /// Returns whether a crash of this node is scheduled.
     #[must_use]
     pub fn has_pending_crash(&self, name: NodeName) -> bool {
-        self.nodes.get(name).and_then(|node| node.pending_crash.as_ref()).is_some_and(|crash| !crash.is_called_off)
+        self.nodes.get(name).and_then(|node| node.pending_crash.as_ref()).is_some_and(|crash| !crash.is_cancelled)
     }
 
-    /// Removes the order for a later crash of this node. Returns whether there was one.
+    /// Removes the scheduled crash of this node. Returns whether there was one.
     pub fn cancel_crash(&mut self, name: NodeName) -> bool {
-        self.node(name).pending_crash.take_if(|crash| !crash.is_called_off).is_some()
+        self.node(name).pending_crash.take_if(|crash| !crash.is_cancelled).is_some()
     }
 
-    /// Cancels all crashes that are ordered and have not happened yet.
+    /// Cancels all crashes that are scheduled and have not happened yet.
     pub fn call_off_crashes(&mut self) {
         for crash in self.nodes.values_mut().filter_map(|node| node.pending_crash.as_mut()) {
-            crash.is_called_off = true;
+            crash.is_cancelled = true;
         }
     }
 

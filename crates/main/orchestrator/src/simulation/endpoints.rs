@@ -1,4 +1,4 @@
-//! The nodes that the master is itself: callers and services. Callers are clients that send the requests of workloads
+//! The nodes that the master emulates: callers and services. Callers are clients that send the requests of workloads
 //! and of the command `call`. Services are those of Maelstrom, such as `lin-kv`.
 //!
 //! Their messages use the same links as all others. These nodes take no steps, have no disk, and never die. A service
@@ -16,7 +16,7 @@ use crate::protocol_error::{LineProblem, Quoted};
 use crate::run_error::RunError;
 use crate::simulation::state::SimulatedCluster;
 
-/// The state of the nodes that the master is itself.
+/// The state of the nodes that the master emulates.
 #[derive(Default)]
 pub struct Endpoints {
     callers: BTreeSet<NodeName>,
@@ -30,9 +30,9 @@ pub struct Endpoints {
 }
 
 impl Endpoints {
-    /// Returns whether the master is this node itself.
+    /// Returns whether the master emulates this node.
     pub fn contains(&self, name: NodeName) -> bool {
-        name.service().is_some() || !name.is_server() && self.callers.contains(&name)
+        name.service().is_some() || (!name.is_server() && self.callers.contains(&name))
     }
 }
 
@@ -93,7 +93,7 @@ impl SimulatedCluster {
         self.endpoints.services.keys().copied().collect()
     }
 
-    /// Delivers a message to a node that the master is itself. A caller keeps it in its inbox, and a service answers
+    /// Delivers a message to a node that the master emulates. A caller keeps it in its inbox, and a service answers
     /// it.
     pub(super) fn arrive_at_endpoint(&mut self, message: MessageName<'_>, payload: &Payload) -> Result<(), RunError> {
         let MessageName { from, to, .. } = message;
@@ -111,11 +111,9 @@ impl SimulatedCluster {
         let seed = self.seed;
         let service = self.endpoints.services.entry(to).or_insert_with(|| Service::named(to, seed));
         let mut answer = service.answer(from, &body);
-        match body.get("msg_id") {
-            Some(id) => answer["in_reply_to"] = id.clone(),
-            // A message without an id is no request, so nobody waits for the answer.
-            None => return Ok(()),
-        }
+        // A message without an id is no request, so nobody waits for the answer.
+        let Some(id) = body.get("msg_id") else { return Ok(()) };
+        answer["in_reply_to"] = id.clone();
         self.call(to, from, &answer, None)
     }
 

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::queue::MessageDue;
 use splitbrain_proxy::LinkEnds;
+
+use crate::queue::MessageDue;
 
 /// The held messages of each link, in the order in which they are sent on: those that had arrived come first.
 #[derive(Debug, Default)]
@@ -21,8 +22,8 @@ impl HeldMessages {
     /// Adds a message after all others of its link that were held at the same end.
     pub fn add(&mut self, message: MessageDue, has_arrived: bool) {
         let held = self.0.entry(message.link()).or_default();
-        let place = if has_arrived { held.partition_point(|other| other.has_arrived) } else { held.len() };
-        held.insert(place, HeldMessage { message, has_arrived });
+        let index = if has_arrived { held.partition_point(|other| other.has_arrived) } else { held.len() };
+        held.insert(index, HeldMessage { message, has_arrived });
     }
 
     /// Takes the messages of a link that are `wanted`.

@@ -64,23 +64,23 @@ impl SimulatedCluster {
         &mut self,
         name: NodeName,
         part: Part,
-        piece_of: fn(InspectOk) -> Option<Vec<T>>,
+        entries_of: fn(InspectOk) -> Option<Vec<T>>,
     ) -> Result<Option<Vec<T>>, RunError> {
         // The host is taken out of the node, because `read_part` needs the cluster as well, for the number of the
         // question.
         let mut host = self.node(name).host.take().expect("only nodes that are alive are asked");
-        let read = self.read_part(&mut *host, part, piece_of);
+        let read = self.read_part(&mut *host, part, entries_of);
         self.node(name).host = Some(host);
         read.map_err(|error| self.node_failure(name, error))
     }
 
-    /// Reads a part of a node's state piece by piece, because a large part does not fit into one line. Returns `None`
+    /// Reads a part of a node's state page by page, because a large part does not fit into one line. Returns `None`
     /// if the node does not show that part.
     pub(super) fn read_part<T>(
         &mut self,
         host: &mut dyn Host,
         part: Part,
-        piece_of: fn(InspectOk) -> Option<Vec<T>>,
+        entries_of: fn(InspectOk) -> Option<Vec<T>>,
     ) -> Result<Option<Vec<T>>, ProtocolError> {
         let mut all = Vec::new();
         loop {
@@ -88,12 +88,12 @@ impl SimulatedCluster {
             let question = Inspect { msg_id: self.numbers.question, part, skip: all.len() as u64 };
             let Some(answer) = host.inspect(&question)? else { return Ok(None) };
             let more = answer.more;
-            let piece = piece_of(answer).ok_or(ProtocolError::MissingPart { part })?;
+            let page = entries_of(answer).ok_or(ProtocolError::MissingPart { part })?;
             // A node that always announces more without sending anything would be asked in an endless loop.
-            let shows_nothing = more && piece.is_empty();
-            all.extend(piece);
-            if shows_nothing || all.len() > limits::INSPECTED_ENTRIES {
-                return Err(ProtocolError::EndlessState { part, is_empty: shows_nothing });
+            let is_stuck = more && page.is_empty();
+            all.extend(page);
+            if is_stuck || all.len() > limits::INSPECTED_ENTRIES {
+                return Err(ProtocolError::EndlessState { part, is_empty: is_stuck });
             }
             if !more {
                 return Ok(Some(all));

@@ -18,7 +18,7 @@ impl SimulatedCluster {
         if !self.trace.wants(Interest::Leader) {
             return;
         }
-        let leader = self.able_leader();
+        let leader = self.leader_with_majority();
         if leader != self.measured_leader {
             self.measured_leader = leader;
             self.trace.measure(self.now, Measure::Leads { leader });
@@ -26,19 +26,21 @@ impl SimulatedCluster {
     }
 
     /// Returns the leader that is connected to a majority. Of several, the one with the greatest term leads.
-    fn able_leader(&self) -> Option<Leader> {
+    fn leader_with_majority(&self) -> Option<Leader> {
         let leaders = self.nodes.iter().filter(|&(server, node)| {
             node.status.role == Some(ServerRole::Leader) && node.runs() && self.reaches_majority(server)
         });
-        leaders.map(|(server, node)| (node.status.term, server)).max().map(|(term, server)| Leader { server, term })
+        let (term, server) = leaders.map(|(server, node)| (node.status.term, server)).max()?;
+        Some(Leader { server, term })
     }
 
     /// Returns whether this server and the running voters that it is connected to are a majority of all members.
     fn reaches_majority(&self, server: NodeName) -> bool {
         let reaches = |member: &&NodeName| {
-            **member == server || self.is_running_voter(**member) && self.switch.is_open(server, **member)
+            **member == server || (self.is_running_voter(**member) && self.switch.is_open(server, **member))
         };
-        self.members.iter().filter(reaches).count() * 2 > self.members.len()
+        let reached = self.members.iter().filter(reaches).count();
+        reached * 2 > self.members.len()
     }
 
     /// Returns whether this member runs, and counts for a majority. Learners do not.

@@ -1,28 +1,19 @@
-//! Starts nodes, and ends them: by a command, by a fault, or at the end of the run.
+//! Starts and restarts nodes, and says what they run and whether they are ready. `deaths.rs` ends them.
 
-use splitbrain_core::base::{Incarnation, NodeName, SystemError, Time};
-use splitbrain_core::fault::{CrashPoint, UnusedFault};
+use splitbrain_core::base::{Incarnation, NodeName, SystemError};
 use splitbrain_core::gap::{Gap, GapKind};
-use splitbrain_core::machine::{AnyInput, Payload};
-use splitbrain_core::trace::{Death, Event, Interest, LossReason, Measure, NodeEvent};
+use splitbrain_core::trace::{Death, Event, Interest, Measure, NodeEvent};
 use splitbrain_core::wire::control::{Init, LOCKSTEP, ProtocolOptions, Timeouts};
-use splitbrain_core::wire::supervisor::SupervisorOrder;
-use splitbrain_core::wording::NoEffect;
 use splitbrain_protocols::Consistency;
 use splitbrain_protocols::node::StepInput;
-use splitbrain_protocols::replicated::ReportedStatus;
 
 use crate::clock::NodeClock;
-use crate::crash::PendingCrash;
-use crate::disk::{DiskAfterCrash, DiskError, NodeDisk, NodeState};
-use crate::hosts::{
-    Beginning, CommandResult, ErrorStream, LineCapture, NodeCommand, NodeStart, ReadinessProbe, Startup,
-};
+use crate::disk::NodeDisk;
+use crate::hosts::{Beginning, LineCapture, NodeStart, ReadinessProbe, Startup};
 use crate::node_spec::{NodeSpec, ServerProgram};
-use crate::protocol_error::ProtocolError;
 use crate::run_error::RunError;
 use crate::runtime::{Capabilities, Runtime};
-use crate::simulation::node::{DiskExit, NodeExit, SimulatedNode, unused_pause};
+use crate::simulation::node::SimulatedNode;
 use crate::simulation::state::SimulatedCluster;
 use crate::simulation::wall_clock_run::WallClockRun;
 
@@ -78,8 +69,10 @@ impl SimulatedCluster {
     #[must_use]
     pub fn log_since_start(&mut self, name: NodeName) -> Vec<String> {
         let node = self.node(name);
-        let start = node.probe().map(|probe| probe.log_start);
-        node.process().zip(start).map(|(process, start)| process.last_log_lines(start)).unwrap_or_default()
+        let Some(probe) = node.probe() else { return Vec::new() };
+        let start = probe.log_start;
+        let Some(process) = node.process() else { return Vec::new() };
+        process.last_log_lines(start)
     }
 
     /// Returns how the servers agree, if a live one has said so in `init_ok`.
@@ -154,14 +147,7 @@ impl SimulatedCluster {
             self.ports.join(name);
         }
         self.open_console(name);
-        if program.spec().is_some()
-            && let Some(log) = self.spawner.log_of(name)
-        {
-            self.conduct.sanitizers.watch(name, log);
-        }
-        if name.is_server() && program.piped().is_some() {
-            self.conduct.watch(name);
-        }
+        self.watch_conduct(name, program);
         self.record(Event::Node(name, NodeEvent::Started { incarnation, program: program.as_run_by(name.kind) }))?;
         if let Some(plan) = program.threads_of(name) {
             self.record(Event::Node(name, NodeEvent::ThreadsPlanned(&plan)))?;
@@ -174,19 +160,37 @@ impl SimulatedCluster {
             init.protocol_options.revision = self.revision;
         }
         let result = self.step(name, None, StepInput::Init(&init));
-        // Large servers with sockets log many exceptions that they handle.
+        // Other logs are not searched for exceptions, because large servers with sockets log many that they handle.
         let is_watched = self.conduct.watches(name) || self.has_terminal(name);
         if is_watched && let Some(process) = self.process(name) {
             self.conduct.logs.insert(name, process.log().to_owned());
         }
         // The first program that cannot run in virtual time switches the whole run to real time.
         if self.is_alive(name) && !self.capabilities(name).virtual_time {
-            if self.wall_clock.is_none() {
-                self.trace.measure(self.now, Measure::WallClock);
-            }
-            self.wall_clock.get_or_insert_with(|| WallClockRun::from(self.now)).note_start();
+            self.note_real_time_start();
         }
         result
+    }
+
+    /// Begins to monitor a user's program for sanitizer reports and common errors.
+    fn watch_conduct(&mut self, name: NodeName, program: &ServerProgram) {
+        if program.spec().is_some()
+            && let Some(log) = self.spawner.log_of(name)
+        {
+            self.conduct.sanitizers.watch(name, log);
+        }
+        if name.is_server() && program.piped().is_some() {
+            self.conduct.watch(name);
+        }
+    }
+
+    /// Lets the run continue in real time, and schedules a readiness probe for the program that has started.
+    fn note_real_time_start(&mut self) {
+        if self.wall_clock.is_none() {
+            self.trace.measure(self.now, Measure::WallClock);
+        }
+        let run = self.wall_clock.get_or_insert_with(|| WallClockRun::from(self.now));
+        run.note_start();
     }
 
     /// Gives a new or dead node a host that waits for `init`, and returns its incarnation.
@@ -196,17 +200,10 @@ impl SimulatedCluster {
         program: &ServerProgram,
         config: &StartConfig,
     ) -> Result<Incarnation, RunError> {
-        let mut node = if let Some(mut node) = self.nodes.remove(name) {
-            assert!(!node.is_alive(), "{name} is alive");
-            node.begin_next_incarnation(program.clone());
-            node
-        } else {
-            let disk = self.prepared_disks.remove(&name).map_or_else(|| self.new_disk(name), Ok)?;
-            let clock = NodeClock::new(self.initial_date());
-            SimulatedNode { program: program.clone(), disk, clock, ..SimulatedNode::default() }
-        };
+        let mut node = self.take_node_for_start(name, program)?;
         let lines = if self.trace.wants(Interest::Lines) { LineCapture::Wanted } else { LineCapture::Unwanted };
-        let (now, date) = (node.clock.reading(self.now), node.clock.date());
+        let now = node.clock.reading(self.now);
+        let date = node.clock.date();
         let beginning = Beginning { now, date, ..self.beginning(node.incarnation) };
         let model = match program.spec() {
             Some(spec) if name.is_server() && self.may_have_disks => Some(spec.disk),
@@ -229,6 +226,21 @@ impl SimulatedCluster {
         Ok(beginning.incarnation)
     }
 
+    /// Removes a dead node from the cluster and begins its next incarnation, or creates a node that is new.
+    fn take_node_for_start(&mut self, name: NodeName, program: &ServerProgram) -> Result<SimulatedNode, SystemError> {
+        if let Some(mut node) = self.nodes.remove(name) {
+            assert!(!node.is_alive(), "{name} is alive");
+            node.begin_next_incarnation(program.clone());
+            return Ok(node);
+        }
+        let disk = match self.prepared_disks.remove(&name) {
+            Some(disk) => disk,
+            None => self.new_disk(name)?,
+        };
+        let clock = NodeClock::new(self.initial_date());
+        Ok(SimulatedNode { program: program.clone(), disk, clock, ..SimulatedNode::default() })
+    }
+
     /// Returns the beginning of a node whose clock is correct.
     pub(super) fn beginning(&self, incarnation: Incarnation) -> Beginning {
         Beginning {
@@ -238,54 +250,6 @@ impl SimulatedCluster {
             incarnation,
             may_have_disk: self.may_have_disks,
         }
-    }
-
-    /// Starts a command in the network of a live node. Returns `None` if the node has no network of its own.
-    ///
-    /// # Errors
-    /// If the process cannot be started.
-    pub fn start_command(
-        &mut self,
-        name: NodeName,
-        words: &[String],
-        errors: ErrorStream,
-    ) -> Result<Option<NodeCommand>, RunError> {
-        self.spawner.before_command(words);
-        self.note_command_start(name)?;
-        let number = self.numbers.control + 1;
-        if self.capabilities(name).network
-            && let Some(supervisor) = self.node(name).supervisor()
-        {
-            let command = supervisor.expect_command(number);
-            self.numbers.control = number;
-            let errors_apart = errors == ErrorStream::Apart;
-            let order = SupervisorOrder::Execute { number, words: words.to_vec(), errors_apart };
-            self.order(name, &order)?;
-            return Ok(Some(command));
-        }
-        self.guess_signal_of_command(name, words);
-        let program = self.node(name).device();
-        Ok(program.map(|program| program.start_command(words, errors)).transpose()?)
-    }
-
-    /// Returns the result of a command that has run at a node. What it has left in the background continues, and writes
-    /// to the log of the node.
-    ///
-    /// # Errors
-    /// If the output cannot be read.
-    pub fn result_of_command(&mut self, name: NodeName, command: NodeCommand) -> Result<CommandResult, RunError> {
-        self.note_command_end(name)?;
-        let (result, late_output) = command.result()?;
-        if let (Some(output), Some(program)) = (late_output, self.node(name).device()) {
-            program.keep_late_output(output);
-        }
-        Ok(result)
-    }
-
-    /// Gives the supervisor of a program with a network a control message. The program does not get it.
-    pub fn order(&mut self, name: NodeName, order: &SupervisorOrder) -> Result<(), RunError> {
-        let payload = &Payload::text("order", &order.to_json());
-        self.step(name, None, StepInput::Input(AnyInput::Message { from: name, payload }))
     }
 
     /// Returns the last lines of a live node's standard error.
@@ -318,170 +282,5 @@ impl SimulatedCluster {
     #[must_use]
     pub fn goes_by_wall_clock(&self) -> bool {
         self.wall_clock.is_some()
-    }
-}
-
-/// Ending nodes.
-impl SimulatedCluster {
-    /// Ends a node at once, because the script orders it. Its timers end with it, but messages that it has sent are
-    /// still delivered. [`Death::Killed`] keeps everything that was written to its files, synced or not, and a crash
-    /// only what was synced, as a loss of power does.
-    ///
-    /// # Errors
-    /// If an observer fails, or the node had not written what it reported.
-    ///
-    /// # Panics
-    /// If the node is dead.
-    pub fn die(&mut self, name: NodeName, death: Death) -> Result<(), RunError> {
-        self.end_node(name, death, None)
-    }
-
-    /// Orders a crash of a node at a later output, in this incarnation or a later one. `line` is the line of the
-    /// script. Returns the warning about an earlier order that had not led to a crash yet, which this one replaces.
-    pub fn schedule_crash(&mut self, name: NodeName, point: CrashPoint, line: usize) -> Option<UnusedFault> {
-        let replaced = self.node(name).pending_crash.replace(PendingCrash { point, line, is_called_off: false })?;
-        Some(UnusedFault::new(replaced.line, "crash", NoEffect::CrashReplaced).of(name))
-    }
-
-    /// Returns the kind and the time of a node's last death.
-    #[must_use]
-    pub fn last_death(&self, name: NodeName) -> Option<(Death, Time)> {
-        self.nodes.get(name).and_then(|node| node.last_death)
-    }
-
-    /// Returns the nodes that have died since the last call, in the order of their deaths.
-    ///
-    /// The caller must tell a client of its server's death only after the last message of that server has arrived, as
-    /// on a connection that closes. Otherwise the client would give up an operation whose answer is in flight.
-    pub fn take_exits(&mut self) -> Vec<NodeExit> {
-        std::mem::take(&mut self.exits)
-    }
-
-    /// Handles a node that failed in a step. If the node exited and a fault of its disk may be the reason, the run
-    /// continues. Otherwise this returns the error that ends the run.
-    ///
-    /// The exit status does not matter, because programs have different ones for a full disk.
-    pub(super) fn exit_by_itself(
-        &mut self,
-        name: NodeName,
-        state: NodeState,
-        received: Option<u64>,
-        error: ProtocolError,
-    ) -> Result<(), RunError> {
-        let is_interrupted = self.interruption.early_end().is_some();
-        let node = self.node(name);
-        let (cause, how) = match (node.disk.exit_cause(state), &error) {
-            (Some(cause), ProtocolError::Died { how, .. }) if !is_interrupted => (cause, how.clone()),
-            _ => return Err(self.node_failure(name, error)),
-        };
-        let stderr_line = node.host.as_ref().and_then(|host| host.last_stderr_lines().pop());
-        let stderr_line = stderr_line.unwrap_or_else(|| "its log is empty".to_owned());
-        let how = if node.program.spec().is_some() { Some(how) } else { None };
-        self.end_node(name, Death::Refused, Some(DiskExit { cause, how, stderr_line, received }))
-    }
-
-    /// Ends the process, the timers and the pause of a node, and removes from its files the data that do not survive.
-    fn end_node(&mut self, name: NodeName, death: Death, disk_exit: Option<DiskExit>) -> Result<(), RunError> {
-        let received = disk_exit.as_ref().and_then(|exit| exit.received);
-        let now = self.now;
-        let last_packets = self.close_sockets(name, death)?;
-        // Unreported files are removed after any death.
-        if death == Death::Crashed || self.capabilities(name).node_protocol {
-            self.spawner.save_user_files(name);
-        }
-        let of_program =
-            if self.has_program_disk(name) { self.end_program_disk(name, death)? } else { DiskAfterCrash::default() };
-        let node = self.node(name);
-        let host = node.host.as_mut().expect("only nodes that are alive die");
-        host.kill();
-        node.last_death = Some((death, now));
-        let unsent = node.disk.drop_delayed();
-        let left = if node.capabilities().node_protocol { node.disk.survive(death) } else { Ok(of_program) };
-        let DiskAfterCrash { losses, undone, files, unreported_writes, unused_fault } = match left {
-            Ok(left) => left,
-            Err(error) => return Err(self.disk_failure(name, error)),
-        };
-        node.host = None;
-        node.digest = None;
-        node.status = ReportedStatus::default();
-        let pause = node.pause.take().and_then(|pause| unused_pause(pause, name));
-        let unused_faults = unused_fault.map(|fault| fault.of(name)).into_iter().chain(pause).collect();
-        for key in std::mem::take(&mut node.timers).into_values() {
-            self.queue.remove(key);
-        }
-        // The end of a program was recorded when it happened.
-        if death != Death::Ended {
-            self.record(Event::Node(
-                name,
-                NodeEvent::Died { death, losses: &losses, files: &files, received, unsent: &unsent },
-            ))?;
-            if let Some(losses) = undone {
-                self.record(Event::Node(name, NodeEvent::DiskLost(&losses)))?;
-                if self.has_terminal(name) {
-                    self.conduct.note_crash(name, &losses);
-                }
-            }
-            self.watches.note_death(name);
-        }
-        // The messages in the queue are lost when they would arrive. Those that waited for the pause to end are no
-        // longer in the queue, so they are lost now.
-        for message in self.queue.take_deferred_messages(name) {
-            let reason = self.loss_reason(&message).unwrap_or(LossReason::Dead);
-            self.lose(&message, reason)?;
-        }
-        self.exits.push(NodeExit { unused_faults, unreported_writes, disk_exit, ..NodeExit::of(name) });
-        self.send_last_packets(name, last_packets)
-    }
-
-    /// Returns the error for a node whose files are not as it reported.
-    fn disk_failure(&self, name: NodeName, error: DiskError) -> RunError {
-        match error {
-            DiskError::FalseReport(reason) => self.node_failure(name, ProtocolError::MissingFile { reason }),
-            DiskError::System(error) => error.into(),
-        }
-    }
-
-    /// Waits briefly for the programs in real time that have not answered `init`, so that a run cannot pass by ending
-    /// before they fail. Returns those that stay silent.
-    ///
-    /// # Errors
-    /// If such a program has died, or broken the protocol.
-    pub fn confirm_starts(&mut self) -> Result<Vec<NodeName>, RunError> {
-        let mut silent = Vec::new();
-        for name in self.unready_nodes() {
-            let Some(program) = self.node(name).real_time() else { continue };
-            if !program.confirm_start().map_err(|error| self.node_failure(name, error))? {
-                silent.push(name);
-            }
-        }
-        Ok(silent)
-    }
-
-    /// Ends the trace and all nodes.
-    ///
-    /// # Errors
-    /// If a user program had died unnoticed, written an unexpected line, or had to be killed.
-    pub fn shut_down(&mut self) -> Result<(), RunError> {
-        self.measure_leader();
-        let counts = self.message_counts_without_heartbeats();
-        self.record(Event::End { counts })?;
-        for (name, node) in self.nodes.iter().filter(|(_, node)| node.is_alive() && node.capabilities().node_protocol) {
-            node.disk.check_lengths().map_err(|error| self.disk_failure(name, error))?;
-        }
-        // All nodes are asked to exit before the first is waited for, so that they exit at the same time.
-        for host in self.nodes.values_mut().filter_map(|node| node.host.as_mut()) {
-            host.close();
-        }
-        // The first failure fails the run, and the remaining nodes are killed when they are dropped. So many nodes that
-        // do not exit take no longer than one.
-        for name in self.node_names() {
-            if let Some(Err(error)) = self.node(name).host.as_mut().map(|host| host.wait()) {
-                return Err(self.node_failure(name, error));
-            }
-            if let Some(host) = self.node(name).host.take() {
-                host.retire();
-            }
-        }
-        Ok(())
     }
 }

@@ -1,7 +1,6 @@
 //! What a run has done with the links between clients, and with those to services. `topology.rs` keeps it up to date.
 
 use splitbrain_core::fault::MessageFilter;
-
 use splitbrain_proxy::{FaultId, LinkEnds};
 
 #[derive(Default)]

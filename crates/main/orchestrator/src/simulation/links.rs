@@ -1,17 +1,17 @@
 //! Sets and clears the faults of links, and handles the messages that are in flight or held at that moment.
 //!
-//! The [switch](splitbrain_proxy::Switch) decides about all messages that are sent later.
+//! The [proxy](splitbrain_proxy::Proxy) decides about all messages that are sent later.
 
 use std::collections::BTreeMap;
 
 use splitbrain_core::base::NodeName;
 use splitbrain_core::fault::{CutLayer, FaultRule, FilterAction, LinkFault, MessageFilter};
 use splitbrain_core::trace::{Event, Interest, LossReason, Measure, MessageEvent};
+use splitbrain_proxy::{FaultId, HoldBypass, LinkEnds, Partition, SendKind, both_ways};
 
 use crate::run_error::RunError;
 use crate::simulation::held::HeldMessage;
 use crate::simulation::state::SimulatedCluster;
-use splitbrain_proxy::{FaultId, HoldBypass, LinkEnds, Partition, SendKind, both_ways};
 
 /// Cuts and partitions.
 impl SimulatedCluster {
@@ -36,7 +36,10 @@ impl SimulatedCluster {
         for &link in links {
             let held = self.held.take(link, |_| true);
             let stopped = held.len() as u64 + in_flight.get(&link).copied().unwrap_or(0);
-            changed += usize::from(self.switch.cut(link, id, layer, stopped));
+            let was_open = self.switch.cut(link, id, layer, stopped);
+            if was_open {
+                changed += 1;
+            }
             for held in &held {
                 self.lose(&held.message, LossReason::Cut)?;
             }
@@ -91,10 +94,17 @@ impl SimulatedCluster {
     pub fn set_link_fault(&mut self, links: &[LinkEnds], id: FaultId, rule: &FaultRule) -> Result<usize, RunError> {
         if rule.fault == LinkFault::Filter(FilterAction::Deliver) {
             let links: Vec<_> = links.iter().copied().filter(|link| self.is_configurable(*link)).collect();
-            return self.deliver_on(&links, id, &rule.filter).map(|()| links.len());
+            self.deliver_on(&links, id, &rule.filter)?;
+            return Ok(links.len());
         }
         let links = self.admit_fault(links, id, &rule.filter, rule.is_pace());
-        Ok(links.iter().filter(|link| self.switch.set_fault(**link, id, rule)).count())
+        let mut changed = 0;
+        for link in links {
+            if self.switch.set_fault(link, id, rule) {
+                changed += 1;
+            }
+        }
+        Ok(changed)
     }
 
     /// Delivers the held messages that the filter selects, and then those that are sent later. Held messages count
@@ -105,9 +115,11 @@ impl SimulatedCluster {
         for &link in links {
             let mut left = filter.next.unwrap_or(u64::MAX);
             let of_link = self.held.take(link, |message| {
-                let is_meant = filter.includes(message.payload.kind()) && left > 0;
-                left -= u64::from(is_meant);
-                is_meant
+                let is_selected = filter.includes(message.payload.kind()) && left > 0;
+                if is_selected {
+                    left -= 1;
+                }
+                is_selected
             });
             counts.push((link, of_link.len() as u64));
             held.extend(of_link);
@@ -129,9 +141,9 @@ impl SimulatedCluster {
         }
         let filter = MessageFilter { kind: kind.map(str::to_owned), next: None };
         let held = self.held.take(link, |message| filter.includes(message.payload.kind()));
-        let waited = !held.is_empty();
+        let had_messages = !held.is_empty();
         self.send_on(held, SendKind::Released)?;
-        Ok(was_held || waited)
+        Ok(was_held || had_messages)
     }
 
     /// Clears every fault of every link except delays and rates, and releases all held messages.
@@ -149,8 +161,8 @@ impl SimulatedCluster {
 
     /// Sends on messages that were held.
     ///
-    /// A message that was held when it was sent goes through the faults of its link now, except holds: see
-    /// `network/message.rs`. A message that was held when it arrived has passed the link already.
+    /// A message that was held when it was sent goes through the faults of its link now, except holds. One that was
+    /// held when it arrived has passed the link already.
     fn send_on(&mut self, held: Vec<HeldMessage>, send_kind: SendKind) -> Result<(), RunError> {
         for HeldMessage { mut message, has_arrived } in held {
             self.record_message(&message, MessageEvent::Released)?;
@@ -163,7 +175,7 @@ impl SimulatedCluster {
             } else if self.is_incarnation_alive(message.to, message.incarnation) {
                 self.transmit(message, send_kind)?;
             } else {
-                // A message to a dead node is lost at once, for the reason in `send`.
+                // A message to a dead node is lost at once, for the reason in `send_message`.
                 self.lose(&message, LossReason::Dead)?;
             }
         }

@@ -30,8 +30,14 @@ impl SimulatedCluster {
     /// answered `init`.
     fn rival_of(&self, name: NodeName) -> Option<(NodeName, Transport)> {
         let command_of = |node| Some(&self.program_of(node)?.piped()?.words);
-        let mut rivals = self.unready_nodes().into_iter().filter(|other| command_of(*other) == command_of(name));
-        rivals.find_map(|other| Some((other, self.listener(other)?))).or_else(|| self.spawner.prepared_listener())
+        for other in self.unready_nodes() {
+            if command_of(other) == command_of(name)
+                && let Some(transport) = self.listener(other)
+            {
+                return Some((other, transport));
+            }
+        }
+        self.spawner.prepared_listener()
     }
 
     /// Checks that no node listens on a socket, when the time to answer `init` is over.

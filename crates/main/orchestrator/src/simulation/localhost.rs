@@ -8,12 +8,12 @@ use splitbrain_core::ip::Segment;
 use splitbrain_core::machine::Payload;
 use splitbrain_core::trace::{Death, MessageEnd, MessageName, packet_body};
 use splitbrain_core::wire::ports::LastPacket;
+use splitbrain_proxy::MachineAnswer;
 
 use crate::node_spec::ServerProgram;
 use crate::queue::MessageDue;
 use crate::run_error::RunError;
 use crate::simulation::state::SimulatedCluster;
-use splitbrain_proxy::MachineAnswer;
 
 impl SimulatedCluster {
     /// Tells a node before its step how the ports of the others have changed.
@@ -27,7 +27,8 @@ impl SimulatedCluster {
     /// Records how the ports of a node have changed in its step.
     pub(super) fn note_port_changes(&mut self, name: NodeName) {
         if self.ports.has(name) {
-            for change in std::mem::take(&mut self.node(name).supervisor().expect("it is supervised").own_ports) {
+            let supervisor = self.node(name).supervisor().expect("it is supervised");
+            for change in std::mem::take(&mut supervisor.own_ports) {
                 self.ports.record(change, self.now);
             }
         }
@@ -61,7 +62,7 @@ impl SimulatedCluster {
         Ok(())
     }
 
-    /// Sends those of them again that have not been acknowledged.
+    /// Retransmits the last packets of a dead node that have not been acknowledged.
     pub(super) fn retransmit_last_packets(&mut self, name: NodeName, incarnation: Incarnation) -> Result<(), RunError> {
         let Some((packets, again)) = self.orphans.retransmit((name, incarnation), self.now) else { return Ok(()) };
         self.queue.add_retransmission(again, name, incarnation);
@@ -73,9 +74,12 @@ impl SimulatedCluster {
 
     /// Returns whether anyone is there to take a message: the incarnation that it was sent to, or the shared machine.
     pub(super) fn has_recipient(&self, message: &MessageDue) -> bool {
-        self.is_incarnation_alive(message.to, message.incarnation)
-            || self.program_of(message.to).is_some_and(ServerProgram::is_on_localhost)
-                && message.ip_packet().and_then(Segment::parse).is_some()
+        if self.is_incarnation_alive(message.to, message.incarnation) {
+            return true;
+        }
+        // The machine responds only to TCP.
+        let shares_machine = self.program_of(message.to).is_some_and(ServerProgram::is_on_localhost);
+        shares_machine && message.ip_packet().and_then(Segment::parse).is_some()
     }
 
     /// Answers a message that has arrived, if it is for a dead node or one of its connections. Returns whether it is.
@@ -94,8 +98,10 @@ impl SimulatedCluster {
         Ok(true)
     }
 
+    /// Sends a packet on behalf of a dead node, as its kernel would.
     fn send_for_dead(&mut self, from: NodeName, LastPacket { to, kind, bytes }: LastPacket) -> Result<(), RunError> {
-        let (number, payload) = (self.next_message_number(), Payload::text(&kind, &packet_body(&kind, &bytes)));
+        let number = self.next_message_number();
+        let payload = Payload::text(&kind, &packet_body(&kind, &bytes));
         self.record_outside(MessageName { number, from, to, kind: &kind }, &payload, MessageEnd::Departure, None)?;
         self.send((from, to), number, payload)
     }

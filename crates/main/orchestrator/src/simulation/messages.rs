@@ -1,7 +1,7 @@
 //! Sends, holds, loses and delivers messages.
 //!
 //! `SimulatedCluster::send` loses messages to dead nodes. `loss_reason` finds the messages in flight whose link was
-//! cut, or whose recipient died. `network/message.rs` decides everything else.
+//! cut, or whose recipient died. The proxy decides everything else.
 //!
 //! A held link stops messages when they are sent, and those in flight when they arrive. When it is released, those that
 //! had arrived are delivered at once, and then the others are sent with the delay of the link, both in their order. A
@@ -18,11 +18,11 @@ use splitbrain_core::trace::{
     packet_in_body,
 };
 use splitbrain_protocols::node::StepInput;
+use splitbrain_proxy::{Arrival, ArrivalResult, HoldBypass, LinkEnds, SendKind, SendResult, SentMessage, Transit};
 
 use crate::queue::{MessageDue, MessageOrigin};
 use crate::run_error::RunError;
 use crate::simulation::state::SimulatedCluster;
-use splitbrain_proxy::{Arrival, ArrivalResult, HoldBypass, LinkEnds, SendKind, SendResult, SentMessage, Transit};
 
 /// The number of messages in flight from which on [`SimulatedCluster::flood`] reports them.
 const FLOOD: u64 = 10_000;
@@ -58,6 +58,7 @@ impl SimulatedCluster {
         }
     }
 
+    /// Records a new message, and passes it to the proxy unless its connection was reset or its recipient is dead.
     fn send_message(&mut self, message: MessageDue) -> Result<(), RunError> {
         let (from, to) = message.link();
         self.note_sent(&message)?;
@@ -71,7 +72,9 @@ impl SimulatedCluster {
             self.operations.note_send(from, to, message.payload.kind());
             self.watches.note_send(from, to, message.payload.kind());
         }
-        if let Some(packet) = message.ip_packet().filter(|packet| self.open_connections.is_stray(packet)) {
+        if let Some(packet) = message.ip_packet()
+            && self.open_connections.is_stray(packet)
+        {
             self.lose(&message, LossReason::Reset)?;
             if let Some(reset) = self.open_connections.reply_to_stray(packet) {
                 self.inject_reset(reset)?;
@@ -91,7 +94,9 @@ impl SimulatedCluster {
     pub(super) fn note_sent(&mut self, message: &MessageDue) -> Result<(), RunError> {
         let (from, to) = message.link();
         self.count(message, |counts| &mut counts.sent);
-        self.endpoints.server_messages += u64::from([from, to].iter().all(|end| end.kind != NodeKind::Client));
+        if from.kind != NodeKind::Client && to.kind != NodeKind::Client {
+            self.endpoints.server_messages += 1;
+        }
         if self.trace.wants(Interest::Measures) {
             let measure = Measure::Sent { message: message.name(), body: &message.payload };
             self.trace.measure(self.now, measure);
@@ -99,8 +104,8 @@ impl SimulatedCluster {
         self.note_packet(message, PacketFate::Sent((from, to)))
     }
 
-    /// Passes a message to the switch, and executes its decision: the message is lost, held, or queued to arrive.
-    pub(super) fn transmit(&mut self, mut message: MessageDue, send_kind: SendKind) -> Result<(), RunError> {
+    /// Passes a message to the proxy, and executes its decision: the message is lost, held, or queued to arrive.
+    pub(super) fn transmit(&mut self, message: MessageDue, send_kind: SendKind) -> Result<(), RunError> {
         let MessageDue { from, to, ref payload, .. } = message;
         let packet_length = message.ip_packet().map(<[u8]>::len);
         match self.switch.send(&SentMessage { now: self.now, from, to, payload, packet_length, send_kind }) {
@@ -110,36 +115,43 @@ impl SimulatedCluster {
                 self.held.add(message, false);
                 Ok(())
             }
-            SendResult::Passes(Transit { epoch, arrival, copy, hold_bypass, let_through }) => {
-                (message.epoch, message.hold_bypass) = (epoch, hold_bypass);
-                if let_through {
-                    self.record_message(&message, MessageEvent::LetThrough)?;
-                }
-                self.record_arrival(&message, arrival)?;
-                let copy = match copy {
-                    Some(arrival) => {
-                        let copy = MessageDue { number: self.next_message_number(), ..message.clone() };
-                        self.count(&message, |counts| &mut counts.duplicated);
-                        self.operations.note_copy(from, message.payload.kind());
-                        self.record_message(&message, MessageEvent::Duplicated { copy: copy.number })?;
-                        self.record_arrival(&copy, arrival)?;
-                        Some((arrival.at, copy))
-                    }
-                    None => None,
-                };
-                // The master reads packets of programs only when no event is due. So a packet without a delay is the
-                // next event, and does not have to go through the queue.
-                let is_next = arrival.at <= self.now && matches!(message.payload, Payload::Packet(_));
-                if is_next && copy.is_none() && !self.is_paused(to) {
-                    return self.arrive(message);
-                }
-                self.queue.add_message(arrival.at, message);
-                if let Some((at, copy)) = copy {
-                    self.queue.add_message(at, copy);
-                }
-                Ok(())
-            }
+            SendResult::Passes(transit) => self.schedule_arrival(message, transit),
         }
+    }
+
+    /// Queues a message that the proxy has let pass, and its duplicate if there is one.
+    fn schedule_arrival(&mut self, mut message: MessageDue, transit: Transit) -> Result<(), RunError> {
+        let Transit { epoch, arrival, copy, hold_bypass, let_through } = transit;
+        message.epoch = epoch;
+        message.hold_bypass = hold_bypass;
+        if let_through {
+            self.record_message(&message, MessageEvent::LetThrough)?;
+        }
+        self.record_arrival(&message, arrival)?;
+        if let Some(copy_arrival) = copy {
+            let copy = self.duplicate(&message, copy_arrival)?;
+            self.queue.add_message(arrival.at, message);
+            self.queue.add_message(copy_arrival.at, copy);
+            return Ok(());
+        }
+        // The master reads packets of programs only when no event is due. So a packet without a delay is the
+        // next event, and does not have to go through the queue.
+        let is_next = arrival.at <= self.now && matches!(message.payload, Payload::Packet(_));
+        if is_next && !self.is_paused(message.to) {
+            return self.arrive(message);
+        }
+        self.queue.add_message(arrival.at, message);
+        Ok(())
+    }
+
+    /// Records that the network duplicates a message, and returns the copy.
+    fn duplicate(&mut self, message: &MessageDue, arrival: Arrival) -> Result<MessageDue, RunError> {
+        let copy = MessageDue { number: self.next_message_number(), ..message.clone() };
+        self.count(message, |counts| &mut counts.duplicated);
+        self.operations.note_copy(message.from, message.payload.kind());
+        self.record_message(message, MessageEvent::Duplicated { copy: copy.number })?;
+        self.record_arrival(&copy, arrival)?;
+        Ok(copy)
     }
 
     /// If the message is a packet, shows it to the observers, and records what it changes in its TCP connection.
@@ -172,12 +184,13 @@ impl SimulatedCluster {
         Ok(())
     }
 
-    /// Returns a new number for a message that is not among the outputs of a step. Those get theirs in `steps.rs`.
+    /// Returns a new number for a message that is not among the outputs of a step. Those get theirs in `effects.rs`.
     pub(super) fn next_message_number(&mut self) -> u64 {
         self.numbers.message += 1;
         self.numbers.message
     }
 
+    /// Records that a fault has delayed or reordered a message, if one has.
     fn record_arrival(&mut self, message: &MessageDue, arrival: Arrival) -> Result<(), RunError> {
         if let Some(event) = arrival.event {
             self.record_message(message, event)?;
@@ -199,12 +212,17 @@ impl SimulatedCluster {
                 return Ok(());
             }
         }
-        self.count(&message, |counts| &mut counts.delivered);
-        self.note_arrival_for_console(&message)?;
-        let MessageDue { number, from, to, ref payload, .. } = message;
+        self.deliver(&message)
+    }
+
+    /// Hands a message to its recipient: a network device, an emulated endpoint, the shared machine, or a node's step.
+    fn deliver(&mut self, message: &MessageDue) -> Result<(), RunError> {
+        self.count(message, |counts| &mut counts.delivered);
+        self.note_arrival_for_console(message)?;
+        let MessageDue { number, from, to, ref payload, .. } = *message;
         if let Payload::Packet(packet) = payload {
             self.count_step()?;
-            self.note_packet(&message, PacketFate::Arrived)?;
+            self.note_packet(message, PacketFate::Arrived)?;
             if let Some(program) = self.node(to).device() {
                 program.take_packet(&packet.bytes);
             }
@@ -219,8 +237,8 @@ impl SimulatedCluster {
         if self.endpoints.contains(to) {
             return self.arrive_at_endpoint(name, payload);
         }
-        self.note_packet(&message, PacketFate::Arrived)?;
-        if self.answer_for_dead(&message)? {
+        self.note_packet(message, PacketFate::Arrived)?;
+        if self.answer_for_dead(message)? {
             return Ok(());
         }
         self.conduct.note_received(speaker, to, payload.kind());
@@ -259,6 +277,7 @@ impl SimulatedCluster {
         self.record(Event::Message(message.name(), event))
     }
 
+    /// Increments the counter that `number` selects, in the totals and, for a heartbeat, in those of heartbeats.
     fn count(&mut self, message: &MessageDue, number: impl Fn(&mut MessageCounts) -> &mut u64) {
         *number(&mut self.counted.all) += 1;
         if is_heartbeat(message.payload.kind()) {
@@ -277,7 +296,7 @@ impl SimulatedCluster {
 
     /// Returns the counts of all messages except heartbeats. This is slow, because it reads the whole event queue.
     #[must_use]
-    pub fn message_counts_without_heartbeats(&self) -> MessageCounts {
+    pub(crate) fn message_counts_without_heartbeats(&self) -> MessageCounts {
         let in_flight = self.queue.messages().filter(|message| is_heartbeat(message.payload.kind())).count() as u64;
         let held = self.held.all().filter(|message| is_heartbeat(message.payload.kind())).count() as u64;
         self.message_counts().without(MessageCounts { in_flight, held, ..self.counted.heartbeats })

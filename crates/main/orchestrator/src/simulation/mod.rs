@@ -3,18 +3,19 @@
 //! A step is one input to one node, with all outputs that the node answers. Everything else in a run follows from steps
 //! and from the commands of the script.
 //!
-//! - `state.rs` has the state of the cluster, and `node.rs` that of a node. `steps.rs` is the event loop, which carries
-//!   out the outputs of steps.
+//! - `state.rs` has the state of the cluster, and `node.rs` that of a node. `steps.rs` is the event loop, and
+//!   `effects.rs` executes the outputs of steps.
 //! - `ahead.rs` gives nodes inputs early, so that several nodes work at the same time. `batches.rs` gives a
 //!   supervisor several messages at once.
 //! - `messages.rs` sends, loses and delivers messages, and `held.rs` has those that are held. `links.rs` sets the
 //!   faults of links. `tcp.rs` resets connections and splits packets. `localhost.rs` is the machine that the nodes of
 //!   `network=localhost` share.
 //! - `timers.rs` has timers, which follow the clocks of their nodes. `dates.rs` has the dates of supervised nodes.
-//! - `lifecycle.rs` starts and ends nodes, and `pauses.rs` pauses them. `watches.rs` triggers the commands of `when`.
+//! - `lifecycle.rs` starts nodes, `deaths.rs` ends them, and `pauses.rs` pauses them. `node_commands.rs` runs commands
+//!   in them. `watches.rs` triggers the commands of `when`.
 //! - `disk_faults.rs` sets the faults of disks, and `program_disks.rs` drives the disks of supervised programs.
-//! - `operations.rs` has the operations of clients. `endpoints.rs` has the clients and services that the master is
-//!   itself.
+//! - `operations.rs` has the operations of clients. `endpoints.rs` has the clients and services that the master
+//!   emulates.
 //! - `sent_messages.rs` counts messages by link and type.
 //! - `consoles.rs` types lines at programs, and follows their output.
 //! - `assertions.rs` keeps what programs report about their own assertions, and `stall_log.rs` their stalls.
@@ -43,7 +44,9 @@ mod batches;
 mod conduct;
 mod consoles;
 mod dates;
+mod deaths;
 mod disk_faults;
+mod effects;
 mod endpoints;
 mod held;
 mod inspection;
@@ -55,6 +58,7 @@ mod listeners;
 mod localhost;
 mod messages;
 mod node;
+mod node_commands;
 mod node_state;
 mod operations;
 mod pauses;

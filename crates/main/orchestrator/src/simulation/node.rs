@@ -52,8 +52,9 @@ pub(super) struct SimulatedNode {
     pub pending_crash: Option<PendingCrash>,
     /// The pause in force. `None` while the node takes steps, or is dead.
     pub pause: Option<TrackedFault>,
-    /// Whether the program has ended, while its machine lives on, and whether the script has asked for that.
+    /// Whether the program has ended, while its machine lives on.
     pub program_has_ended: bool,
+    /// Whether the script has asked for the end of the program.
     pub end_is_expected: bool,
     /// The signal with which the script has asked the program to exit.
     pub stop_signal: Option<Signal>,
@@ -76,7 +77,7 @@ pub struct NodeExit {
     pub unreported_writes: Vec<UnreportedWrite>,
     /// The reason why the node exited by itself, if it did.
     pub disk_exit: Option<DiskExit>,
-    /// How a program has ended by itself whose machine lives on, if nobody has expected that.
+    /// The failure to report if a program has exited unexpectedly, while its machine lives on.
     pub surprise: Option<CommandFailure>,
 }
 
@@ -99,6 +100,15 @@ pub struct DiskExit {
     pub stderr_line: String,
     /// The number of the message that the node was handling, if its input was a message.
     pub received: Option<u64>,
+}
+
+/// Where a crash cuts off the outputs of a step.
+#[derive(Clone, Copy)]
+pub(super) struct StepCrash {
+    /// The number of outputs that have happened. Those that wait for the disk do not count.
+    pub outputs: usize,
+    /// The index of the first output that is discarded.
+    pub first_discarded: usize,
 }
 
 impl SimulatedNode {
@@ -193,13 +203,13 @@ impl SimulatedNode {
         Some(outputs)
     }
 
-    /// Returns where the pending crash cuts off a step: the number of outputs that have happened by then, and the index
-    /// of the first output that does not happen. Outputs with a time in `due` wait for the disk, and are not counted.
-    pub fn crash_in_step(&mut self, effects: &[NodeOutput], due: &[Option<Time>]) -> Option<(usize, usize)> {
-        self.pending_crash.as_ref()?;
-        let mut at_once = (0..effects.len()).filter(|index| due.get(*index).is_none_or(Option::is_none));
-        let outputs = self.crash_within(at_once.clone().map(|index| Some(&effects[index])))?;
-        Some((outputs, at_once.nth(outputs).unwrap_or(effects.len())))
+    /// Returns where the pending crash cuts off a step, if it does. Outputs with a time in `due` wait for the disk.
+    pub fn crash_in_step(&mut self, effects: &[NodeOutput], due: &[Option<Time>]) -> Option<StepCrash> {
+        let waits_for_disk = |index: usize| matches!(due.get(index), Some(Some(_)));
+        let mut immediate = (0..effects.len()).filter(|index| !waits_for_disk(*index));
+        let outputs = self.crash_within(immediate.clone().map(|index| Some(&effects[index])))?;
+        let first_discarded = immediate.nth(outputs).unwrap_or(effects.len());
+        Some(StepCrash { outputs, first_discarded })
     }
 
     /// Returns the warnings about faults of this node that are in force and have had no effect so far.

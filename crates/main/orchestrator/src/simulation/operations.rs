@@ -1,4 +1,4 @@
-//! The operations of clients, from their begin to their result or timeout, with the requests that were sent for each.
+//! The operations of clients, from invocation to their result or timeout, with the requests that were sent for each.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -76,8 +76,10 @@ impl Operations {
         if to.is_server() {
             return;
         }
-        if let Some(ended) = self.last(to).filter(|last| matches!(last.state, OperationState::Ended(_))) {
-            ended.requests.server = Some(from);
+        if let Some(last) = self.last(to)
+            && matches!(last.state, OperationState::Ended(_))
+        {
+            last.requests.server = Some(from);
         }
     }
 
@@ -88,8 +90,11 @@ impl Operations {
         if from.is_server() || !Request::is_kind(kind) {
             return None;
         }
-        let last = self.last(from).filter(|last| !matches!(last.state, OperationState::TimedOut));
-        last.map(|last| &mut last.requests)
+        let last = self.last(from)?;
+        match last.state {
+            OperationState::InProgress | OperationState::Ended(_) => Some(&mut last.requests),
+            OperationState::TimedOut => None,
+        }
     }
 
     /// Returns the last operation of a client, unless its result was taken already and is final.
@@ -113,10 +118,12 @@ impl SimulatedCluster {
         self.numbers.control += 1;
         let msg_id = self.numbers.control;
         self.record(Event::Operation(client, OperationEvent::Invoked(&operation)))?;
-        let (state, requests) = (OperationState::InProgress, Requests::default());
-        self.operations
-            .open
-            .insert((client, msg_id), ClientOperation { operation: operation.clone(), state, requests });
+        let invoked = ClientOperation {
+            operation: operation.clone(),
+            state: OperationState::InProgress,
+            requests: Requests::default(),
+        };
+        self.operations.open.insert((client, msg_id), invoked);
         let control = Control::Invoke(Invoke { msg_id, limit, operation });
         if self.wall_clock.is_some() {
             // The operation goes through the event queue, so that several clients can get theirs together.
@@ -142,7 +149,8 @@ impl SimulatedCluster {
         let OperationId { client, msg_id, .. } = id;
         let Entry::Occupied(mut open) = self.operations.open.entry((client, msg_id)) else { return Ok(None) };
         let OperationState::Ended(completion) = &open.get().state else { return Ok(None) };
-        let (completion, requests) = (completion.clone(), open.get().requests);
+        let completion = completion.clone();
+        let requests = open.get().requests;
         self.operations.ended -= 1;
         // The client may still report what became of the operation, and then the history has to say so.
         if matches!(&completion, Completion::Error(error) if error.code == ErrorCode::TIMEOUT) {

@@ -96,12 +96,12 @@ impl SimulatedCluster {
         if !self.is_paused(name) {
             return Ok(Some(event));
         }
-        let comes_anyway = match &event {
+        let bypasses_pause = match &event {
             QueuedEvent::Disk(..) | QueuedEvent::Retransmission(..) => true,
             QueuedEvent::Message(message) => self.loss_reason(message).is_some(),
             QueuedEvent::Timer(_) | QueuedEvent::Control(..) => false,
         };
-        if comes_anyway {
+        if bypasses_pause {
             return Ok(Some(event));
         }
         // A deferred timer is no longer at the position that `timers` has. `resume` adds the new one.
@@ -123,7 +123,8 @@ impl SimulatedCluster {
         };
         self.record(Event::Node(name, NodeEvent::InputDeferred { from: &from, kind }))?;
         self.note_pause_effect(name);
-        if self.queue.defer(name, event) > limits::EVENTS_DUE {
+        let waiting = self.queue.defer(name, event);
+        if waiting > limits::EVENTS_DUE {
             return Err(LimitReached::EventsDue.into());
         }
         Ok(())

@@ -5,7 +5,7 @@ use splitbrain_core::fault::CrashPoint;
 use splitbrain_core::trace::{Death, Event, NodeEvent};
 use splitbrain_core::wire::program_disk::{CallFault, CrashOutcome, DiskOrder};
 
-use crate::crash::CrashAtCall;
+use crate::crash::{CrashAtCall, PendingCrash};
 use crate::disk::DiskAfterCrash;
 use crate::hosts::DiskAnswer;
 use crate::run_error::RunError;
@@ -40,17 +40,21 @@ impl SimulatedCluster {
     /// Returns the index of a server's next crash at a call, unless that has happened.
     fn next_crash_at_call(&self, server: NodeName) -> Option<usize> {
         let index = self.crashes_at_calls.iter().position(|crash| crash.server == server)?;
-        self.crashes_at_calls[index].happened_at.is_none().then_some(index)
+        let has_happened = self.crashes_at_calls[index].happened_at.is_some();
+        if has_happened { None } else { Some(index) }
     }
 
     /// Returns the number of the call at which a server must lose power.
     pub(super) fn crash_call(&self, name: NodeName, node: &SimulatedNode) -> Option<u64> {
-        let scheduled =
-            node.pending_crash.as_ref().filter(|crash| !crash.is_called_off).and_then(|crash| match crash.point {
-                CrashPoint::AfterCalls(left) => Some(node.disk.program.calls.saturating_add(left).saturating_add(1)),
-                CrashPoint::AfterOutputs(_) | CrashPoint::AtMessage { .. } => None,
-            });
-        scheduled.into_iter().chain(self.next_crash_at_call(name).map(|index| self.crashes_at_calls[index].call)).min()
+        // A script names the call by a count from now, or by its number. The earlier of the two applies.
+        let by_count = match node.pending_crash {
+            Some(PendingCrash { point: CrashPoint::AfterCalls(left), is_cancelled: false, .. }) => {
+                Some(node.disk.program.calls.saturating_add(left).saturating_add(1))
+            }
+            Some(_) | None => None,
+        };
+        let by_number = self.next_crash_at_call(name).map(|index| self.crashes_at_calls[index].call);
+        [by_count, by_number].into_iter().flatten().min()
     }
 
     /// Records that a server has started with a simulated disk.
@@ -72,13 +76,15 @@ impl SimulatedCluster {
         let crash_at = self.crash_call(name, node);
         let disk = &mut self.node(name).disk;
         let faults = disk.active_faults(crash_at);
-        match disk.program.setup.as_mut().filter(|setup| setup.faults != faults) {
-            Some(setup) => setup.faults = faults.clone(),
-            None => return Ok(()),
+        let Some(setup) = &mut disk.program.setup else { return Ok(()) };
+        if setup.faults == faults {
+            return Ok(());
         }
+        setup.faults = faults.clone();
         self.order_disk(name, &DiskOrder::Faults(faults)).map(drop)
     }
 
+    /// Sends a supervisor a control message for its disk. The trace gets it too, so that a replay can repeat it.
     fn order_disk(&mut self, name: NodeName, order: &DiskOrder) -> Result<DiskAnswer, RunError> {
         self.record(Event::Node(name, NodeEvent::DiskOrdered(order)))?;
         let answer = self.node(name).stepped().expect("it is alive and supervised").order_disk(order);
@@ -97,10 +103,10 @@ impl SimulatedCluster {
             if let Some(CrashPoint::AfterCalls(left)) = node.pending_crash.as_mut().map(|crash| &mut crash.point)
                 && call.number.is_some()
             {
-                match left.checked_sub(1) {
-                    Some(fewer) => *left = fewer,
-                    None if call.fault == Some(CallFault::Crash) => node.pending_crash = None,
-                    None => {}
+                if *left > 0 {
+                    *left -= 1;
+                } else if call.fault == Some(CallFault::Crash) {
+                    node.pending_crash = None;
                 }
             }
         }
@@ -110,12 +116,12 @@ impl SimulatedCluster {
     /// Ends a server whose supervisor has stopped it at a disk call.
     pub(super) fn crash_at_call(&mut self, name: NodeName) -> Result<(), RunError> {
         let calls = self.disk_calls(name);
-        if let Some(crash) = self
-            .next_crash_at_call(name)
-            .map(|index| &mut self.crashes_at_calls[index])
-            .filter(|crash| crash.call <= calls)
+        if let Some(index) = self.next_crash_at_call(name)
+            && self.crashes_at_calls[index].call <= calls
         {
-            (crash.happened_at, crash.keeps_server_down) = (Some(calls), true);
+            let crash = &mut self.crashes_at_calls[index];
+            crash.happened_at = Some(calls);
+            crash.keeps_server_down = true;
             let outcome = crash.outcome;
             self.choose_crash_outcome(name, outcome);
         }
@@ -137,24 +143,29 @@ impl SimulatedCluster {
         let is_crash = matches!(death, Death::Crashed | Death::CrashedAfter { .. } | Death::CrashedWaiting);
         let disk = &mut self.node(name).disk;
         disk.program.has_saved_log = !is_crash;
-        match death {
+        if death == Death::Refused {
             // The supervisor has saved its log, and exited.
-            Death::Refused => Ok(DiskAfterCrash::default()),
-            _ if !is_crash => self.order_disk(name, &DiskOrder::Save).map(|_| DiskAfterCrash::default()),
-            _ => {
-                let keeps = disk.program.kept_at_crash.take();
-                let order = DiskOrder::LosePower { is_torn: disk.is_torn() && keeps.is_none(), keeps };
-                let DiskAnswer { losses, had_unsynced_changes, gaps } = self.order_disk(name, &order)?;
-                self.unreported_gaps.extend(gaps);
-                let unused_fault = self.node(name).disk.use_up_torn(had_unsynced_changes);
-                Ok(DiskAfterCrash { undone: Some(losses), unused_fault, ..DiskAfterCrash::default() })
-            }
+            return Ok(DiskAfterCrash::default());
         }
+        if !is_crash {
+            // Unsynced changes outlive the process, so a later crash must still be able to undo them.
+            self.order_disk(name, &DiskOrder::Save)?;
+            return Ok(DiskAfterCrash::default());
+        }
+        let keeps = disk.program.kept_at_crash.take();
+        let order = DiskOrder::LosePower { is_torn: disk.is_torn() && keeps.is_none(), keeps };
+        let DiskAnswer { losses, had_unsynced_changes, gaps } = self.order_disk(name, &order)?;
+        self.unreported_gaps.extend(gaps);
+        let unused_fault = self.node(name).disk.use_up_torn(had_unsynced_changes);
+        Ok(DiskAfterCrash { undone: Some(losses), unused_fault, ..DiskAfterCrash::default() })
     }
 
     /// Tells the supervisor of a live node what the master has done to its files.
     pub(super) fn report_file_change(&mut self, name: NodeName, change: &DiskOrder) -> Result<(), RunError> {
         let has_supervisor = self.is_alive(name) && self.has_program_disk(name);
-        if has_supervisor { self.order_disk(name, change).map(drop) } else { Ok(()) }
+        if has_supervisor {
+            self.order_disk(name, change)?;
+        }
+        Ok(())
     }
 }

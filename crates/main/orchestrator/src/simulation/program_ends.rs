@@ -37,7 +37,9 @@ impl SimulatedCluster {
             self.order(name, &SupervisorOrder::Signal { number: signal as i32 })?;
             return Ok(true);
         }
-        Ok(node.device().map(|program| program.signal_program(signal)).is_some())
+        let Some(device) = node.device() else { return Ok(false) };
+        device.signal_program(signal);
+        Ok(true)
     }
 
     /// Notes a command that seems to signal the program. In real time the master cannot see who sends a signal.
@@ -47,19 +49,16 @@ impl SimulatedCluster {
         let command = words.join(" ").to_uppercase();
         let words: Vec<_> = command.split_whitespace().collect();
         if words.iter().any(|word| ["KILL", "PKILL", "KILLALL"].contains(word)) {
-            let mut signals = words.iter().filter_map(|word| word.rsplit(['-', '=']).next());
-            let provokes_crash = signals.any(|word| {
-                CRASH_SIGNALS
-                    .iter()
-                    .any(|(name, number)| word.trim_start_matches("SIG") == *name || word.parse() == Ok(*number))
-            });
-            node.stop_signal = (!provokes_crash).then_some(Signal::SIGTERM);
+            // A crash that the script has asked for must not count as a failed shutdown.
+            let provokes_crash = words.iter().any(|word| names_crash_signal(word));
+            node.stop_signal = if provokes_crash { None } else { Some(Signal::SIGTERM) };
         }
     }
 
     /// Sets whether the end of a node's program would be no surprise. Returns what was set before.
     pub fn expect_program_end(&mut self, name: NodeName, is_expected: bool) -> bool {
-        self.nodes.get_mut(name).is_some_and(|node| std::mem::replace(&mut node.end_is_expected, is_expected))
+        let Some(node) = self.nodes.get_mut(name) else { return false };
+        std::mem::replace(&mut node.end_is_expected, is_expected)
     }
 
     /// Returns whether no process of a program is left that was asked to end.
@@ -77,6 +76,7 @@ impl SimulatedCluster {
         }
     }
 
+    /// Records the exit of a program, and decides whether it fails the run.
     pub(super) fn note_program_end(&mut self, name: NodeName, end: &ProgramEnd) -> Result<(), RunError> {
         if let Some(reason) = self.interruption.early_end() {
             return Err(reason);
@@ -94,28 +94,43 @@ impl SimulatedCluster {
         let now = self.now;
         let node = self.node(name);
         if let Some(readiness) = node.readiness() {
+            // The script must not keep waiting for a program that has exited.
             readiness.awaited = ReadinessSigns::default();
         }
         node.program_has_ended = true;
         node.status = ReportedStatus::default();
         node.last_death = Some((Death::Ended, now));
         // A client may just have done its job.
-        let is_expected = end.is_expected || node.end_is_expected || end.code == Some(0) && !name.is_server();
+        let is_expected = end.is_expected || node.end_is_expected || (end.code == Some(0) && !name.is_server());
         let log = self.log_since_start(name);
         let event = NodeEvent::Died { death: Death::Ended, losses: &[], files: &[], received: None, unsent: &[] };
         self.record(Event::Node(name, event))?;
         let is_awaited = self.watches.note_death(name);
-        let is_surprise = !is_expected && !is_awaited;
-        let has_disk = self.has_program_disk(name);
-        let cause = if is_surprise && has_disk { self.node(name).disk.exit_cause(NodeState::Running) } else { None };
-        let stderr_line = log.last().cloned().unwrap_or_default();
-        let disk_exit = cause.map(|cause| DiskExit { cause, how: Some(end.how.clone()), stderr_line, received: None });
-        let failure =
-            if self.responds_to_line(name) { CommandFailure::ExitAfterInput } else { CommandFailure::UnexpectedExit };
-        let surprise =
-            if is_surprise && disk_exit.is_none() { Some(failure(name, end.how.clone(), log)) } else { None };
-        self.exits.push(NodeExit { disk_exit, surprise: crash.or(surprise), ..NodeExit::of(name) });
+        let mut exit =
+            if is_expected || is_awaited { NodeExit::of(name) } else { self.unexpected_exit(name, end, log) };
+        if crash.is_some() {
+            exit.surprise = crash;
+        }
+        self.exits.push(exit);
         Ok(())
+    }
+
+    /// Describes an exit that the script has not asked for. It is a failure, unless a disk fault explains it.
+    fn unexpected_exit(&mut self, name: NodeName, end: &ProgramEnd, log: Vec<String>) -> NodeExit {
+        let how = end.how.clone();
+        if self.has_program_disk(name)
+            && let Some(cause) = self.node(name).disk.exit_cause(NodeState::Running)
+        {
+            let stderr_line = log.last().cloned().unwrap_or_default();
+            let disk_exit = DiskExit { cause, how: Some(how), stderr_line, received: None };
+            return NodeExit { disk_exit: Some(disk_exit), ..NodeExit::of(name) };
+        }
+        let failure = if self.responds_to_line(name) {
+            CommandFailure::ExitAfterInput(name, how, log)
+        } else {
+            CommandFailure::UnexpectedExit(name, how, log)
+        };
+        NodeExit { surprise: Some(failure), ..NodeExit::of(name) }
     }
 
     /// Returns the failure of a program that was asked to exit, and has crashed instead. A disk fault excuses that like
@@ -157,4 +172,12 @@ impl SimulatedCluster {
             self.unreported_gaps.push(Gap::warning(GapKind::NoEvidence, message));
         }
     }
+}
+
+/// Returns whether an uppercase argument of `kill` names a signal of a crash, as `-SEGV`, `-6` and `--SIGNAL=SIGBUS` do.
+fn names_crash_signal(argument: &str) -> bool {
+    let signal = argument.rsplit(['-', '=']).next().unwrap_or(argument);
+    CRASH_SIGNALS
+        .iter()
+        .any(|(name, number)| signal.trim_start_matches("SIG") == *name || signal.parse() == Ok(*number))
 }

@@ -42,7 +42,8 @@ impl SimulatedCluster {
         let incarnation = node.incarnation.next().expect("fewer starts than events in a run");
         // With a full disk the copy might refuse to start, although its log is readable.
         let init = Init { disk: DiskSpace::Space, ..self.init(name, incarnation, config) };
-        let (lines, beginning) = (LineCapture::Unwanted, self.beginning(incarnation));
+        let lines = LineCapture::Unwanted;
+        let beginning = self.beginning(incarnation);
         let mut host = InMemory.spawn(NodeStart { name, program, files: &files, lines, beginning, disk: None })?;
         let header = StepHeader::new(Time(0), 1);
         let begun = host.step(header, StepInput::Init(&init), &mut StepOutput::default());
@@ -50,6 +51,7 @@ impl SimulatedCluster {
         Ok(Some(match read {
             Ok(Some(blocks)) => DurableLog::Blocks(blocks),
             Ok(None) => DurableLog::NotKept,
+            // The server's own log has the reason.
             Err(_) => DurableLog::Refused(host.last_stderr_lines().join("; ")),
         }))
     }

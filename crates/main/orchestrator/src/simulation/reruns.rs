@@ -1,7 +1,7 @@
 //! Abandons an attempt at a run when a supervisor finds a spin loop, and checks that the next attempt repeats it.
 //!
 //! The trace is muted from the step that has found the loop until the next attempt has taken that same step. So its
-//! observers see one run. The [`Runner`](splitbrain_commands::Runner) makes the new attempt.
+//! observers see one run. The caller makes the new attempt.
 //!
 //! Deliberately missing: checkpoints. Each attempt starts from the beginning.
 
@@ -25,19 +25,21 @@ impl SimulatedCluster {
         let FoundLoop { place, description } = found;
         let mut discovery = LoopDiscovery { seed: self.seed, finder: node, place, next_steps: [].into() };
         for (name, other) in self.nodes.iter() {
-            discovery.next_steps.insert(name, (other.incarnation, other.steps + u64::from(name != node)));
+            // The finder's current step is counted already, but will be repeated.
+            let next_step = if name == node { other.steps } else { other.steps + 1 };
+            discovery.next_steps.insert(name, (other.incarnation, next_step));
         }
         let was_preempted = self.conduct.spin_loops.keys().any(|it| matches!(it, SpinLoop::Preempted(_)));
         if !was_preempted {
             self.attempts.obstacle = self.obstacle_to_rerun(&discovery);
         }
-        let place = description.as_deref().unwrap_or("at an unknown place");
+        let location = description.as_deref().unwrap_or("at an unknown place");
         if was_preempted || self.attempts.obstacle.is_some() {
-            log::info!(target: SCRIPT, "{node} t={} spins {place}; the run cannot start again", self.now);
+            log::info!(target: SCRIPT, "{node} t={} spins {location}; the run cannot start again", self.now);
             self.conduct.note_spin_loop(node, SpinLoop::Preempted(description));
             return Ok(());
         }
-        log::info!(target: SCRIPT, "{node} t={} spins {place}; the run starts again", self.now);
+        log::info!(target: SCRIPT, "{node} t={} spins {location}; the run starts again", self.now);
         // An earlier attempt has passed a muted step without a breakpoint, so that step must not get one now.
         if self.attempts.goal.is_none() {
             self.spawner.loops().expect("there is no obstacle").discoveries().push(discovery);
@@ -50,6 +52,7 @@ impl SimulatedCluster {
         Err(RunError::Abandoned)
     }
 
+    /// Returns why the run cannot start again for this loop, if there is a reason.
     fn obstacle_to_rerun(&self, discovery: &LoopDiscovery) -> Option<String> {
         let Some(loops) = self.spawner.loops() else { return Some("its nodes cannot be reset".to_owned()) };
         let known = loops.discoveries().clone();
@@ -78,9 +81,13 @@ impl SimulatedCluster {
 
     /// Unmutes the trace if a supervised node has just taken the step in which the last attempt was abandoned.
     pub(super) fn check_rerun(&mut self, node: NodeName) -> Result<(), RunError> {
-        let Some(goal) = self.attempts.goal.filter(|goal| self.steps.all >= goal.number) else { return Ok(()) };
+        let Some(goal) = self.attempts.goal else { return Ok(()) };
+        if self.steps.all < goal.number {
+            return Ok(());
+        }
         let digest = self.trace.digest.unwrap_or_default();
-        if (node, self.steps.all, self.now, digest.order) != (goal.node, goal.number, goal.at, goal.digest.order) {
+        let is_same_step = node == goal.node && self.steps.all == goal.number && self.now == goal.at;
+        if !is_same_step || digest.order != goal.digest.order {
             return Err(goal.divergence());
         }
         log::info!(target: SCRIPT, "{node} t={} is back in the step with the loop", self.now);

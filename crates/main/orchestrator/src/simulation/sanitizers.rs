@@ -33,7 +33,7 @@ struct KnownReport {
     report: SanitizerReport,
     node: NodeName,
     source: ReportSource,
-    told: Told,
+    shown: Shown,
 }
 
 #[derive(Clone, Copy)]
@@ -44,7 +44,7 @@ enum ReportSource {
 
 /// How much of a report the user has seen.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Told {
+enum Shown {
     Nothing,
     Summary,
     Head,
@@ -66,8 +66,8 @@ impl Sanitizers {
     pub fn take_gaps(&mut self) -> Vec<Gap> {
         self.scan_logs();
         let mut gaps = Vec::new();
-        for known in self.reports.iter_mut().filter(|known| known.told == Told::Nothing) {
-            known.told = Told::Summary;
+        for known in self.reports.iter_mut().filter(|known| known.shown == Shown::Nothing) {
+            known.shown = Shown::Summary;
             let file = match known.source {
                 ReportSource::Log => format!("nodes/{}/log", known.node.id()),
                 ReportSource::Command => "trace.jsonl".to_owned(),
@@ -82,10 +82,11 @@ impl Sanitizers {
     pub fn explain(&mut self, failure: &str) -> String {
         self.scan_logs();
         let mut lines = self.without_legend(failure.split('\n'));
-        let mut new: Vec<_> = self.reports.iter_mut().filter(|known| known.told != Told::Head).collect();
+        let mut new: Vec<_> = self.reports.iter_mut().filter(|known| known.shown != Shown::Head).collect();
+        // Fatal reports come first, since they are the likely cause.
         new.sort_by_key(|known| known.report.abort_line.is_none());
         for known in new.into_iter().take(MAX_HEADS) {
-            known.told = Told::Head;
+            known.shown = Shown::Head;
             lines.push(format!("  {}", known.headline()));
             // The failure may quote the output that has the report.
             if !known.report.head.iter().all(|line| failure.contains(line.trim())) {
@@ -119,15 +120,17 @@ impl Sanitizers {
         self.logs = logs;
     }
 
+    /// Keeps a report, unless one with the same summary is known or the limit is reached.
     fn add(&mut self, node: NodeName, source: ReportSource, report: SanitizerReport) {
         if let Some(line) = &report.abort_line {
             self.aborts.push_front((line.clone(), report.summary.clone()));
             self.aborts.truncate(MAX_ABORTS);
         }
         let is_known = self.reports.iter().any(|known| known.report.summary == report.summary);
-        let alike = self.reports.iter().filter(|it| it.report.abort_line.is_some() == report.abort_line.is_some());
+        let is_fatal = report.abort_line.is_some();
+        let alike = self.reports.iter().filter(|known| known.report.abort_line.is_some() == is_fatal);
         if !is_known && alike.count() < MAX_REPORTS {
-            self.reports.push(KnownReport { report, node, source, told: Told::Nothing });
+            self.reports.push(KnownReport { report, node, source, shown: Shown::Nothing });
         }
     }
 }

@@ -13,9 +13,10 @@ pub struct SentMessages(BTreeMap<String, BTreeMap<LinkEnds, u64>>);
 impl SentMessages {
     pub(super) fn note(&mut self, link: LinkEnds, kind: &str) {
         // `entry` would allocate the type for every message.
-        match self.0.get_mut(kind) {
-            Some(links) => *links.entry(link).or_default() += 1,
-            None => drop(self.0.insert(kind.to_owned(), BTreeMap::from([(link, 1)]))),
+        if let Some(links) = self.0.get_mut(kind) {
+            *links.entry(link).or_default() += 1;
+        } else {
+            self.0.insert(kind.to_owned(), BTreeMap::from([(link, 1)]));
         }
     }
 

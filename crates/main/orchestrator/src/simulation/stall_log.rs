@@ -1,4 +1,4 @@
-//! Remembers the stalls of a run, for the hints below a finding and for the commands that have missed.
+//! Remembers the stalls of a run, for the hints below a failure and for the commands that have missed.
 
 use std::collections::BTreeMap;
 
@@ -35,15 +35,17 @@ impl StallLog {
         gaps
     }
 
+    /// Records a stall, and whether its command has hit the code that it was written for.
     pub(super) fn note(&mut self, now: Time, stall: Stall) {
         if stall.is_random {
             self.random_count += 1;
-        } else {
-            let command = self.pending.remove_entry(&stall.command);
-            if stall.command.code.is_some() && stall.command.code != stall.code {
-                self.misplaced.extend(command);
-            }
-            self.scripted.push((now, stall));
+            return;
         }
+        let is_misplaced = stall.command.code.is_some() && stall.command.code != stall.code;
+        let pending = self.pending.remove_entry(&stall.command);
+        if is_misplaced && let Some((command, line)) = pending {
+            self.misplaced.insert(command, line);
+        }
+        self.scripted.push((now, stall));
     }
 }

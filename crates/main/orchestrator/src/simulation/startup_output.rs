@@ -35,6 +35,7 @@ impl SimulatedCluster {
         // A sender without a console is a client that the master runs for the script.
         let is_caused = self.console_of(message.from).is_none_or(|console| console.is_affected);
         let segment = message.ip_packet().and_then(Segment::parse);
+        // A handshake or a bare ACK gives the program nothing to read.
         let is_readable = segment.is_none_or(|segment| !segment.data.is_empty() || segment.has(Segment::FIN));
         if is_caused && is_readable {
             self.update_console(message.to, |console| {
@@ -61,10 +62,6 @@ impl SimulatedCluster {
             return Ok(());
         }
         self.update_console(name, |console| console.output.note_command_end())
-    }
-
-    fn console_of(&self, name: NodeName) -> Option<&NodeConsole> {
-        self.nodes.get(name)?.console.as_ref()
     }
 
     /// Changes a console, after reading what its program has printed so far.

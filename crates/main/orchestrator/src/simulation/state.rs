@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{Date, Incarnation, NamedServices, NodeMap, NodeName, Span, SystemError, Time};
 use splitbrain_core::gap::Gap;
-use splitbrain_core::trace::{Connections, Event, Interest, Leader, MessageCounts, Trace};
+use splitbrain_core::trace::{Connections, Event, Interest, Leader, MessageCounts, PrefixDigest, Trace};
 use splitbrain_core::wire::control::Revision;
 use splitbrain_core::wire::{Digest, ServerRole};
 use splitbrain_protocols::node::StepOutput;
 use splitbrain_protocols::replicated::ReportedStatus;
+use splitbrain_proxy::{OpenConnections, OrphanedConnections, PortTable, Proxy};
 
 use crate::crash::CrashAtCall;
 use crate::disk::NodeDisk;
@@ -28,7 +29,6 @@ use crate::simulation::sent_messages::SentMessages;
 use crate::simulation::stall_log::StallLog;
 use crate::simulation::wall_clock_run::WallClockRun;
 use crate::simulation::watches::Watches;
-use splitbrain_proxy::{OpenConnections, OrphanedConnections, PortTable, Switch};
 
 /// How late events may be in real time, so that operations that begin one after the other reach their clients
 /// together.
@@ -37,7 +37,9 @@ const BATCHING_WINDOW: Span = Span::milliseconds(1);
 /// A cluster: its nodes, their network, and the event queue that drives them.
 #[derive(Default)]
 pub struct SimulatedCluster {
+    /// The seed of all randomness in the run.
     pub seed: u64,
+    /// The date that supervised nodes see at time 0.
     pub start_date: Date,
     /// The rules that built-in servers and the roles of the script follow.
     pub revision: Revision,
@@ -53,8 +55,11 @@ pub struct SimulatedCluster {
     pub crashes_at_calls: Vec<CrashAtCall>,
     /// The services that have started, for the names in messages.
     pub services: NamedServices,
+    /// Starts the nodes.
     pub spawner: Box<dyn Spawner>,
+    /// Passes the events of the run to its observers.
     pub trace: Trace,
+    /// Ends the run early, after a signal or at the limit of wall time.
     pub interruption: Interruption,
     /// Whether the line and the time are kept from the waits of `interruption`.
     pub hides_position: bool,
@@ -63,7 +68,8 @@ pub struct SimulatedCluster {
     /// `None` in virtual time. Set when a program starts that cannot run in virtual time.
     pub(super) wall_clock: Option<WallClockRun>,
     pub(super) queue: EventQueue,
-    pub switch: Switch,
+    /// The links between the nodes, with their faults.
+    pub switch: Proxy,
     pub(super) link_usage: LinkUsage,
     pub(super) nodes: NodeMap<SimulatedNode>,
     /// The disks of nodes whose processes [`SimulatedCluster::prepare`] has started, until the nodes start.
@@ -75,8 +81,11 @@ pub struct SimulatedCluster {
     /// `None` unless a check will count messages.
     pub sent_messages: Option<SentMessages>,
     pub(super) held: HeldMessages,
+    /// The clients and services that the master emulates.
     pub endpoints: Endpoints,
+    /// The common errors that were noticed in users' programs.
     pub conduct: Conduct,
+    /// The state that is kept when the run starts again because of a spin loop.
     pub attempts: Attempts,
     /// The assertions that programs have reported.
     pub assertions: Assertions,
@@ -149,8 +158,9 @@ impl SimulatedCluster {
     /// Creates a cluster without nodes, at time 0.
     #[must_use]
     pub fn new(seed: u64, spawner: Box<dyn Spawner>, mut trace: Trace, interruption: Interruption) -> Self {
-        trace.digest = spawner.loops().is_some().then(Default::default);
-        let wall_clock = spawner.run_begins_by_wall_clock().then(|| WallClockRun::from(Time(0)));
+        // Only a run that may start again needs a digest, with which the next attempt is compared.
+        trace.digest = if spawner.loops().is_some() { Some(PrefixDigest::default()) } else { None };
+        let wall_clock = if spawner.run_begins_by_wall_clock() { Some(WallClockRun::from(Time(0))) } else { None };
         Self { seed, spawner, trace, interruption, wall_clock, ..Self::default() }
     }
 
@@ -164,7 +174,10 @@ impl SimulatedCluster {
     /// passed since the last event.
     #[must_use]
     pub fn present(&self) -> Time {
-        self.wall_clock.as_ref().map_or(self.now, |clock| clock.now().max(self.now))
+        match &self.wall_clock {
+            Some(clock) => clock.now().max(self.now),
+            None => self.now,
+        }
     }
 
     /// Returns whether events that are due may wait until the next command has begun, so that several clients get their
@@ -188,7 +201,12 @@ impl SimulatedCluster {
     /// Returns whether the run was interrupted or has reached its limit of wall time, or the command is cancelled.
     #[must_use]
     pub fn must_end(&self) -> bool {
-        self.interruption.early_end().is_some() || !self.trace.is_muted() && self.interruption.cancellation().notice()
+        if self.interruption.early_end().is_some() {
+            return true;
+        }
+        // A muted run repeats an earlier attempt, of which it must not skip any part.
+        let is_repeating = self.trace.is_muted();
+        !is_repeating && self.interruption.cancellation().notice()
     }
 
     /// Sets the seed of all random draws.
@@ -272,7 +290,8 @@ impl SimulatedCluster {
     #[must_use]
     pub fn leader(&self) -> Option<NodeName> {
         let leaders = self.nodes.iter().filter(|(_, node)| node.status.role == Some(ServerRole::Leader));
-        leaders.map(|(name, node)| (node.status.term, name)).max().map(|(_, name)| name)
+        let (_, leader) = leaders.map(|(name, node)| (node.status.term, name)).max()?;
+        Some(leader)
     }
 
     /// Returns a node that was started at least once.
@@ -290,10 +309,12 @@ impl SimulatedCluster {
         self.host(name)?.process()
     }
 
-    /// Returns whether this incarnation of a node is alive. Clients and services that the master is itself always are.
+    /// Returns whether this incarnation of a node is alive. Clients and services that the master emulates always are.
     pub(super) fn is_incarnation_alive(&self, name: NodeName, incarnation: Incarnation) -> bool {
-        let node = self.nodes.get(name);
-        node.map_or(self.endpoints.contains(name), |node| node.is_alive() && node.incarnation == incarnation)
+        match self.nodes.get(name) {
+            Some(node) => node.is_alive() && node.incarnation == incarnation,
+            None => self.endpoints.contains(name),
+        }
     }
 
     /// Returns the error for a node that cannot be started. If the run ends early, that is the reason, because the

@@ -8,11 +8,11 @@ use std::rc::Rc;
 use splitbrain_core::ip::split_into_segments;
 use splitbrain_core::machine::Payload;
 use splitbrain_core::trace::{MessageEvent, packet_body};
+use splitbrain_proxy::{HoldBypass, InjectedReset, LinkEnds};
 
 use crate::queue::{MessageDue, MessageOrigin};
 use crate::run_error::RunError;
 use crate::simulation::state::SimulatedCluster;
-use splitbrain_proxy::{HoldBypass, InjectedReset, LinkEnds};
 
 impl SimulatedCluster {
     /// Returns the pairs of nodes with a TCP connection that is open or in its handshake.
@@ -40,6 +40,7 @@ impl SimulatedCluster {
     pub(super) fn inject_reset(&mut self, InjectedReset { link, port, packet }: InjectedReset) -> Result<(), RunError> {
         let kind = format!("tcp:{port}");
         let (number, payload) = match self.node(link.1).device() {
+            // Packets in real time are not in the trace, and need no number.
             Some(device) => (0, Payload::packet(device.frame(&kind, &packet))),
             None => (self.next_message_number(), Payload::text(&kind, &packet_body(&kind, &packet))),
         };
@@ -59,7 +60,8 @@ impl SimulatedCluster {
             return Ok(None);
         }
         let Some(segments) = split_into_segments(packet) else { return Ok(None) };
-        let (second, count) = (self.numbers.message + 1, segments.len() as u64);
+        let second = self.numbers.message + 1;
+        let count = segments.len() as u64;
         self.numbers.message += count - 1;
         self.record_message(message, MessageEvent::Split { second, count })?;
         let kind = message.payload.kind();
@@ -67,6 +69,7 @@ impl SimulatedCluster {
             let payload = Payload::text(kind, &packet_body(kind, &packet));
             MessageDue { number, payload, decoded_packet: Some(Rc::new(packet)), ..message.clone() }
         };
-        Ok(Some(std::iter::once(message.number).chain(second..).zip(segments).map(segment).collect()))
+        let numbers = std::iter::once(message.number).chain(second..);
+        Ok(Some(numbers.zip(segments).map(segment).collect()))
     }
 }

@@ -99,7 +99,7 @@ fn paused_server() -> (SimulatedCluster, NodeName, Memory) {
 }
 
 #[test]
-fn timers_and_orders_of_a_paused_node_wait_in_the_order_in_which_they_were_due() {
+fn paused_node_gets_timers_and_control_messages_in_order() {
     let (mut cluster, server, memory) = paused_server();
     while cluster.run_next_event(Time(15_000)).unwrap() {}
     cluster.advance_time(Time(15_000)).unwrap();
@@ -133,7 +133,7 @@ fn timers_of_a_paused_node_die_with_it() {
 }
 
 #[test]
-fn an_operation_that_a_client_never_ends_is_a_breach_soon_after_its_limit() {
+fn uncompleted_operation_is_protocol_error_after_deadline() {
     let mut cluster = cluster_of_silent_nodes(Trace::default());
     let client = NodeName::client(1);
     start(&mut cluster, client);

@@ -73,11 +73,13 @@ impl SimulatedCluster {
     /// Records that a timer has become due, if its node's clock has made it early or late.
     pub(super) fn note_due_timer(&mut self, timer: &TimerDue) -> Result<(), RunError> {
         let TimerDue { node: name, id, set_at, after: asked, deadline } = timer;
-        let (now, is_real_time) = (self.now, self.wall_clock.is_some());
+        let now = self.now;
+        let is_real_time = self.wall_clock.is_some();
         let clock = &mut self.node(*name).clock;
         assert!(clock.reading(now) >= *deadline, "the timer {id} of {name} is due too soon");
         // In real time, every timer is a little late. That counts only if the node's clock is wrong.
-        if now == *set_at + *asked || is_real_time && clock.reading(now) == now {
+        let is_on_time = now == *set_at + *asked || (is_real_time && clock.reading(now) == now);
+        if is_on_time {
             return Ok(());
         }
         clock.note_shifted_timer();

@@ -6,10 +6,10 @@
 use splitbrain_core::base::{NodeKind, NodeName};
 use splitbrain_core::fault::MessageFilter;
 use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_proxy::{FaultId, LinkEnds, is_between_clients};
 
 use crate::simulation::link_usage::Exemption;
 use crate::simulation::state::SimulatedCluster;
-use splitbrain_proxy::{FaultId, LinkEnds, is_between_clients};
 
 impl SimulatedCluster {
     /// Returns all nodes that `*` stands for at the end of a link: those that were started, and the services.
@@ -21,10 +21,13 @@ impl SimulatedCluster {
     /// Returns whether there is a link between two nodes.
     #[must_use]
     pub fn have_link(&self, one: NodeName, other: NodeName) -> bool {
-        one != other
-            && (one.is_server()
-                || other.is_server()
-                || self.capabilities(one).network && self.capabilities(other).network)
+        if one == other {
+            return false;
+        }
+        if one.is_server() || other.is_server() {
+            return true;
+        }
+        self.capabilities(one).network && self.capabilities(other).network
     }
 
     /// Returns whether a link can have any fault. One to a service can only if servers are named as in Maelstrom.
@@ -48,13 +51,13 @@ impl SimulatedCluster {
         filter: &MessageFilter,
         is_pace: bool,
     ) -> Vec<LinkEnds> {
-        let (affected, links): (Vec<LinkEnds>, Vec<LinkEnds>) =
-            selected.iter().partition(|link| service_of(**link).is_none() || is_pace && self.is_configurable(**link));
+        let takes_fault = |link: LinkEnds| service_of(link).is_none() || (is_pace && self.is_configurable(link));
+        let (affected, exempt): (Vec<LinkEnds>, Vec<LinkEnds>) = selected.iter().partition(|link| takes_fault(**link));
         let usage = &mut self.link_usage;
         usage.uses_client_links |= !affected.is_empty() && affected.iter().copied().all(is_between_clients);
-        if !links.is_empty() {
+        if !exempt.is_empty() {
             usage.exemptions.retain(|exemption| self.switch.registry.is_in_force(exemption.id));
-            usage.exemptions.push(Exemption { id, links, filter: filter.clone() });
+            usage.exemptions.push(Exemption { id, links: exempt, filter: filter.clone() });
         }
         affected
     }

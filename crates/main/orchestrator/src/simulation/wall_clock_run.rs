@@ -10,7 +10,7 @@ use crate::hosts::{ProgramOutput, WallClock};
 use crate::protocol_error::ProtocolError;
 use crate::simulation::node::SimulatedNode;
 
-/// The most outputs that are read before all programs are looked at again. Without this limit, a program that writes
+/// The most outputs that are read before all programs are polled again. Without this limit, a program that writes
 /// lines without end would keep the others from being read.
 const READS_PER_SCAN: usize = 100;
 
@@ -20,7 +20,7 @@ pub(super) struct WallClockRun {
     /// The programs that may have written something, in the order in which they are read. Each is read once, and then
     /// waits for its next turn.
     readable_programs: VecDeque<NodeName>,
-    /// How many outputs were read since all programs were last looked at.
+    /// How many outputs were read since all programs were last polled.
     reads_since_full_scan: usize,
     /// The time of the next readiness probe.
     next_probe: Time,
@@ -47,11 +47,12 @@ impl WallClockRun {
 
     /// Notes that a program has started, so that its readiness is probed soon.
     pub fn note_start(&mut self) {
-        (self.next_probe, self.probe_interval) = (Time(0), Span(0));
+        self.next_probe = Time(0);
+        self.probe_interval = Span(0);
     }
 
     /// Probes the first program that is not ready, if it is time to do so. Returns whether that program has become
-    /// ready, or has begun or ceased to listen for itself only.
+    /// ready, or has begun or ceased to listen only on loopback.
     pub fn probe_readiness(&mut self, nodes: &mut NodeMap<SimulatedNode>) -> bool {
         let now = self.now();
         if now < self.next_probe {
@@ -61,14 +62,14 @@ impl WallClockRun {
             self.next_probe = Time(u64::MAX);
             return false;
         };
-        let listened_for_itself = readiness.listens_for_itself();
+        let was_loopback_only = readiness.listens_for_itself();
         readiness.check();
         let is_ready = readiness.is_ready();
-        let is_news = is_ready || readiness.listens_for_itself() != listened_for_itself;
+        let has_changed = is_ready || readiness.listens_for_itself() != was_loopback_only;
         // Programs start together, so another one is probably ready too.
         self.probe_interval = if is_ready { Span(0) } else { next_interval(self.probe_interval) };
         self.next_probe = now + self.probe_interval;
-        is_news
+        has_changed
     }
 
     /// Reads the next output of a program, or its error.
@@ -78,10 +79,12 @@ impl WallClockRun {
     ) -> Option<(NodeName, Result<ProgramOutput, ProtocolError>)> {
         if self.reads_since_full_scan >= READS_PER_SCAN {
             self.reads_since_full_scan = 0;
-            let programs = nodes.iter().filter(|(_, node)| node.is_alive() && !node.capabilities().virtual_time);
-            let others: Vec<_> =
-                programs.map(|(name, _)| name).filter(|name| !self.readable_programs.contains(name)).collect();
-            self.readable_programs.extend(others);
+            for (name, node) in nodes.iter() {
+                let runs_in_real_time = node.is_alive() && !node.capabilities().virtual_time;
+                if runs_in_real_time && !self.readable_programs.contains(&name) {
+                    self.readable_programs.push_back(name);
+                }
+            }
         }
         while let Some(name) = self.readable_programs.pop_front() {
             let Some(program) = nodes.get_mut(name).and_then(|node| node.real_time()) else { continue };
@@ -98,13 +101,23 @@ impl WallClockRun {
     /// `until`. Returns whether that time was reached.
     pub fn wait(&mut self, nodes: &mut NodeMap<SimulatedNode>, until: Time) -> bool {
         let wake = until.min(self.next_probe);
-        let programs = nodes.iter_mut().filter_map(|(name, node)| Some((name, node.real_time()?)));
-        let (names, mut pipes): (Vec<_>, Vec<_>) =
-            programs.flat_map(|(name, program)| program.poll_fds().into_iter().map(move |pipe| (name, pipe))).unzip();
-        let is_over = self.clock.wait(&mut pipes, wake) && wake == until;
-        let ready = names.iter().zip(&pipes).filter(|(_, pipe)| pipe.any() != Some(false));
-        self.readable_programs.extend(ready.map(|(name, _)| *name));
-        is_over
+        let mut names = Vec::new();
+        let mut poll_fds = Vec::new();
+        for (name, node) in nodes.iter_mut() {
+            let Some(program) = node.real_time() else { continue };
+            for poll_fd in program.poll_fds() {
+                names.push(name);
+                poll_fds.push(poll_fd);
+            }
+        }
+        let has_timed_out = self.clock.wait(&mut poll_fds, wake);
+        for (name, poll_fd) in names.into_iter().zip(&poll_fds) {
+            // `None` stands for events that nix does not know, which are worth a read too.
+            if poll_fd.any() != Some(false) {
+                self.readable_programs.push_back(name);
+            }
+        }
+        has_timed_out && wake == until
     }
 }
 

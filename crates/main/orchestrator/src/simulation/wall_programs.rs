@@ -1,15 +1,15 @@
 //! The events of a real-time run: the outputs of programs, between the events of the queue.
 
-use splitbrain_core::base::Time;
+use splitbrain_core::base::{NodeName, Time};
 use splitbrain_core::machine::{Packet, Payload};
 use splitbrain_core::trace::{MessageEnd, MessageName};
 use splitbrain_protocols::node::NodeOutput;
+use splitbrain_proxy::LinkEnds;
 
 use crate::hosts::ProgramOutput;
 use crate::protocol_error::Quoted;
 use crate::run_error::RunError;
 use crate::simulation::state::SimulatedCluster;
-use splitbrain_proxy::LinkEnds;
 
 impl SimulatedCluster {
     /// Waits for an output of a program that runs in real time, and executes it. Meanwhile it probes whether started
@@ -29,24 +29,7 @@ impl SimulatedCluster {
                 let output = output.map_err(|error| self.node_failure(name, error))?;
                 self.count_step()?;
                 self.advance_time(self.present().min(until))?;
-                if let ProgramOutput::Ended(end) = output {
-                    self.note_program_end(name, &end)?;
-                } else if let ProgramOutput::Message(NodeOutput::Send { to, payload: packet @ Payload::Packet(_) }) =
-                    output
-                {
-                    // A packet for an address without a node is dropped, as on any network.
-                    if self.nodes.contains_key(to) {
-                        self.send_packet((name, to), packet)?;
-                    }
-                } else if let ProgramOutput::Message(message) = output {
-                    let number = self.next_message_number();
-                    if let NodeOutput::Send { to, payload } | NodeOutput::SendEarly { to, payload } = &message {
-                        let message = MessageName { number, from: name, to: *to, kind: payload.kind() };
-                        self.record_outside(message, payload, MessageEnd::Departure, None)?;
-                    }
-                    let line = &|| Quoted::new(b"(a message from a program that runs in real time)");
-                    self.apply_effect(name, number, message, line)?;
-                }
+                self.apply_program_output(name, output)?;
                 self.assert_invariants();
                 return Ok(true);
             }
@@ -63,12 +46,41 @@ impl SimulatedCluster {
         Ok(false)
     }
 
+    fn apply_program_output(&mut self, name: NodeName, output: ProgramOutput) -> Result<(), RunError> {
+        match output {
+            ProgramOutput::InitOk => Ok(()),
+            ProgramOutput::Ended(end) => self.note_program_end(name, &end),
+            ProgramOutput::Message(NodeOutput::Send { to, payload: packet @ Payload::Packet(_) }) => {
+                // A packet for an address without a node is dropped, as on any network.
+                if self.nodes.contains_key(to) {
+                    self.send_packet((name, to), packet)?;
+                }
+                Ok(())
+            }
+            ProgramOutput::Message(message) => self.send_program_message(name, message),
+        }
+    }
+
+    /// Sends a message of a program in real time. It belongs to no step, so it needs its own event in the trace.
+    fn send_program_message(&mut self, name: NodeName, output: NodeOutput) -> Result<(), RunError> {
+        let number = self.next_message_number();
+        if let NodeOutput::Send { to, payload } | NodeOutput::SendEarly { to, payload } = &output {
+            let message = MessageName { number, from: name, to: *to, kind: payload.kind() };
+            self.record_outside(message, payload, MessageEnd::Departure, None)?;
+        }
+        let line = &|| Quoted::new(b"(a message from a program that runs in real time)");
+        self.apply_effect(name, number, output, line)
+    }
+
     /// Sends a packet. One with segmentation offload is split first if a fault of the link picks single packets.
     fn send_packet(&mut self, link: LinkEnds, payload: Payload) -> Result<(), RunError> {
         match &payload {
             Payload::Packet(packet) if self.switch.picks_messages(link) => {
-                let device = self.node(link.0).device();
-                let parts = device.map_or_else(|| vec![Packet::clone(packet)], |device| device.segment(packet));
+                let (sender, _) = link;
+                let parts = match self.node(sender).device() {
+                    Some(device) => device.segment(packet),
+                    None => vec![Packet::clone(packet)],
+                };
                 for part in parts {
                     self.send(link, 0, Payload::packet(part))?;
                 }

@@ -33,18 +33,22 @@ impl Watches {
     }
 
     /// Triggers the watches for a message that a node sends.
-    pub fn note_send(&mut self, from: NodeName, to: NodeName, kind: &str) {
+    pub(crate) fn note_send(&mut self, from: NodeName, to: NodeName, kind: &str) {
         if self.messages.is_empty() {
             return;
         }
         let mut triggered = Vec::new();
         // A watch without a recipient is triggered by a message to any node.
         for to in [None, Some(to)] {
-            let watches = self
-                .messages
-                .get_mut(&(from, to))
-                .and_then(|kinds| kinds.remove(kind).or_else(|| kinds.remove(packet_protocol(kind)?)));
-            triggered.extend(watches.into_iter().flatten());
+            let Some(by_type) = self.messages.get_mut(&(from, to)) else { continue };
+            // A watch for `tcp` matches `tcp:2380`, unless there is one for exactly that type.
+            if let Some(watches) = by_type.remove(kind) {
+                triggered.extend(watches);
+            } else if let Some(protocol) = packet_protocol(kind)
+                && let Some(watches) = by_type.remove(protocol)
+            {
+                triggered.extend(watches);
+            }
         }
         // Watches for the same message are triggered in the order in which they were set.
         triggered.sort_unstable();
@@ -69,7 +73,8 @@ impl Watches {
         let id = self.new_watch();
         for &sender in senders {
             for AwaitedMessage { kind, to } in messages {
-                self.messages.entry((sender, *to)).or_default().entry(kind.clone()).or_default().push(id);
+                let by_type = self.messages.entry((sender, *to)).or_default();
+                by_type.entry(kind.clone()).or_default().push(id);
             }
         }
         id

@@ -3,7 +3,7 @@
 use std::cell::OnceCell;
 use std::fs::File;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Child;
 use std::rc::Rc;
 
@@ -59,7 +59,7 @@ pub enum ErrorStream {
 }
 
 /// The maximum number of bytes read from a command's output.
-const OUTPUT_BYTES: u64 = 1 << 20;
+const MAX_OUTPUT_BYTES: u64 = 1 << 20;
 
 impl NodeCommand {
     /// Returns whether the command has ended.
@@ -85,36 +85,58 @@ impl NodeCommand {
     }
 
     fn read(&mut self) -> io::Result<(CommandResult, Option<LateOutput>)> {
-        let with_length = |file: File| file.metadata().map(|metadata| (file, metadata.len()));
-        let (code, files, group) = match self {
+        match self {
             Self::Process { child, files, pipes } => {
+                // A command that a signal has killed has no exit code, and counts as failed.
                 let code = child.try_wait()?.map(|status| status.code().unwrap_or(1));
                 for pipe in pipes {
                     pipe.flush();
                 }
-                let files = std::mem::take(files).into_iter().map(with_length).collect::<io::Result<Vec<_>>>()?;
-                (code, files, code.map(|_| group_of(child)))
+                let mut outputs = Vec::new();
+                for file in std::mem::take(files) {
+                    let length = file.metadata()?.len();
+                    outputs.push((file, length));
+                }
+                let result = read_result(code, &outputs)?;
+                // Signal 0 only checks whether the group still has a process.
+                let has_background_processes = code.is_some() && killpg(group_of(child), None).is_ok();
+                let late_output = if has_background_processes { Some(LateOutput::after(outputs)) } else { None };
+                Ok((result, late_output))
             }
             Self::Supervised(number, directory, exit) => {
-                let mut lengths = exit.get().into_iter().flat_map(|exit| &exit.output_lengths);
-                let mut files = Vec::new();
-                for file in output_files(*number).iter().filter_map(|name| File::open(directory.join(name)).ok()) {
-                    let (file, length) = with_length(file)?;
-                    files.push((file, lengths.next().copied().unwrap_or(length)));
-                }
-                (exit.get().map(|exit| exit.code), files, None)
+                let outputs = open_supervised_outputs(*number, directory, exit.get())?;
+                let code = exit.get().map(|exit| exit.code);
+                Ok((read_result(code, &outputs)?, None))
             }
-        };
-        let texts = files.iter().map(|(file, length)| read_part(file, 0..OUTPUT_BYTES.min(*length)));
-        let mut texts = texts.map(|text| text.map(|text| String::from_utf8_lossy(&text).into_owned()));
-        let [output, errors] = [(); 2].map(|()| texts.next().unwrap_or_else(|| Ok(String::new())));
-        let is_truncated = files.first().is_some_and(|(_, length)| *length > OUTPUT_BYTES);
-        let result = CommandResult { code, output: output?, errors: errors?, is_truncated };
-        drop(texts);
-        // Signal 0 only checks whether the group still has a process.
-        let has_left_some = group.is_some_and(|group| killpg(group, None).is_ok());
-        Ok((result, has_left_some.then(|| LateOutput::after(files))))
+        }
     }
+}
+
+/// Opens the output files of a supervised command, each with its length at the exit, or else its current length.
+fn open_supervised_outputs(number: u64, directory: &Path, exit: Option<&CommandExit>) -> io::Result<Vec<(File, u64)>> {
+    let mut outputs = Vec::new();
+    for name in output_files(number) {
+        // Standard error has no file unless it is separate.
+        let Ok(file) = File::open(directory.join(name)) else { continue };
+        let current_length = file.metadata()?.len();
+        let length_at_exit = exit.and_then(|exit| exit.output_lengths.get(outputs.len()).copied());
+        outputs.push((file, length_at_exit.unwrap_or(current_length)));
+    }
+    Ok(outputs)
+}
+
+/// Reads the result of a command. `outputs` has its standard output and then its standard error, with their lengths.
+fn read_result(code: Option<i32>, outputs: &[(File, u64)]) -> io::Result<CommandResult> {
+    let output = read_text(outputs.first())?;
+    let errors = read_text(outputs.get(1))?;
+    let is_truncated = outputs.first().is_some_and(|(_, length)| *length > MAX_OUTPUT_BYTES);
+    Ok(CommandResult { code, output, errors, is_truncated })
+}
+
+fn read_text(output: Option<&(File, u64)>) -> io::Result<String> {
+    let Some((file, length)) = output else { return Ok(String::new()) };
+    let bytes = read_part(file, 0..MAX_OUTPUT_BYTES.min(*length))?;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
 /// Returns the process group of a command.
@@ -128,6 +150,7 @@ impl Drop for NodeCommand {
             && let Ok(None) = child.try_wait()
         {
             let group = group_of(child);
+            // An error is ignored: the group may have exited meanwhile.
             let _ = killpg(group, Signal::SIGKILL);
             // Processes that the command has started become children of the master, and the namespaces of the node
             // cannot end before these are reaped.

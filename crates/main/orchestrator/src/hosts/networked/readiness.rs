@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::fs::{self, File};
-use std::io::{Read as _, Seek as _, SeekFrom};
+use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
@@ -36,7 +36,10 @@ impl ReadinessSigns {
             source: std::io::Error::other("the result is not a port from 1 to 65535"),
         };
         let member = NodeName { number: spec.services.id_of(node), ..node };
-        let port = spec.port.as_ref().map(|port| port.of(member).ok_or_else(|| invalid(port))).transpose()?;
+        let port = match &spec.port {
+            Some(port) => Some(port.of(member).ok_or_else(|| invalid(port))?),
+            None => None,
+        };
         Ok(Self { port, text: spec.ready.clone() })
     }
 }
@@ -44,9 +47,14 @@ impl ReadinessSigns {
 /// Says which conditions are not met. This text is frozen.
 impl fmt::Display for ReadinessSigns {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let port = self.port.map(|port| format!("does not listen at TCP port {port} of its address"));
-        let text = self.text.as_ref().map(|text| format!("has not said `{text}`"));
-        formatter.write_str(&port.into_iter().chain(text).collect::<Vec<_>>().join(", and "))
+        let mut unmet = Vec::new();
+        if let Some(port) = self.port {
+            unmet.push(format!("does not listen at TCP port {port} of its address"));
+        }
+        if let Some(text) = &self.text {
+            unmet.push(format!("has not said `{text}`"));
+        }
+        formatter.write_str(&unmet.join(", and "))
     }
 }
 
@@ -73,7 +81,7 @@ impl Ports {
     /// Returns the addresses, without those of relays to external services.
     fn addresses(&self) -> Vec<SocketAddr> {
         let mut addresses = match self {
-            Self::OfProcess(process) => addresses_of(*process),
+            Self::OfProcess(process) => listening_addresses(*process),
             Self::Reported(addresses) | Self::Shared(addresses) => addresses.clone(),
         };
         addresses.retain(|address| self.are_shared() || !is_relay(address.ip()));
@@ -113,8 +121,8 @@ pub struct ReadinessProbe {
 impl ReadinessProbe {
     /// Creates a probe that searches the log from byte `log_start` on.
     pub fn new(awaited: ReadinessSigns, ports: Ports, log: &Path, log_start: u64) -> Self {
-        let opened = awaited.text.as_ref().and_then(|_| File::open(log).ok());
-        let log = opened.and_then(|mut log| log.seek(SeekFrom::Start(log_start)).ok().map(|_| log));
+        // If the log cannot be opened, the condition stays unmet, which the user is told.
+        let log = if awaited.text.is_some() { open_at(log, log_start).ok() } else { None };
         Self { awaited, ports, addresses: Vec::new(), log_start, log, read: Vec::new() }
     }
 
@@ -141,7 +149,7 @@ impl ReadinessProbe {
             }
         }
         if let Some(text) = self.awaited.text.take()
-            && !self.log_says(text.as_bytes())
+            && !self.log_contains(text.as_bytes())
         {
             self.awaited.text = Some(text);
         }
@@ -191,38 +199,55 @@ impl ReadinessProbe {
         format!("it did not listen on TCP port {port}{also}{late}; {cause}")
     }
 
-    fn log_says(&mut self, text: &[u8]) -> bool {
+    fn log_contains(&mut self, text: &[u8]) -> bool {
         /// The maximum that one check reads. The next check continues there.
         const MAX_READ_BYTES: u64 = 1 << 20;
         let Some(log) = &self.log else { return false };
         // An error is ignored: the condition then stays unmet, which the user is told.
         let _ = log.take(MAX_READ_BYTES).read_to_end(&mut self.read);
         let is_there = memmem::find(&self.read, text).is_some();
+        // Keep only the bytes in which a match could begin that the next read completes.
         self.read.drain(..self.read.len().saturating_sub(text.len() - 1));
         is_there
     }
 }
 
+fn open_at(path: &Path, offset: u64) -> io::Result<File> {
+    let mut file = File::open(path)?;
+    file.seek(SeekFrom::Start(offset))?;
+    Ok(file)
+}
+
 /// Returns the addresses on which sockets listen in the network namespace of this process. The kernel lists
 /// each socket with its address, port and state in hexadecimal.
-fn addresses_of(process: i32) -> Vec<SocketAddr> {
-    const LISTENS: &str = "0A";
-    let tables = ["tcp", "tcp6"].map(|table| fs::read_to_string(format!("/proc/{process}/net/{table}")));
-    let lines = tables.iter().flatten().flat_map(|table| table.lines());
-    let listening = lines.filter_map(|line| {
-        let mut words = line.split_whitespace().skip(1);
-        let address = words.next()?;
-        words.nth(1).filter(|state| *state == LISTENS).and_then(|_| address_in(address))
-    });
-    listening.collect()
+fn listening_addresses(process: i32) -> Vec<SocketAddr> {
+    let mut addresses = Vec::new();
+    for name in ["tcp", "tcp6"] {
+        // A table is missing if the process has exited, or the kernel has no IPv6.
+        let Ok(table) = fs::read_to_string(format!("/proc/{process}/net/{name}")) else { continue };
+        addresses.extend(table.lines().filter_map(parse_listener));
+    }
+    addresses
+}
+
+/// Returns the local address in a line of `/proc/net/tcp`, if that socket listens.
+fn parse_listener(line: &str) -> Option<SocketAddr> {
+    const TCP_LISTEN: &str = "0A";
+    // The columns are: slot, local address, remote address, state.
+    let mut columns = line.split_whitespace();
+    let local_address = columns.nth(1)?;
+    let state = columns.nth(1)?;
+    if state == TCP_LISTEN { parse_proc_address(local_address) } else { None }
 }
 
 /// Reads an address of the kernel's tables: each four of its bytes are a number in the byte order of this machine.
-fn address_in(text: &str) -> Option<SocketAddr> {
+fn parse_proc_address(text: &str) -> Option<SocketAddr> {
     let (ip, port) = text.split_once(':')?;
     let mut bytes = [0; 16];
-    for (place, digits) in bytes.chunks_mut(4).zip(ip.as_bytes().chunks(8)) {
-        place.copy_from_slice(&u32::from_str_radix(str::from_utf8(digits).ok()?, 16).ok()?.to_ne_bytes());
+    for (chunk, digits) in bytes.chunks_mut(4).zip(ip.as_bytes().chunks(8)) {
+        let digits = str::from_utf8(digits).ok()?;
+        let word = u32::from_str_radix(digits, 16).ok()?;
+        chunk.copy_from_slice(&word.to_ne_bytes());
     }
     let ip = if ip.len() == 8 { IpAddr::from([bytes[0], bytes[1], bytes[2], bytes[3]]) } else { IpAddr::from(bytes) };
     Some(SocketAddr::new(ip.to_canonical(), u16::from_str_radix(port, 16).ok()?))
@@ -235,19 +260,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_tables_of_the_kernel_name_addresses_of_both_families() {
+    fn proc_tables_yield_ipv4_and_ipv6_addresses() {
         let ones = [0x7f00_0001_u32, 1].map(|number| format!("{:08X}", u32::from_ne_bytes(number.to_be_bytes())));
         for (text, address) in [
             (format!("{}:0050", ones[0]), "127.0.0.1:80"),
             (format!("{:024}{}:1F90", 0, ones[1]), "[::1]:8080"),
             (format!("{:032}:1F90", 0), "[::]:8080"),
         ] {
-            assert_eq!(address_in(&text), address.parse().ok(), "{text}");
+            assert_eq!(parse_proc_address(&text), address.parse().ok(), "{text}");
         }
     }
 
     #[test]
-    fn only_what_a_log_says_from_the_start_on_counts_in_however_many_pieces() {
+    fn ready_text_matches_across_reads_after_log_start() {
         let mut log = tempfile::NamedTempFile::new().expect("a file");
         log.write_all(b"Ready\n").expect("room");
         let awaited = ReadinessSigns { port: None, text: Some("Ready".to_owned()) };

@@ -49,7 +49,7 @@ fn shift(id: &str, after: u64, asked: u64) -> (String, u64, u64) {
 
 /// The server has set its timers for 10 ms (`early`) and 20 ms (`late`, which it set first).
 #[test]
-fn timers_whose_time_a_clock_has_passed_come_at_once_and_by_their_deadlines() {
+fn jump_ahead_fires_overdue_timers_in_deadline_order() {
     let (mut cluster, server, memory) = started_server();
     advance_to(&mut cluster, 3_000);
     cluster.set_clock_fault(server, fault("jump +50ms"), 1).unwrap();
@@ -63,7 +63,7 @@ fn timers_whose_time_a_clock_has_passed_come_at_once_and_by_their_deadlines() {
 }
 
 #[test]
-fn timers_of_a_clock_that_is_set_back_come_later() {
+fn jump_back_delays_timers() {
     let (mut cluster, server, memory) = started_server();
     advance_to(&mut cluster, 3_000);
     cluster.set_clock_fault(server, fault("jump -2ms"), 1).unwrap();
@@ -73,7 +73,7 @@ fn timers_of_a_clock_that_is_set_back_come_later() {
 }
 
 #[test]
-fn timers_that_are_set_follow_every_change_of_the_rate() {
+fn pending_timers_follow_rate_changes() {
     let (mut cluster, server, memory) = started_server();
     advance_to(&mut cluster, 2_000);
     cluster.set_clock_fault(server, fault("rate 2"), 1).unwrap();
@@ -85,7 +85,7 @@ fn timers_that_are_set_follow_every_change_of_the_rate() {
 }
 
 #[test]
-fn a_timer_that_comes_at_its_time_is_not_shifted() {
+fn punctual_timer_is_not_shifted() {
     let (mut cluster, server, memory) = started_server();
     cluster.set_clock_fault(server, fault("rate 2"), 1).unwrap();
     advance_to(&mut cluster, 1_000);
@@ -96,7 +96,7 @@ fn a_timer_that_comes_at_its_time_is_not_shifted() {
 }
 
 #[test]
-fn timers_that_wait_for_a_paused_server_wait_on() {
+fn clock_fault_does_not_move_deferred_timers() {
     let (mut cluster, server, memory) = started_server();
     cluster.pause(server, 1).unwrap();
     advance_to(&mut cluster, 12_000);
@@ -114,7 +114,7 @@ fn timers_that_wait_for_a_paused_server_wait_on() {
 }
 
 #[test]
-fn a_clock_runs_on_over_the_lives_of_its_node() {
+fn clock_survives_restarts() {
     let (mut cluster, server, memory) = started_server();
     cluster.set_clock_fault(server, fault("rate 2"), 1).unwrap();
     cluster.die(server, Death::Killed).unwrap();
@@ -126,7 +126,7 @@ fn a_clock_runs_on_over_the_lives_of_its_node() {
 
 /// At 1.5 ms, the slow clock has shown the same time since 1 ms. The timer must not be due in the past.
 #[test]
-fn a_timer_of_no_length_is_due_now_by_a_slow_clock_too() {
+fn zero_timer_fires_at_once_on_slow_clock() {
     let (mut cluster, server, memory) = started_server();
     cluster.set_clock_fault(server, fault("rate 0.001"), 1).unwrap();
     advance_to(&mut cluster, 1_500);
@@ -160,7 +160,7 @@ fn operation_by_a_clock(changes: &[&str]) -> (SimulatedCluster, NodeName, Operat
 }
 
 #[test]
-fn a_client_has_its_limit_by_its_own_clock() {
+fn client_timeout_follows_its_own_clock() {
     for (changes, seconds) in
         [(&[][..], 10), (&["rate 2"], 5), (&["rate 0.1"], 100), (&["jump +7s"], 10), (&["jump +7s", "rate 2"], 5)]
     {
@@ -170,7 +170,7 @@ fn a_client_has_its_limit_by_its_own_clock() {
 }
 
 #[test]
-fn the_deadline_of_an_operation_moves_with_the_clock_and_with_nothing_else() {
+fn operation_deadline_moves_only_with_clock() {
     let (mut cluster, client, operation) = operation_by_a_clock(&[]);
     advance_to(&mut cluster, 4_000_000);
     cluster.set_clock_fault(client, fault("rate 2"), 1).unwrap();
@@ -218,7 +218,7 @@ fn it_steps(cluster: &mut SimulatedCluster, server: NodeName, line: usize) {
 }
 
 #[test]
-fn an_order_that_nothing_has_shown_is_told_when_it_is_replaced_or_at_the_end() {
+fn unseen_clock_fault_is_reported_when_replaced_or_at_end() {
     assert_eq!(idle_lines(&[(1, "rate 2"), (2, "rate 3")], nothing), [(2, 1), (END, 2)]);
     assert_eq!(idle_lines(&[(1, "rate 2"), (2, "rate 1")], nothing), [(2, 1)]);
     assert_eq!(idle_lines(&[(1, "jump +1s"), (2, "jump -1s")], time_passes), [(2, 1)]);
@@ -227,7 +227,7 @@ fn an_order_that_nothing_has_shown_is_told_when_it_is_replaced_or_at_the_end() {
 
 /// If time passes while a rate is in force, the clock stays wrong after it. So a later step may still show an effect.
 #[test]
-fn a_rate_that_has_left_its_mark_is_not_over() {
+fn rate_fault_stays_pending_while_its_drift_remains() {
     assert_eq!(idle_lines(&[(1, "rate 2"), (2, "rate 1")], time_passes), [(END, 1)]);
     let a_step_at_the_end = |cluster: &mut SimulatedCluster, server, line| match line {
         2 => it_steps(cluster, server, line),
@@ -237,14 +237,14 @@ fn a_rate_that_has_left_its_mark_is_not_over() {
 }
 
 #[test]
-fn an_order_that_a_step_has_shown_is_never_told() {
+fn clock_fault_seen_by_step_is_not_reported() {
     let orders = [(1, "rate 2"), (2, "rate 3"), (3, "jump +1s"), (4, "jump -2s"), (5, "rate 1")];
     assert!(idle_lines(&orders, it_steps).is_empty());
 }
 
 /// The server is paused and takes no step, so that only the timer can show the fault.
 #[test]
-fn an_order_that_a_timer_has_shown_is_never_told() {
+fn clock_fault_that_shifts_timer_is_not_reported() {
     let pause_for = |span: u64| {
         move |cluster: &mut SimulatedCluster, server, _: usize| {
             cluster.set_timer(server, "a".into(), Span(2_000));
@@ -258,7 +258,7 @@ fn an_order_that_a_timer_has_shown_is_never_told() {
 }
 
 #[test]
-fn an_order_that_changes_nothing_is_told_at_once() {
+fn neutral_clock_fault_is_reported_at_once() {
     let orders = [(1, "rate 1"), (2, "jump +0s"), (3, "rate 2"), (4, "rate 2"), (5, "jump -0s")];
     assert_eq!(idle_lines(&orders, nothing), [(1, 1), (2, 2), (4, 4), (5, 5), (END, 3)]);
     let back = idle_lines(&[(1, "jump -1s"), (2, "jump -1s")], nothing);

@@ -20,10 +20,10 @@ const DROP: LinkFault = LinkFault::Filter(FilterAction::Drop);
 const HOLD: LinkFault = LinkFault::Filter(FilterAction::Hold);
 const DELIVER: LinkFault = LinkFault::Filter(FilterAction::Deliver);
 
-/// A switch with short functions that put faults in force and send messages.
+/// A proxy with short functions that put faults in force and send messages.
 #[derive(Default)]
 struct Bench {
-    switch: Switch,
+    proxy: Proxy,
 }
 
 fn all() -> MessageFilter {
@@ -53,12 +53,12 @@ fn delay(base: u64, jitter: u64) -> LinkFault {
 
 impl Bench {
     fn order(&mut self, name: &'static str, text: &str) -> FaultId {
-        self.switch.registry.register(1, LINE, name, text)
+        self.proxy.registry.register(1, LINE, name, text)
     }
 
     fn put_as(&mut self, text: &str, ends: LinkEnds, filter: MessageFilter, fault: LinkFault) -> bool {
         let order = self.order(name_of(fault), text);
-        self.switch.set_fault(ends, order, &FaultRule { fault, filter })
+        self.proxy.set_fault(ends, order, &FaultRule { fault, filter })
     }
 
     fn put(&mut self, ends: LinkEnds, filter: MessageFilter, fault: LinkFault) -> bool {
@@ -67,17 +67,17 @@ impl Bench {
 
     fn deliver(&mut self, ends: LinkEnds, filter: &MessageFilter, held: u64) {
         let order = self.order("deliver", "deliver");
-        self.switch.deliver(&[(ends, held)], order, filter);
+        self.proxy.deliver(&[(ends, held)], order, filter);
     }
 
     fn cut(&mut self, ends: LinkEnds) -> bool {
         let order = self.order("cut", "cut");
-        self.switch.cut(ends, order, CutLayer::Pair, 0)
+        self.proxy.cut(ends, order, CutLayer::Pair, 0)
     }
 
     fn send_as(&mut self, send_kind: SendKind, (from, to): LinkEnds, now: u64, kind: &str) -> SendResult {
         let payload = Payload::text(kind, "{}");
-        self.switch.send(&SentMessage { now: Time(now), from, to, payload: &payload, packet_length: None, send_kind })
+        self.proxy.send(&SentMessage { now: Time(now), from, to, payload: &payload, packet_length: None, send_kind })
     }
 
     fn send(&mut self, ends: LinkEnds, now: u64, kind: &str) -> SendResult {
@@ -102,7 +102,7 @@ impl Bench {
     }
 
     fn idle(&mut self) -> Vec<String> {
-        self.switch.registry.take_unused().into_iter().map(|idle| idle.warning.frozen()).collect()
+        self.proxy.registry.take_unused().into_iter().map(|idle| idle.warning.frozen()).collect()
     }
 }
 
@@ -129,13 +129,13 @@ fn character(verdict: SendResult) -> char {
         SendResult::Lost(LossReason::Drop) => 'd',
         SendResult::Lost(LossReason::Loss) => 'l',
         SendResult::Lost(LossReason::Dead | LossReason::Reset) => {
-            unreachable!("the switch knows neither nodes nor connections")
+            unreachable!("the proxy knows neither nodes nor connections")
         }
     }
 }
 
 #[test]
-fn a_message_takes_a_millisecond_unless_the_script_says_otherwise() {
+fn default_delay_is_one_millisecond() {
     let mut bench = Bench::default();
     let usual = Arrival { at: Time(1_005), event: None };
     assert_eq!(bench.transit(AB, 5, "write").arrival, usual);
@@ -146,7 +146,7 @@ fn a_message_takes_a_millisecond_unless_the_script_says_otherwise() {
 }
 
 #[test]
-fn a_stream_over_a_slow_link_arrives_as_a_stream() {
+fn delay_keeps_spacing_of_messages() {
     let mut bench = Bench::default();
     bench.put(AB, all(), delay(50, 0));
     let arrivals: Vec<_> = (0..5).map(|number| bench.arrival(AB, number * 10, "write")).collect();
@@ -161,56 +161,56 @@ fn messages_stay_in_order_until_the_link_is_cut() {
     bench.put(AB, all(), delay(2, 0));
     assert_eq!(bench.arrival(AB, 1_000, "write"), 50_000);
     bench.cut(AB);
-    bench.switch.mend(AB);
+    bench.proxy.mend(AB);
     assert_eq!(bench.arrival(AB, 1_000, "write"), 3_000);
 }
 
 #[test]
-fn what_is_in_flight_when_a_link_is_cut_is_lost_even_if_it_is_mended_before() {
+fn cut_loses_messages_in_flight_even_if_restored() {
     let mut bench = Bench::default();
     let before = bench.transit(AB, 0, "write").epoch;
-    assert_eq!(bench.switch.epoch(AB), before);
+    assert_eq!(bench.proxy.epoch(AB), before);
     assert!(bench.cut(AB) && !bench.cut(AB), "it was cut already");
     assert_eq!(bench.send(AB, 0, "write"), SendResult::Lost(LossReason::Cut));
     assert!(matches!(bench.send(BA, 0, "write"), SendResult::Passes(_)));
-    assert!(bench.switch.mend(AB) && !bench.switch.mend(AB), "it was open already");
-    assert_ne!(bench.switch.epoch(AB), before);
+    assert!(bench.proxy.mend(AB) && !bench.proxy.mend(AB), "it was open already");
+    assert_ne!(bench.proxy.epoch(AB), before);
     let after = bench.transit(AB, 0, "write").epoch;
-    assert_eq!(bench.switch.epoch(AB), after);
+    assert_eq!(bench.proxy.epoch(AB), after);
 }
 
 #[test]
-fn mending_all_links_of_a_node_leaves_the_others_cut_and_a_partition_too() {
+fn restoring_links_of_node_keeps_other_cuts_and_partition() {
     let mut bench = Bench::default();
     for ends in [AB, BA, (B, C)] {
         bench.cut(ends);
     }
     let order = bench.order("partition", "partition");
-    bench.switch.begin_partition(order, |_| false);
-    assert!(bench.switch.cut(BA, order, CutLayer::Partition, 0), "it was open in this layer");
-    bench.switch.mend_links_of(A);
-    assert!(!bench.switch.is_cut_one_way(AB) && bench.switch.is_cut_one_way(BA) && bench.switch.is_cut_one_way((B, C)));
-    assert!(bench.switch.mend(BA) && !bench.switch.is_cut_one_way(BA), "a link is mended in both layers");
+    bench.proxy.begin_partition(order, |_| false);
+    assert!(bench.proxy.cut(BA, order, CutLayer::Partition, 0), "it was open in this layer");
+    bench.proxy.mend_links_of(A);
+    assert!(!bench.proxy.is_cut_one_way(AB) && bench.proxy.is_cut_one_way(BA) && bench.proxy.is_cut_one_way((B, C)));
+    assert!(bench.proxy.mend(BA) && !bench.proxy.is_cut_one_way(BA), "a link is mended in both layers");
 }
 
 #[test]
-fn a_partition_is_in_force_until_it_is_healed_and_cuts_what_joins() {
+fn partition_lasts_until_heal_and_cuts_new_nodes() {
     let mut bench = Bench::default();
     let first = bench.order("partition", "partition 1 | 2");
-    bench.switch.begin_partition(first, |_| false);
-    assert_eq!(bench.switch.partition, Some(first));
+    bench.proxy.begin_partition(first, |_| false);
+    assert_eq!(bench.proxy.partition, Some(first));
     let second = bench.order("partition", "partition 1 2 | 3");
-    bench.switch.begin_partition(second, |_| false);
-    assert_eq!(bench.switch.partition, Some(second));
+    bench.proxy.begin_partition(second, |_| false);
+    assert_eq!(bench.proxy.partition, Some(second));
     assert_eq!(bench.idle(), ["`partition` did nothing: no message came to it while it was in force"]);
-    assert!(bench.switch.cut(AB, second, CutLayer::Partition, 0));
+    assert!(bench.proxy.cut(AB, second, CutLayer::Partition, 0));
     assert_eq!(bench.fates(&["write"]), "c");
-    bench.switch.heal();
-    assert_eq!((bench.switch.partition, bench.idle(), bench.fates(&["write"])), (None, vec![], ".".to_owned()));
+    bench.proxy.heal();
+    assert_eq!((bench.proxy.partition, bench.idle(), bench.fates(&["write"])), (None, vec![], ".".to_owned()));
 }
 
 #[test]
-fn cuts_come_before_filters_and_these_before_holds_losses_and_duplicates() {
+fn faults_apply_in_order_of_precedence() {
     let mut bench = Bench::default();
     bench.put(AB, all(), certain(duplicate));
     assert!(bench.transit(AB, 0, "write").copy.is_some());
@@ -222,12 +222,12 @@ fn cuts_come_before_filters_and_these_before_holds_losses_and_duplicates() {
     assert_eq!(bench.fates(&["write", "read"]), "dh");
     bench.cut(AB);
     assert_eq!(bench.fates(&["write"]), "c");
-    bench.switch.heal();
+    bench.proxy.heal();
     assert_eq!(bench.fates(&["write"]), ".");
 }
 
 #[test]
-fn of_filters_the_newest_decides_and_only_it_is_used_up() {
+fn only_newest_filter_decides_and_counts_down() {
     let mut bench = Bench::default();
     bench.put(AB, of("write"), HOLD);
     bench.put(AB, next(2, "write"), DROP);
@@ -238,12 +238,12 @@ fn of_filters_the_newest_decides_and_only_it_is_used_up() {
     // A filter without an end replaces the earlier one for the same type.
     bench.put(AB, of("write"), DROP);
     assert_eq!(bench.fates(&["write"]), "d");
-    assert!(!bench.switch.release(AB, Some("write")), "its place is taken");
+    assert!(!bench.proxy.release(AB, Some("write")), "its place is taken");
     assert_eq!(bench.idle(), [""; 0]);
 }
 
 #[test]
-fn a_filter_decides_in_the_place_of_the_links_own_fault() {
+fn selective_fault_overrides_fault_of_whole_link() {
     let mut bench = Bench::default();
     bench.put(AB, of("write"), certain(LinkFault::Loss));
     bench.put(AB, all(), HALF);
@@ -253,12 +253,12 @@ fn a_filter_decides_in_the_place_of_the_links_own_fault() {
     bench.put(AB, all(), LinkFault::Loss(Chance { millionths: 0 }));
     assert_eq!(bench.arrival(AB, 0, "read"), 20_000);
     bench.cut(AB);
-    bench.switch.mend(AB);
+    bench.proxy.mend(AB);
     assert_eq!(bench.arrival(AB, 0, "read"), 5_000);
 }
 
 #[test]
-fn a_chance_of_nothing_lifts_what_is_for_the_same_type_and_without_a_type_all() {
+fn zero_probability_clears_faults_of_same_type_or_all() {
     for fault in [LinkFault::Loss, duplicate, LinkFault::Reorder] {
         let mut bench = Bench::default();
         let nothing = fault(Chance { millionths: 0 });
@@ -267,7 +267,7 @@ fn a_chance_of_nothing_lifts_what_is_for_the_same_type_and_without_a_type_all() 
         bench.put(AB, next(5, "read"), certain(fault));
         assert!(bench.put(AB, of("write"), nothing) && !bench.put(AB, of("write"), nothing));
         assert!(bench.put(AB, all(), nothing) && !bench.put(AB, all(), nothing));
-        assert_eq!(bench.switch.status().map(|(_, standing)| standing.len()).sum::<usize>(), 0);
+        assert_eq!(bench.proxy.status().map(|(_, standing)| standing.len()).sum::<usize>(), 0);
         assert_eq!(bench.idle().len(), 3);
     }
     let mut bench = Bench::default();
@@ -280,7 +280,7 @@ fn a_chance_of_nothing_lifts_what_is_for_the_same_type_and_without_a_type_all() 
 }
 
 #[test]
-fn what_is_to_be_delivered_passes_everything_but_a_cut() {
+fn deliver_bypasses_all_faults_but_cuts() {
     let mut bench = Bench::default();
     bench.put(AB, of("write"), DROP);
     bench.put(AB, all(), HOLD);
@@ -293,15 +293,15 @@ fn what_is_to_be_delivered_passes_everything_but_a_cut() {
     bench.deliver(AB, &of("write"), 0);
     bench.cut(AB);
     assert_eq!(bench.fates(&["write"]), "c");
-    bench.switch.mend(AB);
+    bench.proxy.mend(AB);
     assert_eq!(bench.fates(&["write", "write"]), "!!");
-    bench.switch.heal();
+    bench.proxy.heal();
     bench.deliver(AB, &all(), 0);
     assert_eq!(bench.fates(&["write"]), ".", "nothing would have stopped it");
 }
 
 #[test]
-fn what_has_waited_is_not_held_again_and_what_is_delivered_not_lost_either() {
+fn released_message_bypasses_holds_and_delivered_one_also_loss() {
     let mut bench = Bench::default();
     bench.put(AB, all(), HOLD);
     assert_eq!(character(bench.send_as(SendKind::Released, AB, 0, "write")), '.');
@@ -313,11 +313,11 @@ fn what_has_waited_is_not_held_again_and_what_is_delivered_not_lost_either() {
 }
 
 #[test]
-fn what_comes_to_a_held_end_waits_unless_it_is_delivered() {
+fn hold_stops_arriving_message_unless_delivered() {
     let mut bench = Bench::default();
     let arrive = |bench: &mut Bench, kind, hold_bypass| {
-        let would_hold = bench.switch.would_hold(AB, kind, hold_bypass);
-        let decision = bench.switch.arrive(AB, kind, hold_bypass);
+        let would_hold = bench.proxy.would_hold(AB, kind, hold_bypass);
+        let decision = bench.proxy.arrive(AB, kind, hold_bypass);
         assert_eq!(would_hold, decision == ArrivalResult::Waits);
         decision
     };
@@ -341,19 +341,19 @@ fn what_comes_to_a_held_end_waits_unless_it_is_delivered() {
 }
 
 #[test]
-fn a_release_of_a_type_lifts_its_holds_and_without_a_type_all() {
+fn release_clears_holds_of_one_type_or_all() {
     let mut bench = Bench::default();
     for filter in [of("write"), next(9, "write"), of("read"), all()] {
         bench.put(AB, filter, HOLD);
     }
-    assert!(bench.switch.release(AB, Some("write")) && !bench.switch.release(AB, Some("write")));
-    assert!(bench.switch.is_held(AB));
-    assert!(bench.switch.release(AB, None) && !bench.switch.release(AB, None));
+    assert!(bench.proxy.release(AB, Some("write")) && !bench.proxy.release(AB, Some("write")));
+    assert!(bench.proxy.is_held(AB));
+    assert!(bench.proxy.release(AB, None) && !bench.proxy.release(AB, None));
     assert_eq!(bench.fates(&["write", "read"]), "..");
 }
 
 #[test]
-fn a_copy_obeys_the_order_and_takes_its_own_delay() {
+fn duplicate_keeps_order_and_has_own_delay() {
     let mut bench = Bench::default();
     bench.put(AB, all(), certain(duplicate));
     bench.put_as("delay", AB, all(), delay(50, 40));
@@ -377,7 +377,7 @@ fn a_copy_obeys_the_order_and_takes_its_own_delay() {
 }
 
 #[test]
-fn a_chosen_message_overtakes_and_moves_no_other() {
+fn reordered_message_overtakes_without_moving_others() {
     let mut bench = Bench::default();
     bench.put(AB, all(), delay(50, 0));
     bench.put(AB, next(1, "read"), certain(LinkFault::Reorder));
@@ -399,7 +399,7 @@ fn a_chosen_message_overtakes_and_moves_no_other() {
 }
 
 #[test]
-fn a_rate_lets_one_message_leave_after_the_other_and_then_comes_the_delay() {
+fn rate_serializes_messages_before_delay() {
     let mut bench = Bench::default();
     // Two bytes take two milliseconds.
     bench.put(AB, all(), LinkFault::Rate(8_000));
@@ -416,7 +416,7 @@ fn a_rate_lets_one_message_leave_after_the_other_and_then_comes_the_delay() {
 }
 
 #[test]
-fn each_fault_counts_what_it_touches() {
+fn each_fault_counts_its_effects() {
     for (fault, kinds) in [
         (DROP, "write"),
         (HOLD, "write"),
@@ -433,24 +433,24 @@ fn each_fault_counts_what_it_touches() {
         let name = name_of(fault);
         let text = format!("`{name}` did nothing: no message came to it while it was in force");
         let idle = |bench: &Bench| {
-            bench.switch.registry.unused_so_far().into_iter().map(|idle| idle.warning.frozen()).collect::<Vec<_>>()
+            bench.proxy.registry.unused_so_far().into_iter().map(|idle| idle.warning.frozen()).collect::<Vec<_>>()
         };
         assert_eq!(idle(&bench), [text.clone(), text], "{name}");
         bench.send(AB, 0, kinds);
         assert_eq!(idle(&bench).len(), 1, "{name}");
-        bench.switch.heal();
-        bench.switch.reset_pace();
+        bench.proxy.heal();
+        bench.proxy.reset_pace();
         assert_eq!((idle(&bench).len(), bench.idle().len()), (0, 1), "{name}");
     }
 }
 
 #[test]
-fn a_fault_that_takes_none_of_what_comes_says_so() {
+fn fault_that_spares_all_messages_is_reported() {
     let mut bench = Bench::default();
     bench.put(AB, of("write"), LinkFault::Loss(Chance { millionths: 1 }));
     bench.fates(&["write", "read", "write", "write"]);
     bench.put(AB, of("accept"), DROP);
-    bench.switch.heal();
+    bench.proxy.heal();
     assert_eq!(
         bench.idle(),
         [
@@ -461,12 +461,12 @@ fn a_fault_that_takes_none_of_what_comes_says_so() {
 }
 
 #[test]
-fn a_cut_that_only_keeps_nodes_apart_has_done_something() {
+fn probe_counts_as_effect_of_cut() {
     let mut bench = Bench::default();
     bench.cut(AB);
     bench.put(BA, all(), HOLD);
-    assert!(!bench.switch.probe(A, B) && bench.switch.probe(A, C));
-    bench.switch.heal();
+    assert!(!bench.proxy.probe(A, B) && bench.proxy.probe(A, C));
+    bench.proxy.heal();
     assert_eq!(bench.idle(), [""; 0]);
 }
 
@@ -501,7 +501,7 @@ fn fates(bench: &mut Bench, mut beside: impl FnMut(&mut Bench, u64)) -> Vec<Stri
 }
 
 #[test]
-fn a_message_more_changes_no_draw_of_another_link_or_type() {
+fn extra_message_changes_no_draw_of_other_link_or_type() {
     let alone = fates(&mut eventful(), |_, _| {});
     let other_link = fates(&mut eventful(), |bench, number| {
         fate(bench, BA, number);
@@ -516,7 +516,7 @@ fn a_message_more_changes_no_draw_of_another_link_or_type() {
 }
 
 #[test]
-fn an_order_more_changes_no_draw_of_another() {
+fn extra_fault_changes_no_draw_of_other_faults() {
     let delays = |losses: u64| {
         let mut bench = Bench::default();
         bench.put(AB, all(), delay(50, 40));
@@ -533,7 +533,7 @@ fn an_order_more_changes_no_draw_of_another() {
 }
 
 #[test]
-fn the_same_command_given_twice_draws_anew() {
+fn repeated_command_gets_new_draws() {
     let mut bench = Bench::default();
     bench.put(AB, all(), HALF);
     let first = bench.fates(&["write"; 40]);
@@ -542,7 +542,7 @@ fn the_same_command_given_twice_draws_anew() {
 }
 
 #[test]
-fn a_probability_is_kept() {
+fn frequency_matches_probability() {
     let lost = |millionths| {
         let mut bench = Bench::default();
         bench.put(AB, all(), LinkFault::Loss(Chance { millionths }));

@@ -1,6 +1,6 @@
-//! The switch: all links between nodes, with the faults on them.
+//! The proxy: all links between nodes, with the faults on them.
 //!
-//! The switch does no I/O and reads no clock. Links are directed and initially open; every fault is set for one
+//! The proxy does no I/O and reads no clock. Links are directed and initially open; every fault is set for one
 //! direction. The key of a draw consists of the seed, the command and its occurrence, the link, the message type, and
 //! the number of the message: so one more message on a link changes no draw on another.
 
@@ -10,15 +10,16 @@ use splitbrain_core::fault::{CutLayer, FaultRule, FilterAction, LinkFault, Messa
 use crate::link::{FaultKind, Link, LinkEnds, both_ways, is_between_clients};
 use crate::registry::{FaultId, FaultRegistry};
 
-/// All links between nodes.
+/// The proxy between all nodes: their links, with the faults on them.
 #[derive(Clone, Debug, Default)]
-pub struct Switch {
+pub struct Proxy {
     pub(super) links: Links,
+    /// The commands that have set faults, and the effects of each.
     pub registry: FaultRegistry,
     /// The partition in force. It is kept even if it cuts no link now, since it may cut those of servers that join
     /// later.
     pub partition: Option<FaultId>,
-    /// Whether a fault may have been set or cleared since the last [`Switch::take_change`].
+    /// Whether a fault may have been set or cleared since the last [`Proxy::take_change`].
     has_changed: bool,
 }
 
@@ -27,14 +28,17 @@ pub struct Switch {
 pub(super) struct Links(NodeMap<NodeMap<Link>>);
 
 impl Links {
+    #[inline]
     pub(super) fn get(&self, (from, to): LinkEnds) -> Option<&Link> {
         self.0.get(from)?.get(to)
     }
 
+    #[inline]
     pub(super) fn get_mut(&mut self, (from, to): LinkEnds) -> Option<&mut Link> {
         self.0.get_mut(from)?.get_mut(to)
     }
 
+    #[inline]
     pub(super) fn get_or_default(&mut self, (from, to): LinkEnds) -> &mut Link {
         self.0.get_or_default(from).get_or_default(to)
     }
@@ -49,7 +53,7 @@ impl Links {
 }
 
 /// Cuts.
-impl Switch {
+impl Proxy {
     /// Cuts one direction in one layer. Returns whether it was open in that layer. An earlier cut between the two nodes
     /// stays in force, and keeps its command. `stopped` is the number of messages in flight or held that the cut stops.
     pub fn cut(&mut self, ends: LinkEnds, id: FaultId, layer: CutLayer, stopped: u64) -> bool {
@@ -73,8 +77,9 @@ impl Switch {
 
     /// Clears the cuts between two nodes, in both directions and layers. Returns whether there were any.
     pub fn mend_both_ways(&mut self, one: NodeName, other: NodeName) -> bool {
-        // `map` restores both directions before `contains` looks at the result; `any` would stop at the first.
-        both_ways(one, other).map(|ends| self.mend(ends)).contains(&true)
+        let was_cut_forward = self.mend((one, other));
+        let was_cut_backward = self.mend((other, one));
+        was_cut_forward || was_cut_backward
     }
 
     /// Clears all cuts between this node and others, except those by a partition.
@@ -85,7 +90,7 @@ impl Switch {
     }
 
     /// Begins a partition, which replaces the last one. Clears the cuts of the last partition except where the new one
-    /// has a cut too; the caller then makes the new cuts with [`Switch::cut`].
+    /// has a cut too; the caller then makes the new cuts with [`Proxy::cut`].
     pub fn begin_partition(&mut self, id: FaultId, is_cut: impl Fn(LinkEnds) -> bool) {
         // The partition itself counts as one link, so that it is not over while it cuts no link.
         self.registry.add_link(id, None);
@@ -110,7 +115,7 @@ impl Switch {
 }
 
 /// All other faults.
-impl Switch {
+impl Proxy {
     /// Puts a fault of one direction in force, or clears faults if its probability or rate is 0. Returns whether that
     /// changes anything.
     pub fn set_fault(&mut self, ends: LinkEnds, id: FaultId, rule: &FaultRule) -> bool {
@@ -158,7 +163,8 @@ impl Switch {
     /// Clears the faults of one direction that `which` selects. Returns whether there were any.
     fn clear(&mut self, ends: LinkEnds, which: impl Fn(&FaultRule) -> bool) -> bool {
         self.has_changed = true;
-        self.links.get_mut(ends).is_some_and(|link| link.clear(&mut self.registry, &which))
+        let Some(link) = self.links.get_mut(ends) else { return false };
+        link.clear(&mut self.registry, &which)
     }
 
     fn clear_everywhere(&mut self, which: impl Fn(LinkEnds, &FaultRule) -> bool) {
@@ -170,13 +176,14 @@ impl Switch {
 }
 
 /// Reading the faults in force.
-impl Switch {
+impl Proxy {
     /// Returns the faults of each link in their order of precedence. Links that have only carried messages have none.
     pub fn status(&self) -> impl Iterator<Item = (LinkEnds, Vec<FaultRule>)> {
         self.links.iter().map(|(ends, link)| (ends, link.status()))
     }
 
     /// Returns whether a fault may have been set or cleared since the last call.
+    #[inline]
     pub fn take_change(&mut self) -> bool {
         std::mem::take(&mut self.has_changed)
     }
@@ -208,6 +215,7 @@ impl Switch {
 
     /// Returns whether this direction has a rate.
     #[must_use]
+    #[inline]
     pub fn has_rate(&self, ends: LinkEnds) -> bool {
         self.links.get(ends).is_some_and(|link| link.rate().is_some())
     }
@@ -220,6 +228,7 @@ impl Switch {
 
     /// Returns the epoch of this direction: the number of its cuts so far.
     #[must_use]
+    #[inline]
     pub fn epoch(&self, ends: LinkEnds) -> u32 {
         self.links.get(ends).map_or(0, |link| link.epoch)
     }
@@ -231,7 +240,7 @@ impl Switch {
     }
 
     /// Returns whether both directions between two nodes are open: neither cut nor held. The check does not count as an
-    /// effect of a fault; see [`Switch::probe`].
+    /// effect of a fault; see [`Proxy::probe`].
     #[must_use]
     pub fn is_open(&self, one: NodeName, other: NodeName) -> bool {
         both_ways(one, other).into_iter().all(|ends| !self.is_cut_one_way(ends) && !self.is_held(ends))
@@ -241,7 +250,7 @@ impl Switch {
     /// if it is not open. That counts as an effect of the cut or the hold.
     pub fn probe(&mut self, one: NodeName, other: NodeName) -> bool {
         for link in both_ways(one, other).iter().filter_map(|ends| self.links.get(*ends)) {
-            link.count_absence(&mut self.registry);
+            link.count_probe(&mut self.registry);
         }
         self.is_open(one, other)
     }
