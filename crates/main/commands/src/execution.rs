@@ -33,7 +33,7 @@ pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(),
         experiment.conclude(name, CheckOutcome::no_evidence(format!("`{name}` ended without checking anything")))?;
     }
     restore_connections(experiment)?;
-    let unused = experiment.cluster.switch.registry.take_unused();
+    let unused = experiment.cluster.proxy.registry.take_unused();
     experiment.warn_of_unused(unused)
 }
 
@@ -53,7 +53,7 @@ fn only_heals(statement: &Statement) -> bool {
 /// restore links.
 pub fn restore_connections(experiment: &mut Experiment) -> Result<(), RunError> {
     for (client, server) in experiment.client_links.broken.clone() {
-        if !experiment.cluster.switch.is_cut_either_way(client, server) {
+        if !experiment.cluster.proxy.is_cut_either_way(client, server) {
             experiment.client_links.broken.remove(&(client, server));
             experiment.send_servers(client)?;
         }

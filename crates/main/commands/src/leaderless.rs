@@ -66,7 +66,7 @@ fn obstacle(experiment: &Experiment) -> Option<String> {
     }
     let (voters, all) = (voters(experiment), replicas(experiment).len());
     let reaches_majority = |server: &NodeName| {
-        let is_reached = |other: &&NodeName| *other == server || experiment.cluster.switch.is_open(*server, **other);
+        let is_reached = |other: &&NodeName| *other == server || experiment.cluster.proxy.is_open(*server, **other);
         voters.iter().filter(is_reached).count() * 2 > all
     };
     let is_divided = !voters.iter().any(reaches_majority);

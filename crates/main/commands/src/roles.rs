@@ -285,7 +285,7 @@ fn compare_choices(
 
 fn condition_of(experiment: &Experiment, server: NodeName) -> ServerCondition {
     let cluster = &experiment.cluster;
-    let is_cut_off = experiment.servers.iter().any(|other| *other != server && !cluster.switch.is_open(server, *other));
+    let is_cut_off = experiment.servers.iter().any(|other| *other != server && !cluster.proxy.is_open(server, *other));
     ServerCondition { is_running: cluster.is_running(server), is_cut_off }
 }
 

@@ -363,6 +363,6 @@ impl Experiment {
     /// Registers a command as the cause of network faults, and returns the id that these faults carry.
     pub fn fault_id(&mut self, statement: &Statement) -> FaultId {
         let (line, text) = (statement.place.line, statement.canonical());
-        self.cluster.switch.registry.register(self.cluster.seed, line, statement.typed_name, &text)
+        self.cluster.proxy.registry.register(self.cluster.seed, line, statement.typed_name, &text)
     }
 }

@@ -72,7 +72,7 @@ impl Command for ChangeNetwork {
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
         let NetworkAction::Reset = self.action;
         experiment.cluster.heal()?;
-        experiment.cluster.switch.reset_pace();
+        experiment.cluster.proxy.reset_pace();
         Ok(())
     }
 }

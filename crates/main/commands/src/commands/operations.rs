@@ -331,7 +331,7 @@ fn explain_cut_off(experiment: &Experiment, client: NodeName, code: ErrorCode) -
     if code != ErrorCode::TIMEOUT || experiment.consistency() != Consistency::Eventual {
         return None;
     }
-    let is_cut = |server: &NodeName| experiment.cluster.switch.is_cut_either_way(client, *server);
+    let is_cut = |server: &NodeName| experiment.cluster.proxy.is_cut_either_way(client, *server);
     let own = experiment.servers_of(client);
     let server = own.first().filter(|_| own.iter().all(is_cut))?;
     let mut others = experiment.servers().into_iter();

@@ -325,7 +325,7 @@ fn components(cluster: &mut SimulatedCluster, servers: &[NodeName]) -> Vec<Compo
     let mut unvisited: BTreeSet<_> = servers.iter().copied().filter(|&server| takes_part(cluster, server)).collect();
     let mut components = Vec::new();
     while let Some(root) = unvisited.pop_first() {
-        components.push(component_from(root, &mut unvisited, |one, other| cluster.switch.probe(one, other)));
+        components.push(component_from(root, &mut unvisited, |one, other| cluster.proxy.probe(one, other)));
     }
     components
 }

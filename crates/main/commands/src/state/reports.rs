@@ -268,7 +268,7 @@ impl Experiment {
     /// [Refuses](Self::refuse) a command whose fault changes nothing, and suppresses the warning that the fault had no
     /// effect, which would say the same again.
     pub fn refuse_fault(&mut self, fault: FaultId, warning: &RunWarning) -> Result<(), RunError> {
-        self.cluster.switch.registry.note_effect(fault);
+        self.cluster.proxy.registry.note_effect(fault);
         self.refuse(warning)
     }
 

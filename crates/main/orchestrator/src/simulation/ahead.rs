@@ -120,7 +120,7 @@ impl SimulatedCluster {
         match event {
             QueuedEvent::Message(message) => {
                 let payload = &message.payload;
-                let is_held = self.switch.would_hold(message.link(), payload.kind(), message.hold_bypass);
+                let is_held = self.proxy.would_hold(message.link(), payload.kind(), message.hold_bypass);
                 if is_held || self.loss_reason(message).is_some() {
                     return None;
                 }

@@ -146,6 +146,6 @@ impl SimulatedCluster {
     #[must_use]
     pub fn unused_faults(&self) -> Vec<UnusedFault> {
         let of_nodes = self.nodes.iter().flat_map(|(name, node)| node.unused_faults(name));
-        of_nodes.chain(self.switch.registry.unused_so_far()).collect()
+        of_nodes.chain(self.proxy.registry.unused_so_far()).collect()
     }
 }

@@ -37,7 +37,7 @@ impl SimulatedCluster {
     /// Returns whether this server and the running voters that it is connected to are a majority of all members.
     fn reaches_majority(&self, server: NodeName) -> bool {
         let reaches = |member: &&NodeName| {
-            **member == server || (self.is_running_voter(**member) && self.switch.is_open(server, **member))
+            **member == server || (self.is_running_voter(**member) && self.proxy.is_open(server, **member))
         };
         let reached = self.members.iter().filter(reaches).count();
         reached * 2 > self.members.len()

@@ -29,14 +29,14 @@ impl SimulatedCluster {
         // For each link, the messages in flight that the cut stops. They stay in the queue, and are lost when they
         // arrive, because the link has a new epoch then. Those of an older epoch were stopped by an earlier cut.
         let mut in_flight: BTreeMap<LinkEnds, u64> = BTreeMap::new();
-        for message in self.queue.messages().filter(|message| self.switch.epoch(message.link()) == message.epoch) {
+        for message in self.queue.messages().filter(|message| self.proxy.epoch(message.link()) == message.epoch) {
             *in_flight.entry(message.link()).or_default() += 1;
         }
         let mut changed = 0;
         for &link in links {
             let held = self.held.take(link, |_| true);
             let stopped = held.len() as u64 + in_flight.get(&link).copied().unwrap_or(0);
-            let was_open = self.switch.cut(link, id, layer, stopped);
+            let was_open = self.proxy.cut(link, id, layer, stopped);
             if was_open {
                 changed += 1;
             }
@@ -52,9 +52,9 @@ impl SimulatedCluster {
     /// # Errors
     /// If an observer fails.
     pub fn partition(&mut self, Partition { cuts, mends, sides }: &Partition, id: FaultId) -> Result<(), RunError> {
-        self.switch.begin_partition(id, |link| cuts.contains(&link));
+        self.proxy.begin_partition(id, |link| cuts.contains(&link));
         for &link in mends {
-            self.switch.mend(link);
+            self.proxy.mend(link);
         }
         self.cut_layer(&cuts.iter().copied().collect::<Vec<_>>(), CutLayer::Partition, id)?;
         let display = self.services.render(sides);
@@ -66,9 +66,9 @@ impl SimulatedCluster {
     /// # Errors
     /// If an observer fails.
     pub fn isolate_new_server(&mut self, server: NodeName) -> Result<bool, RunError> {
-        let Some(id) = self.switch.partition else { return Ok(false) };
+        let Some(id) = self.proxy.partition else { return Ok(false) };
         // Clients that the partition does not name reach every server, including the new one.
-        let is_apart = |other: &NodeName| *other != server && (other.is_server() || self.switch.is_partitioned(*other));
+        let is_apart = |other: &NodeName| *other != server && (other.is_server() || self.proxy.is_partitioned(*other));
         let others = self.nodes.keys().filter(is_apart);
         let links: Vec<_> = others.flat_map(|other| both_ways(server, other)).collect();
         self.cut_layer(&links, CutLayer::Partition, id)?;
@@ -80,8 +80,8 @@ impl SimulatedCluster {
 impl SimulatedCluster {
     /// Measures which directions between servers are cut or held, if the script may have changed that.
     pub(super) fn measure_links(&mut self) {
-        if self.switch.take_change() && self.trace.wants(Interest::Measures) {
-            let closed = self.switch.closed().filter(|(from, to)| from.is_server() && to.is_server());
+        if self.proxy.take_change() && self.trace.wants(Interest::Measures) {
+            let closed = self.proxy.closed().filter(|(from, to)| from.is_server() && to.is_server());
             self.trace.measure(self.now, Measure::Closed { links: &closed.collect::<Vec<_>>() });
         }
     }
@@ -100,7 +100,7 @@ impl SimulatedCluster {
         let links = self.admit_fault(links, id, &rule.filter, rule.is_pace());
         let mut changed = 0;
         for link in links {
-            if self.switch.set_fault(link, id, rule) {
+            if self.proxy.set_fault(link, id, rule) {
                 changed += 1;
             }
         }
@@ -124,7 +124,7 @@ impl SimulatedCluster {
             counts.push((link, of_link.len() as u64));
             held.extend(of_link);
         }
-        self.switch.deliver(&counts, id, filter);
+        self.proxy.deliver(&counts, id, filter);
         self.send_on(held, SendKind::Delivered)
     }
 
@@ -134,9 +134,9 @@ impl SimulatedCluster {
     /// # Errors
     /// If an observer fails.
     pub fn release(&mut self, link: LinkEnds, kind: Option<&str>) -> Result<bool, RunError> {
-        let was_held = self.switch.release(link, kind);
+        let was_held = self.proxy.release(link, kind);
         // The link as a whole may still be held, by a command without a type. Then no message is released yet.
-        if self.switch.is_held(link) {
+        if self.proxy.is_held(link) {
             return Ok(was_held);
         }
         let filter = MessageFilter { kind: kind.map(str::to_owned), next: None };
@@ -151,7 +151,7 @@ impl SimulatedCluster {
     /// # Errors
     /// If an observer fails.
     pub fn heal(&mut self) -> Result<(), RunError> {
-        self.switch.heal();
+        self.proxy.heal();
         for link in self.held.links() {
             let held = self.held.take(link, |_| true);
             self.send_on(held, SendKind::Released)?;
@@ -198,7 +198,7 @@ impl SimulatedCluster {
     /// Returns the state of all listed links that have faults or messages, each in one direction.
     #[must_use]
     pub fn link_states(&self) -> BTreeMap<LinkEnds, LinkState> {
-        let faults = self.switch.status().filter(|(link, faults)| !faults.is_empty() && self.is_listed(*link));
+        let faults = self.proxy.status().filter(|(link, faults)| !faults.is_empty() && self.is_listed(*link));
         let mut links: BTreeMap<_, _> =
             faults.map(|(link, faults)| (link, LinkState { faults, ..LinkState::default() })).collect();
         for message in self.queue.messages() {

@@ -84,7 +84,7 @@ impl SimulatedCluster {
         // A message to a dead node is lost at once. On a slow link it would otherwise delay messages to the next
         // incarnation of the recipient. A cut is the reason of the loss if there is one, so that the cut counts as
         // effective.
-        if !self.has_recipient(&message) && (!is_started || !self.switch.is_cut_one_way((from, to))) {
+        if !self.has_recipient(&message) && (!is_started || !self.proxy.is_cut_one_way((from, to))) {
             return self.lose(&message, LossReason::Dead);
         }
         self.transmit(message, SendKind::Sent)
@@ -108,7 +108,7 @@ impl SimulatedCluster {
     pub(super) fn transmit(&mut self, message: MessageDue, send_kind: SendKind) -> Result<(), RunError> {
         let MessageDue { from, to, ref payload, .. } = message;
         let packet_length = message.ip_packet().map(<[u8]>::len);
-        match self.switch.send(&SentMessage { now: self.now, from, to, payload, packet_length, send_kind }) {
+        match self.proxy.send(&SentMessage { now: self.now, from, to, payload, packet_length, send_kind }) {
             SendResult::Lost(reason) => self.lose(&message, reason),
             SendResult::Held => {
                 self.record_message(&message, MessageEvent::Held)?;
@@ -203,7 +203,7 @@ impl SimulatedCluster {
         if let Some(reason) = self.loss_reason(&message) {
             return self.lose(&message, reason);
         }
-        match self.switch.arrive(message.link(), message.payload.kind(), message.hold_bypass) {
+        match self.proxy.arrive(message.link(), message.payload.kind(), message.hold_bypass) {
             ArrivalResult::Passes => {}
             ArrivalResult::LetThrough => self.record_message(&message, MessageEvent::LetThrough)?,
             ArrivalResult::Waits => {
@@ -252,7 +252,7 @@ impl SimulatedCluster {
     pub(super) fn loss_reason(&self, message: &MessageDue) -> Option<LossReason> {
         let is_from_node = message.origin == MessageOrigin::Node;
         // Each cut begins a new epoch of the link, so the message was sent before a cut.
-        if is_from_node && self.switch.epoch(message.link()) != message.epoch {
+        if is_from_node && self.proxy.epoch(message.link()) != message.epoch {
             Some(LossReason::Cut)
         } else if !self.has_recipient(message) {
             Some(LossReason::Dead)
@@ -344,7 +344,7 @@ impl SimulatedCluster {
     #[must_use]
     pub fn last_arrival_between_servers(&self) -> Option<Time> {
         self.queue.last_arrival(|message| {
-            let waits = || self.switch.would_hold(message.link(), message.payload.kind(), message.hold_bypass);
+            let waits = || self.proxy.would_hold(message.link(), message.payload.kind(), message.hold_bypass);
             let is_between_servers = message.from.is_server() && message.to.is_server();
             is_between_servers && self.loss_reason(message).is_none() && !waits() && !self.is_paused(message.to)
         })

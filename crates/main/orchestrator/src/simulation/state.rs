@@ -69,7 +69,7 @@ pub struct SimulatedCluster {
     pub(super) wall_clock: Option<WallClockRun>,
     pub(super) queue: EventQueue,
     /// The links between the nodes, with their faults.
-    pub switch: Proxy,
+    pub proxy: Proxy,
     pub(super) link_usage: LinkUsage,
     pub(super) nodes: NodeMap<SimulatedNode>,
     /// The disks of nodes whose processes [`SimulatedCluster::prepare`] has started, until the nodes start.
@@ -232,9 +232,9 @@ impl SimulatedCluster {
     pub fn record<'a>(&mut self, event: impl Into<Event<'a>>) -> Result<(), RunError> {
         // Observers are added before the first event, and that comes before the first fault.
         if self.trace.next_event() == 1 && self.trace.wants(Interest::LinkFaults) {
-            self.switch.registry.collect_changes();
+            self.proxy.registry.collect_changes();
         }
-        let changes = self.switch.registry.take_changes();
+        let changes = self.proxy.registry.take_changes();
         if !changes.is_empty() {
             self.trace.note_link_faults(&changes);
         }

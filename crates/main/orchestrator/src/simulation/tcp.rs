@@ -56,7 +56,7 @@ impl SimulatedCluster {
     /// segment keeps the number of the message. In real time, the sender's device splits packets.
     pub(super) fn segments_of(&mut self, message: &MessageDue) -> Result<Option<Vec<MessageDue>>, RunError> {
         let Some(packet) = &message.decoded_packet else { return Ok(None) };
-        if !self.switch.has_rate(message.link()) {
+        if !self.proxy.has_rate(message.link()) {
             return Ok(None);
         }
         let Some(segments) = split_into_segments(packet) else { return Ok(None) };

@@ -56,7 +56,7 @@ impl SimulatedCluster {
         let usage = &mut self.link_usage;
         usage.uses_client_links |= !affected.is_empty() && affected.iter().copied().all(is_between_clients);
         if !exempt.is_empty() {
-            usage.exemptions.retain(|exemption| self.switch.registry.is_in_force(exemption.id));
+            usage.exemptions.retain(|exemption| self.proxy.registry.is_in_force(exemption.id));
             usage.exemptions.push(Exemption { id, links: exempt, filter: filter.clone() });
         }
         affected
@@ -68,7 +68,7 @@ impl SimulatedCluster {
         let Some(service) = service_of(link) else { return };
         let is_escaped = |exemption: &mut Exemption| exemption.filter.includes(kind) && exemption.links.contains(&link);
         for Exemption { id, .. } in self.link_usage.exemptions.extract_if(.., is_escaped) {
-            if self.switch.registry.is_in_force(id) {
+            if self.proxy.registry.is_in_force(id) {
                 let message = format!(
                     "`{}` had no effect on the messages of the service {service}, which takes only `delay` and `rate`, \
                      and only after `nodes`; to select just the links between servers, write `all`, as in `cut 1 all`",

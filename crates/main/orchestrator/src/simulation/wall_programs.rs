@@ -75,7 +75,7 @@ impl SimulatedCluster {
     /// Sends a packet. One with segmentation offload is split first if a fault of the link picks single packets.
     fn send_packet(&mut self, link: LinkEnds, payload: Payload) -> Result<(), RunError> {
         match &payload {
-            Payload::Packet(packet) if self.switch.picks_messages(link) => {
+            Payload::Packet(packet) if self.proxy.picks_messages(link) => {
                 let (sender, _) = link;
                 let parts = match self.node(sender).device() {
                     Some(device) => device.segment(packet),

@@ -237,7 +237,7 @@ fn unless_excused(
 fn is_link_needed(cluster: &SimulatedCluster, nodes: &[NodeName], from: NodeName, to: NodeName) -> bool {
     // A server outside can still disturb the others, unless no message passes between them.
     let is_apart = |outsider: NodeName, insider: NodeName| {
-        !outsider.is_server() || !cluster.is_running(outsider) || cluster.switch.is_cut_both_ways(outsider, insider)
+        !outsider.is_server() || !cluster.is_running(outsider) || cluster.proxy.is_cut_both_ways(outsider, insider)
     };
     match [from, to].map(|node| nodes.contains(&node)) {
         [true, true] => true,
