@@ -33,7 +33,7 @@ const LAYERS: &[(&str, Layers)] = &[
             &["client", "messages", "server_bug"],
             &["invariants", "replicated"],
             &["gossip", "multi_paxos", "raft"],
-            &["node", "strangers"],
+            &["malformed_message_tests", "node"],
         ],
     ),
     (

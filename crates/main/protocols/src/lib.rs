@@ -16,14 +16,14 @@ pub mod client;
 pub mod gossip;
 #[cfg(any(test, feature = "invariants"))]
 pub mod invariants;
+#[cfg(test)]
+mod malformed_message_tests;
 mod messages;
 pub mod multi_paxos;
 pub mod node;
 pub mod raft;
 pub mod replicated;
 mod server_bug;
-#[cfg(test)]
-mod strangers;
 
 use std::fmt;
 

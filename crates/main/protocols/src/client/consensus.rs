@@ -22,15 +22,15 @@ use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode, Request, Response}
 
 /// The timer for the next repetition of a request, and for the limits of operations.
 const RETRY: &str = "retry";
-/// The first repetition of a request waits longer by this time, for each full multiple of this many bytes in its
-/// operation. A shorter request is repeated without this delay.
-const DELAY_BY_LENGTH: (Span, usize) = (Span::milliseconds(50), 50_000);
+/// The first retry of a request waits this much longer for every full [`BYTES_PER_DELAY`] of its operation.
+const DELAY_BY_LENGTH: Span = Span::milliseconds(50);
+const BYTES_PER_DELAY: usize = 50_000;
 /// How often the delay of a long request is doubled at most.
-const DOUBLINGS: u32 = 3;
+const MAX_DOUBLINGS: u32 = 3;
 /// How many times as long as the last answer the next one may take.
 const ANSWER_TIME_FACTOR: u64 = 2;
-/// Measured answers count as no slower than this many times the usual wait. One that was late because a leader was lost
-/// says little about the next one.
+/// Caps the measured response time, as a multiple of the retry timeout. A response that was late because of a
+/// failover says little about the next one.
 const MAX_USUAL_WAITS: u64 = 8;
 
 /// A client session.
@@ -53,8 +53,7 @@ pub struct ConsensusSession {
     attempts: u32,
     /// When the first operation is sent again.
     next_attempt: Time,
-    /// How long the last answer took, or somewhat less than earlier ones. `None` if answers take as long as the timeouts
-    /// in the setup assume.
+    /// A decaying maximum of recent response times. `None` in virtual time, where the configured timeout is enough.
     answer_time: Option<Span>,
 }
 
@@ -69,7 +68,7 @@ struct PendingOperation {
     operation: Operation,
     deadline: Time,
     /// Whether the result was reported as unknown.
-    is_told: bool,
+    is_reported_unknown: bool,
 }
 
 impl ConsensusSession {
@@ -89,9 +88,14 @@ impl ConsensusSession {
             let refusal = ErrorBody::new(msg_id, ErrorCode::NO_SERVER, "the client has no server");
             return outputs.complete(Completion::Error(refusal));
         }
-        self.queue.push_back(PendingOperation { invocation: msg_id, operation, deadline: now + limit, is_told: false });
+        self.queue.push_back(PendingOperation {
+            invocation: msg_id,
+            operation,
+            deadline: now + limit,
+            is_reported_unknown: false,
+        });
         if self.queue.len() == 1 {
-            self.ask_first(now, outputs);
+            self.send_first(now, outputs);
         } else {
             // The operation has to wait, but its limit counts from now.
             self.set_timer(now, outputs);
@@ -99,84 +103,97 @@ impl ConsensusSession {
     }
 
     /// Sends the first operation of the queue for the first time.
-    fn ask_first(&mut self, now: Time, outputs: &mut Outputs) {
+    fn send_first(&mut self, now: Time, outputs: &mut Outputs) {
         self.sequence += 1;
-        (self.began, self.attempts) = (now, 0);
-        self.ask(now, outputs);
+        self.began = now;
+        self.attempts = 0;
+        self.send_request(now, outputs);
     }
 
     /// Sends the first operation, if there is a server, and schedules its next repetition.
-    fn ask(&mut self, now: Time, outputs: &mut Outputs) {
+    fn send_request(&mut self, now: Time, outputs: &mut Outputs) {
         let Some(first) = self.queue.front() else { return };
         if let Some(server) = self.server {
             outputs.request(server, Request::new(first.operation.clone(), self.session, self.sequence));
         }
-        self.next_attempt = now + self.patience(&first.operation);
+        self.next_attempt = now + self.retry_timeout(&first.operation);
         self.attempts += 1;
         self.set_timer(now, outputs);
     }
 
     /// Returns how long to wait for the next answer to this operation before it is sent again.
-    fn patience(&self, operation: &Operation) -> Span {
-        let (delay, bytes) = DELAY_BY_LENGTH;
-        let long = (operation.encoded_bytes() / bytes) as u64;
-        let by_length = delay.times(long << self.attempts.min(DOUBLINGS));
-        self.retry_after.max(self.answer_time.unwrap_or_default().times(ANSWER_TIME_FACTOR)) + by_length
+    fn retry_timeout(&self, operation: &Operation) -> Span {
+        let expected = self.answer_time.unwrap_or_default().times(ANSWER_TIME_FACTOR);
+        let timeout = self.retry_after.max(expected);
+        // Only long requests back off, because their copies can congest a link.
+        let delays = (operation.encoded_bytes() / BYTES_PER_DELAY) as u64;
+        let doublings = self.attempts.min(MAX_DOUBLINGS);
+        timeout + DELAY_BY_LENGTH.times(delays << doublings)
     }
 
     /// Measures how long the first operation took, which has just been answered.
     fn measure(&mut self, now: Time) {
-        if let Some(span) = &mut self.answer_time {
-            // Slow answers are forgotten gradually, because a single fast one may be an exception.
-            let recent = Span(span.0 / 4 * 3);
-            *span = recent.max(now - self.began).min(self.retry_after.times(MAX_USUAL_WAITS));
-        }
+        let Some(estimate) = self.answer_time else { return };
+        // Slow answers are forgotten gradually, because a single fast one may be an exception.
+        let decayed = Span(estimate.0 / 4 * 3);
+        let elapsed = now - self.began;
+        let limit = self.retry_after.times(MAX_USUAL_WAITS);
+        self.answer_time = Some(decayed.max(elapsed).min(limit));
     }
 
     /// Sets the timer to the next repetition or the next limit, whichever is earlier.
     fn set_timer(&self, now: Time, outputs: &mut Outputs) {
-        let limits = self.queue.iter().filter(|waiting| !waiting.is_told).map(|waiting| waiting.deadline);
+        let limits = self.queue.iter().filter(|waiting| !waiting.is_reported_unknown).map(|waiting| waiting.deadline);
         let next = limits.fold(self.next_attempt, Time::min);
         outputs.set_timer(RETRY, next - now);
     }
 
-    fn take_timer(&mut self, now: Time, outputs: &mut Outputs) {
-        let last = match self.server {
-            Some(server) => format!("the last one asked is {server}"),
-            None => "the client has none now".to_owned(),
-        };
-        for waiting in self.queue.iter_mut().filter(|waiting| !waiting.is_told && waiting.deadline <= now) {
-            waiting.is_told = true;
-            let text = format!("no server has answered in time, {last}; the client goes on asking");
-            outputs.complete(Completion::Error(ErrorBody::new(waiting.invocation, ErrorCode::TIMEOUT, text)));
-        }
+    /// Reports overdue operations, and retries at the next server if that is due. One timer serves both.
+    fn handle_timer(&mut self, now: Time, outputs: &mut Outputs) {
+        self.report_timeouts(now, outputs);
         if now >= self.next_attempt {
             self.server = self.server.map(|server| self.server_after(server));
-            self.ask(now, outputs);
+            self.send_request(now, outputs);
         } else {
             self.set_timer(now, outputs);
         }
     }
 
+    /// Reports each operation past its deadline as unknown, once. It stays queued, and may still take effect.
+    fn report_timeouts(&mut self, now: Time, outputs: &mut Outputs) {
+        let last = match self.server {
+            Some(server) => format!("the last one asked is {server}"),
+            None => "the client has none now".to_owned(),
+        };
+        for waiting in self.queue.iter_mut().filter(|waiting| !waiting.is_reported_unknown && waiting.deadline <= now) {
+            waiting.is_reported_unknown = true;
+            let text = format!("no server has answered in time, {last}; the client goes on asking");
+            outputs.complete(Completion::Error(ErrorBody::new(waiting.invocation, ErrorCode::TIMEOUT, text)));
+        }
+    }
+
     /// Returns the server after this one in the client's list, and the first one after the last.
     fn server_after(&self, server: NodeName) -> NodeName {
-        let place = self.servers.iter().position(|other| *other == server);
-        let next = place.map_or(0, |place| (place + 1) % self.servers.len().max(1));
+        let next = match self.servers.iter().position(|other| *other == server) {
+            Some(index) => (index + 1) % self.servers.len(),
+            None => 0,
+        };
         self.servers.get(next).copied().unwrap_or(server)
     }
 
-    fn take_response(
+    /// Completes the first operation with its response, and sends the next operation.
+    fn handle_response(
         &mut self,
         now: Time,
         from: NodeName,
         response: &Response,
         outputs: &mut Outputs,
     ) -> Result<(), Violation> {
-        // The answer to an earlier operation has arrived once more.
-        if self.queue.is_empty() || response.in_reply_to() != self.sequence {
+        // Retries cause duplicate responses, which may arrive after their operation has completed.
+        let Some(PendingOperation { invocation, operation, .. }) = self.queue.front() else { return Ok(()) };
+        if response.in_reply_to() != self.sequence {
             return Ok(());
         }
-        let PendingOperation { invocation, operation, .. } = self.queue.front().expect("looked at above");
         let completion = response
             .completion(operation, *invocation)
             .ok_or_else(|| Violation(format!("{from} answered a `{operation}` with `{}`", response.kind())))?;
@@ -186,6 +203,7 @@ impl ConsensusSession {
             self.set_timer(now, outputs);
             return Ok(());
         }
+        // The server that responded probably leads, so it gets the next request.
         self.server = Some(from);
         self.queue.pop_front();
         self.measure(now);
@@ -193,7 +211,7 @@ impl ConsensusSession {
         if self.queue.is_empty() {
             outputs.cancel_timer(RETRY);
         } else {
-            self.ask_first(now, outputs);
+            self.send_first(now, outputs);
         }
         Ok(())
     }
@@ -204,7 +222,7 @@ impl ConsensusSession {
         self.servers = servers.to_vec();
         let before = std::mem::replace(&mut self.server, servers.first().copied());
         if self.server != before && !self.queue.is_empty() {
-            self.ask(now, outputs);
+            self.send_request(now, outputs);
         }
     }
 }
@@ -216,8 +234,8 @@ impl Machine for ConsensusSession {
         match input {
             // A session persists nothing: a restarted client is a new session.
             Input::Start { records: _ } => {}
-            Input::Response { from, response } => self.take_response(now, from, response, outputs)?,
-            Input::Timer { id: RETRY } => self.take_timer(now, outputs),
+            Input::Response { from, response } => self.handle_response(now, from, response, outputs)?,
+            Input::Timer { id: RETRY } => self.handle_timer(now, outputs),
             Input::Control(Control::Invoke(invoke)) => self.invoke(now, invoke, outputs),
             Input::Control(Control::Attach { servers }) => self.attach(now, servers, outputs),
             Input::Timer { .. }
@@ -273,7 +291,7 @@ mod tests {
             let wait = session.next_attempt - now;
             now = session.next_attempt;
             let mut outputs = Outputs::default();
-            session.take_timer(now, &mut outputs);
+            session.handle_timer(now, &mut outputs);
             let is_request = |output| matches!(output, Output::Send { payload: Payload::Request(_), .. });
             assert!(outputs.drain().any(is_request), "it asks again");
             wait.0 / 1000
@@ -282,18 +300,18 @@ mod tests {
     }
 
     #[test]
-    fn a_short_request_is_repeated_after_the_same_time_and_a_long_one_later_and_later() {
+    fn only_long_requests_back_off() {
         let waits = |bytes| waits_ms(&mut putting(ConsensusSession::new(&setup()), bytes));
         assert_eq!(waits(49_000), [RETRY_MS; 5]);
         assert_eq!(waits(100_000), [400, 500, 700, 1100, 1100]);
     }
 
     #[test]
-    fn in_real_time_a_request_is_repeated_later_while_answers_are_slow() {
+    fn retry_timeout_adapts_to_slow_responses_in_real_time() {
         let answered_after = |ms: u64, mut session: ConsensusSession| {
             let now = session.began + Span::milliseconds(ms);
             let response = Response::Write(WriteOk { in_reply_to: session.sequence, stamp: None });
-            session.take_response(now, SERVER, &response, &mut Outputs::default()).unwrap();
+            session.handle_response(now, SERVER, &response, &mut Outputs::default()).unwrap();
             invoke_put(&mut session, now, 10);
             session
         };

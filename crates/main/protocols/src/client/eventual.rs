@@ -74,6 +74,7 @@ impl EventualSession {
         }
     }
 
+    /// Starts an operation, or refuses it if the session is busy or has no server.
     fn invoke(&mut self, now: Time, invoke: &Invoke, outputs: &mut Outputs) {
         let refuse = |code, text| Completion::Error(ErrorBody::new(invoke.msg_id, code, text));
         if self.pending.is_some() {
@@ -88,7 +89,7 @@ impl EventualSession {
         let request = self.request_for(&operation);
         let deadline = now + invoke.limit;
         let pending = Pending { invocation: invoke.msg_id, operation, request, server, deadline };
-        self.ask(now, pending, outputs);
+        self.send_request(now, pending, outputs);
     }
 
     /// Returns the server for the next operation. The draw depends only on the seed, the client, the session and the
@@ -103,7 +104,8 @@ impl EventualSession {
                     .numbered(self.session)
                     .named("server")
                     .numbered(self.sequence + 1);
-                Some(several[usize::try_from(draw.below(several.len() as u64)).expect("an index")])
+                let index = usize::try_from(draw.below(several.len() as u64)).expect("an index");
+                Some(several[index])
             }
         }
     }
@@ -121,13 +123,13 @@ impl EventualSession {
     }
 
     /// Sends the request, and sets the timer to the next repetition or the limit, whichever is earlier.
-    fn ask(&mut self, now: Time, pending: Pending, outputs: &mut Outputs) {
+    fn send_request(&mut self, now: Time, pending: Pending, outputs: &mut Outputs) {
         outputs.request(pending.server, pending.request.clone());
         outputs.set_timer(RETRY, self.retry_after.min(pending.deadline - now));
         self.pending = Some(pending);
     }
 
-    fn take_response(&mut self, from: NodeName, response: &Response, outputs: &mut Outputs) -> Result<(), Violation> {
+    fn handle_response(&mut self, from: NodeName, response: &Response, outputs: &mut Outputs) -> Result<(), Violation> {
         // A late answer does not change the result that was reported.
         if response.in_reply_to() != self.sequence {
             return Ok(());
@@ -154,7 +156,8 @@ impl EventualSession {
         Ok(())
     }
 
-    fn take_timer(&mut self, now: Time, outputs: &mut Outputs) {
+    /// Retries the pending operation, or reports it as unknown at its deadline.
+    fn handle_timer(&mut self, now: Time, outputs: &mut Outputs) {
         let Some(mut pending) = self.pending.take() else { return };
         if now >= pending.deadline {
             let text = format!("{} did not answer", pending.server);
@@ -164,7 +167,7 @@ impl EventualSession {
         if matches!(pending.operation, Operation::Get { .. }) {
             pending.server = self.server_after(pending.server);
         }
-        self.ask(now, pending, outputs);
+        self.send_request(now, pending, outputs);
     }
 
     /// Returns the next of the client's servers in ascending order, and the first one after the last.
@@ -173,6 +176,7 @@ impl EventualSession {
         later.or_else(|| self.servers.first()).copied().unwrap_or(server)
     }
 
+    /// Replaces the client's servers.
     fn attach(&mut self, now: Time, servers: &[NodeName], outputs: &mut Outputs) {
         self.servers = servers.to_vec();
         if let Some(pending) = self.pending.take_if(|pending| !servers.contains(&pending.server)) {
@@ -185,7 +189,7 @@ impl EventualSession {
     fn leave_server(&mut self, now: Time, mut pending: Pending, outputs: &mut Outputs) {
         if matches!(pending.operation, Operation::Get { .. }) && !self.servers.is_empty() {
             pending.server = self.server_after(pending.server);
-            self.ask(now, pending, outputs);
+            self.send_request(now, pending, outputs);
         } else {
             outputs.cancel_timer(RETRY);
             let text = format!("{} died or was disconnected before it answered", pending.server);
@@ -206,8 +210,8 @@ impl Machine for EventualSession {
         match input {
             // A session persists nothing: a restarted client is a new session.
             Input::Start { records: _ } => {}
-            Input::Response { from, response } => self.take_response(from, response, outputs)?,
-            Input::Timer { id: RETRY } => self.take_timer(now, outputs),
+            Input::Response { from, response } => self.handle_response(from, response, outputs)?,
+            Input::Timer { id: RETRY } => self.handle_timer(now, outputs),
             Input::Control(Control::Invoke(invoke)) => self.invoke(now, invoke, outputs),
             Input::Control(Control::Attach { servers }) => self.attach(now, servers, outputs),
             Input::Timer { .. }

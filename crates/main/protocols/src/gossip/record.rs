@@ -66,7 +66,7 @@ impl GossipRecord<'_> {
     }
 }
 
-/// Appends a write in the form that `serde_json` would write, which takes several times as long.
+/// Appends a write as JSON. `serde_json` would produce the same bytes, but takes several times as long.
 fn write_entry(out: &mut Vec<u8>, entry: &GossipWrite) {
     let GossipWrite { key, value, stamp, request, nonce } = entry;
     let Stamp { clock, server, incarnation } = *stamp;
@@ -96,7 +96,7 @@ mod tests {
 
     /// Existing disks hold records that `serde_json` has written.
     #[test]
-    fn a_record_is_what_a_serializer_would_write() {
+    fn record_encoding_matches_serde() {
         let request = RequestId { client: NodeName::client(5), session: u64::MAX, sequence: 3 };
         let stamp = Stamp { clock: 7, server: NodeName::server(1), incarnation: Incarnation(2) };
         for value in ["a\"\n".into(), Value::Integer(-1), Value::from_literal("[1, 'é']").unwrap()] {

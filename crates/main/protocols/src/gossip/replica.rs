@@ -75,8 +75,9 @@ impl Replica {
         }
         let hash = self.chain.append(entry.operation(), entry.request, entry.nonce)?;
         self.shown_store.replace(&entry.key, replaced.map(|present| &present.value), &entry.value);
-        let without = replaced.map_or(0, digest_of);
-        self.digest = Digest(self.digest.0.wrapping_sub(without).wrapping_add(digest_of(entry)));
+        let old_digest = replaced.map_or(0, digest_of);
+        let sum_of_others = self.digest.0.wrapping_sub(old_digest);
+        self.digest = Digest(sum_of_others.wrapping_add(digest_of(entry)));
         // A write may win with the value that the key already has.
         if replaced.is_none_or(|present| present.value != entry.value) {
             self.changes.store.push((entry.key.clone(), entry.value.clone()));
@@ -89,7 +90,8 @@ impl Replica {
 
     /// Returns all that a restart needs.
     pub fn checkpoint(&self) -> ReplicaCheckpoint<'_> {
-        let (length, entries) = (self.chain.length(), self.entries.values().map(Cow::Borrowed).collect());
+        let length = self.chain.length();
+        let entries = self.entries.values().map(Cow::Borrowed).collect();
         ReplicaCheckpoint { length, hash: self.chain.hash_at(length), entries }
     }
 
@@ -98,11 +100,12 @@ impl Replica {
         self.chain.resume(length, hash);
         self.entries = entries.into_iter().map(|entry| (entry.key.clone(), entry.into_owned())).collect();
         self.digest = Digest(self.entries.values().map(digest_of).fold(0, u128::wrapping_add));
-        (self.changes.digest, self.changes.length) = (Some(self.digest), Some(length));
+        self.changes.digest = Some(self.digest);
+        self.changes.length = Some(length);
     }
 
-    /// Reports only the digest and the length for the writes so far. Recovered writes are reported so, because a store of
-    /// any size must fit into one line.
+    /// Leaves the values written so far out of the next report, which keeps the digest and the length. Recovery needs
+    /// this, because a report is one line, and a whole store may not fit.
     pub fn omit_changed_values(&mut self) {
         self.changes.store.clear();
     }
@@ -134,7 +137,8 @@ impl Replica {
         let pairs = || self.entries.values().map(|entry| (&entry.key, &entry.value));
         match question.part {
             Part::Store if question.is_for_summary() => {
-                let (entries, digest) = (self.entries.len() as u64, self.shown_store.of(pairs()));
+                let entries = self.entries.len() as u64;
+                let digest = self.shown_store.of(pairs());
                 Some(InspectOk::summary(question, PartSummary { entries, digest: Digest(digest) }))
             }
             Part::Chain if question.is_for_summary() => {
@@ -199,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn a_write_that_came_before_changes_nothing() {
+    fn duplicate_write_is_ignored() {
         let mut replica = Replica::default();
         replica.apply(&entry("a", "1", 1, 0)).unwrap();
         assert!(!replica.take_changes().is_empty());
@@ -217,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn a_large_store_goes_in_pieces_that_join_to_the_whole() {
+    fn large_store_is_split_into_pieces_without_loss() {
         let mut replica = Replica::default();
         let value = "v".repeat(10_000);
         for number in 0..100 {

@@ -10,17 +10,16 @@ use std::rc::Rc;
 use splitbrain_core::base::{Incarnation, NodeName, Time, limits};
 use splitbrain_core::ledger::{ChainError, Hash, Nonce, RequestId};
 use splitbrain_core::machine::{Input, Machine, Outputs, Payload, Setup, StandaloneMachine, Violation};
-
-use crate::gossip::messages::{GossipMessage, GossipWrite, Replicated, StorePiece};
-use crate::gossip::record::GossipRecord;
-use crate::gossip::replica::Replica;
-pub use crate::gossip::server::bugs::GossipBug;
 use splitbrain_core::store::Operation;
 use splitbrain_core::wire::control::{Control, Inspect, InspectOk};
 use splitbrain_core::wire::request::{CompareAndSet, Read, ReadOk, Request, Response, Write, WriteOk};
 use splitbrain_core::wire::stamp::check_clock;
 use splitbrain_core::wire::{ErrorBody, ErrorCode, Stamp, StateChange};
 
+use crate::gossip::messages::{GossipMessage, GossipWrite, Replicated, StorePiece};
+use crate::gossip::record::GossipRecord;
+use crate::gossip::replica::Replica;
+pub use crate::gossip::server::bugs::GossipBug;
 use crate::gossip::stabilization::{PIECES, Stabilization};
 
 /// A gossip server.
@@ -56,12 +55,12 @@ impl GossipServer {
         }
     }
 
-    fn take_request(&mut self, from: NodeName, request: &Request, outputs: &mut Outputs) -> Result<(), Violation> {
+    fn handle_request(&mut self, from: NodeName, request: &Request, outputs: &mut Outputs) -> Result<(), Violation> {
         match request {
             Request::Read(read) => outputs.respond_in(read.session, from, self.answer_read(read)),
             Request::Write(write) => {
                 check_clock(write.clock).map_err(|why| Violation(format!("invalid write from {from}: {why}")))?;
-                self.take_write(from, write, outputs);
+                self.handle_write(from, write, outputs);
             }
             Request::CompareAndSet(CompareAndSet { msg_id, session, .. }) => {
                 let text = "cas needs consensus, which gossip does not have";
@@ -75,7 +74,9 @@ impl GossipServer {
     /// session depends cannot know whether the key has a value.
     fn answer_read(&self, read: &Read) -> Response {
         let present = self.replica.get(&read.key);
-        if present.map(|entry| entry.stamp) < read.after {
+        let stored_stamp = present.map(|entry| entry.stamp);
+        // `None` is below every stamp: a missing key satisfies only a read without a dependency.
+        if stored_stamp < read.after {
             let text = "this server has not seen what the session depends on";
             return refuse(read.msg_id, ErrorCode::DEPENDENCIES_NOT_SATISFIED, text);
         }
@@ -87,7 +88,8 @@ impl GossipServer {
         }
     }
 
-    fn take_write(&mut self, from: NodeName, write: &Write, outputs: &mut Outputs) {
+    /// Applies a client's put at most once, and responds with its stamp.
+    fn handle_write(&mut self, from: NodeName, write: &Write, outputs: &mut Outputs) {
         let request = RequestId { client: from, session: write.session, sequence: write.msg_id };
         let stamp = match self.answered.get(&from) {
             // The client repeats its last request.
@@ -111,10 +113,12 @@ impl GossipServer {
     fn issue(&mut self, request: RequestId, write: &Write, outputs: &mut Outputs) -> Stamp {
         self.clock = self.clock.max(write.clock) + 1;
         let stamp = Stamp { clock: self.clock, server: self.name, incarnation: self.incarnation };
-        let (key, value) = (write.key.clone(), write.value.clone());
-        let nonce = Nonce::search(&Operation::Put { key: key.clone(), value: value.clone() }.to_string());
+        let key = write.key.clone();
+        let value = write.value.clone();
+        let operation = Operation::Put { key: key.clone(), value: value.clone() };
+        let nonce = Nonce::search(&operation.to_string());
         let entry = GossipWrite { key, value, stamp, request, nonce };
-        self.apply_and_keep(&entry, outputs).expect("the search finds nonces that the rule accepts");
+        self.apply_and_persist(&entry, outputs).expect("the search finds nonces that the rule accepts");
         let payload = Payload::peer(GossipMessage::Write(Replicated { entry }));
         // The write may leave before it is durable: if it is lost here, its stamp is never issued again.
         for &neighbour in self.servers.iter().filter(|server| **server != self.name) {
@@ -126,11 +130,12 @@ impl GossipServer {
     /// Applies a write that another server has accepted from a client.
     fn merge(&mut self, from: NodeName, entry: &GossipWrite, outputs: &mut Outputs) -> Result<(), Violation> {
         entry.stamp.check().map_err(|why| Violation(format!("a write from {from} has an invalid stamp: {why}")))?;
-        self.apply_and_keep(entry, outputs)
-            .map_err(|flaw| Violation(format!("a write from {from} does not form a valid block: {flaw}")))
+        self.apply_and_persist(entry, outputs)
+            .map_err(|error| Violation(format!("a write from {from} does not form a valid block: {error}")))
     }
 
-    fn apply_and_keep(&mut self, entry: &GossipWrite, outputs: &mut Outputs) -> Result<(), ChainError> {
+    /// Applies a write, and persists it if it wins.
+    fn apply_and_persist(&mut self, entry: &GossipWrite, outputs: &mut Outputs) -> Result<(), ChainError> {
         if let Some(hash) = self.apply(entry)? {
             outputs.persist(GossipRecord::Write { entry: Cow::Borrowed(entry), hash }.encode());
         }
@@ -144,20 +149,22 @@ impl GossipServer {
         let GossipWrite { stamp, request, .. } = *entry;
         self.clock = self.clock.max(stamp.clock);
         if stamp.server == self.name {
-            let last = self.answered.entry(request.client).or_insert((request, stamp));
+            let (last_request, last_stamp) = self.answered.entry(request.client).or_insert((request, stamp));
             // Other servers may return an older write of the client after a newer one.
-            if request.is_newer_than(&last.0) {
-                *last = (request, stamp);
+            if request.is_newer_than(last_request) {
+                *last_request = request;
+                *last_stamp = stamp;
             }
         }
         Ok(hash)
     }
 
+    /// Merges a piece of another server's store, and advances the round of `stabilize`.
     fn merge_piece(&mut self, from: NodeName, piece: &Rc<StorePiece>, outputs: &mut Outputs) -> Result<(), Violation> {
         for entry in &piece.entries {
             self.merge(from, entry, outputs)?;
         }
-        self.stabilization.take_piece(from, piece, &self.replica, outputs);
+        self.stabilization.handle_piece(from, piece, &self.replica, outputs);
         Ok(())
     }
 }
@@ -172,14 +179,14 @@ impl Machine for GossipServer {
     fn step(&mut self, _now: Time, input: Input<'_, GossipMessage>, outputs: &mut Outputs) -> Result<(), Violation> {
         match input {
             Input::Start { records } => self.start(records, outputs)?,
-            Input::Request { from, request } => self.take_request(from, request, outputs)?,
+            Input::Request { from, request } => self.handle_request(from, request, outputs)?,
             Input::Peer { from, message: GossipMessage::Write(Replicated { entry }) } => {
                 self.merge(from, entry, outputs)?;
             }
             Input::Peer { from, message: GossipMessage::Stabilize(piece) } => self.merge_piece(from, piece, outputs)?,
             Input::Timer { id: PIECES } => self.stabilization.send_some(outputs),
             Input::Control(Control::Members { servers }) => self.servers.clone_from(servers),
-            Input::Control(Control::Stabilize(order)) => self.stabilization.begin(order, &self.replica, outputs),
+            Input::Control(Control::Stabilize(round)) => self.stabilization.begin(round, &self.replica, outputs),
             // Gossip has no leader.
             Input::Control(Control::Nominate) => {}
             Input::Timer { .. }

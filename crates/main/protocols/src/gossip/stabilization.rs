@@ -26,15 +26,16 @@ pub struct Stabilization {
     round: u64,
     parent: Option<NodeName>,
     children: Vec<NodeName>,
+    /// The children whose last piece has not arrived.
     awaited: BTreeSet<NodeName>,
     /// The pieces that have not been sent yet, in order.
     unsent: VecDeque<(NodeName, Payload)>,
 }
 
 impl Stabilization {
-    /// Begins a round, with a place in its tree. A leaf reports its store at once.
-    pub fn begin(&mut self, order: &StabilizeRound, replica: &Replica, outputs: &mut Outputs) {
-        let StabilizeRound { round, parent, children } = order.clone();
+    /// Begins a round with the parent and children that the master has assigned. A leaf reports its store at once.
+    pub fn begin(&mut self, control: &StabilizeRound, replica: &Replica, outputs: &mut Outputs) {
+        let StabilizeRound { round, parent, children } = control.clone();
         let awaited = children.iter().copied().collect();
         *self = Self { round, parent, children, awaited, unsent: VecDeque::new() };
         if self.awaited.is_empty() {
@@ -43,16 +44,19 @@ impl Stabilization {
     }
 
     /// Handles a piece whose entries the replica has already merged.
-    pub fn take_piece(&mut self, from: NodeName, piece: &Rc<StorePiece>, replica: &Replica, outputs: &mut Outputs) {
+    pub fn handle_piece(&mut self, from: NodeName, piece: &Rc<StorePiece>, replica: &Replica, outputs: &mut Outputs) {
         if piece.round != self.round {
             return;
         }
         match piece.phase {
             // The subtree is complete with the last piece of the last child.
-            StabilizePhase::Gather if !piece.more && self.awaited.remove(&from) && self.awaited.is_empty() => {
-                self.report(replica, outputs);
+            StabilizePhase::Gather if piece.more => {}
+            StabilizePhase::Gather => {
+                let was_awaited = self.awaited.remove(&from);
+                if was_awaited && self.awaited.is_empty() {
+                    self.report(replica, outputs);
+                }
             }
-            StabilizePhase::Gather => {}
             // Only the parent sends the result. A piece from another server belongs to another round.
             StabilizePhase::Spread if self.parent != Some(from) => {}
             StabilizePhase::Spread => {
@@ -79,7 +83,9 @@ impl Stabilization {
         while let Some(entries) = pieces.next() {
             let piece = StorePiece { round: self.round, phase, entries, more: pieces.peek().is_some() };
             let payload = Payload::peer(GossipMessage::Stabilize(Rc::new(piece)));
-            self.unsent.extend(recipients.iter().map(|&recipient| (recipient, payload.clone())));
+            for &recipient in recipients {
+                self.unsent.push_back((recipient, payload.clone()));
+            }
         }
         self.send_some(outputs);
     }

@@ -23,6 +23,7 @@ struct Get {
 #[derive(Debug)]
 pub struct Answers {
     reads: ReadMode,
+    /// The gets that add no block, by client and sequence number.
     gets: BTreeMap<(NodeName, u64), Get>,
     answered: BTreeSet<(NodeName, u64)>,
     answered_without_block: usize,
@@ -65,15 +66,15 @@ impl Answers {
         response: &Response,
     ) -> Result<(), InvariantViolation> {
         let sequence = response.in_reply_to();
-        let said = ExpectedResponse::of(response);
+        let actual = ExpectedResponse::of(response);
         let height = match self.gets.get(&(client, sequence)) {
             Some(get) => {
                 // Without a block, the get may have read the store at any height from `known` on.
-                let height = chosen.height_of_read(&get.key, get.known, &said);
+                let height = chosen.height_of_read(&get.key, get.known, &actual);
                 check(Invariant::LinearizableRead, height.is_some(), || {
                     let Get { key, known } = get;
                     format!(
-                        "read {sequence} of key {key} by {client} returned {said:?}, which matches no state at \
+                        "read {sequence} of key {key} by {client} returned {actual:?}, which matches no state at \
                          height {known} or later"
                     )
                 })?;
@@ -82,7 +83,7 @@ impl Answers {
             }
             None => {
                 let expected = chosen.expected(client, sequence);
-                check(Invariant::CorrectAnswer, expected.is_some_and(|(expected, _)| *expected == said), || {
+                check(Invariant::CorrectAnswer, expected.is_some_and(|(expected, _)| *expected == actual), || {
                     format!("request {sequence} of {client} returned {response:?}, expected {expected:?}")
                 })?;
                 expected.map(|(_, height)| *height)

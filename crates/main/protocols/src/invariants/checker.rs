@@ -21,7 +21,7 @@ use crate::invariants::state::{ObservedRole, ServerState};
 
 /// The states of one server.
 #[derive(Debug, Default)]
-struct WatchedServer<S: ProtocolUnderTest> {
+struct ObservedServer<S: ProtocolUnderTest> {
     life: u32,
     /// The state that the server holds.
     now: Rc<ServerState<S>>,
@@ -38,7 +38,7 @@ struct WatchedServer<S: ProtocolUnderTest> {
 /// Checks the invariants of a run.
 #[derive(Debug)]
 pub struct Checker<S: ProtocolUnderTest> {
-    servers: Vec<WatchedServer<S>>,
+    servers: Vec<ObservedServer<S>>,
     /// All leaders so far.
     pub leaders: Leaders<S>,
     /// The chosen log.
@@ -62,7 +62,7 @@ impl<S: ProtocolUnderTest> Checker<S> {
     /// Creates the checker of a cluster whose servers were never started, and answer gets as `reads` says.
     pub fn new(servers: usize, reads: ReadMode) -> Self {
         Self {
-            servers: (0..servers).map(|_| WatchedServer::default()).collect(),
+            servers: (0..servers).map(|_| ObservedServer::default()).collect(),
             leaders: Leaders::new(servers),
             chosen: ChosenLog::new(),
             answers: Answers::new(reads),
@@ -86,25 +86,26 @@ impl<S: ProtocolUnderTest> Checker<S> {
 
     /// Checks the state with which a server begins another incarnation.
     pub fn recover(&mut self, index: usize, server: &S::Server, life: ServerLife) -> Result<(), InvariantViolation> {
-        let watched = &mut self.servers[index];
+        let observed = &mut self.servers[index];
         let now = S::look(server);
-        watched.is_learner |= life.is_wiped;
+        observed.is_learner |= life.is_wiped;
         if life.is_wiped {
-            watched.durable = Rc::default();
+            observed.durable = Rc::default();
         }
-        let durable = &watched.durable;
-        let says = S::is_learner(server);
-        check(Invariant::PassiveLearner, watched.is_learner == says, || {
-            format!("{} reports learner={says}, expected learner={}", server_name(index), watched.is_learner)
+        let durable = &observed.durable;
+        let claims_learner = S::is_learner(server);
+        check(Invariant::PassiveLearner, observed.is_learner == claims_learner, || {
+            format!("{} reports learner={claims_learner}, expected learner={}", server_name(index), observed.is_learner)
         })?;
         S::check_promises(server_name(index), &durable.promises, &now.promises)?;
+        // If some unsynced records have survived, the recovered state may be ahead of the durable one.
         check(Invariant::Persisted, !life.lost_all_unsynced || !now.differs_on_disk_from(durable), || {
             format!("{} recovered {now:?}, but its durable state was {durable:?}", server_name(index))
         })?;
-        watched.life = life.number;
-        watched.now = Rc::new(now);
-        watched.verified = 0;
-        let now = Rc::clone(&watched.now);
+        observed.life = life.number;
+        observed.now = Rc::new(now);
+        observed.verified = 0;
+        let now = Rc::clone(&observed.now);
         self.recover_unsynced(index, &now)?;
         // The server has read this state from its disk.
         self.sync(index, &now)
@@ -147,78 +148,94 @@ impl<S: ProtocolUnderTest> Checker<S> {
             format!("learner {of} tried to become leader: {now:?}")
         })?;
         self.observe_log(index, &now, same)?;
-        let watched = &mut self.servers[index];
-        watched.now = Rc::new(now);
-        watched.unsynced.push(Rc::clone(&watched.now));
+        let observed = &mut self.servers[index];
+        observed.now = Rc::new(now);
+        observed.unsynced.push(Rc::clone(&observed.now));
         Ok(())
     }
 
     /// Checks a server's log, whose first `same` entries have not changed.
     pub fn observe_log(&mut self, index: usize, now: &ServerState<S>, same: usize) -> Result<(), InvariantViolation> {
-        for (place, entry) in now.log.iter().enumerate().skip(same) {
+        for (position, entry) in now.log.iter().enumerate().skip(same) {
             let Some(block) = entry.block() else { continue };
-            let mut earlier = now.log[..place].iter().filter_map(LogEntry::block);
-            let is_twice = earlier.any(|other| other.request == block.request);
-            check(Invariant::UniqueRequests, !is_twice, || {
+            let mut earlier = now.log[..position].iter().filter_map(LogEntry::block);
+            let is_duplicate = earlier.any(|other| other.request == block.request);
+            check(Invariant::UniqueRequests, !is_duplicate, || {
                 format!("{} has request {:?} twice in its log", server_name(index), block.request)
             })?;
         }
         if let ObservedRole::Leader(number) = now.role {
-            let by = (index, self.servers[index].life);
-            self.leaders.lead(number, by, &now.log)?;
-            // A leader has all entries that were chosen under smaller ballots or terms.
-            let lacks = self.chosen.log.iter().enumerate().find(|(place, (entry, chosen_under))| {
-                *chosen_under < number && now.log.get(*place).is_none_or(|own| own != entry)
-            });
-            check(Invariant::LeaderCompleteness, lacks.is_none(), || {
-                format!("the leader of term or ballot {number:?} lacks a chosen entry: {lacks:?}")
-            })?;
+            self.observe_leader(index, number, &now.log)?;
         }
         S::check_log(self, server_name(index), now, same)
+    }
+
+    /// Records the log of a leader, and checks that it has all entries that were chosen under smaller ballots or terms.
+    fn observe_leader(&mut self, index: usize, number: S::Number, log: &[S::Entry]) -> Result<(), InvariantViolation> {
+        let leader = (index, self.servers[index].life);
+        self.leaders.lead(number, leader, log)?;
+        let missing = self
+            .chosen
+            .log
+            .iter()
+            .enumerate()
+            .find(|(position, (entry, chosen_under))| *chosen_under < number && log.get(*position) != Some(entry));
+        check(Invariant::LeaderCompleteness, missing.is_none(), || {
+            format!("the leader of term or ballot {number:?} lacks a chosen entry: {missing:?}")
+        })
     }
 
     /// Checks that a server persists its changes when it flushes. `before` is its state at the last flush, and `writes`
     /// tells whether it writes a record now.
     pub fn flush(&self, index: usize, before: &ServerState<S>, writes: bool) -> Result<(), InvariantViolation> {
-        let is_silent = !writes && self.now(index).differs_on_disk_from(before);
-        check(Invariant::Persisted, !is_silent, || {
+        let is_unpersisted = !writes && self.now(index).differs_on_disk_from(before);
+        check(Invariant::Persisted, !is_unpersisted, || {
             format!("{} changed its persistent state without writing it to disk", server_name(index))
         })
     }
 
     /// Notes that a state of a server is on its disk, and finds the entries that are chosen by that.
     pub fn sync(&mut self, index: usize, state: &Rc<ServerState<S>>) -> Result<(), InvariantViolation> {
-        let watched = &mut self.servers[index];
-        watched.durable = Rc::clone(state);
-        if let Some(place) = watched.unsynced.iter().position(|unsynced| Rc::ptr_eq(unsynced, state)) {
-            watched.unsynced.drain(..=place);
+        let observed = &mut self.servers[index];
+        observed.durable = Rc::clone(state);
+        if let Some(position) = observed.unsynced.iter().position(|unsynced| Rc::ptr_eq(unsynced, state)) {
+            observed.unsynced.drain(..=position);
         }
         // A learner's disk counts for no majority.
-        let (Some(number), false) = (S::kept_under(state), self.servers[index].is_learner) else { return Ok(()) };
-        let length = self.leaders.keep(number, index, &state.log);
+        if observed.is_learner {
+            return Ok(());
+        }
+        let Some(number) = S::kept_under(state) else { return Ok(()) };
+        let held_by_majority = self.leaders.keep(number, index, &state.log);
+        self.choose(number, held_by_majority)
+    }
+
+    /// Marks the first `length` entries of the leader of `number` as chosen, now that a majority of disks holds them.
+    /// Checks that they agree with all earlier choices and all later leaders.
+    fn choose(&mut self, number: S::Number, length: usize) -> Result<(), InvariantViolation> {
         let Some(led) = self.leaders.led(number) else { return Ok(()) };
         let kept = &led.log[..length];
         // In Raft, entries of earlier terms are chosen only together with one of this term.
         if !kept.last().is_some_and(|last| S::is_chosen_by(last, number)) {
             return Ok(());
         }
-        for (place, entry) in kept.iter().enumerate() {
-            if place < self.chosen.length() {
-                check(Invariant::LeaderCompleteness, self.chosen.is_at(place, entry), || {
+        for (position, entry) in kept.iter().enumerate() {
+            if position < self.chosen.length() {
+                check(Invariant::LeaderCompleteness, self.chosen.is_at(position, entry), || {
                     format!(
-                        "term or ballot {number:?} chose {entry:?} at index {place}, but {:?} was already chosen",
-                        self.chosen.log[place]
+                        "term or ballot {number:?} chose {entry:?} at index {position}, but {:?} was already chosen",
+                        self.chosen.log[position]
                     )
                 })?;
                 continue;
             }
             // Leaders of greater ballots or terms may have been elected already.
             for (above, other) in self.leaders.above(number) {
-                check(Invariant::LeaderCompleteness, other.log.get(place).is_some_and(|found| found == entry), || {
+                check(Invariant::LeaderCompleteness, other.log.get(position) == Some(entry), || {
                     format!(
-                        "term or ballot {number:?} chose {entry:?} at index {place}, but the leader of {above:?} \
+                        "term or ballot {number:?} chose {entry:?} at index {position}, but the leader of {above:?} \
                          has {:?}",
-                        other.log.get(place)
+                        other.log.get(position)
                     )
                 })?;
             }
@@ -229,24 +246,24 @@ impl<S: ProtocolUnderTest> Checker<S> {
 
     /// Checks a state that other nodes can see.
     pub fn show(&mut self, index: usize, state: &ServerState<S>) -> Result<(), InvariantViolation> {
-        let watched = &mut self.servers[index];
+        let observed = &mut self.servers[index];
         match state.role {
             ObservedRole::Follower | ObservedRole::PreCandidate => {}
             ObservedRole::Candidate(number) | ObservedRole::Leader(number) => {
-                self.leaders.observe_candidate(number, (index, watched.life))?;
+                self.leaders.observe_candidate(number, (index, observed.life))?;
             }
         }
-        let decided = state.log[..state.decided].iter().enumerate().skip(watched.verified);
-        for (place, entry) in decided {
-            check(Invariant::DecidedIsChosen, self.chosen.is_at(place, entry), || {
+        let decided = state.log[..state.decided].iter().enumerate().skip(observed.verified);
+        for (position, entry) in decided {
+            check(Invariant::DecidedIsChosen, self.chosen.is_at(position, entry), || {
                 format!(
-                    "{} decided {entry:?} at index {place}, but the chosen entry is {:?}",
+                    "{} decided {entry:?} at index {position}, but the chosen entry is {:?}",
                     server_name(index),
-                    self.chosen.log.get(place)
+                    self.chosen.log.get(position)
                 )
             })?;
         }
-        watched.verified = watched.verified.max(state.decided);
+        observed.verified = observed.verified.max(state.decided);
         Ok(())
     }
 
@@ -259,6 +276,7 @@ impl<S: ProtocolUnderTest> Checker<S> {
         }
     }
 
+    /// Checks that a message reports only durable state, and that a learner does not vote with it.
     fn check_peer_message(&self, index: usize, to: NodeName, payload: &Payload) -> Result<(), InvariantViolation> {
         let Some(message) = message_in::<S>(payload) else { return Ok(()) };
         let MessageClaim { is_voting, is_durable } = S::claim(self, index, to, message)?;

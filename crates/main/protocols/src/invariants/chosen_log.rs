@@ -9,12 +9,12 @@ use splitbrain_core::wire::{ErrorCode, Response};
 
 use crate::invariants::protocol_types::{LogEntry, ProtocolTypes};
 
-/// The result of a request at its place in the log.
+/// The result of a request at its index in the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ExpectedResponse {
-    /// The write took place.
+    /// The write took effect.
     Written,
-    /// The swap took place.
+    /// The swap took effect.
     Swapped,
     /// The get has read this value.
     Read(Value),
@@ -51,9 +51,9 @@ impl<S: ProtocolTypes> ChosenLog<S> {
         self.height
     }
 
-    /// Returns whether `entry` was chosen at `place`, counted from 0.
-    pub fn is_at(&self, place: usize, entry: &S::Entry) -> bool {
-        self.log.get(place).is_some_and(|(chosen, _)| chosen == entry)
+    /// Returns whether `entry` was chosen at `index`, counted from 0.
+    pub fn is_at(&self, index: usize, entry: &S::Entry) -> bool {
+        self.log.get(index).is_some_and(|(chosen, _)| chosen == entry)
     }
 
     /// Adds an entry that was chosen under `number`.
@@ -73,14 +73,17 @@ impl<S: ProtocolTypes> ChosenLog<S> {
 
     /// Returns the least height from `from` on at which a get of `key` has the result `read`.
     pub fn height_of_read(&self, key: &Value, from: usize, read: &ExpectedResponse) -> Option<usize> {
-        let none = (0, ExpectedResponse::Refused(ErrorCode::KEY_DOES_NOT_EXIST));
-        let values = self.values.get(key).into_iter().flatten();
-        let had = values.map(|(height, value)| (*height, ExpectedResponse::Read(value.clone())));
-        let all: Vec<_> = [none].into_iter().chain(had).collect();
-        // Each value lasts until the next one.
-        let ends = all.iter().skip(1).map(|(height, _)| *height).chain([usize::MAX]);
-        let mut right = all.iter().zip(ends).filter(|((_, expected), end)| *end > from && expected == read);
-        right.next().map(|((height, _), _)| from.max(*height))
+        // The key is missing until its first write, and each value lasts until the next write.
+        let mut result = ExpectedResponse::Refused(ErrorCode::KEY_DOES_NOT_EXIST);
+        let mut valid_from = 0;
+        for (written_at, value) in self.values.get(key).into_iter().flatten() {
+            if *written_at > from && result == *read {
+                break;
+            }
+            result = ExpectedResponse::Read(value.clone());
+            valid_from = *written_at;
+        }
+        if result == *read { Some(from.max(valid_from)) } else { None }
     }
 
     fn value(&self, key: &Value) -> Option<&Value> {

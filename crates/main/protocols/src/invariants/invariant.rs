@@ -27,7 +27,7 @@ pub enum Invariant {
     DecidedIsChosen,
     /// A message reports only what is on its sender's disk, except for messages that may be sent early.
     DurableBeforeSent,
-    /// A client receives the result that its request has at its place in the chosen chain.
+    /// A client receives the result that its request has at its position in the chosen chain.
     CorrectAnswer,
     /// A get without a block is answered with a value that its key had after some chosen block. That block is not
     /// before the last one that any answer had shown when the client first sent the get.

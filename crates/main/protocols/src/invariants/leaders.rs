@@ -5,11 +5,14 @@ use std::collections::BTreeMap;
 use crate::invariants::invariant::{Invariant, InvariantViolation, check};
 use crate::invariants::protocol_types::ProtocolTypes;
 
+/// The index of a server, and the number of its incarnation. Violations print it as this pair.
+type ServerIncarnation = (usize, u32);
+
 /// The log that was led under one ballot or term.
 #[derive(Debug)]
 pub struct LedLog<S: ProtocolTypes> {
     /// The server that led, and its incarnation.
-    pub by: (usize, u32),
+    pub by: ServerIncarnation,
     /// The log of the leader.
     pub log: Vec<S::Entry>,
     /// How much of the log is, or was, on the disk of each server under this ballot or term.
@@ -20,34 +23,39 @@ pub struct LedLog<S: ProtocolTypes> {
 #[derive(Debug)]
 pub struct Leaders<S: ProtocolTypes> {
     servers: usize,
-    tried: BTreeMap<S::Number, (usize, u32)>,
+    /// The first candidate that was seen with each ballot or term.
+    candidates: BTreeMap<S::Number, ServerIncarnation>,
     led: BTreeMap<S::Number, LedLog<S>>,
 }
 
 impl<S: ProtocolTypes> Leaders<S> {
     /// Creates an empty set of leaders, for a cluster of `servers` servers.
     pub fn new(servers: usize) -> Self {
-        Self { servers, tried: BTreeMap::new(), led: BTreeMap::new() }
+        Self { servers, candidates: BTreeMap::new(), led: BTreeMap::new() }
     }
 
     /// Checks that only one server tries to lead with a number, where other nodes can see it.
-    pub fn observe_candidate(&mut self, number: S::Number, by: (usize, u32)) -> Result<(), InvariantViolation> {
-        let tried = *self.tried.entry(number).or_insert(by);
-        check(Invariant::ElectionSafety, tried == by, || {
-            format!("term or ballot {number:?} has two candidates (server index, incarnation): {tried:?} and {by:?}")
+    pub fn observe_candidate(&mut self, number: S::Number, by: ServerIncarnation) -> Result<(), InvariantViolation> {
+        let first = *self.candidates.entry(number).or_insert(by);
+        check(Invariant::ElectionSafety, first == by, || {
+            format!("term or ballot {number:?} has two candidates (server index, incarnation): {first:?} and {by:?}")
         })
     }
 
     /// Notes the log with which a server leads, and checks that the server is the only leader and has only appended.
-    pub fn lead(&mut self, number: S::Number, by: (usize, u32), log: &[S::Entry]) -> Result<(), InvariantViolation> {
+    pub fn lead(
+        &mut self,
+        number: S::Number,
+        by: ServerIncarnation,
+        log: &[S::Entry],
+    ) -> Result<(), InvariantViolation> {
         let new = || LedLog { by, log: Vec::new(), kept: vec![0; self.servers] };
         let led = self.led.entry(number).or_insert_with(new);
         check(Invariant::ElectionSafety, led.by == by, || {
             format!("term or ballot {number:?} has two leaders (server index, incarnation): {:?} and {by:?}", led.by)
         })?;
         let known = led.log.len();
-        let is_same = log.len() >= known && led.log[..] == log[..known];
-        check(Invariant::LeaderAppendOnly, is_same, || {
+        check(Invariant::LeaderAppendOnly, log.starts_with(&led.log), || {
             format!("the leader of term or ballot {number:?} rewrote its log")
         })?;
         led.log.extend_from_slice(&log[known..]);
@@ -67,6 +75,7 @@ impl<S: ProtocolTypes> Leaders<S> {
         led.kept[server] = led.kept[server].max(same);
         let mut kept = led.kept.clone();
         kept.sort_unstable_by(|one, other| other.cmp(one));
+        // In descending order, the middle element is the one that completes a majority.
         kept[kept.len() / 2]
     }
 

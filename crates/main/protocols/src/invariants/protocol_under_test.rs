@@ -78,6 +78,18 @@ pub struct MessageClaim {
     pub is_durable: bool,
 }
 
+impl MessageClaim {
+    /// Returns the claim of a message that only a voter may send.
+    pub(crate) fn voting(is_durable: bool) -> Self {
+        Self { is_voting: true, is_durable }
+    }
+
+    /// Returns the claim of a message that a learner may send too.
+    pub(crate) fn passive(is_durable: bool) -> Self {
+        Self { is_voting: false, is_durable }
+    }
+}
+
 /// One step of a server.
 #[derive(Debug)]
 pub struct ServerStep<'s, S: ProtocolUnderTest> {

@@ -44,6 +44,6 @@ impl<S: ProtocolTypes> ServerState<S> {
 
     /// Returns whether a part of the state has changed that has to be on the disk.
     pub fn differs_on_disk_from(&self, before: &Self) -> bool {
-        (&self.promises, &self.log) != (&before.promises, &before.log)
+        self.promises != before.promises || self.log != before.log
     }
 }

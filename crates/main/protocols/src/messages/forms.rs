@@ -4,11 +4,11 @@ use proptest::prelude::*;
 use splitbrain_core::machine::Message;
 use splitbrain_core::wire::envelope::kind_of;
 
-/// Great numbers, to be put where a message may have a length.
-const GREAT_LENGTHS: [u64; 3] = [1 << 32, 1 << 60, u64::MAX];
+/// Huge numbers, to be put where a message may have a length.
+const HUGE_LENGTHS: [u64; 3] = [1 << 32, 1 << 60, u64::MAX];
 
 /// Asserts that each message survives both encodings. Its binary form has to be refused if it is truncated or extended.
-/// With a great number in place of a byte it has to be refused, or to be another valid message.
+/// With a huge number instead of a byte it has to be refused, or to be another valid message.
 ///
 /// `samples` hold at least one message of each type, in the order of the protocol's list. Returns their JSON, one line
 /// for each message.
@@ -35,15 +35,15 @@ fn assert_json<M: Message + PartialEq>(message: &M) -> String {
 
 fn assert_binary<M: Message + PartialEq>(message: &M) {
     let bytes = encoded(message);
-    let place = M::kinds().iter().position(|kind| *kind == message.kind());
-    assert_eq!(place, Some(bytes[0].into()), "a message begins with its place in the list");
+    let index = M::kinds().iter().position(|kind| *kind == message.kind());
+    assert_eq!(index, Some(bytes[0].into()), "a message begins with its index in the list");
     assert_eq!(M::decode_binary(&bytes).as_ref(), Ok(message));
     for length in 0..bytes.len() {
         assert!(M::decode_binary(&bytes[..length]).is_err(), "{message:?} is taken from {length} of its bytes");
     }
     assert!(M::decode_binary(&[&bytes[..], &[0]].concat()).is_err(), "{message:?} is taken with a byte behind it");
     for at in 0..bytes.len() {
-        for length in GREAT_LENGTHS {
+        for length in HUGE_LENGTHS {
             let length = postcard::to_stdvec(&length).unwrap();
             assert_taken_or_refused::<M>(&[&bytes[..at], &length, &bytes[at + 1..]].concat());
         }
@@ -66,12 +66,12 @@ fn encoded<M: Message>(message: &M) -> Vec<u8> {
 /// Generates invalid messages: arbitrary bytes, arbitrary bytes after the position of a variant, and samples with
 /// changed bytes in the middle.
 pub fn garbage<M: Message>(samples: &[M]) -> impl Strategy<Value = Vec<u8>> {
-    let places = 0..samples.len() as u8 + 1;
+    let indices = 0..samples.len() as u8 + 1;
     let messages: Vec<_> = samples.iter().map(encoded).collect();
     let any_bytes = || prop::collection::vec(any::<u8>(), 0..64);
     let small_bytes = prop::collection::vec(0..4_u8, 0..64);
     let behind =
-        (places, prop_oneof![any_bytes(), small_bytes]).prop_map(|(place, rest)| [&[place], &rest[..]].concat());
+        (indices, prop_oneof![any_bytes(), small_bytes]).prop_map(|(index, rest)| [&[index], &rest[..]].concat());
     let within = (prop::sample::select(messages), any::<prop::sample::Index>(), 0..4_usize, any_bytes());
     let within = within.prop_map(|(mut message, at, removed, mut added)| {
         let at = at.index(message.len());

@@ -119,7 +119,8 @@ impl Acceptor {
         if self.accepted != Some(ballot) {
             // Nothing is accepted under this ballot yet: the leader's log has to be taken over first, which begins at a
             // `base`.
-            return base.map_or(Ok(AcceptResult::Ignored), |base| self.stage(accept, base, outputs));
+            let Some(base) = base else { return Ok(AcceptResult::Ignored) };
+            return self.stage(accept, base, outputs);
         }
         let length = self.log.accepted();
         let (known, new) = split_at_height(length, skip, blocks);
@@ -139,9 +140,15 @@ impl Acceptor {
     /// Blocks are compared by all their fields: a hash covers neither the request nor where a string ends, so two
     /// different blocks may share one.
     pub fn is_continued_by(&self, skip: u64, known: &[Rc<Block>], new: &[Rc<Block>]) -> bool {
-        skip <= self.log.accepted()
-            && self.log.chain.read(skip, skip + known.len() as u64).eq(known.iter().cloned())
-            && new.first().is_none_or(|first| first.previous == self.log.hash_at(skip + known.len() as u64))
+        if skip > self.log.accepted() {
+            return false;
+        }
+        let known_end = skip + known.len() as u64;
+        let own_blocks = self.log.chain.read(skip, known_end);
+        if !own_blocks.eq(known.iter().cloned()) {
+            return false;
+        }
+        new.first().is_none_or(|first| first.previous == self.log.hash_at(known_end))
     }
 
     /// Stages a piece of a leader's log that follows the first `base` blocks, and accepts the whole log with the last
@@ -152,17 +159,22 @@ impl Acceptor {
     /// the next leader would adopt the short log. Source: Omni-Paxos, section 4, *AcceptSync*.
     fn stage(&mut self, piece: &Accept, base: u64, outputs: &mut Outputs) -> Result<AcceptResult, ChainError> {
         let Accept { ballot, skip, ref blocks, more, .. } = *piece;
-        let is_its = |staged: &StagedLog| (staged.ballot, staged.base) == (ballot, base);
-        let new = StagedLog { ballot, base, pending: PendingBlocks::after(base) };
-        let staged = self.staged.take().filter(is_its).unwrap_or(new);
+        let staged = match self.staged.take() {
+            Some(staged) if staged.ballot == ballot && staged.base == base => staged,
+            // Pieces of different transfers must not be mixed.
+            Some(_) | None => StagedLog { ballot, base, pending: PendingBlocks::after(base) },
+        };
         let pending = &mut self.staged.insert(staged).pending;
         let next = pending.next();
         if skip == base {
             // The leader begins again with the first piece.
             *pending = PendingBlocks::after(base);
-        } else if skip != next {
-            // The piece has arrived twice, or the one before it is missing.
-            return Ok(if skip < next { AcceptResult::Staged(next) } else { AcceptResult::Ignored });
+        } else if skip < next {
+            // The piece is a duplicate.
+            return Ok(AcceptResult::Staged(next));
+        } else if skip > next {
+            // The piece before this one is missing.
+            return Ok(AcceptResult::Ignored);
         }
         pending.blocks.extend_from_slice(blocks);
         if more {
@@ -186,7 +198,10 @@ impl Acceptor {
     pub fn skip_decided(&mut self) -> Option<u64> {
         // The last decided block is compared with the leader's, whose log may lack what a greater ballot has decided.
         let skip = self.log.decided().saturating_sub(1);
-        let staged = self.staged.as_mut().filter(|staged| staged.pending.next() < skip)?;
+        let staged = self.staged.as_mut()?;
+        if staged.pending.next() >= skip {
+            return None;
+        }
         staged.pending = PendingBlocks::after(skip);
         Some(skip)
     }
@@ -248,10 +263,11 @@ impl Acceptor {
 
     /// Notes that the log was changed under a ballot, or, without a ballot, by copying decided blocks.
     fn note_ballot(&mut self, ballot: Option<Ballot>) {
-        match ballot {
-            None => self.has_copied = true,
-            Some(_) if ballot == self.accepted => {}
-            Some(_) => (self.accepted, self.has_copied) = (ballot, false),
+        if ballot.is_none() {
+            self.has_copied = true;
+        } else if ballot != self.accepted {
+            self.accepted = ballot;
+            self.has_copied = false;
         }
     }
 
@@ -277,9 +293,10 @@ impl Acceptor {
         // Blocks that this server has accepted already need no record.
         let same = new.iter().zip(self.log.blocks_after(start)).take_while(|(one, other)| one == other).count();
         if same < new.len() {
-            let at = start + same as u64;
-            self.log.replace_after(at, &new[same..])?;
-            self.persist(None, at, &new[same..], outputs);
+            let common_length = start + same as u64;
+            let missing = &new[same..];
+            self.log.replace_after(common_length, missing)?;
+            self.persist(None, common_length, missing, outputs);
             self.note_ballot(None);
         }
         Ok(true)
@@ -297,7 +314,9 @@ impl Acceptor {
     /// If its blocks are not a chain.
     pub fn restore(&mut self, checkpoint: AcceptorCheckpoint<'_>) -> Result<(), String> {
         let AcceptorCheckpoint { promised, accepted, has_copied, log } = checkpoint;
-        (self.promised, self.accepted, self.has_copied) = (promised, accepted, has_copied);
+        self.promised = promised;
+        self.accepted = accepted;
+        self.has_copied = has_copied;
         self.log.restore(log)
     }
 
@@ -346,7 +365,7 @@ mod tests {
 
     /// A leader that does not know of a greater ballot continues to send blocks.
     #[test]
-    fn who_has_copied_what_a_greater_ballot_decided_takes_nothing_behind_it_from_a_leader_without_it() {
+    fn stale_leader_cannot_extend_blocks_copied_from_greater_ballot() {
         let mut outputs = Outputs::default();
         let mut acceptor = Acceptor::new(ReplicatedLog::new(Proof::Hashes));
         let ballot = Ballot { number: 1, server: NodeName::server(5) };
@@ -374,7 +393,7 @@ mod tests {
 
     /// A server may promise an old ballot late, after a majority has promised a greater one and decided under it.
     #[test]
-    fn who_promises_after_it_has_copied_may_promise_a_leader_that_lacks_it() {
+    fn acceptor_may_promise_leader_that_lacks_copied_blocks() {
         let mut outputs = Outputs::default();
         let mut acceptor = Acceptor::new(ReplicatedLog::new(Proof::Hashes));
         let ballot = Ballot { number: 1, server: NodeName::server(5) };
@@ -390,7 +409,7 @@ mod tests {
 
     /// The leader had an empty log when it took over, and now proposes blocks for heights at which others are decided.
     #[test]
-    fn a_hand_over_that_ends_before_what_was_copied_says_nothing_of_what_follows() {
+    fn log_sync_ending_before_copied_blocks_does_not_vouch_for_the_rest() {
         let mut outputs = Outputs::default();
         let mut acceptor = Acceptor::new(ReplicatedLog::new(Proof::Hashes));
         let ballot = Ballot { number: 1, server: NodeName::server(5) };

@@ -43,6 +43,7 @@ pub struct Election {
     majority: usize,
     round: u64,
     leader: Option<Ballot>,
+    /// The answers to this round's heartbeats.
     heard: BTreeMap<NodeName, Candidate>,
     /// The last round in which this server was nominated.
     nominated_in: Option<u64>,
@@ -112,9 +113,8 @@ impl Election {
     /// candidate with it. In later rounds only its answers count: a server that can send but not receive repeats its
     /// `prepare`, and must not remain the leader.
     pub fn note_leader(&mut self, ballot: Ballot) {
-        let is_new = self.leader < Some(ballot);
-        self.leader = self.leader.max(Some(ballot));
-        if is_new {
+        if self.leader < Some(ballot) {
+            self.leader = Some(ballot);
             self.note_candidate(ballot);
         }
     }
@@ -135,11 +135,13 @@ impl Election {
     /// Raises this server's ballot above all that it knows, and returns the new one.
     pub fn raise(&mut self) -> Ballot {
         // A ballot of this server must not be used twice, even if nobody has led with it.
-        let above = self.leader.map_or(0, |leader| leader.number).max(self.used);
+        let leader_number = self.leader.map_or(0, |leader| leader.number);
         let server = self.own.ballot.server;
-        self.own = Candidate { ballot: Ballot { number: above, server }.next(server), is_candidate: true };
-        self.used = self.own.ballot.number;
-        self.own.ballot
+        let greatest = Ballot { number: leader_number.max(self.used), server };
+        let ballot = greatest.next(server);
+        self.own = Candidate { ballot, is_candidate: true };
+        self.used = ballot.number;
+        ballot
     }
 
     /// Follows the leader that the others name. Only a learner does this, because it takes no part in elections.
@@ -160,7 +162,9 @@ impl Election {
         let heard = std::mem::take(&mut self.heard);
         if heard.len() + 1 < self.majority {
             // The others must not elect a server that does not hear a majority.
-            self.own.is_candidate &= is_nominated;
+            if !is_nominated {
+                self.own.is_candidate = false;
+            }
             return ElectionResult::Unchanged;
         }
         let candidates = heard.values().chain([&self.own]).filter(|candidate| candidate.is_candidate);
@@ -212,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn the_greatest_of_those_that_hear_a_majority_leads_and_stays() {
+    fn greatest_quorum_connected_ballot_becomes_stable_leader() {
         let mut elections = five();
         rounds(&mut elections, 1, |_, _| true);
         assert_eq!(leaders(&elections), [5; 5]);
@@ -221,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn who_hears_no_majority_raises_nothing_and_leads_nobody() {
+    fn server_without_quorum_neither_raises_ballot_nor_leads() {
         let mut elections = five();
         let verdicts = rounds(&mut elections, 20, |_, _| false);
         assert!(verdicts.iter().all(|verdict| *verdict == ElectionResult::Unchanged));
@@ -231,7 +235,7 @@ mod tests {
 
     /// Omni-Paxos, section 2, figure 1a: server 5 has led, and then all links are cut except those of server 1.
     #[test]
-    fn in_a_quorum_loss_the_one_that_all_reach_leads() {
+    fn server_reachable_by_all_leads_after_quorum_loss() {
         let mut elections = five();
         rounds(&mut elections, 1, |_, _| true);
         let verdicts = rounds(&mut elections, 20, |me, other| me == 1 || other == 1);
@@ -242,7 +246,7 @@ mod tests {
 
     /// Figure 1c: server 3 has led, and then the link between servers 1 and 3 is cut. Server 2 hears both.
     #[test]
-    fn in_a_chain_the_leader_changes_a_bounded_number_of_times() {
+    fn leader_changes_are_bounded_in_chain_topology() {
         let mut elections: Vec<_> = (1..=3).map(|number| Election::new(s(number), 3)).collect();
         rounds(&mut elections, 1, |_, _| true);
         assert_eq!(leaders(&elections), [3; 3]);
@@ -253,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_is_started_again_is_no_candidate_and_uses_no_ballot_twice() {
+    fn restarted_server_is_not_candidate_and_never_reuses_ballot() {
         let mut election = Election::new(s(1), 3);
         election.recover(4, Some(Ballot { number: 3, server: s(2) }));
         assert!(!election.own().is_candidate);
@@ -263,7 +267,7 @@ mod tests {
 
     /// Otherwise every other server would take the leader for lost in the round in which it was nominated.
     #[test]
-    fn who_has_prepared_in_a_round_is_heard_in_it() {
+    fn prepare_counts_as_heartbeat_response_in_its_round() {
         let mut election = Election::new(s(1), 3);
         let early = Candidate { ballot: Ballot::first(s(3)), is_candidate: true };
         election.note_answer(s(3), 0, early);

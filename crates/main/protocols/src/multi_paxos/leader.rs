@@ -57,15 +57,22 @@ impl PaxosFollower {
 
     /// Returns whether the follower is behind and has acknowledged nothing since the last round.
     fn is_stalled(&self) -> bool {
-        (self.base.is_some() || !self.progress.is_up_to_date()) && self.progress.is_stalled()
+        let is_behind = self.base.is_some() || !self.progress.is_up_to_date();
+        is_behind && self.progress.is_stalled()
     }
 }
 
 impl PaxosLeader {
     /// Creates a leader that has adopted a log, and has no followers yet.
     pub fn new(ballot: Ballot, adopted: AcceptedExtent, revision: Revision) -> Self {
-        let (followers, confirmations) = (BTreeMap::new(), ReadConfirmations::default());
-        Self { ballot, adopted, flushed: adopted.length, followers, confirmations, revision }
+        Self {
+            ballot,
+            adopted,
+            flushed: adopted.length,
+            followers: BTreeMap::new(),
+            confirmations: ReadConfirmations::default(),
+            revision,
+        }
     }
 
     /// Returns whether a server has accepted more blocks under this ballot than its leader has ever sent. Only an
@@ -77,21 +84,20 @@ impl PaxosLeader {
     /// Adds a server that has promised, and sends it the first piece of the leader's log.
     pub fn add_follower(&mut self, name: NodeName, extent: AcceptedExtent, log: &ReplicatedLog, outputs: &mut Outputs) {
         // A repeated promise must not restart the transfer of the log.
-        if !self.followers.contains_key(&name) {
-            let base = self.base_for(extent);
-            self.followers.insert(
-                name,
-                PaxosFollower { base: Some(base), progress: Progress::new(base, base), is_decide_due: false },
-            );
-            self.send_piece(name, log, outputs);
+        if self.followers.contains_key(&name) {
+            return;
         }
+        let base = self.base_for(extent);
+        let follower = PaxosFollower { base: Some(base), progress: Progress::new(base, base), is_decide_due: false };
+        self.followers.insert(name, follower);
+        self.send_piece(name, log, outputs);
     }
 
     /// Returns the height from which a server that has accepted this much takes over the leader's log.
     fn base_for(&self, extent: AcceptedExtent) -> u64 {
-        let begins_this_log = extent.is_part_of_one_log_with(&self.adopted) && extent.length <= self.adopted.length;
+        let is_prefix = extent.is_part_of_one_log_with(&self.adopted) && extent.length <= self.adopted.length;
         // Of the log of another leader only the decided prefix is certain to be in this one.
-        if extent.accepted == Some(self.ballot) || begins_this_log { extent.length } else { extent.decided }
+        if extent.accepted == Some(self.ballot) || is_prefix { extent.length } else { extent.decided }
     }
 
     /// Handles the pull of a follower that takes over the leader's log. It has the first `length` blocks, and gets the
@@ -99,26 +105,26 @@ impl PaxosLeader {
     pub fn handle_pull(&mut self, from: NodeName, length: u64, log: &ReplicatedLog, outputs: &mut Outputs) {
         let Some(PaxosFollower { base, progress, .. }) = self.followers.get_mut(&from) else { return };
         if base.is_some() && length <= self.flushed {
-            (progress.sent, progress.acknowledged) = (length, length);
+            progress.restart_at(length);
             self.send_piece(from, log, outputs);
         }
     }
 
     /// Sends a follower the next piece of the flushed log.
     fn send_piece(&mut self, to: NodeName, log: &ReplicatedLog, outputs: &mut Outputs) {
-        let Some(&mut PaxosFollower { base, ref mut progress, ref mut is_decide_due }) = self.followers.get_mut(&to)
-        else {
-            return;
-        };
-        let skip = progress.sent;
+        let Some(follower) = self.followers.get_mut(&to) else { return };
+        let skip = follower.progress.sent;
         let (blocks, more) = log.piece(skip, self.flushed);
         let bytes = bytes_of(&blocks);
-        progress.send(blocks.len(), bytes);
-        *is_decide_due = bytes > TRACKED_PIECE_BYTES && skip < log.decided() && self.revision > Revision::First;
+        follower.progress.send(blocks.len(), bytes);
+        let has_decided_blocks = skip < log.decided();
+        follower.is_decide_due = bytes > TRACKED_PIECE_BYTES && has_decided_blocks && self.revision > Revision::First;
+        // Only a follower that takes over the log has to wait for the last piece before it accepts.
+        let base = follower.base;
         let accept = Accept { ballot: self.ballot, skip, blocks, base, more: more && base.is_some() };
         outputs.send_early(to, Payload::peer(PaxosMessage::Accept(Rc::new(accept))));
         // The follower keeps blocks in memory until it knows that they are decided.
-        if self.revision == Revision::Standalone && skip < log.decided() {
+        if self.revision == Revision::Standalone && has_decided_blocks {
             outputs.send_message(to, PaxosMessage::Decide(Decide { ballot: self.ballot, length: log.decided() }));
         }
     }
@@ -126,7 +132,8 @@ impl PaxosLeader {
     /// Persists the blocks that were proposed since the last flush, and sends them to the followers that were sent
     /// everything before them.
     pub fn replicate(&mut self, acceptor: &Acceptor, outputs: &mut Outputs) {
-        let (ballot, log) = (self.ballot, &acceptor.log);
+        let ballot = self.ballot;
+        let log = &acceptor.log;
         let mut skip = self.flushed;
         let new = log.blocks_after(skip);
         if new.is_empty() {
@@ -136,7 +143,8 @@ impl PaxosLeader {
         self.flushed = log.accepted();
         while skip < self.flushed {
             let (blocks, _) = log.piece(skip, self.flushed);
-            let (end, count, bytes) = (skip + blocks.len() as u64, blocks.len(), bytes_of(&blocks));
+            let count = blocks.len();
+            let bytes = bytes_of(&blocks);
             let accept = Accept { ballot, skip, blocks, base: None, more: false };
             let payload = Payload::peer(PaxosMessage::Accept(Rc::new(accept)));
             for (&name, follower) in &mut self.followers {
@@ -146,7 +154,7 @@ impl PaxosLeader {
                     follower.progress.send(count, bytes);
                 }
             }
-            skip = end;
+            skip += count as u64;
         }
     }
 
@@ -158,7 +166,9 @@ impl PaxosLeader {
         }
         let Some(follower) = self.followers.get_mut(&from) else { return };
         follower.progress.acknowledged = follower.accepted().max(accepted.length);
-        (follower.base, follower.is_decide_due) = (None, false);
+        // A follower acknowledges only after it has taken over the leader's log.
+        follower.base = None;
+        follower.is_decide_due = false;
         if self.revision > Revision::First {
             // The follower has more than it seems to have been sent if the leader began again while a piece was in
             // transit.
@@ -209,13 +219,16 @@ impl PaxosLeader {
             };
             let is_heard = heard.contains_key(&other);
             let is_decide_due = std::mem::take(&mut follower.is_decide_due);
-            if follower.is_stalled() && (is_heard || !follower.progress.may_be_in_transit()) {
+            let has_missed_decide = heard.get(&other).is_some_and(|answer| answer.decided < decide.length);
+            // Links keep their order, so a follower that answers heartbeats is not waiting for a long piece.
+            let is_link_clear = is_heard || !follower.progress.may_be_in_transit();
+            if follower.is_stalled() && is_link_clear {
                 // A restarted follower has lost its staged blocks, so a log that is taken over is sent from its base
                 // again.
                 let start = follower.base.unwrap_or(follower.progress.acknowledged);
-                (follower.progress.sent, follower.progress.acknowledged) = (start, start);
+                follower.progress.restart_at(start);
                 stalled.push(other);
-            } else if is_decide_due || heard.get(&other).is_some_and(|heard| heard.decided < decide.length) {
+            } else if is_decide_due || has_missed_decide {
                 outputs.send_message(other, PaxosMessage::Decide(decide));
             }
             // `PaxosFollower::is_stalled` checks whether the follower is behind, so every round counts here.
@@ -241,7 +254,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_follower_that_takes_the_log_over_has_accepted_nothing_before_its_end() {
+    fn staged_blocks_do_not_count_as_accepted() {
         let nothing = AcceptedExtent { accepted: None, length: 7, decided: 0, has_copied: false };
         let mut leader = PaxosLeader::new(Ballot::first(NodeName::server(1)), nothing, Revision::Latest);
         let follower = PaxosFollower { base: Some(5), progress: Progress::new(5, 5), is_decide_due: false };

@@ -49,8 +49,8 @@ pub struct AcceptedExtent {
 }
 
 impl AcceptedExtent {
-    /// Returns whether both logs are certain to be prefixes of one leader's log, so that the shorter one begins the
-    /// longer one.
+    /// Returns whether both logs are certain to be prefixes of one leader's log. If so, the shorter one is a prefix of
+    /// the longer one.
     pub fn is_part_of_one_log_with(&self, other: &Self) -> bool {
         self.accepted == other.accepted && !self.has_copied && !other.has_copied
     }

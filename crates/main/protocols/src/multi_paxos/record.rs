@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_record_comes_back_from_the_disk_as_it_was() {
+    fn record_round_trips() {
         let ballot = Ballot { number: 3, server: NodeName::server(1) };
         let mut chain = Chain::default();
         for (sequence, key) in (1..).zip(["a", "-", "</script>", "Grüße"]) {
@@ -79,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_that_are_no_record_are_refused() {
+    fn invalid_record_is_rejected() {
         assert!(PaxosRecord::decode(&[9]).is_err());
         assert!(PaxosRecord::decode(&[]).is_err());
         assert!(PaxosRecord::decode(&PaxosRecord::Raised { number: u64::MAX }.encode()[..3]).is_err());

@@ -71,14 +71,17 @@ impl Preparation {
     /// Resumes a suspended adoption of a long log whose next piece has arrived after all, unless another adoption has made
     /// progress. Any majority of promises is as good as another.
     pub fn resume(&mut self, from: NodeName, piece: &Blocks) {
-        let is_continued = |adoption: &Adoption| {
-            adoption.pending.next() == piece.skip
-                && (adoption.received > 0 || bytes_of(&piece.blocks) > TRACKED_PIECE_BYTES)
-        };
-        if piece.ballot == Some(self.ballot)
-            && self.adoption.as_ref().is_none_or(|adoption| adoption.received == 0)
-            && self.suspended.get(&from).is_some_and(is_continued)
-        {
+        let is_other_under_way = self.adoption.as_ref().is_some_and(|adoption| adoption.received > 0);
+        if piece.ballot != Some(self.ballot) || is_other_under_way {
+            return;
+        }
+        let Some(suspended) = self.suspended.get(&from) else { return };
+        if suspended.pending.next() != piece.skip {
+            return;
+        }
+        // A short log is cheap to pull again.
+        let is_long = suspended.received > 0 || bytes_of(&piece.blocks) > TRACKED_PIECE_BYTES;
+        if is_long {
             self.adoption = self.suspended.remove(&from);
         }
     }

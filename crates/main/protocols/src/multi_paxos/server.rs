@@ -1,7 +1,7 @@
 //! A Multi-Paxos server: how it handles inputs, and its part in client requests.
 //!
-//! [`elections`] contains how it becomes the leader, [`replication`] the log of a follower, and [`recovery`] its
-//! restart. [`PaxosLeader`] does the work of a leader.
+//! [`elections`] and [`preparation`] contain how it becomes the leader, [`replication`] the log of a follower, and
+//! [`recovery`] its restart. [`PaxosLeader`] does the work of a leader.
 //!
 //! A read without a block needs a confirmation of the leader's ballot. A server that confirms the ballot has promised
 //! no greater one. Blocks that are decided under a greater ballot were accepted by a majority that had promised it, so
@@ -10,6 +10,7 @@
 
 mod bugs;
 mod elections;
+mod preparation;
 mod recovery;
 mod replication;
 #[cfg(test)]
@@ -22,6 +23,8 @@ use std::collections::BTreeMap;
 use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
 use splitbrain_core::ledger::{Proof, Under};
 use splitbrain_core::machine::{Input, Machine, Outputs, Setup, StandaloneMachine, Violation};
+use splitbrain_core::wire::control::{Control, Inspect, InspectOk, Revision};
+use splitbrain_core::wire::{ServerRole, StateChange};
 
 use crate::messages::check_term;
 use crate::multi_paxos::acceptor::Acceptor;
@@ -31,9 +34,6 @@ use crate::multi_paxos::messages::{Accepted, Confirm, ConfirmOk, PaxosHeartbeatO
 use crate::multi_paxos::role::PaxosRole;
 pub use crate::multi_paxos::server::bugs::PaxosBug;
 use crate::multi_paxos::server::recovery::RecordedState;
-use splitbrain_core::wire::control::{Control, Inspect, InspectOk, Revision};
-use splitbrain_core::wire::{ServerRole, StateChange};
-
 use crate::replicated::{ClientRequests, Members, Receipt, ReplicatedLog, ReportedStatus, ServerView, TransitTable};
 
 #[cfg(doc)]
@@ -59,8 +59,8 @@ pub struct PaxosServer {
     election: Election,
     acceptor: Acceptor,
     role: PaxosRole,
-    /// Whether this server is a learner, which never promises, accepts, counts for a majority or leads. It is one for
-    /// good if its disk was lost, and until it restarts if a majority contradicts the blocks that it has decided.
+    /// Whether this server is a learner, which never promises, accepts, counts for a majority or leads. A lost disk
+    /// makes it one permanently. A majority that contradicts its decided blocks makes it one until it restarts.
     is_learner: bool,
     recorded: RecordedState,
     /// The acknowledgement that the next flush sends to the leader.
@@ -119,7 +119,8 @@ impl PaxosServer {
         match message {
             PaxosMessage::Heartbeat(heartbeat) => self.handle_heartbeat(from, *heartbeat, outputs),
             PaxosMessage::HeartbeatOk(answer) => {
-                let greatest = answer.leader.map_or(0, |leader| leader.number).max(answer.ballot.number);
+                let leader_number = answer.leader.map_or(0, |leader| leader.number);
+                let greatest = leader_number.max(answer.ballot.number);
                 check_term(from, greatest, self.greatest_number())?;
                 check_owner(from, answer.ballot)?;
                 self.handle_heartbeat_ok(from, *answer);
@@ -136,16 +137,7 @@ impl PaxosServer {
                 None => self.copy_decided(from, blocks, outputs)?,
             },
             PaxosMessage::Accept(accept) => self.handle_accept(from, accept, outputs)?,
-            PaxosMessage::Accepted(accepted) => match &mut self.role {
-                PaxosRole::Leader(leader) if leader.has_lost_own_blocks(Some(accepted.ballot), accepted.length) => {
-                    // Blocks that were proposed since the last flush have to be persisted before this server stops
-                    // leading.
-                    self.end_batch(outputs);
-                    self.nominate(outputs)?;
-                }
-                PaxosRole::Leader(leader) => leader.handle_accepted(from, *accepted, &self.acceptor.log, outputs),
-                PaxosRole::Preparing(_) | PaxosRole::Follower => {}
-            },
+            PaxosMessage::Accepted(accepted) => self.handle_accepted(from, *accepted, outputs)?,
             PaxosMessage::Decide(decide) => self.handle_decide(from, *decide, outputs)?,
             PaxosMessage::Forward(forward) => {
                 let leadership = self.role.leadership(self.election.leader());
@@ -158,19 +150,41 @@ impl PaxosServer {
                 }
             }
             PaxosMessage::ReadIndexOk(answer) => self.requests.reads.confirm(*answer),
-            PaxosMessage::Confirm(Confirm { ballot, sequence }) => {
-                // A learner may have forgotten that it promised a greater ballot.
-                if !self.is_learner && self.acceptor.promised == Some(*ballot) {
-                    let answer = ConfirmOk { ballot: *ballot, sequence: *sequence };
-                    outputs.send_message(from, PaxosMessage::ConfirmOk(answer));
-                }
-            }
-            PaxosMessage::ConfirmOk(ConfirmOk { ballot, sequence }) => match &mut self.role {
-                PaxosRole::Leader(leader) if leader.ballot == *ballot => leader.confirmations.echo(from, *sequence),
-                PaxosRole::Leader(_) | PaxosRole::Preparing(_) | PaxosRole::Follower => {}
-            },
+            PaxosMessage::Confirm(question) => self.handle_confirm(from, *question, outputs),
+            PaxosMessage::ConfirmOk(answer) => self.handle_confirm_ok(from, *answer),
         }
         Ok(())
+    }
+
+    /// Handles a follower's acknowledgement, if this server still leads.
+    fn handle_accepted(&mut self, from: NodeName, accepted: Accepted, outputs: &mut Outputs) -> Result<(), Violation> {
+        let PaxosRole::Leader(leader) = &mut self.role else { return Ok(()) };
+        if leader.has_lost_own_blocks(Some(accepted.ballot), accepted.length) {
+            // One ballot must not have two different logs, so this server needs a new ballot. Blocks that were
+            // proposed since the last flush have to be persisted before it stops leading.
+            self.end_batch(outputs);
+            return self.nominate(outputs);
+        }
+        leader.handle_accepted(from, accepted, &self.acceptor.log, outputs);
+        Ok(())
+    }
+
+    /// Confirms to a leader that this server has promised no greater ballot, so that the leader can serve reads.
+    fn handle_confirm(&self, from: NodeName, question: Confirm, outputs: &mut Outputs) {
+        let Confirm { ballot, sequence } = question;
+        // A learner may have forgotten that it promised a greater ballot.
+        if !self.is_learner && self.acceptor.promised == Some(ballot) {
+            outputs.send_message(from, PaxosMessage::ConfirmOk(ConfirmOk { ballot, sequence }));
+        }
+    }
+
+    fn handle_confirm_ok(&mut self, from: NodeName, answer: ConfirmOk) {
+        // Sequence numbers start over with each ballot, so an answer for another ballot confirms nothing.
+        if let PaxosRole::Leader(leader) = &mut self.role
+            && leader.ballot == answer.ballot
+        {
+            leader.confirmations.echo(from, answer.sequence);
+        }
     }
 
     /// Returns what a message shows about the pieces that its sender was sent.
@@ -253,14 +267,16 @@ impl PaxosServer {
     /// # Panics
     /// If one does not hold.
     pub fn assert_invariants(&self) {
-        let (Members { own, .. }, Acceptor { promised, accepted, log, .. }) = (&self.members, &self.acceptor);
+        let own = self.members.own;
+        let Acceptor { promised, accepted, log, .. } = &self.acceptor;
         assert!(log.decided() <= log.accepted(), "{own} decides what it has not accepted");
         assert!(accepted <= promised, "{own} accepted under {accepted:?}, and promised {promised:?}");
         match &self.role {
             PaxosRole::Follower => {}
             PaxosRole::Preparing(preparation) => assert_eq!(Some(preparation.ballot), *promised),
             PaxosRole::Leader(leader) => {
-                assert_eq!((Some(leader.ballot), Some(leader.ballot)), (*promised, *accepted));
+                assert_eq!(Some(leader.ballot), *promised);
+                assert_eq!(Some(leader.ballot), *accepted);
                 assert!(self.requests.is_queue_empty(), "{own} leads, and lets requests wait");
             }
         }

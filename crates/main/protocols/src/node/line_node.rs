@@ -17,7 +17,7 @@ use crate::node::shell::{ShellError, SteppedNode, Storage};
 use crate::node::step::{StepInput, StepOutput};
 
 /// The longest line that a node accepts, in bytes, without its line break.
-const LINE_DOWN_BYTES: usize = limits::LINE_BYTES + limits::HEADER_BYTES;
+const MAX_INPUT_LINE_BYTES: usize = limits::LINE_BYTES + limits::HEADER_BYTES;
 
 /// The size of a pipe in the kernel, in bytes: as much is read at once, and answers are written when they reach it.
 pub const PIPE_BYTES: usize = 64 * 1024;
@@ -31,21 +31,13 @@ pub const PIPE_BYTES: usize = 64 * 1024;
 /// A pipe broke, a line was too long, or the host broke the node protocol ([`io::ErrorKind::InvalidData`]).
 pub fn serve(program: Program, storage: Option<Storage>) -> io::Result<()> {
     let mut node = LineNode { node: SteppedNode::new(program, storage), name: None, output: StepOutput::default() };
-    let mut input = BufReader::with_capacity(PIPE_BYTES, File::from(io::stdin().as_fd().try_clone_to_owned()?));
+    let stdin = File::from(io::stdin().as_fd().try_clone_to_owned()?);
+    let mut input = BufReader::with_capacity(PIPE_BYTES, stdin);
     // `Stdout` has a line buffer, which would split the lines of a step into several writes.
     let mut output = File::from(io::stdout().as_fd().try_clone_to_owned()?);
-    let (mut line, mut answers) = (Vec::new(), Vec::new());
-    loop {
-        line.clear();
-        // One byte more than the longest line, for its line break.
-        let bound = LINE_DOWN_BYTES as u64 + 1;
-        if (&mut input).take(bound).read_until(b'\n', &mut line)? == 0 {
-            return Ok(());
-        }
-        if line.pop() != Some(b'\n') {
-            let text = format!("an input line is longer than {LINE_DOWN_BYTES} bytes, or has no final newline");
-            return Err(io::Error::new(io::ErrorKind::InvalidData, text));
-        }
+    let mut line = Vec::new();
+    let mut answers = Vec::new();
+    while read_line(&mut input, &mut line)? {
         let result = node.handle(&line).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error));
         if let Ok(lines) = &result {
             answers.extend_from_slice(lines);
@@ -59,6 +51,22 @@ pub fn serve(program: Program, storage: Option<Storage>) -> io::Result<()> {
         }
         result?;
     }
+    Ok(())
+}
+
+/// Replaces `line` with the next line of the input, without its line break. Returns false at the end of the input.
+fn read_line(input: &mut BufReader<File>, line: &mut Vec<u8>) -> io::Result<bool> {
+    line.clear();
+    // One byte more than the longest line, for its line break.
+    let bound = MAX_INPUT_LINE_BYTES as u64 + 1;
+    if input.take(bound).read_until(b'\n', line)? == 0 {
+        return Ok(false);
+    }
+    if line.pop() != Some(b'\n') {
+        let text = format!("an input line is longer than {MAX_INPUT_LINE_BYTES} bytes, or has no final newline");
+        return Err(io::Error::new(io::ErrorKind::InvalidData, text));
+    }
+    Ok(true)
 }
 
 /// Returns the exit code of a node, and writes the reason of a failure to standard error.
@@ -112,7 +120,7 @@ impl NodeError {
     }
 }
 
-/// Returns how the last line of a node's log begins if the node ended because it refused a message from `from`.
+/// Returns the prefix of the error that a node prints when it exits because it has refused a message from `from`.
 #[must_use]
 pub fn refusal_of_message(from: impl std::fmt::Display) -> String {
     format!("from {from}: ")
@@ -132,54 +140,60 @@ impl LineNode {
         let malformed = |reason: String| NodeError::malformed(line, reason);
         let malformed_json = |error: serde_json::Error| malformed(error.to_string());
         let text = std::str::from_utf8(line).map_err(|error| malformed(error.to_string()))?;
-        if let Some(down) = LineToNode::read_common(text) {
-            let taken = self.take(line, &down);
-            let is_whole = |whole: &LineToNode<'_>| whole.body == down.body;
+        if let Some(envelope) = LineToNode::read_common(text) {
+            let Err(error) = self.execute(line, &envelope) else { return Ok(&self.output.lines) };
             // `read_common` is fast because it assumes that `body` is the last field of the line. If another field
             // follows, it became a part of the body, which was refused before the machine saw it. Then the line is read
             // again below, in full.
-            if taken.is_ok() || serde_json::from_str(text).is_ok_and(|whole| is_whole(&whole)) {
-                return taken.map(|()| &*self.output.lines);
+            let had_right_body =
+                serde_json::from_str::<LineToNode<'_>>(text).is_ok_and(|full| full.body == envelope.body);
+            if had_right_body {
+                return Err(error);
             }
         }
-        let down = serde_json::from_str(text).map_err(malformed_json)?;
-        self.take(line, &down)?;
+        let envelope = serde_json::from_str(text).map_err(malformed_json)?;
+        self.execute(line, &envelope)?;
         Ok(&self.output.lines)
     }
 
     /// Executes one line: starts the node, takes a step, or answers an inspection. `line` is the whole line, for
     /// errors.
-    fn take(&mut self, line: &[u8], down: &LineToNode<'_>) -> Result<(), NodeError> {
+    fn execute(&mut self, line: &[u8], envelope: &LineToNode<'_>) -> Result<(), NodeError> {
         let malformed = |reason: String| NodeError::malformed(line, reason);
         let malformed_json = |error: serde_json::Error| malformed(error.to_string());
-        let kind = kind_of(down.body).map_err(malformed_json)?;
-        let header = down.now.zip(down.step).map(|(now, step)| StepHeader::new(now, step));
+        let kind = kind_of(envelope.body).map_err(malformed_json)?;
+        let header = envelope.now.zip(envelope.step).map(|(now, step)| StepHeader::new(now, step));
         self.output.clear();
         let Some(name) = self.name else {
             if kind != "init" {
                 return Err(NodeError::NoInit { kind: kind.into_owned() });
             }
-            let init: Init = serde_json::from_str(down.body).map_err(malformed_json)?;
-            let (Some(LOCKSTEP), Some(_), Some(header)) = (init.lockstep, init.timeouts, header) else {
+            let init: Init = serde_json::from_str(envelope.body).map_err(malformed_json)?;
+            let Some(header) = header else { return Err(NodeError::NoLockstep) };
+            if init.lockstep != Some(LOCKSTEP) || init.timeouts.is_none() {
                 return Err(NodeError::NoLockstep);
-            };
+            }
             self.name = Some(init.node_id);
-            return self.step(init.node_id, header, StepInput::Init(&init), &down.src);
+            return self.step(init.node_id, header, StepInput::Init(&init), &envelope.src);
         };
         // An inspection is not a step: it needs no time, and does not change the machine.
-        if (&*down.src, &*kind) == (MASTER, "inspect") {
-            let question = serde_json::from_str(down.body).map_err(malformed_json)?;
+        if envelope.src == MASTER && kind == "inspect" {
+            let question = serde_json::from_str(envelope.body).map_err(malformed_json)?;
             self.answer(name, &question);
             return Ok(());
         }
         let header = header.ok_or_else(|| malformed("a step needs `now` and `step`".to_owned()))?;
-        let taken = StepInput::read(down, &kind, |input| match input {
+        let decoded = StepInput::read(envelope, &kind, |input| match input {
             StepInput::Init(_) => Err(malformed("unexpected second `init`".to_owned())),
-            StepInput::Input(_) | StepInput::DiskSpace(_) => self.step(name, header, input, &down.src),
+            StepInput::Input(_) | StepInput::DiskSpace(_) => self.step(name, header, input, &envelope.src),
         });
-        taken.map_err(|error| malformed(error.to_string()))?
+        match decoded {
+            Ok(step_result) => step_result,
+            Err(error) => Err(malformed(error.to_string())),
+        }
     }
 
+    /// Runs one step, and encodes its outputs as lines. `source` is the sender of the input.
     fn step(
         &mut self,
         name: NodeName,

@@ -19,7 +19,7 @@ use crate::node::checkpoint::{CheckpointOptions, Checkpointer, RecoveryError};
 use crate::node::log::{LockedFolder, Log, LogError, LogFile, LogOwner, LogRecovery, Medium, OpenedLog, REPAIR};
 use crate::node::step::{NodeOutput, StepInput, StepOutput};
 
-/// The place of a node's log in a simulation.
+/// Where a node keeps its log in a simulation.
 pub struct Storage {
     /// The file that holds the log.
     pub medium: Box<dyn Medium>,
@@ -30,16 +30,16 @@ pub struct Storage {
 /// The name of the cluster if none is given.
 pub const DEFAULT_CLUSTER: &str = "main";
 
-/// Returns a server's storage in `folder`. The directory is created if it does not exist, and is locked until the
+/// Returns a server's storage in `directory`. The directory is created if it does not exist, and is locked until the
 /// storage is dropped.
 ///
 /// # Errors
 /// Another node has locked the directory, or the directory cannot be created or written.
-pub fn storage_in(folder: &Path) -> io::Result<Storage> {
+pub fn storage_in(directory: &Path) -> io::Result<Storage> {
     let file = FileName::log();
-    let locked = LockedFolder::open(folder).map_err(io::Error::other)?;
+    let locked = LockedFolder::open(directory).map_err(io::Error::other)?;
     let medium = LogFile::open(Rc::new(locked), file.as_str()).map_err(io::Error::other)?;
-    let place = folder.join(file.as_str()).display().to_string();
+    let place = directory.join(file.as_str()).display().to_string();
     Ok(Storage { medium: Box::new(medium), place })
 }
 
@@ -48,8 +48,8 @@ pub fn storage_in(folder: &Path) -> io::Result<Storage> {
 ///
 /// # Errors
 /// See [`storage_in`].
-pub fn storage_of_host(folder: &Path) -> io::Result<Storage> {
-    Ok(Storage { place: FileName::log().to_string(), ..storage_in(folder)? })
+pub fn storage_of_host(directory: &Path) -> io::Result<Storage> {
+    Ok(Storage { place: FileName::log().to_string(), ..storage_in(directory)? })
 }
 
 /// Returns a server's storage in the directory that the environment variable [`DATA_FOLDER`] names, or none if it is
@@ -58,7 +58,8 @@ pub fn storage_of_host(folder: &Path) -> io::Result<Storage> {
 /// # Errors
 /// See [`storage_in`].
 pub fn storage_from_environment() -> io::Result<Option<Storage>> {
-    std::env::var_os(DATA_FOLDER).map(|folder| storage_of_host(Path::new(&folder))).transpose()
+    let Some(directory) = std::env::var_os(DATA_FOLDER) else { return Ok(None) };
+    storage_of_host(Path::new(&directory)).map(Some)
 }
 
 /// Why a machine cannot continue.
@@ -107,10 +108,16 @@ impl Shell {
         let Init { node_id, node_ids, seed, incarnation, timeouts, protocol_options, disk, .. } = init.clone();
         let timeouts = timeouts.expect("an `init` that offers lockstep holds timeouts");
         let owner = LogOwner::new(program.name, DEFAULT_CLUSTER, node_id);
-        let mut opened = storage.map(|storage| Log::open(storage.medium, storage.place, &owner)).transpose()?;
+        let mut opened = match storage {
+            Some(Storage { medium, place }) => Some(Log::open(medium, place, &owner)?),
+            None => None,
+        };
         if let Some(OpenedLog { log, cut, .. }) = &mut opened {
             log.space = disk;
-            effects.extend(cut.take().map(NodeOutput::Disk));
+            // The master tracks the length of the file, so it has to learn that a torn write was cut off.
+            if let Some(truncation) = cut.take() {
+                effects.push(NodeOutput::Disk(truncation));
+            }
         }
         let setup = Setup { name: node_id, servers: node_ids, seed, incarnation, timeouts, protocol_options };
         Self::begin(program, opened, setup, now, effects)
@@ -127,17 +134,21 @@ impl Shell {
         now: Time,
         effects: &mut Vec<NodeOutput>,
     ) -> Result<Self, ShellError> {
-        let (log, records) = opened.map(|OpenedLog { log, records, .. }| (log, records)).unzip();
-        let records = records.unwrap_or_default();
-        let mut shell =
-            Self { machine: (program.machine)(setup), checkpointer: None, log, outputs: Outputs::default() };
-        match (shell.step(now, AnyInput::Start { records: &records }, effects), &shell.log) {
-            // The first input consists of the log's records, so the error names the log.
-            (Err(ShellError::Input(source)), Some(log)) => {
-                Err(ShellError::Records { place: log.place.clone(), source })
-            }
-            (result, _) => result.map(|()| shell),
+        let (log, records) = match opened {
+            Some(OpenedLog { log, records, .. }) => (Some(log), records),
+            None => (None, Vec::new()),
+        };
+        let machine = (program.machine)(setup);
+        let mut shell = Self { machine, checkpointer: None, log, outputs: Outputs::default() };
+        if let Err(source) = shell.take(now, AnyInput::Start { records: &records }) {
+            return Err(match shell.log {
+                // The first input consists of the log's records, so the error names the log.
+                Some(log) => ShellError::Records { place: log.place, source },
+                None => ShellError::Input(source),
+            });
         }
+        shell.flush(effects)?;
+        Ok(shell)
     }
 
     /// Starts the machine of a standalone server from its checkpoint and its log.
@@ -159,6 +170,7 @@ impl Shell {
             RecoveryError::Record(why) => ShellError::Records { place, source: why.into() },
         })?;
         let mut shell = Self { machine, checkpointer: Some(checkpointer), log: Some(log), outputs: Outputs::default() };
+        // The recovery has given the machine all records already.
         shell.step(now, AnyInput::Start { records: &[] }, effects)?;
         Ok(shell)
     }
@@ -203,10 +215,12 @@ impl Shell {
             for record in records {
                 log.add(record);
             }
-            effects.extend(log.append()?.map(NodeOutput::Disk));
+            if let Some(append) = log.append()? {
+                effects.push(NodeOutput::Disk(append));
+            }
         }
         for output in outputs {
-            effects.push(match output {
+            let effect = match output {
                 Output::Persist(_) => unreachable!("records come before everything else"),
                 Output::Sync if log.is_none() => continue,
                 Output::Sync => NodeOutput::Disk(DiskOutput::Sync { file: FileName::log() }),
@@ -215,7 +229,8 @@ impl Shell {
                 Output::SetTimer { id, after } => NodeOutput::SetTimer { id, after },
                 Output::CancelTimer { id } => NodeOutput::CancelTimer { id },
                 Output::Complete(completion) => NodeOutput::Complete(completion),
-            });
+            };
+            effects.push(effect);
         }
         Ok(())
     }
@@ -226,7 +241,10 @@ impl Shell {
     /// # Errors
     /// The disk failed. The node must stop, because it is unknown what is on the disk.
     pub fn sync(&mut self) -> Result<(), ShellError> {
-        Ok(self.log.as_mut().map_or(Ok(()), Log::sync)?)
+        if let Some(log) = &mut self.log {
+            log.sync()?;
+        }
+        Ok(())
     }
 
     /// Evicts old blocks from memory, and writes a checkpoint if one is due. All inputs must have been flushed and synced.
@@ -242,7 +260,10 @@ impl Shell {
     /// # Errors
     /// A block is damaged, or the log cannot be read.
     pub fn check_archive(&self) -> Result<(), LogError> {
-        self.checkpointer.as_ref().map_or(Ok(()), Checkpointer::check_archive)
+        match &self.checkpointer {
+            Some(checkpointer) => checkpointer.check_archive(),
+            None => Ok(()),
+        }
     }
 
     /// Sets whether the disk has space. While it is full, appends to the log fail.
@@ -257,7 +278,7 @@ impl Shell {
 /// master's memory.
 pub struct SteppedNode {
     program: Program,
-    /// The place of the log, until `init` opens it.
+    /// The file of the log, until `init` opens it.
     storage: Option<Storage>,
     shell: Option<Shell>,
 }

@@ -103,7 +103,7 @@ struct BodyWriter<'a> {
 impl<'a> BodyWriter<'a> {
     fn write(&mut self, out: &mut Vec<u8>, payload: &'a Payload) {
         match &self.last {
-            Some((last, place)) if last.is_shared_with(payload) => out.extend_from_within(place.clone()),
+            Some((last, range)) if last.is_shared_with(payload) => out.extend_from_within(range.clone()),
             Some(_) | None => {
                 let begin = out.len();
                 payload.encode(out);
@@ -144,7 +144,8 @@ impl StepOutput {
 
     /// Writes the lines with which the node `name` answers `input`, which came from `source`.
     pub fn write_lines(&mut self, name: NodeName, step: u64, input: StepInput<'_>, source: &str) {
-        let (lines, mut bodies) = (&mut self.lines, BodyWriter::default());
+        let lines = &mut self.lines;
+        let mut bodies = BodyWriter::default();
         if let StepInput::Init(init) = input {
             let init_ok = InitOk { in_reply_to: init.msg_id, lockstep: Some(LOCKSTEP), agreement: None, reset: None };
             write_line(lines, name, source, |out| write_json(out, &init_ok));
@@ -198,6 +199,7 @@ impl StepInput<'_> {
     }
 
     /// Reads the input in a line, and passes it to `take`. `kind` is the `type` of the line's body.
+    /// The input borrows from values that are decoded here, so it cannot be returned.
     ///
     /// # Errors
     /// The line is not one that a host sends in the node protocol.
@@ -218,7 +220,9 @@ impl StepInput<'_> {
                 take(StepInput::DiskSpace(room))
             }
             (source, kind) => {
-                take(StepInput::Input(AnyInput::Message { from: source.parse()?, payload: &Payload::text(kind, body) }))
+                let from = source.parse()?;
+                let payload = Payload::text(kind, body);
+                take(StepInput::Input(AnyInput::Message { from, payload: &payload }))
             }
         })
     }

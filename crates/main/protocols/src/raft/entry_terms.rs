@@ -47,7 +47,10 @@ impl EntryTerms {
 
     /// Returns the term of the entry at `index`, which must not be after the end of the log.
     pub fn at(&self, index: u64) -> u64 {
-        self.started_by(index).checked_sub(1).map_or(0, |place| self.starts[place].term)
+        match self.started_by(index) {
+            0 => 0,
+            count => self.starts[count - 1].term,
+        }
     }
 
     /// Returns how many blocks there are at or before `index`.
@@ -57,9 +60,16 @@ impl EntryTerms {
 
     /// Returns the index of the block at `height`, or the index that the next block will have.
     pub fn index_of(&self, height: u64) -> u64 {
-        // The no-op number n (from 0) at `index` has index - 1 - n blocks before it.
-        let before = (0..).zip(&self.starts).take_while(|(number, start)| start.index - 1 - number < height);
-        height + before.count() as u64
+        let mut no_ops = 0;
+        for start in &self.starts {
+            // Every entry before this no-op is a block or an earlier no-op.
+            let blocks_before = start.index - 1 - no_ops;
+            if blocks_before >= height {
+                break;
+            }
+            no_ops += 1;
+        }
+        height + no_ops
     }
 
     /// Returns whether the entry at `index` is a no-op.
@@ -70,7 +80,10 @@ impl EntryTerms {
     /// Returns the last entry at or before `index` whose term is not later than `term`.
     pub fn last_not_above(&self, index: u64, term: u64) -> LogPosition {
         let later = self.starts.partition_point(|start| start.term <= term);
-        let index = self.starts.get(later).map_or(index, |start| index.min(start.index - 1));
+        let index = match self.starts.get(later) {
+            Some(later_start) => index.min(later_start.index - 1),
+            None => index,
+        };
         LogPosition { index, term: self.at(index) }
     }
 }
@@ -89,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn every_entry_has_a_term_and_blocks_before_it() {
+    fn index_maps_to_term_and_block_height() {
         let terms = terms();
         assert_eq!((0..=6).map(|index| terms.at(index)).collect::<Vec<_>>(), [0, 1, 1, 1, 3, 4, 4]);
         assert_eq!((0..=6).map(|index| terms.height_at(index)).collect::<Vec<_>>(), [0, 0, 1, 2, 2, 2, 3]);
@@ -98,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_taken_away_has_no_term() {
+    fn truncation_forgets_terms() {
         let mut terms = terms();
         terms.truncate(4);
         assert_eq!((terms.count(), terms.at(4)), (2, 3));

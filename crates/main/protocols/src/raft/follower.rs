@@ -3,10 +3,10 @@
 use crate::replicated::Progress;
 
 /// A follower, as its leader sees it. While the follower's log may differ from the leader's, the leader probes: it
-/// sends one append at a time, until one fits. From then on it sends appends as soon as there are entries.
+/// sends one append at a time, until one is accepted. From then on it sends appends as soon as there are entries.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RaftFollower {
-    /// The index after which the probing append begins; none once an append has fitted.
+    /// The index after which the probing append begins; none once an append was accepted.
     pub probe: Option<u64>,
     /// The number of entries that the follower was sent, and has acknowledged.
     pub progress: Progress,
@@ -35,7 +35,8 @@ impl RaftFollower {
     /// Notes that a message of the follower has arrived, which tells whether the follower is a voter.
     pub fn hear(&mut self, is_voter: bool) {
         self.is_voter &= is_voter;
-        (self.is_active, self.is_heard) = (true, true);
+        self.is_active = true;
+        self.is_heard = true;
     }
 
     /// Begins to probe: the next append shows whether the follower has the first `index` entries.
@@ -47,7 +48,9 @@ impl RaftFollower {
     /// Notes that the follower has the first `index` entries of the leader's log.
     pub fn acknowledge(&mut self, index: u64) {
         self.probe = None;
-        (self.is_stalled, self.is_commit_due) = (false, false);
+        self.is_stalled = false;
+        self.is_commit_due = false;
+        // A late or duplicate acknowledgement must not move the follower back.
         self.progress.acknowledged = index.max(self.progress.acknowledged);
         self.progress.sent = self.progress.sent.max(self.progress.acknowledged);
     }

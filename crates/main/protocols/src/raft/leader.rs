@@ -24,7 +24,7 @@ use crate::raft::messages::{
 use crate::replicated::{ReadConfirmations, TRACKED_PIECE_BYTES, reached_by_majority, respond};
 
 /// The number of heartbeats that are sent in the shortest election timeout.
-pub const HEARTBEATS_IN_A_TIMEOUT: u32 = 3;
+pub const HEARTBEATS_PER_TIMEOUT: u32 = 3;
 
 /// The state of a server that leads.
 #[derive(Debug)]
@@ -45,7 +45,7 @@ pub struct RaftLeader {
     /// The rules that the leader follows.
     pub revision: Revision,
     /// The number of heartbeats that the leader sends before it checks whether a majority has answered.
-    heartbeats_in_a_check: u32,
+    heartbeats_per_check: u32,
     /// The number of heartbeats that are left until the next check.
     heartbeats_left: u32,
 }
@@ -71,9 +71,9 @@ pub enum HeartbeatResult {
 }
 
 impl RaftLeader {
-    /// Creates the leader of a term that has no entry in the log yet. After every `heartbeats_in_a_check` heartbeats
+    /// Creates the leader of a term that has no entry in the log yet. After every `heartbeats_per_check` heartbeats
     /// the leader checks whether a majority has answered.
-    pub fn new(term: u64, log: &RaftLog, others: &[NodeName], heartbeats_in_a_check: u32) -> Self {
+    pub fn new(term: u64, log: &RaftLog, others: &[NodeName], heartbeats_per_check: u32) -> Self {
         let flushed = log.length();
         Self {
             term,
@@ -83,8 +83,8 @@ impl RaftLeader {
             transfer: None,
             confirmations: ReadConfirmations::default(),
             revision: Revision::default(),
-            heartbeats_in_a_check,
-            heartbeats_left: heartbeats_in_a_check,
+            heartbeats_per_check,
+            heartbeats_left: heartbeats_per_check,
         }
     }
 
@@ -96,7 +96,8 @@ impl RaftLeader {
             let (entries, _) = log.piece(skip, log.length());
             log.persist(skip, &entries, outputs);
             self.flushed = skip + entries.len() as u64;
-            let (count, bytes) = (entries.len(), bytes_of(&entries));
+            let count = entries.len();
+            let bytes = bytes_of(&entries);
             let payload = self.append(skip, entries, log);
             for (&name, follower) in &mut self.followers {
                 // The other followers get these entries after they have acknowledged earlier ones.
@@ -111,8 +112,9 @@ impl RaftLeader {
 
     /// Returns the message that appends `entries` after the first `skip`.
     fn append(&self, skip: u64, entries: Vec<RaftEntry>, log: &RaftLog) -> Payload {
-        let (previous, commit) = (log.position(skip), self.committed_by_followers);
-        Payload::peer(RaftMessage::Append(Rc::new(Append { term: self.term, previous, entries, commit })))
+        let append =
+            Append { term: self.term, previous: log.position(skip), entries, commit: self.committed_by_followers };
+        Payload::peer(RaftMessage::Append(Rc::new(append)))
     }
 
     /// Sends every follower an append that shows whether its log matches the leader's.
@@ -135,7 +137,8 @@ impl RaftLeader {
         follower.progress.send(entries.len(), bytes);
         follower.is_commit_due = bytes > TRACKED_PIECE_BYTES && skip < log.commit() && self.revision > Revision::First;
         // The follower commits only entries up to the last one that the append brings.
-        follower.commit_sent = follower.commit_sent.max(self.committed_by_followers.min(follower.progress.sent));
+        let commit = self.committed_by_followers.min(follower.progress.sent);
+        follower.commit_sent = follower.commit_sent.max(commit);
         outputs.send_early(to, self.append(skip, entries, log));
     }
 
@@ -170,15 +173,17 @@ impl RaftLeader {
         // Of several appends after a gap only the first refusal matters. If the follower had acknowledged the missing
         // entry, its disk was lost, and the entry no longer counts. If only the refusal is late, the follower
         // acknowledges the entry again at once.
-        let begins_anew = follower.probe.is_none_or(|probe| probe == index);
-        if begins_anew {
-            // The follower's hint skips a whole term at a time. The append must begin before the missing entry.
-            let at = log.last_in_common_with(hint).index.min(index.saturating_sub(1)).min(self.flushed);
-            follower.progress.acknowledged = follower.progress.acknowledged.min(at);
-            follower.start_probe(at);
-            self.send_piece(from, log, outputs);
+        if follower.probe.is_some_and(|probe| probe != index) {
+            return false;
         }
-        begins_anew
+        // The follower's hint skips a whole term at a time. The append must begin before the missing entry.
+        let may_match = log.last_in_common_with(hint).index;
+        let before_missing = index.saturating_sub(1);
+        let probe = may_match.min(before_missing).min(self.flushed);
+        follower.progress.acknowledged = follower.progress.acknowledged.min(probe);
+        follower.start_probe(probe);
+        self.send_piece(from, log, outputs);
+        true
     }
 
     /// Handles the answer to a heartbeat.
@@ -203,23 +208,28 @@ impl RaftLeader {
     /// entries has to be of this term: an entry of an earlier term can be replaced even if a majority holds it (section
     /// 5.4.2, figure 8).
     pub fn commit(&mut self, log: &mut RaftLog, outputs: &mut Outputs) {
-        let is_own = |log: &RaftLog, index| log.position(index).term == self.term;
+        let is_of_own_term = |log: &RaftLog, index| log.position(index).term == self.term;
         if log.commit() < self.flushed {
             let held = self.held_by_majority();
-            if held > log.commit() && is_own(log, held) {
+            if held > log.commit() && is_of_own_term(log, held) {
                 log.commit_to(held, |request, result| respond(request, result, outputs));
             }
         }
-        let commit = log.commit();
-        if self.committed_by_followers < commit {
+        // Appends leave before the leader's sync, so they carry a commit index that does not rely on its disk.
+        if self.committed_by_followers < log.commit() {
             let held = self.held_by_followers();
-            if held > self.committed_by_followers && is_own(log, held) {
+            if held > self.committed_by_followers && is_of_own_term(log, held) {
                 self.committed_by_followers = held;
             }
         }
+        self.announce_commit(log, outputs);
+    }
+
+    /// Sends `commit` to each follower that can commit more than it was told.
+    fn announce_commit(&mut self, log: &RaftLog, outputs: &mut Outputs) {
         for (&name, follower) in &mut self.followers {
             // A follower can commit only entries that it has.
-            let index = commit.min(follower.progress.acknowledged);
+            let index = log.commit().min(follower.progress.acknowledged);
             if index > follower.commit_sent {
                 follower.commit_sent = index;
                 let commit = Commit { term: self.term, last: log.position(index) };
@@ -252,7 +262,9 @@ impl RaftLeader {
 
     /// Sends a heartbeat to all followers.
     pub fn send_heartbeats(&self, log: &RaftLog, outputs: &mut Outputs) {
-        let (term, commit, sequence) = (self.term, log.position(log.commit()), self.confirmations.sequence());
+        let term = self.term;
+        let commit = log.position(log.commit());
+        let sequence = self.confirmations.sequence();
         for (&name, follower) in &self.followers {
             let matched = log.position(follower.progress.acknowledged);
             outputs.send_message(name, RaftMessage::Heartbeat(RaftHeartbeat { term, commit, matched, sequence }));
@@ -266,26 +278,34 @@ impl RaftLeader {
             follower.end_round();
         }
         self.heartbeats_left -= 1;
-        if self.heartbeats_left == 0 {
-            self.heartbeats_left = self.heartbeats_in_a_check;
-            if self.take_active() < self.servers() / 2 + 1 {
+        let is_check_due = self.heartbeats_left == 0;
+        if is_check_due {
+            self.heartbeats_left = self.heartbeats_per_check;
+            let majority = self.servers() / 2 + 1;
+            if self.take_active() < majority {
                 return HeartbeatResult::LostMajority;
             }
         }
         self.send_heartbeats(log, outputs);
-        if self.heartbeats_left == self.heartbeats_in_a_check {
+        if is_check_due {
             // Entries are usually repeated when a follower answers a heartbeat. A follower whose answers are lost may
             // still receive them, so they are also repeated after each check.
-            for name in self.names() {
-                let is_lost = |follower: &mut RaftFollower| {
-                    !follower.progress.may_be_in_transit() && follower.restart_if_stalled()
-                };
-                if self.followers.get_mut(&name).is_some_and(is_lost) {
-                    self.send_piece(name, log, outputs);
-                }
-            }
+            self.resend_to_stalled(log, outputs);
         }
         HeartbeatResult::Leads
+    }
+
+    /// Probes each stalled follower again, unless a long piece may still be on its way there.
+    fn resend_to_stalled(&mut self, log: &RaftLog, outputs: &mut Outputs) {
+        for name in self.names() {
+            let Some(follower) = self.followers.get_mut(&name) else { continue };
+            if follower.progress.may_be_in_transit() {
+                continue;
+            }
+            if follower.restart_if_stalled() {
+                self.send_piece(name, log, outputs);
+            }
+        }
     }
 
     /// Sends a `commit` behind each long piece that may wait on a slow link. The leader may step down before the piece is
@@ -301,16 +321,23 @@ impl RaftLeader {
 
     /// Returns how many voters were heard since the last call, the leader itself included.
     fn take_active(&mut self) -> usize {
-        let active = |follower: &mut RaftFollower| std::mem::take(&mut follower.is_active) && follower.is_voter;
-        1 + self.followers.values_mut().map(active).filter(|is_active| *is_active).count()
+        let mut active = 1;
+        for follower in self.followers.values_mut() {
+            if follower.is_active && follower.is_voter {
+                active += 1;
+            }
+            follower.is_active = false;
+        }
+        active
     }
 
     /// Handles the request of a follower that wants to lead.
     pub fn handle_transfer(&mut self, from: NodeName) {
-        if self.followers.get(&from).is_some_and(|follower| follower.is_voter)
-            && self.transfer.is_none_or(|transfer| transfer.to != from)
-        {
-            let heartbeats_left = HEARTBEATS_IN_A_TIMEOUT;
+        let is_voter = self.followers.get(&from).is_some_and(|follower| follower.is_voter);
+        // A repeated request must not extend the time in which the leader proposes nothing.
+        let is_repeated = self.transfer.is_some_and(|transfer| transfer.to == from);
+        if is_voter && !is_repeated {
+            let heartbeats_left = HEARTBEATS_PER_TIMEOUT;
             self.transfer = Some(LeaderTransfer { to: from, is_started: false, heartbeats_left });
         }
     }
@@ -318,9 +345,10 @@ impl RaftLeader {
     /// Tells the next leader to begin an election, once it has the whole log.
     pub fn start_transfer(&mut self, outputs: &mut Outputs) {
         let Some(transfer) = &mut self.transfer else { return };
-        let has_all =
-            |follower: &RaftFollower| follower.can_pipeline() && follower.progress.acknowledged == self.flushed;
-        if self.followers.get(&transfer.to).is_some_and(has_all) && !std::mem::replace(&mut transfer.is_started, true) {
+        let Some(successor) = self.followers.get(&transfer.to) else { return };
+        let has_whole_log = successor.can_pipeline() && successor.progress.acknowledged == self.flushed;
+        if has_whole_log && !transfer.is_started {
+            transfer.is_started = true;
             outputs.send_message(transfer.to, RaftMessage::TimeoutNow(TimeoutNow { term: self.term }));
         }
     }
@@ -330,7 +358,11 @@ impl RaftLeader {
     pub fn gives_up_transfer(&mut self) -> bool {
         let Some(transfer) = &mut self.transfer else { return false };
         transfer.heartbeats_left -= 1;
-        self.transfer.take_if(|transfer| transfer.heartbeats_left == 0).is_some()
+        if transfer.heartbeats_left > 0 {
+            return false;
+        }
+        self.transfer = None;
+        true
     }
 }
 
@@ -346,7 +378,7 @@ mod tests {
             follower
         };
         let followers = (2..).map(NodeName::server).zip(followers.iter().map(follower)).collect();
-        RaftLeader { flushed, followers, ..RaftLeader::new(1, &RaftLog::default(), &[], HEARTBEATS_IN_A_TIMEOUT) }
+        RaftLeader { flushed, followers, ..RaftLeader::new(1, &RaftLog::default(), &[], HEARTBEATS_PER_TIMEOUT) }
     }
 
     #[test]

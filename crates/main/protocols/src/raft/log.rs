@@ -131,18 +131,18 @@ impl RaftLog {
     /// Leaves out entries that this log already has. `entries` follow the first `skip` entries of another log. Returns
     /// the index after which the remaining entries belong, and those entries.
     pub fn skip_known<'e>(&self, skip: u64, entries: &'e [RaftEntry]) -> (u64, &'e [RaftEntry]) {
-        let known = (skip + 1..)
-            .zip(entries)
-            .take_while(|(index, entry)| *index <= self.length() && self.terms.at(*index) == entry.term);
-        let count = known.count();
+        // Entries with the same index and term are equal (Log Matching, section 5.3).
+        let is_known = |&(index, entry): &(u64, &RaftEntry)| self.holds(LogPosition { index, term: entry.term });
+        let count = (skip + 1..).zip(entries).take_while(is_known).count();
         (skip + count as u64, &entries[count..])
     }
 
     /// Returns whether the first block among `entries`, which follow the first `skip`, points to the last block before
     /// them.
     pub fn is_linked(&self, skip: u64, entries: &[RaftEntry]) -> bool {
-        let first = entries.iter().find_map(|entry| entry.block.as_ref());
-        first.is_none_or(|first| first.previous == self.blocks.hash_at(self.terms.height_at(skip)))
+        let Some(first) = entries.iter().find_map(|entry| entry.block.as_ref()) else { return true };
+        let height = self.terms.height_at(skip);
+        first.previous == self.blocks.hash_at(height)
     }
 
     /// Replaces all entries after the first `skip`.
@@ -160,8 +160,10 @@ impl RaftLog {
         self.blocks.replace_after(self.terms.height_at(skip), blocks)?;
         // Nothing can fail from here on, so the terms always belong to the blocks.
         self.terms.truncate(skip);
-        for (index, entry) in (skip + 1..).zip(entries).filter(|(_, entry)| entry.block.is_none()) {
-            self.terms.push(LogPosition { index, term: entry.term });
+        for (index, entry) in (skip + 1..).zip(entries) {
+            if entry.block.is_none() {
+                self.terms.push(LogPosition { index, term: entry.term });
+            }
         }
         Ok(())
     }
@@ -218,7 +220,8 @@ impl RaftLog {
     /// # Errors
     /// If its blocks are not a chain.
     pub fn restore(&mut self, checkpoint: RaftLogCheckpoint<'_>) -> Result<(), String> {
-        (self.terms, self.commit) = (checkpoint.terms.into_owned(), checkpoint.commit);
+        self.terms = checkpoint.terms.into_owned();
+        self.commit = checkpoint.commit;
         self.blocks.restore(checkpoint.blocks)
     }
 

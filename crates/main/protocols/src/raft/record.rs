@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_record_comes_back_from_the_disk_as_it_was() {
+    fn record_round_trips() {
         let mut chain = Chain::default();
         let request = RequestId { client: NodeName::client(u32::MAX), session: u64::MAX, sequence: 1 };
         chain.mine(Operation::Put { key: "Grüße".into(), value: Value::Integer(i64::MIN) }, request);
@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_that_are_no_record_are_refused() {
+    fn invalid_record_is_rejected() {
         assert!(RaftRecord::decode(&[9]).is_err());
         assert!(RaftRecord::decode(&[]).is_err());
         assert!(RaftRecord::decode(&RaftRecord::Term { term: u64::MAX, vote: None }.encode()[..3]).is_err());

@@ -15,16 +15,15 @@ pub mod under_test;
 use splitbrain_core::base::{Draw, Incarnation, NodeName, Span, Time};
 use splitbrain_core::ledger::{Proof, Under};
 use splitbrain_core::machine::{Input, Machine, Outputs, Setup, StandaloneMachine, Violation};
+use splitbrain_core::wire::control::{Control, Inspect, InspectOk, PreVoteMode, Revision};
+use splitbrain_core::wire::{ServerRole, StateChange};
 
 use crate::messages::check_term;
-use crate::raft::leader::{HEARTBEATS_IN_A_TIMEOUT, HeartbeatResult, RaftLeader};
+use crate::raft::leader::{HEARTBEATS_PER_TIMEOUT, HeartbeatResult, RaftLeader};
 use crate::raft::log::RaftLog;
 use crate::raft::messages::{AppendOk, RaftMessage};
 use crate::raft::role::RaftRole;
 pub use crate::raft::server::bugs::RaftBug;
-use splitbrain_core::wire::control::{Control, Inspect, InspectOk, PreVoteMode, Revision};
-use splitbrain_core::wire::{ServerRole, StateChange};
-
 use crate::replicated::{ClientRequests, Members, ReplicatedLog, ReportedStatus, ServerView, TransitTable};
 
 /// The timer after which a server that hears no leader stands for election.
@@ -48,11 +47,11 @@ pub struct RaftServer {
     election_timeout: Span,
     prevote: PreVoteMode,
     revision: Revision,
-    /// Draws election timeouts.
+    /// The source of random election timeouts.
     draw: Draw,
+    /// How many timeouts were chosen. It is the key for the next one.
     draws: u64,
-    /// The election that measures how long votes take: its term, and when it began.
-    measured_election: Option<(u64, Time)>,
+    measured_election: Option<MeasuredElection>,
     /// How long votes took in the last measured election. Reset when another server leads.
     vote_delay: Span,
     term: u64,
@@ -76,6 +75,13 @@ pub struct RaftServer {
     nominated_at: Option<Time>,
     transit: TransitTable,
     reported: ReportedStatus,
+}
+
+/// The election that measures how long votes take.
+#[derive(Clone, Copy, Debug)]
+struct MeasuredElection {
+    term: u64,
+    began: Time,
 }
 
 impl RaftServer {
@@ -114,6 +120,7 @@ impl RaftServer {
         self.log.blocks.decided()
     }
 
+    /// Applies the rules about terms that hold for every message, and then dispatches the message.
     fn handle_message(
         &mut self,
         now: Time,
@@ -132,10 +139,23 @@ impl RaftServer {
             return Ok(());
         }
         // Figure 2, rules for all servers: a message of a later term makes its receiver a follower.
-        if let Some(term) = message.term().filter(|&term| term > self.term) {
+        if let Some(term) = message.term()
+            && term > self.term
+        {
             check_term(from, term, self.term)?;
             self.become_follower(term, None, outputs);
         }
+        self.dispatch(now, from, message, outputs)
+    }
+
+    /// Passes a message to its handler. Responses to a leader are dropped unless this server leads their term.
+    fn dispatch(
+        &mut self,
+        now: Time,
+        from: NodeName,
+        message: &RaftMessage,
+        outputs: &mut Outputs,
+    ) -> Result<(), Violation> {
         match message {
             RaftMessage::PreVote(question) => self.handle_prevote(now, from, *question, outputs),
             RaftMessage::PreVoteOk(answer) => self.handle_prevote_ok(now, from, *answer, outputs),
@@ -144,7 +164,7 @@ impl RaftServer {
             RaftMessage::Append(append) => self.handle_append(now, from, append, outputs)?,
             RaftMessage::Commit(commit) => self.handle_commit(from, *commit, outputs),
             RaftMessage::Heartbeat(heartbeat) => self.handle_heartbeat(now, from, *heartbeat, outputs),
-            RaftMessage::TimeoutNow(order) => self.handle_timeout_now(now, *order, outputs),
+            RaftMessage::TimeoutNow(request) => self.handle_timeout_now(now, *request, outputs),
             RaftMessage::Pull(pull) => self.handle_pull(from, *pull, outputs),
             RaftMessage::Entries(entries) => self.handle_entries(from, entries, outputs)?,
             RaftMessage::Forward(forward) => {
@@ -191,14 +211,15 @@ impl RaftServer {
         match input {
             Input::Request { .. } => true,
             Input::Peer { message, .. } => {
-                message.term().is_none_or(|term| term <= self.term)
-                    && matches!(
-                        message,
-                        RaftMessage::Append(_)
-                            | RaftMessage::AppendOk(_)
-                            | RaftMessage::Commit(_)
-                            | RaftMessage::Forward(_)
-                    )
+                let is_of_later_term = message.term().is_some_and(|term| term > self.term);
+                let is_replication = matches!(
+                    message,
+                    RaftMessage::Append(_)
+                        | RaftMessage::AppendOk(_)
+                        | RaftMessage::Commit(_)
+                        | RaftMessage::Forward(_)
+                );
+                is_replication && !is_of_later_term
             }
             Input::Start { .. } | Input::Response { .. } | Input::Timer { .. } | Input::Control(_) => false,
         }
@@ -224,14 +245,15 @@ impl RaftServer {
     }
 
     fn set_heartbeat_timer(&self, outputs: &mut Outputs) {
-        outputs.set_timer(HEARTBEAT, Span(self.election_timeout.0 / u64::from(HEARTBEATS_IN_A_TIMEOUT)));
+        let interval = Span(self.election_timeout.0 / u64::from(HEARTBEATS_PER_TIMEOUT));
+        outputs.set_timer(HEARTBEAT, interval);
     }
 
     /// Becomes the leader, with a no-op as the first entry of the term. Entries that were accepted before are committed
     /// with it.
     fn become_leader(&mut self, outputs: &mut Outputs) {
         // The leader is created before the no-op is appended, so that `replicate` persists the no-op.
-        let mut leader = RaftLeader::new(self.term, &self.log, &self.members.others, self.heartbeats_in_a_check());
+        let mut leader = RaftLeader::new(self.term, &self.log, &self.members.others, self.heartbeats_per_check());
         leader.revision = self.revision;
         self.leader = Some(self.members.own);
         self.log.begin_term(self.term);

@@ -108,7 +108,7 @@ impl<M: ReplicatedMessage> ClientRequests<M> {
                 let is_new = self.enqueue(request, operation.clone());
                 // A repeated request is forwarded at once only while the whole queue fits into one piece.
                 // `forward_again` repeats a longer queue, one piece in a round.
-                (is_new || !self.next_piece().1).then_some(Forward { request, operation })
+                if is_new || self.fits_into_one_piece() { Some(Forward { request, operation }) } else { None }
             }
         }
     }
@@ -116,15 +116,24 @@ impl<M: ReplicatedMessage> ClientRequests<M> {
     /// Queues a request, unless the queue is full. A client has one request at a time, so a newer one replaces an older
     /// one. Returns whether the request was added.
     fn enqueue(&mut self, request: RequestId, operation: Operation) -> bool {
-        match self.queue.iter().position(|(queued, _)| queued.client == request.client) {
-            Some(place) if !request.is_newer_than(&self.queue[place].0) => return false,
-            Some(place) => self.queue[place] = (request, operation),
-            None if !has_room(self.queue.iter()) => return false,
-            None => self.queue.push_back((request, operation)),
+        if let Some((queued, queued_operation)) =
+            self.queue.iter_mut().find(|(queued, _)| queued.client == request.client)
+        {
+            if !request.is_newer_than(queued) {
+                return false;
+            }
+            *queued = request;
+            *queued_operation = operation;
+            return true;
         }
+        if !has_room(self.queue.iter()) {
+            return false;
+        }
+        self.queue.push_back((request, operation));
         true
     }
 
+    /// Sends a request to the leader, if another server is known to lead.
     fn forward(&self, forward: Forward, leadership: &Leadership<'_>, outputs: &mut Outputs) {
         if let Leadership::Other(Some(leader)) = *leadership
             && leader != self.own
@@ -137,6 +146,11 @@ impl<M: ReplicatedMessage> ClientRequests<M> {
     /// leader that received a long queue again and again would have no time left to decide it.
     fn next_piece(&self) -> (Vec<&(RequestId, Operation)>, bool) {
         limits::piece(self.queue.iter(), |(_, operation)| operation.encoded_bytes())
+    }
+
+    fn fits_into_one_piece(&self) -> bool {
+        let (_, has_more) = self.next_piece();
+        !has_more
     }
 
     /// Forwards again the oldest queued requests that are not in the log by now, and asks again about reads.
@@ -164,8 +178,8 @@ impl<M: ReplicatedMessage> ClientRequests<M> {
 
     /// Returns how many requests wait that are not in the log, reads included.
     pub fn count(&self, log: &ReplicatedLog) -> u64 {
-        let is_missing = |(request, _): &&(RequestId, Operation)| log.place(*request) == Place::New;
-        self.queue.iter().filter(is_missing).count() as u64 + self.reads.count()
+        let not_in_log = self.queue.iter().filter(|(request, _)| log.place(*request) == Place::New);
+        not_in_log.count() as u64 + self.reads.count()
     }
 
     /// Returns all waiting requests: first operations, then reads without a block, each in order of arrival.
@@ -175,13 +189,16 @@ impl<M: ReplicatedMessage> ClientRequests<M> {
 }
 
 /// Returns whether one more request may wait with these.
-fn has_room<'r>(mut waiting: impl Iterator<Item = &'r (RequestId, Operation)>) -> bool {
+fn has_room<'r>(waiting: impl Iterator<Item = &'r (RequestId, Operation)>) -> bool {
     let mut bytes = 0;
-    let is_too_much = |(count, (_, operation)): (usize, &(RequestId, Operation))| {
+    for (index, (_, operation)) in waiting.enumerate() {
+        let count = index + 1;
         bytes += operation.encoded_bytes();
-        count + 1 >= limits::WAITING_REQUESTS || bytes >= limits::WAITING_BYTES
-    };
-    !waiting.by_ref().enumerate().any(is_too_much)
+        if count >= limits::WAITING_REQUESTS || bytes >= limits::WAITING_BYTES {
+            return false;
+        }
+    }
+    true
 }
 
 /// Answers a request that is decided, and appends a block for one that is new. Only the leader may call this.
@@ -243,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn of_long_requests_a_busy_leader_gets_one_piece_again_and_of_short_ones_all() {
+    fn forwarding_retries_are_limited_to_one_piece() {
         assert_eq!(forwarded(10), [24, 24, 24]);
         assert_eq!(forwarded(limits::CHUNK_BYTES), [24, 0, 1]);
     }

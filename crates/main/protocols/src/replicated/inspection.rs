@@ -38,7 +38,7 @@ pub struct ServerView<'a, U, Q> {
     /// Returns the ballot or term under which the block at a height was accepted. Called only for blocks that are not
     /// decided.
     pub under: U,
-    /// The requests that wait for a place in the log, in order of arrival.
+    /// The requests that wait to be appended to the log, in order of arrival.
     pub queue: Q,
     /// The log, with its store.
     pub log: &'a ReplicatedLog,
@@ -72,7 +72,8 @@ where
         (skip + 1..).zip(log.chain.read(skip, log.accepted())).map(move |(height, block)| {
             let decided = height <= log.decided();
             let request = RequestRecord::of(&block.request, &block.operation);
-            EntryRecord { height, request, decided, under: if decided { None } else { under(height) } }
+            let under = if decided { None } else { under(height) };
+            EntryRecord { height, request, decided, under }
         })
     }
 

@@ -161,6 +161,7 @@ impl ReplicatedLog {
         result
     }
 
+    /// Removes and returns the blocks after the first `length`, and forgets their requests.
     fn truncate(&mut self, length: u64) -> Vec<Rc<Block>> {
         let removed = self.chain.truncate(length);
         // `replace_after` removes no decided block, so the table can still roll back every request.
@@ -170,6 +171,7 @@ impl ReplicatedLog {
         removed
     }
 
+    /// Appends blocks, and records their requests. After an error, the blocks before the invalid one stay.
     fn extend<'b>(&mut self, blocks: impl IntoIterator<Item = &'b Rc<Block>>) -> Result<(), ChainError> {
         for block in blocks {
             let height = self.chain.length() + 1;
@@ -207,8 +209,8 @@ impl ReplicatedLog {
     /// Returns a digest of the decided prefix, made of its length and the hash of its last block. That hash depends on
     /// all hashes before it.
     fn digest(&self) -> Digest {
-        self.hash_at(self.decided)
-            .map_or(Digest(0), |hash| Digest(xxh3_128(&hash.0).wrapping_add(u128::from(self.decided))))
+        let Some(hash) = self.hash_at(self.decided) else { return Digest(0) };
+        Digest(xxh3_128(&hash.0).wrapping_add(u128::from(self.decided)))
     }
 
     /// Ends the recovery from records. Of the recovered blocks only the digest and the length will be reported, because
@@ -222,26 +224,30 @@ impl ReplicatedLog {
     /// length only.
     pub fn take_changes(&mut self) -> StateChange {
         let mut changes = StateChange::default();
-        if std::mem::take(&mut self.is_recovered) || self.reported < self.decided {
+        let is_first_after_recovery = std::mem::take(&mut self.is_recovered);
+        if is_first_after_recovery || self.reported < self.decided {
             changes.length = Some(self.decided);
             changes.digest = Some(self.digest());
         }
-        let new = self.chain.blocks_between(self.reported, self.decided);
-        if new.iter().map(|block| block.encoded_bytes()).sum::<usize>() > limits::CHANGES_BYTES {
-            // The changes do not fit into one line.
-            self.reported = self.decided;
-            return changes;
-        }
-        for (height, block) in (self.reported + 1..).zip(new) {
-            match (&block.operation, self.outcome(height)) {
-                (Operation::Put { key, value: new }, _)
-                | (Operation::Cas { key, to: new, .. }, Some(OperationResult::Swapped)) => {
-                    changes.store.push((key.clone(), new.clone()));
+        let blocks = self.chain.blocks_between(self.reported, self.decided);
+        let bytes: usize = blocks.iter().map(|block| block.encoded_bytes()).sum();
+        if bytes <= limits::CHANGES_BYTES {
+            for (height, block) in (self.reported + 1..).zip(blocks) {
+                if let Some(value) = self.written_value(height, &block.operation) {
+                    changes.store.push((block.operation.key().clone(), value.clone()));
                 }
-                (Operation::Cas { .. } | Operation::Get { .. }, _) => {}
             }
         }
         self.reported = self.decided;
         changes
+    }
+
+    /// Returns the value that the decided operation at `height` has written, if it has written one.
+    fn written_value<'o>(&self, height: u64, operation: &'o Operation) -> Option<&'o Value> {
+        match operation {
+            Operation::Put { value, .. } => Some(value),
+            Operation::Cas { to, .. } if self.outcome(height) == Some(&OperationResult::Swapped) => Some(to),
+            Operation::Cas { .. } | Operation::Get { .. } => None,
+        }
     }
 }

@@ -15,7 +15,8 @@ pub struct Members {
 impl Members {
     /// Reads the members from the setup of a server.
     pub fn new(setup: &Setup) -> Self {
-        Self { own: setup.name, others: setup.servers.iter().copied().filter(|&server| server != setup.name).collect() }
+        let others = setup.servers.iter().copied().filter(|&server| server != setup.name).collect();
+        Self { own: setup.name, others }
     }
 
     /// Returns the number of servers, this one included.

@@ -35,6 +35,12 @@ struct PendingRead {
     stage: ReadStage,
 }
 
+impl PendingRead {
+    fn id(&self) -> RequestId {
+        self.request.0
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ReadStage {
     /// The leader was not asked yet.
@@ -54,10 +60,10 @@ impl PendingReads {
     /// Adds a read. A client has one request at a time, so a newer read replaces an older one.
     pub fn add(&mut self, request: RequestId, key: Value) {
         let new = PendingRead { request: (request, Operation::Get { key }), stage: ReadStage::New };
-        match self.reads.iter_mut().find(|read| read.request.0.client == request.client) {
-            // The client repeats its request.
-            Some(PendingRead { request: (pending, _), .. }) if !request.is_newer_than(pending) => {}
-            Some(place) => *place = new,
+        match self.reads.iter_mut().find(|read| read.id().client == request.client) {
+            Some(pending) if request.is_newer_than(&pending.id()) => *pending = new,
+            // The client repeats its request, which keeps its stage.
+            Some(_) => {}
             None => self.reads.push(new),
         }
     }
@@ -75,7 +81,7 @@ impl PendingReads {
 
     fn ask_about<M: ReplicatedMessage>(
         &mut self,
-        is_meant: impl Fn(ReadStage) -> bool,
+        is_selected: impl Fn(ReadStage) -> bool,
         leadership: Leadership<'_>,
         outputs: &mut Outputs,
     ) {
@@ -83,7 +89,7 @@ impl PendingReads {
             // No leader is known. Return before any read is marked as asked.
             return;
         }
-        let Some(attempt) = self.next_attempt(is_meant) else { return };
+        let Some(attempt) = self.next_attempt(is_selected) else { return };
         match leadership {
             Leadership::Own(confirmations) => confirmations.ask(self.own, attempt),
             Leadership::Other(Some(leader)) if leader != self.own => {
@@ -94,9 +100,9 @@ impl PendingReads {
         }
     }
 
-    /// Makes a new attempt if `is_meant` selects any read, and marks new reads as asked with it.
-    fn next_attempt(&mut self, is_meant: impl Fn(ReadStage) -> bool) -> Option<ReadAttempt> {
-        if !self.reads.iter().any(|read| is_meant(read.stage)) {
+    /// Makes a new attempt if `is_selected` selects any read, and marks new reads as asked with it.
+    fn next_attempt(&mut self, is_selected: impl Fn(ReadStage) -> bool) -> Option<ReadAttempt> {
+        if !self.reads.iter().any(|read| is_selected(read.stage)) {
             return None;
         }
         self.attempts += 1;
@@ -181,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_to_an_attempt_of_before_a_read_came_does_not_answer_it() {
+    fn read_index_requested_before_read_does_not_confirm_it() {
         let mut reads = reads_of(1);
         let first = reads.next_attempt(|stage| stage == ReadStage::New).unwrap();
         assert_eq!(reads.next_attempt(|stage| stage == ReadStage::New), None, "nothing is new");
@@ -196,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn a_late_answer_to_one_of_several_attempts_for_a_read_answers_it() {
+    fn late_response_to_any_attempt_for_read_confirms_it() {
         let mut reads = reads_of(2);
         let first = reads.next_attempt(|stage| stage == ReadStage::New).unwrap();
         let second = reads.next_attempt(|stage| !matches!(stage, ReadStage::Confirmed(_))).unwrap();
@@ -206,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_to_an_attempt_of_an_earlier_life_answers_nothing() {
+    fn read_index_for_earlier_incarnation_is_ignored() {
         let mut reads = reads_of(1);
         let attempt = reads.next_attempt(|stage| stage == ReadStage::New).unwrap();
         let earlier = ReadAttempt { incarnation: Incarnation(3), number: attempt.number + 1 };
@@ -215,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn a_read_waits_until_as_much_is_decided() {
+    fn read_waits_until_read_index_is_decided() {
         let mut reads = reads_of(1);
         let attempt = reads.next_attempt(|stage| stage == ReadStage::New).unwrap();
         reads.confirm(ReadIndexOk { attempt, length: 1 });

@@ -33,6 +33,12 @@ impl Progress {
         Self { sent, acknowledged, ..Self::default() }
     }
 
+    /// Continues the transfer after the first `length` entries, whatever was sent and acknowledged before.
+    pub fn restart_at(&mut self, length: u64) {
+        self.sent = length;
+        self.acknowledged = length;
+    }
+
     /// Returns whether the follower has acknowledged everything that it was sent.
     pub fn is_up_to_date(&self) -> bool {
         self.acknowledged >= self.sent
@@ -60,10 +66,13 @@ impl Progress {
     /// If the follower is stalled and is not heard either, a long piece may still be in transit: it is then repeated
     /// after more and more rounds.
     pub fn end_round(&mut self, is_behind: bool, is_heard: bool) {
-        let has_progressed = Some(self.acknowledged) != self.acknowledged_before;
-        if !is_behind || has_progressed || is_heard {
-            self.awaits_long_piece &= is_behind;
-            (self.repeats, self.rounds_left) = (0, 0);
+        if !is_behind {
+            self.awaits_long_piece = false;
+        }
+        if !is_behind || !self.is_stalled() || is_heard {
+            // Nothing is stuck on the link, so the backoff starts over.
+            self.repeats = 0;
+            self.rounds_left = 0;
         } else if self.rounds_left > 0 {
             self.rounds_left -= 1;
         } else if self.awaits_long_piece {
@@ -71,7 +80,7 @@ impl Progress {
             let doublings = self.repeats.saturating_sub(QUICK_REPEATS).min(MAX_ROUNDS.ilog2());
             self.rounds_left = (1 << doublings) - 1;
         }
-        self.acknowledged_before = is_behind.then_some(self.acknowledged);
+        self.acknowledged_before = if is_behind { Some(self.acknowledged) } else { None };
     }
 }
 
@@ -102,14 +111,14 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_long_and_may_be_on_its_way_is_sent_again_ever_later() {
+    fn only_long_pieces_in_transit_back_off() {
         assert_eq!(sent_again(LONG_PIECE_BYTES + 1, false), [1, 2, 3, 4, 5, 6, 7, 9, 13, 21, 37]);
         assert_eq!(sent_again(LONG_PIECE_BYTES, false).len(), 39);
         assert_eq!(sent_again(LONG_PIECE_BYTES + 1, true).len(), 39);
     }
 
     #[test]
-    fn what_a_majority_has_is_what_so_many_reach() {
+    fn majority_length_is_reached_by_more_than_half() {
         let of = |reached: &[u64], servers| reached_by_majority(reached.iter().copied(), servers);
         assert_eq!(of(&[7], 1), 7);
         assert_eq!(of(&[7], 3), 0);

@@ -65,9 +65,9 @@ impl ReadConfirmations {
         assert!(self.sent.last().is_none_or(|last| last.length <= length), "what is decided never shrinks");
         for (asker, attempt) in std::mem::take(&mut self.new) {
             // Of the questions of one server, the oldest stays and the second is replaced.
-            let mut its = (0..self.sent.len()).filter(|&place| self.sent[place].asker == asker);
-            if let (Some(_), Some(later)) = (its.next(), its.next()) {
-                self.sent.remove(later);
+            let mut indices = (0..self.sent.len()).filter(|&index| self.sent[index].asker == asker);
+            if let Some(second) = indices.nth(1) {
+                self.sent.remove(second);
             }
             self.sent.push(SentConfirmation { sequence: self.sequence, asker, attempt, length });
         }
@@ -113,7 +113,7 @@ mod tests {
     const ASKER: NodeName = NodeName::server(2);
 
     #[test]
-    fn a_majority_confirms_what_began_before_it_was_asked_and_no_more() {
+    fn majority_confirms_only_earlier_reads() {
         let attempt = |number| ReadAttempt { incarnation: Incarnation(0), number };
         let mut confirmations = ReadConfirmations::default();
         confirmations.ask(ASKER, attempt(1));
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_asks_again_and_again_waits_at_two_places() {
+    fn at_most_two_confirmations_wait_per_server() {
         let mut confirmations = ReadConfirmations::default();
         let attempt = |number| ReadAttempt { incarnation: Incarnation(0), number };
         for number in 1..=100 {

@@ -10,7 +10,7 @@ use splitbrain_core::base::Incarnation;
 use splitbrain_core::machine::Outputs;
 
 /// About how many bytes a record takes, without its entries.
-const BYTES_BESIDE_ENTRIES: usize = 32;
+const RECORD_OVERHEAD_BYTES: usize = 32;
 /// About how many bytes an entry takes that has the block of a short operation.
 const USUAL_ENTRY_BYTES: usize = 128;
 
@@ -29,7 +29,7 @@ pub trait ReplicatedRecord: Serialize + DeserializeOwned {
     /// # Panics
     /// Never: memory takes any number of bytes.
     fn encode(&self) -> Vec<u8> {
-        let bytes = Vec::with_capacity(BYTES_BESIDE_ENTRIES + self.entries() * USUAL_ENTRY_BYTES);
+        let bytes = Vec::with_capacity(RECORD_OVERHEAD_BYTES + self.entries() * USUAL_ENTRY_BYTES);
         postcard::to_io(self, bytes).expect("memory takes any number of bytes")
     }
 

@@ -25,20 +25,28 @@ pub enum Place {
 /// Invariant: along the log, the requests of each client are in ascending order of session and sequence.
 #[derive(Clone, Debug, Default)]
 pub struct RequestTable {
-    last: BTreeMap<NodeName, Last>,
-    /// For each undecided block, in order: the client of its request, and that client's previous request.
-    before: VecDeque<(NodeName, Option<Last>)>,
+    last: BTreeMap<NodeName, LastRequest>,
+    /// One record for each undecided block, in order.
+    undo: VecDeque<Undo>,
+}
+
+/// What the table needs to roll back the request of one block.
+#[derive(Clone, Copy, Debug)]
+struct Undo {
+    client: NodeName,
+    /// The client's last request before that block.
+    previous: Option<LastRequest>,
 }
 
 /// The last request of a client.
 #[derive(Clone, Copy, Debug)]
-struct Last {
+struct LastRequest {
     session: u64,
     sequence: u64,
     height: u64,
 }
 
-impl Last {
+impl LastRequest {
     fn place(&self, request: RequestId) -> Place {
         match (request.session, request.sequence).cmp(&(self.session, self.sequence)) {
             std::cmp::Ordering::Greater => Place::New,
@@ -51,7 +59,10 @@ impl Last {
 impl RequestTable {
     /// Returns the place of a request in the log.
     pub fn place(&self, request: RequestId) -> Place {
-        self.last.get(&request.client).map_or(Place::New, |last| last.place(request))
+        match self.last.get(&request.client) {
+            Some(last) => last.place(request),
+            None => Place::New,
+        }
     }
 
     /// Returns the session of a client's last request.
@@ -63,18 +74,18 @@ impl RequestTable {
     /// had before: if it was not new, nothing has changed.
     pub fn accept(&mut self, request: RequestId, height: u64) -> Place {
         let RequestId { client, session, sequence } = request;
-        let new = Last { session, sequence, height };
-        let before = match self.last.entry(client) {
-            Entry::Vacant(place) => {
-                place.insert(new);
+        let new = LastRequest { session, sequence, height };
+        let previous = match self.last.entry(client) {
+            Entry::Vacant(entry) => {
+                entry.insert(new);
                 None
             }
-            Entry::Occupied(mut place) => match place.get().place(request) {
-                Place::New => Some(place.insert(new)),
+            Entry::Occupied(mut entry) => match entry.get().place(request) {
+                Place::New => Some(entry.insert(new)),
                 old @ (Place::At(_) | Place::Old) => return old,
             },
         };
-        self.before.push_back((client, before));
+        self.undo.push_back(Undo { client, previous });
         Place::New
     }
 
@@ -84,8 +95,8 @@ impl RequestTable {
     /// # Panics
     /// If all blocks are decided.
     pub fn remove_last(&mut self) {
-        let (client, before) = self.before.pop_back().expect("what is taken away is not decided");
-        match before {
+        let Undo { client, previous } = self.undo.pop_back().expect("what is taken away is not decided");
+        match previous {
             Some(last) => self.last.insert(client, last),
             None => self.last.remove(&client),
         };
@@ -93,17 +104,19 @@ impl RequestTable {
 
     /// Returns the last decided request of each client, with the height of its block.
     pub fn last_decided(&self) -> impl Iterator<Item = (RequestId, u64)> + use<> {
+        // Rolling back all undecided blocks in a copy leaves the decided requests.
         let mut table = self.clone();
-        while !table.before.is_empty() {
+        while !table.undo.is_empty() {
             table.remove_last();
         }
-        let request = |(client, Last { session, sequence, height })| (RequestId { client, session, sequence }, height);
+        let request =
+            |(client, LastRequest { session, sequence, height })| (RequestId { client, session, sequence }, height);
         table.last.into_iter().map(request)
     }
 
     /// Notes the last decided request of a client, from a checkpoint.
     pub fn restore(&mut self, RequestId { client, session, sequence }: RequestId, height: u64) {
-        self.last.insert(client, Last { session, sequence, height });
+        self.last.insert(client, LastRequest { session, sequence, height });
     }
 
     /// Forgets all requests, although their blocks stay. A server that does this applies repeated requests again, so
@@ -117,7 +130,7 @@ impl RequestTable {
     /// # Panics
     /// If all blocks are decided.
     pub fn decide_first(&mut self) {
-        self.before.pop_front().expect("a block that was not decided");
+        self.undo.pop_front().expect("a block that was not decided");
     }
 }
 
@@ -130,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_is_known_until_it_is_taken_away_with_its_block() {
+    fn removing_block_rolls_back_its_request() {
         let mut table = RequestTable::default();
         assert_eq!(table.place(request(1)), Place::New);
         assert_eq!(table.accept(request(1), 1), Place::New);
@@ -143,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_that_stands_there_is_not_noted_again() {
+    fn duplicate_request_is_not_recorded_again() {
         let mut table = RequestTable::default();
         table.accept(request(2), 1);
         assert_eq!(table.accept(request(2), 2), Place::At(1));

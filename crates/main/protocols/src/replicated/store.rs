@@ -34,9 +34,9 @@ impl Store {
             Operation::Put { key, value } => {
                 // Most puts are to existing keys, for which `get_mut` needs no copy of the key.
                 match self.values.get_mut(key) {
-                    Some(place) => {
-                        self.digest.replace(key, Some(place), value);
-                        place.clone_from(value);
+                    Some(stored) => {
+                        self.digest.replace(key, Some(stored), value);
+                        stored.clone_from(value);
                     }
                     None => {
                         self.digest.replace(key, None, value);

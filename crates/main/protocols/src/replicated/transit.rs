@@ -19,13 +19,13 @@ use splitbrain_core::wire::control::Revision;
 /// Pieces longer than this are tracked. Shorter ones are repeated with backoff: see `progress.rs`. A smaller value
 /// would change the transcripts of ordinary scripts, in which a server misses some dozen puts.
 pub const TRACKED_PIECE_BYTES: usize = 32 * 1024;
-/// The election timeout is so many times the longest round trip of a short message.
-const ROUND_TRIPS_IN_A_TIMEOUT: u64 = 3;
+/// The election timeout, as a multiple of the longest round trip of a short message.
+const ROUND_TRIPS_PER_TIMEOUT: u64 = 3;
 /// The bytes that the slowest link carries in one such round trip: 82 kbit/s with the default timeout. A piece that takes
 /// longer counts as lost, even if its recipient answers nothing.
-const SLOWEST_BYTES_IN_A_ROUND_TRIP: u64 = 1024;
-/// Messages at most `round_trip / QUEUED_IN_A_ROUND_TRIP` apart count as a backlog. Heartbeats are further apart.
-const QUEUED_IN_A_ROUND_TRIP: u64 = 4;
+const MIN_BYTES_PER_ROUND_TRIP: u64 = 1024;
+/// Messages at most `round_trip / BACKLOG_GAP_DIVISOR` apart count as a backlog. Heartbeats are further apart.
+const BACKLOG_GAP_DIVISOR: u64 = 4;
 
 /// The part of a log in a message.
 #[derive(Clone, Copy, Debug)]
@@ -45,11 +45,11 @@ pub struct LogPiece {
 pub enum Receipt {
     /// The message shows nothing.
     Nothing,
-    /// The server holds so many entries.
+    /// The server holds this many entries.
     Holds(u64),
     /// The server asks a question, and pulls what it lacks when it has the answer.
     Question,
-    /// The server holds so many entries, and asks for the next ones.
+    /// The server holds this many entries, and asks for the next ones.
     Pull(u64),
     /// The server answers a question that was sent at this time.
     AnswerTo(Time),
@@ -93,25 +93,32 @@ struct PiecesInTransit {
 impl TransitTable {
     /// Creates the state of a server that has sent nothing.
     pub fn new(setup: &Setup) -> Self {
-        let round_trip = Span(setup.timeouts.election.0 / ROUND_TRIPS_IN_A_TIMEOUT);
+        let round_trip = Span(setup.timeouts.election.0 / ROUND_TRIPS_PER_TIMEOUT);
         Self { revision: setup.protocol_options.revision, round_trip, now: Time(0), recipients: NodeMap::default() }
     }
 
-    /// Notes a message of another server.
+    /// Notes a message of another server. Stops tracking the pieces to it if the message shows that they have arrived
+    /// or are lost.
     pub fn hear(&mut self, from: NodeName, receipt: Receipt) {
         let Some(recipient) = self.recipients.get_mut(from) else { return };
         let Some(pieces) = &mut recipient.pieces else { return };
-        let (now, took) = (self.now, self.now - pieces.since);
+        let now = self.now;
+        let elapsed = now - pieces.since;
         let is_in_backlog = now <= recipient.backlog_until;
-        let is_later = took > self.round_trip && !is_in_backlog;
-        let gap = Span(self.round_trip.0 / QUEUED_IN_A_ROUND_TRIP);
+        // Within one round trip, or in a backlog, the message may react to one that was sent before the pieces.
+        let reacts_to_later_message = elapsed > self.round_trip && !is_in_backlog;
+        let gap = Span(self.round_trip.0 / BACKLOG_GAP_DIVISOR);
         if is_in_backlog {
             recipient.backlog_until = recipient.backlog_limit.min(now + gap);
         }
-        let is_over = match receipt {
+        let has_left_link = match receipt {
             Receipt::Holds(length) | Receipt::Pull(length) if length > pieces.skip => {
-                (recipient.backlog_until, recipient.backlog_limit) = (now + gap, now + took);
-                (pieces.skip, pieces.since, pieces.has_asked) = (length, now, false);
+                // A piece has arrived. Answers to the messages that queued up behind it come next, in a burst.
+                recipient.backlog_until = now + gap;
+                recipient.backlog_limit = now + elapsed;
+                pieces.skip = length;
+                pieces.since = now;
+                pieces.has_asked = false;
                 length >= pieces.end
             }
             Receipt::Question => {
@@ -119,12 +126,12 @@ impl TransitTable {
                 false
             }
             // Without a question the pull may come from a timer.
-            Receipt::Pull(_) => pieces.has_asked && is_later,
+            Receipt::Pull(_) => pieces.has_asked && reacts_to_later_message,
             Receipt::AnswerTo(asked_at) => asked_at >= pieces.since,
-            Receipt::Answer => is_later,
+            Receipt::Answer => reacts_to_later_message,
             Receipt::Nothing | Receipt::Holds(_) => false,
         };
-        if is_over {
+        if has_left_link {
             recipient.pieces = None;
         }
     }
@@ -132,13 +139,16 @@ impl TransitTable {
     /// Notes that a server has refused the entries after the first `skip`. If those belong to the pieces in transit, come
     /// before them or directly after them, the pieces are lost or of no use.
     pub fn note_refusal(&mut self, from: NodeName, skip: u64) {
-        if let Some(recipient) = self.recipients.get_mut(from) {
-            recipient.pieces.take_if(|pieces| skip <= pieces.end);
+        if let Some(recipient) = self.recipients.get_mut(from)
+            && let Some(pieces) = recipient.pieces
+            && skip <= pieces.end
+        {
+            recipient.pieces = None;
         }
     }
 
-    /// Removes the messages that repeat a piece in transit, and notes the pieces in the others. Each output may be shown
-    /// only once.
+    /// Removes the messages that repeat a piece in transit, and tracks the pieces in the others. No output may pass
+    /// through here twice, or it would count as a repeat of itself.
     pub fn drop_repeats<M: Message>(&mut self, outputs: &mut Outputs, piece_in: fn(&M) -> Option<LogPiece>) {
         if self.revision <= Revision::First {
             return;
@@ -146,18 +156,26 @@ impl TransitTable {
         outputs.retain_messages(|to, payload| {
             let Payload::Peer(message) = payload else { return true };
             let message: &dyn Any = &**message;
-            message.downcast_ref().and_then(piece_in).is_none_or(|piece| piece.count == 0 || self.admit(to, piece))
+            let Some(piece) = message.downcast_ref().and_then(piece_in) else { return true };
+            // An empty piece does not congest the link.
+            piece.count == 0 || self.admit(to, piece)
         });
     }
 
-    /// Returns whether a piece is sent.
-    fn admit(&mut self, to: NodeName, LogPiece { skip, count, bytes, is_for_adoption }: LogPiece) -> bool {
+    /// Returns whether a piece may be sent. If so, and if it is long, tracks it as in transit.
+    fn admit(&mut self, to: NodeName, piece: LogPiece) -> bool {
+        let LogPiece { skip, count, bytes, is_for_adoption } = piece;
         let now = self.now;
-        if let Some(Recipient { pieces, .. }) = self.recipients.get_mut(to) {
+        if let Some(recipient) = self.recipients.get_mut(to)
+            && let Some(in_transit) = recipient.pieces
+        {
             // A clock that was set back must not prolong the wait.
-            pieces.take_if(|pieces| !(pieces.since..pieces.until).contains(&now));
-            pieces.take_if(|pieces| is_for_adoption && !pieces.is_for_adoption);
-            if pieces.is_some_and(|pieces| skip < pieces.end) {
+            let has_expired = now < in_transit.since || now >= in_transit.until;
+            // A candidate ignores the pieces that it was sent as a follower.
+            let will_be_ignored = is_for_adoption && !in_transit.is_for_adoption;
+            if has_expired || will_be_ignored {
+                recipient.pieces = None;
+            } else if skip < in_transit.end {
                 return false;
             }
         }
@@ -165,7 +183,8 @@ impl TransitTable {
             let first = PiecesInTransit { skip, end: skip, since: now, until: now, is_for_adoption, has_asked: false };
             let pieces = self.recipients.get_or_default(to).pieces.get_or_insert(first);
             pieces.end = skip + count as u64;
-            pieces.until = pieces.until + self.round_trip.times(bytes as u64 / SLOWEST_BYTES_IN_A_ROUND_TRIP);
+            let slowest_transfer = self.round_trip.times(bytes as u64 / MIN_BYTES_PER_ROUND_TRIP);
+            pieces.until = pieces.until + slowest_transfer;
         }
         true
     }

@@ -207,7 +207,7 @@ fn one_server_is_asked_and_its_answer_ends_the_operation() {
 }
 
 #[test]
-fn a_refusal_is_handed_on_under_the_number_of_the_invocation() {
+fn error_is_reported_with_invocation_id() {
     let mut bench = Bench::with(&[A]);
     for code in [ErrorCode::KEY_DOES_NOT_EXIST, ErrorCode::DEPENDENCIES_NOT_SATISFIED, ErrorCode::NOT_SUPPORTED] {
         let sequence = msg_id(asked_of(&bench.get("a")).1);
@@ -219,7 +219,7 @@ fn a_refusal_is_handed_on_under_the_number_of_the_invocation() {
 }
 
 #[test]
-fn several_servers_are_drawn_from_evenly_and_always_the_same_way() {
+fn server_choice_is_uniform_and_deterministic() {
     let drawn = || -> Vec<_> {
         let mut bench = Bench::with(&[A, B, C]);
         (0..300).map(|_| bench.server_of_a_get()).collect()
@@ -233,7 +233,7 @@ fn several_servers_are_drawn_from_evenly_and_always_the_same_way() {
 }
 
 #[test]
-fn the_draw_is_the_clients_own_and_follows_the_seed() {
+fn server_choice_depends_on_client_and_seed() {
     let drawn = |client, seed| -> Vec<_> {
         let mut bench = Bench::of(client, seed, &[A, B, C]);
         (0..40).map(|_| bench.server_of_a_get()).collect()
@@ -243,7 +243,7 @@ fn the_draw_is_the_clients_own_and_follows_the_seed() {
 }
 
 #[test]
-fn the_draw_of_an_operation_does_not_depend_on_what_came_of_those_before() {
+fn server_choice_is_independent_of_earlier_results() {
     let mut quick = Bench::with(&[A, B, C]);
     let mut slow = Bench::with(&[A, B, C]);
     for _ in 0..20 {
@@ -257,7 +257,7 @@ fn the_draw_of_an_operation_does_not_depend_on_what_came_of_those_before() {
 }
 
 #[test]
-fn a_put_is_asked_again_only_of_the_first_server_and_as_the_same_request() {
+fn put_is_retried_unchanged_at_same_server() {
     let mut bench = Bench::with(&[A, B, C]);
     let asked = bench.put("a", "1");
     let first = asked_of(&asked);
@@ -269,7 +269,7 @@ fn a_put_is_asked_again_only_of_the_first_server_and_as_the_same_request() {
 }
 
 #[test]
-fn a_get_goes_round_all_servers_as_the_same_request() {
+fn get_is_retried_unchanged_round_robin() {
     let mut bench = Bench::with(&[A, B, C]);
     let asked = bench.get("a");
     let (first, request) = asked_of(&asked);
@@ -336,7 +336,7 @@ fn answers_that_come_late_change_nothing() {
 }
 
 #[test]
-fn a_put_is_unknown_as_soon_as_its_server_is_taken_away() {
+fn put_becomes_unknown_when_its_server_is_detached() {
     for left in [&[][..], &[A, B, C]] {
         let mut bench = Bench::with(&[A, B, C]);
         let server = asked_of(&bench.put("a", "1")).0;
@@ -349,7 +349,7 @@ fn a_put_is_unknown_as_soon_as_its_server_is_taken_away() {
 }
 
 #[test]
-fn a_get_goes_elsewhere_when_its_server_is_taken_away_and_keeps_its_limit() {
+fn get_fails_over_on_detach_and_keeps_deadline() {
     let mut bench = Bench::with(&[A, B]);
     let asked = bench.get("a");
     let (server, request) = asked_of(&asked);
@@ -369,7 +369,7 @@ fn a_get_without_any_server_left_is_unknown() {
 }
 
 #[test]
-fn an_operation_goes_on_when_other_servers_come_and_go() {
+fn operation_is_unaffected_by_changes_of_other_servers() {
     let mut bench = Bench::with(&[A]);
     bench.put("a", "1");
     assert_eq!(bench.attach(&[A, B]), []);
@@ -379,7 +379,7 @@ fn an_operation_goes_on_when_other_servers_come_and_go() {
 }
 
 #[test]
-fn without_a_server_an_operation_ends_at_once_and_takes_no_number() {
+fn operation_without_server_fails_and_uses_no_sequence_number() {
     let mut bench = Bench::with(&[]);
     assert_eq!(failed(&bench.put("a", "1")), (ErrorCode::NO_SERVER, 101));
     assert_eq!(failed(&bench.get("a")), (ErrorCode::NO_SERVER, 102));
@@ -388,7 +388,7 @@ fn without_a_server_an_operation_ends_at_once_and_takes_no_number() {
 }
 
 #[test]
-fn an_operation_while_one_is_under_way_is_refused_and_does_not_disturb_it() {
+fn concurrent_operation_is_rejected_without_affecting_pending_one() {
     let mut bench = Bench::with(&[A]);
     bench.put("a", "1");
     let did = bench.get("a");
@@ -397,7 +397,7 @@ fn an_operation_while_one_is_under_way_is_refused_and_does_not_disturb_it() {
 }
 
 #[test]
-fn the_clock_of_everything_seen_travels_with_writes() {
+fn writes_carry_session_clock() {
     let mut bench = Bench::with(&[A]);
     bench.put_and_hear("a", stamp(4, 1));
     bench.get("b");
@@ -408,7 +408,7 @@ fn the_clock_of_everything_seen_travels_with_writes() {
 }
 
 #[test]
-fn the_newest_write_of_each_key_travels_with_reads_of_that_key_wherever_they_go() {
+fn reads_carry_newest_stamp_of_their_key() {
     let mut bench = Bench::with(&[A]);
     bench.put_and_hear("a", stamp(4, 1));
     bench.put_and_hear("b", stamp(5, 1));
@@ -425,7 +425,7 @@ fn the_newest_write_of_each_key_travels_with_reads_of_that_key_wherever_they_go(
 }
 
 #[test]
-fn answers_without_stamps_are_answers() {
+fn responses_without_stamps_are_accepted() {
     let mut bench = Bench::with(&[A]);
     bench.put("a", "1");
     assert_eq!(bench.hear(A, &write_ok(1, None)), [Did::CancelledTimer, succeeded(101, None, None)]);
@@ -444,7 +444,7 @@ fn a_compare_and_set_is_asked_and_answered() {
 }
 
 #[test]
-fn what_is_not_for_a_client_is_a_violation() {
+fn server_input_to_client_is_a_violation() {
     let mut session = Bench::with(&[A]).session;
     let stabilize = Control::Stabilize(splitbrain_core::wire::control::StabilizeRound {
         round: 1,

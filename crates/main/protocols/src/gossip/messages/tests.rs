@@ -24,7 +24,7 @@ fn samples() -> Vec<GossipMessage> {
 }
 
 #[test]
-fn every_message_has_both_forms() {
+fn every_message_round_trips_in_json_and_binary() {
     insta::assert_snapshot!(assert_both_forms(&samples()), @r#"
     {"type":"write","entry":{"key":"a","value":"Grüße","stamp":{"clock":7,"server":"s1","incarnation":2},"request":{"client":"c5","session":18446744073709551615,"sequence":3},"nonce":12}}
     {"type":"stabilize","round":300,"phase":"gather","entries":[{"key":"a","value":"Grüße","stamp":{"clock":7,"server":"s1","incarnation":2},"request":{"client":"c5","session":18446744073709551615,"sequence":3},"nonce":12},{"key":-5,"value":{"literal":"[1, 'a']"},"stamp":{"clock":7,"server":"s1","incarnation":2},"request":{"client":"c5","session":18446744073709551615,"sequence":3},"nonce":12}],"more":true}

@@ -118,6 +118,7 @@ fn forget_newer(server: &mut GossipServer, writes: &[GossipWrite]) {
     let is_newer = |own: &GossipWrite| writes.iter().any(|new| new.key == own.key && new.stamp < own.stamp);
     let all = server.replica.pieces().concat();
     if all.iter().any(is_newer) {
+        // A replica cannot delete, so it is rebuilt from the writes that stay.
         server.replica = Replica::default();
         for own in all.iter().filter(|own| !is_newer(own)) {
             server.replica.apply(own).expect("it was applied before");

@@ -44,11 +44,11 @@ impl GossipServer {
     /// data.
     fn recover_write(&mut self, entry: &GossipWrite, hash: Hash) -> Result<(), String> {
         entry.stamp.check()?;
-        let made = self.apply(entry).map_err(|flaw| flaw.to_string())?;
+        let computed = self.apply(entry).map_err(|error| error.to_string())?;
         self.replica.omit_changed_values();
-        match made {
-            Some(made) if made == hash => Ok(()),
-            Some(made) => Err(format!("the block of `{}` has hash {made}, expected {hash}", entry.operation())),
+        match computed {
+            Some(computed) if computed == hash => Ok(()),
+            Some(computed) => Err(format!("the block of `{}` has hash {computed}, expected {hash}", entry.operation())),
             None => Err(format!("`{}` is not newer than the previous write to its key", entry.operation())),
         }
     }
@@ -64,7 +64,8 @@ impl StandaloneMachine for GossipServer {
 
     fn save(&self, out: &mut Vec<u8>) {
         let Self { incarnation, clock, .. } = *self;
-        let (answered, replica) = (Cow::Borrowed(&self.answered), self.replica.checkpoint());
+        let answered = Cow::Borrowed(&self.answered);
+        let replica = self.replica.checkpoint();
         postcard::to_io(&GossipCheckpoint { incarnation, clock, answered, replica }, out)
             .expect("memory takes any number of bytes");
     }
@@ -72,7 +73,8 @@ impl StandaloneMachine for GossipServer {
     fn restore(&mut self, checkpoint: &[u8]) -> Result<(), String> {
         let GossipCheckpoint { incarnation, clock, answered, replica } =
             postcard::from_bytes(checkpoint).map_err(|error| error.to_string())?;
-        (self.clock, self.answered) = (clock, answered.into_owned());
+        self.clock = clock;
+        self.answered = answered.into_owned();
         self.replica.restore(replica);
         self.recover_incarnation(incarnation)
     }

@@ -232,7 +232,7 @@ fn members_that_join_later_get_writes_too() {
 }
 
 #[test]
-fn the_same_request_again_is_answered_with_the_same_stamp_and_does_nothing_else() {
+fn duplicate_request_gets_same_stamp_without_side_effects() {
     let mut server = Bench::new(A);
     let first = answered(&server.write(CLIENT, 1, "a", "1", 0));
     server.write(OTHER_CLIENT, 1, "a", "2", 0);
@@ -285,7 +285,7 @@ fn of_two_writes_the_one_with_the_greater_stamp_stays() {
 }
 
 #[test]
-fn dependencies_come_before_keys() {
+fn missing_dependency_is_reported_before_missing_key() {
     let mut server = Bench::new(A);
     assert_eq!(code(&server.read("a", None)), ErrorCode::KEY_DOES_NOT_EXIST);
     assert_eq!(code(&server.read("a", Some(stamp(1, B)))), ErrorCode::DEPENDENCIES_NOT_SATISFIED);
@@ -323,7 +323,7 @@ fn compare_and_set_is_refused_and_changes_nothing() {
 }
 
 #[test]
-fn a_write_whose_nonce_the_rule_does_not_accept_is_refused() {
+fn write_with_invalid_nonce_is_rejected() {
     let good = entry("a", "1", stamp(1, B));
     let bad = (0..).map(Nonce).find(|nonce| !nonce.is_accepted_for("put a 1")).unwrap();
     let mut server = Bench::new(A);
@@ -333,7 +333,7 @@ fn a_write_whose_nonce_the_rule_does_not_accept_is_refused() {
 }
 
 #[test]
-fn what_is_not_for_a_server_is_a_violation() {
+fn client_input_to_server_is_a_violation() {
     let response = Response::Write(WriteOk { in_reply_to: 1, stamp: None });
     for input in [
         Input::Response { from: A, response: &response },
@@ -345,7 +345,7 @@ fn what_is_not_for_a_server_is_a_violation() {
 }
 
 #[test]
-fn a_leaf_reports_at_once_and_a_server_that_stands_alone_says_nothing() {
+fn leaf_reports_immediately_and_isolated_server_sends_nothing() {
     let mut server = Bench::new(C);
     server.write(CLIENT, 1, "a", "1", 0);
     let sent = to_peers(&server.stabilize(1, Some(B), &[]));
@@ -368,7 +368,7 @@ fn a_parent_waits_for_the_last_piece_of_every_child() {
 }
 
 #[test]
-fn a_piece_from_outside_the_tree_is_merged_and_moves_nothing() {
+fn piece_from_outside_tree_is_merged_without_advancing_round() {
     let mut server = Bench::new(B);
     server.stabilize(1, Some(A), &[C]);
     let stranger = NodeName::server(7);
@@ -380,7 +380,7 @@ fn a_piece_from_outside_the_tree_is_merged_and_moves_nothing() {
 }
 
 #[test]
-fn a_piece_of_another_round_is_merged_and_moves_nothing() {
+fn piece_of_other_round_is_merged_without_advancing_round() {
     let mut server = Bench::new(B);
     server.stabilize(1, Some(A), &[C]);
     server.stabilize(2, Some(A), &[C]);
@@ -563,7 +563,7 @@ proptest! {
 /// After the greatest possible clock there is none for the next write of this server, which would lose against all
 /// others.
 #[test]
-fn a_clock_that_leaves_no_room_is_refused() {
+fn clock_above_maximum_is_rejected() {
     let mut bench = Bench::new(A);
     let far = Stamp { clock: u64::MAX, ..stamp(1, B) };
     let violation = bench.hear(B, &entry("a", "1", far)).unwrap_err();
@@ -574,7 +574,7 @@ fn a_clock_that_leaves_no_room_is_refused() {
 /// A client may send any clock. The other servers, and this one's next incarnation, would refuse a stamp above the
 /// greatest clock.
 #[test]
-fn a_write_behind_the_greatest_clock_is_refused_and_nothing_is_kept_or_said_of_it() {
+fn write_after_maximum_clock_is_rejected_without_side_effects() {
     let mut bench = Bench::new(A);
     let last = answered(&bench.write(CLIENT, 1, "a", "1", limits::GREATEST_CLOCK - 1));
     assert_eq!(last.check(), Ok(()));
@@ -625,14 +625,14 @@ impl GossipServer {
 }
 
 #[test]
-fn a_first_life_keeps_that_it_began_and_nothing_else() {
+fn first_start_persists_only_its_incarnation() {
     let server = reborn_as(A, &[], 0);
     assert_eq!(server.records, [br#"{"type":"life","incarnation":0}"#.to_vec()]);
     assert_eq!(server.store(), []);
 }
 
 #[test]
-fn a_write_is_kept_when_it_wins_whoever_took_it() {
+fn winning_write_is_persisted_regardless_of_origin() {
     let mut server = reborn_as(A, &[], 0);
     let kept = |server: &Bench| server.records.len();
     server.write(CLIENT, 1, "a", "1", 0);
@@ -649,7 +649,7 @@ fn a_write_is_kept_when_it_wins_whoever_took_it() {
 }
 
 #[test]
-fn a_repeated_request_gets_the_same_stamp_from_the_next_life() {
+fn duplicate_request_gets_same_stamp_after_restart() {
     let mut server = reborn_as(A, &[], 0);
     let first = answered(&server.write(CLIENT, 3, "a", "1", 0));
     let mut server = reborn(&server);
@@ -660,7 +660,7 @@ fn a_repeated_request_gets_the_same_stamp_from_the_next_life() {
 }
 
 #[test]
-fn a_life_has_a_greater_incarnation_than_all_before_it_even_if_it_is_told_a_smaller_one() {
+fn incarnation_increases_even_if_setup_names_smaller_one() {
     let mut records = reborn_as(A, &[], 0).records;
     for (told, expected) in [(0, 1), (0, 2), (7, 7), (3, 8), (8, 9)] {
         let mut server = reborn_as(A, &records, told);
@@ -673,7 +673,7 @@ fn a_life_has_a_greater_incarnation_than_all_before_it_even_if_it_is_told_a_smal
 /// A server sends a write to the others before it is durable, and then loses power. The others return the write, and no
 /// other write has its stamp.
 #[test]
-fn a_write_that_was_lost_after_others_were_told_comes_back_and_no_stamp_is_issued_twice() {
+fn lost_write_returns_from_peers_and_its_stamp_is_not_reused() {
     let mut server = reborn_as(A, &[], 0);
     let durable = server.records.clone();
     let told = to_peers(&server.write(CLIENT, 1, "a", "lost", 0));
@@ -745,7 +745,7 @@ fn lived() -> impl Strategy<Value = Lived> {
 
 proptest! {
     #[test]
-    fn the_records_of_any_history_give_back_the_server(history in prop::collection::vec(lived(), 0..40)) {
+    fn replaying_records_restores_server_for_any_history(history in prop::collection::vec(lived(), 0..40)) {
         let mut server = reborn_as(A, &[], 0);
         let mut sequences = BTreeMap::from([(CLIENT, 0), (OTHER_CLIENT, 0)]);
         let mut issued = Vec::new();

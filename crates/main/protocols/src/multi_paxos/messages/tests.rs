@@ -54,7 +54,7 @@ fn samples() -> Vec<PaxosMessage> {
 }
 
 #[test]
-fn every_message_has_both_forms() {
+fn every_message_round_trips_in_json_and_binary() {
     insta::assert_snapshot!(assert_both_forms(&samples()), @r#"
     {"type":"heartbeat","round":300}
     {"type":"heartbeat_ok","round":300,"ballot":{"number":3,"server":"s1"},"is_candidate":true,"counts":false,"leader":null,"decided":7}
@@ -84,7 +84,7 @@ proptest::proptest! {
 
 /// A server that adopted a greater ballot could not raise its own above it.
 #[test]
-fn a_ballot_behind_which_there_is_none_makes_its_message_none() {
+fn ballot_above_maximum_is_rejected() {
     use splitbrain_core::base::limits;
     use splitbrain_core::machine::Message as _;
     for (number, is_one) in [(limits::GREATEST_TERM, true), (limits::GREATEST_TERM + 1, false), (u64::MAX, false)] {

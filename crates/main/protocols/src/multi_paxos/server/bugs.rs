@@ -86,7 +86,8 @@ impl ServerBug<PaxosServer> for PaxosBug {
             }
             Input::Peer { from, message } => {
                 let misread = self.misread(server, message);
-                server.step(now, Input::Peer { from, message: misread.as_ref().unwrap_or(message) }, outputs)
+                let message = misread.as_ref().unwrap_or(message);
+                server.step(now, Input::Peer { from, message }, outputs)
             }
             Input::Start { .. } if self == Self::ReusesBallot && server.incarnation > Incarnation(0) => {
                 server.step(now, input, outputs)?;
@@ -123,8 +124,11 @@ impl PaxosBug {
             }
             (Self::AcceptsAnyBallot, PaxosMessage::Accept(accept)) => {
                 // The blocks seem to be of the ballot that this server has promised.
-                let ballot = acceptor.promised.filter(|promised| promised.server != accept.ballot.server);
-                PaxosMessage::Accept(Rc::new(Accept { ballot: ballot.unwrap_or(accept.ballot), ..(**accept).clone() }))
+                let ballot = match acceptor.promised {
+                    Some(promised) if promised.server != accept.ballot.server => promised,
+                    Some(_) | None => accept.ballot,
+                };
+                PaxosMessage::Accept(Rc::new(Accept { ballot, ..Accept::clone(accept) }))
             }
             (Self::DecidesUnderAnyBallot, PaxosMessage::Decide(decide)) => {
                 PaxosMessage::Decide(Decide { ballot: acceptor.accepted.unwrap_or(decide.ballot), ..*decide })
@@ -137,7 +141,10 @@ impl PaxosBug {
                 PaxosMessage::Promise(Promise { ballot: preparation.ballot, ..*promise })
             }
             (Self::SkipsAdoptedBlocks, PaxosMessage::Promise(Promise { ballot, extent })) => {
-                let adopted = adopted_so_far(server).filter(|adopted| adopted.is_part_of_one_log_with(extent))?;
+                let adopted = adopted_so_far(server)?;
+                if !adopted.is_part_of_one_log_with(extent) {
+                    return None;
+                }
                 let extent = AcceptedExtent { length: adopted.length.max(extent.length), ..*extent };
                 PaxosMessage::Promise(Promise { extent, ballot: *ballot })
             }
@@ -208,7 +215,8 @@ fn adopted_so_far(server: &PaxosServer) -> Option<AcceptedExtent> {
 
 /// Returns whether an `accept` brings the first blocks of the leader whose ballot the server has promised.
 fn begins_takeover(accept: &Accept, server: &PaxosServer) -> bool {
-    let (acceptor, ballot) = (&server.acceptor, Some(accept.ballot));
+    let acceptor = &server.acceptor;
+    let ballot = Some(accept.ballot);
     let is_first = accept.base == Some(accept.skip) && acceptor.accepted != ballot && acceptor.promised == ballot;
     is_first && !server.is_learner && !accept.blocks.is_empty() && accept.skip <= acceptor.log.accepted()
 }
@@ -222,7 +230,10 @@ fn take_ballot_only(server: &mut PaxosServer, leader: NodeName, accept: &Accept,
 
 /// Makes a restarted server a candidate with the ballot that it promised itself in an earlier incarnation.
 fn stand_with_last_ballot(server: &mut PaxosServer) {
-    let Some(ballot) = server.acceptor.promised.filter(|ballot| ballot.server == server.members.own) else { return };
+    let Some(ballot) = server.acceptor.promised else { return };
+    if ballot.server != server.members.own {
+        return;
+    }
     server.election = Election::new(ballot.server, server.members.count());
     // Only `raise` sets the own ballot, to the number after the greatest one that was used.
     if let Some(before) = ballot.number.checked_sub(1) {
@@ -240,8 +251,9 @@ fn answer_undecided_put(server: &PaxosServer, input: &Input<'_, PaxosMessage>, o
         _ => return,
     };
     let log = &server.acceptor.log;
-    if let (PaxosRole::Leader(_), Operation::Put { .. }, Place::At(height)) =
-        (&server.role, operation, log.place(request))
+    if let PaxosRole::Leader(_) = server.role
+        && let Operation::Put { .. } = operation
+        && let Place::At(height) = log.place(request)
         && height > log.decided()
     {
         respond(request, &OperationResult::Written, outputs);

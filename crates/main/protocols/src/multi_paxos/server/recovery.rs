@@ -29,6 +29,7 @@ struct PaxosCheckpoint<'a> {
 }
 
 impl PaxosServer {
+    /// Recovers from the records of earlier incarnations, and begins the first round of heartbeats.
     pub(super) fn start(&mut self, records: &[Vec<u8>], outputs: &mut Outputs) -> Result<(), Violation> {
         self.recover_all(records)?;
         let recorded = &mut self.recorded;

@@ -11,9 +11,10 @@ use crate::multi_paxos::acceptor::AcceptResult;
 use crate::multi_paxos::messages::{Accept, Accepted, Blocks, Decide, PaxosMessage, PaxosPull};
 use crate::multi_paxos::role::PaxosRole;
 use crate::multi_paxos::server::PaxosServer;
-use crate::multi_paxos::server::elections::invalid_blocks;
+use crate::multi_paxos::server::preparation::invalid_blocks;
 
 impl PaxosServer {
+    /// Accepts or stages the blocks of another server, if its ballot is the one that was promised last.
     pub(super) fn handle_accept(
         &mut self,
         from: NodeName,
@@ -27,20 +28,30 @@ impl PaxosServer {
         match self.acceptor.accept(accept, outputs).map_err(|error| invalid_blocks(from, &error))? {
             AcceptResult::Ignored => {}
             AcceptResult::Staged(mut skip) => {
-                if self.revision == Revision::Standalone {
-                    skip = self.acceptor.skip_decided().unwrap_or(skip);
+                if self.revision == Revision::Standalone
+                    && let Some(later) = self.acceptor.skip_decided()
+                {
+                    skip = later;
                 }
                 outputs.send_message(from, PaxosMessage::Pull(PaxosPull { ballot: Some(ballot), skip }));
             }
             AcceptResult::Accepted => {
                 let length = accept.skip + accept.blocks.len() as u64;
-                // Acknowledgements of one leader's blocks are merged until the next flush. The greatest length counts.
-                let before = self.acknowledgement.filter(|(to, before)| (*to, before.ballot) == (from, ballot));
-                let length = before.map_or(length, |(_, before)| before.length.max(length));
-                self.acknowledgement = Some((from, Accepted { ballot, length }));
+                self.acknowledge(from, Accepted { ballot, length });
             }
         }
         Ok(())
+    }
+
+    /// Schedules an acknowledgement for the next flush. Of several to one leader, only the greatest is sent.
+    fn acknowledge(&mut self, leader: NodeName, mut accepted: Accepted) {
+        if let Some((to, pending)) = self.acknowledgement
+            && to == leader
+            && pending.ballot == accepted.ballot
+        {
+            accepted.length = accepted.length.max(pending.length);
+        }
+        self.acknowledgement = Some((leader, accepted));
     }
 
     pub(super) fn handle_decide(
@@ -60,6 +71,7 @@ impl PaxosServer {
         Ok(())
     }
 
+    /// Sends the next piece of the log: accepted blocks if the pull names a ballot, and otherwise only decided ones.
     pub(super) fn handle_pull(&mut self, from: NodeName, pull: PaxosPull, outputs: &mut Outputs) {
         let PaxosPull { ballot, skip } = pull;
         let log = &self.acceptor.log;
@@ -84,13 +96,18 @@ impl PaxosServer {
         piece: &Blocks,
         outputs: &mut Outputs,
     ) -> Result<(), Violation> {
-        let (decided, end) = (self.acceptor.log.decided(), piece.skip.saturating_add(piece.blocks.len() as u64));
+        let decided = self.acceptor.log.decided();
+        let end = piece.skip.saturating_add(piece.blocks.len() as u64);
+        let extends_decided = piece.skip <= decided && decided < end;
         // A leader's log contains all decided blocks, and must not change under its followers.
-        if piece.skip > decided || end <= decided || !matches!(self.role, PaxosRole::Follower) {
+        if !extends_decided || !matches!(self.role, PaxosRole::Follower) {
             return Ok(());
         }
-        let copied = self.acceptor.copy_decided(piece.skip, &piece.blocks, outputs);
-        if copied.map_err(|error| invalid_blocks(from, &error))? {
+        let is_copied = self
+            .acceptor
+            .copy_decided(piece.skip, &piece.blocks, outputs)
+            .map_err(|error| invalid_blocks(from, &error))?;
+        if is_copied {
             self.acceptor.log.decide(end, |_, _| {});
             if piece.more {
                 outputs.send_message(from, PaxosMessage::Pull(PaxosPull { ballot: None, skip: end }));
@@ -106,8 +123,8 @@ impl PaxosServer {
         if !matches!(self.role, PaxosRole::Follower) || decided > self.decided_before {
             return;
         }
-        let most = self.heard.iter().max_by_key(|(name, heard)| (heard.decided, Reverse(**name)));
-        if let Some((&from, heard)) = most
+        let furthest = self.heard.iter().max_by_key(|(name, heard)| (heard.decided, Reverse(**name)));
+        if let Some((&from, heard)) = furthest
             && heard.decided > decided
         {
             outputs.send_message(from, PaxosMessage::Pull(PaxosPull { ballot: None, skip: decided }));

@@ -83,16 +83,18 @@ impl ProtocolUnderTest for MultiPaxos {
 
     fn check_step(step: &ServerStep<'_, Self>) -> Result<(), InvariantViolation> {
         let ServerStep { of, before, now, same, is_learner } = *step;
-        let (had, has) = (before.promises, now.promises);
-        check(Invariant::PromiseKept, has.accepted >= had.accepted, || {
-            format!("{of} lowered its accepted ballot from {:?} to {:?}", had.accepted, has.accepted)
+        let old = before.promises;
+        let new = now.promises;
+        check(Invariant::PromiseKept, new.accepted >= old.accepted, || {
+            format!("{of} lowered its accepted ballot from {:?} to {:?}", old.accepted, new.accepted)
         })?;
         // If the changed log ends with decided blocks, they may only have been copied.
-        let accepts = has.accepted != had.accepted || (same < now.log.len() && now.decided < now.log.len());
-        check(Invariant::PromiseKept, !accepts || has.accepted == has.promised, || {
-            format!("{of} accepted blocks in ballot {:?}, but had promised {:?}", has.accepted, has.promised)
+        let has_new_undecided = same < now.log.len() && now.decided < now.log.len();
+        let accepts = new.accepted != old.accepted || has_new_undecided;
+        check(Invariant::PromiseKept, !accepts || new.accepted == new.promised, || {
+            format!("{of} accepted blocks in ballot {:?}, but had promised {:?}", new.accepted, new.promised)
         })?;
-        let is_voting = accepts || has.promised != had.promised;
+        let is_voting = accepts || new.promised != old.promised;
         check(Invariant::PassiveLearner, !(is_learner && is_voting), || {
             format!("learner {of} promised or accepted: {now:?}")
         })
@@ -109,12 +111,13 @@ impl ProtocolUnderTest for MultiPaxos {
                 format!("{of} is leader with another server's ballot, {ballot}")
             });
         }
-        let Some(led) = now.promises.accepted.and_then(|ballot| checker.leaders.led(ballot)) else { return Ok(()) };
-        for (place, block) in now.log.iter().enumerate().skip(same.min(now.decided)) {
-            let is_leaders = led.log.get(place).is_some_and(|leaders| leaders == block);
-            check(Invariant::LogMatching, is_leaders || checker.chosen.is_at(place, block), || {
+        let Some(ballot) = now.promises.accepted else { return Ok(()) };
+        let Some(led) = checker.leaders.led(ballot) else { return Ok(()) };
+        for (index, block) in now.log.iter().enumerate().skip(same.min(now.decided)) {
+            let matches_leader = led.log.get(index) == Some(block);
+            check(Invariant::LogMatching, matches_leader || checker.chosen.is_at(index, block), || {
                 format!(
-                    "the log of {of} differs from that of the leader of ballot {:?} at index {place}: {block:?}",
+                    "the log of {of} differs from that of the leader of ballot {:?} at index {index}: {block:?}",
                     now.promises.accepted
                 )
             })?;
@@ -130,26 +133,27 @@ impl ProtocolUnderTest for MultiPaxos {
     ) -> Result<MessageClaim, InvariantViolation> {
         let promised = |ballot: Ballot| checker.durable(from).promises.promised >= Some(ballot);
         let chosen = checker.chosen.length() as u64;
-        let (is_voting, is_durable) = match message {
-            PaxosMessage::Prepare(prepare) => (true, promised(prepare.ballot)),
-            PaxosMessage::Promise(promise) => (true, promised(promise.ballot)),
+        Ok(match message {
+            PaxosMessage::Prepare(prepare) => MessageClaim::voting(promised(prepare.ballot)),
+            PaxosMessage::Promise(promise) => MessageClaim::voting(promised(promise.ballot)),
             // `accept` leaves before its sender's disk has synced.
-            PaxosMessage::Accept(_) => (true, true),
+            PaxosMessage::Accept(_) => MessageClaim::voting(true),
             PaxosMessage::Accepted(accepted) => {
                 let kept = checker.leaders.led(accepted.ballot).map_or(0, |led| led.kept[from] as u64);
-                (true, promised(accepted.ballot) && accepted.length <= kept.max(chosen))
+                MessageClaim::voting(promised(accepted.ballot) && accepted.length <= kept.max(chosen))
             }
-            PaxosMessage::Decide(decide) => (true, decide.length <= chosen),
-            PaxosMessage::ConfirmOk(confirm) => (true, promised(confirm.ballot)),
-            PaxosMessage::HeartbeatOk(heartbeat) => (heartbeat.is_voter, heartbeat.decided <= chosen),
-            PaxosMessage::ReadIndexOk(answer) => (false, answer.length <= chosen),
+            PaxosMessage::Decide(decide) => MessageClaim::voting(decide.length <= chosen),
+            PaxosMessage::ConfirmOk(confirm) => MessageClaim::voting(promised(confirm.ballot)),
+            PaxosMessage::HeartbeatOk(heartbeat) => {
+                MessageClaim { is_voting: heartbeat.is_voter, is_durable: heartbeat.decided <= chosen }
+            }
+            PaxosMessage::ReadIndexOk(answer) => MessageClaim::passive(answer.length <= chosen),
             PaxosMessage::Heartbeat(_)
             | PaxosMessage::Pull(_)
             | PaxosMessage::Blocks(_)
             | PaxosMessage::Forward(_)
             | PaxosMessage::ReadIndex(_)
-            | PaxosMessage::Confirm(_) => (false, true),
-        };
-        Ok(MessageClaim { is_voting, is_durable })
+            | PaxosMessage::Confirm(_) => MessageClaim::passive(true),
+        })
     }
 }

@@ -71,7 +71,8 @@ struct Segment {
 
 impl Segment {
     fn block(&self, height: u64) -> Option<&Rc<Block>> {
-        self.blocks.get(usize::try_from(height.checked_sub(self.skip + 1)?).ok()?)
+        let index = height.checked_sub(self.skip + 1)?;
+        self.blocks.get(usize::try_from(index).ok()?)
     }
 }
 
@@ -100,18 +101,29 @@ impl LogArchive {
 
     /// Notes that all blocks of the machine are in the first `offset` bytes of the log, and evicts the old ones.
     pub fn advance(&self, machine: &mut dyn StandaloneMachine, offset: u64) {
-        let (decided, chain) = (machine.decided(), machine.chain());
+        let decided = machine.decided();
+        let chain = machine.chain();
         let ArchiveState { marks, end, candidate, .. } = &mut *self.state.borrow_mut();
         *end = Mark { offset, height: decided, hash: chain.hash_at(decided) };
-        let (last, height) = (marks.last().copied().unwrap_or_default(), chain.length());
-        if candidate.is_none() && offset - last.offset >= self.segment_bytes && height > last.height {
-            *candidate =
-                chain.block(height).map(|block| (Mark { offset, height, hash: Some(block.hash) }, Rc::clone(block)));
+
+        let last = marks.last().copied().unwrap_or_default();
+        let height = chain.length();
+        if candidate.is_none()
+            && offset - last.offset >= self.segment_bytes
+            && height > last.height
+            && let Some(block) = chain.block(height)
+        {
+            let mark = Mark { offset, height, hash: Some(block.hash) };
+            *candidate = Some((mark, Rc::clone(block)));
         }
+
+        // The candidate waits until its height is decided, and is dropped if a leader has replaced its block.
         let Some((mark, block)) = candidate.take_if(|(mark, _)| mark.height <= decided) else { return };
-        if chain.block(mark.height).is_some_and(|kept| Rc::ptr_eq(kept, &block)) {
+        let has_survived = chain.block(mark.height).is_some_and(|kept| Rc::ptr_eq(kept, &block));
+        if has_survived {
             marks.push(mark);
-            machine.evict(marks[marks.len().saturating_sub(RECENT_SEGMENTS + 1)].height);
+            let first_recent = marks.len().saturating_sub(RECENT_SEGMENTS + 1);
+            machine.evict(marks[first_recent].height);
         }
     }
 
@@ -120,6 +132,7 @@ impl LogArchive {
         self.state.borrow_mut().error.take()
     }
 
+    /// Reads and verifies an evicted block. Its segment becomes the most recently used one in the cache.
     fn read_block(&self, height: u64) -> Result<Rc<Block>, LogProblem> {
         let ArchiveState { marks, end, cache, .. } = &mut *self.state.borrow_mut();
         let cached = cache.iter().position(|segment| segment.block(height).is_some());
@@ -128,7 +141,8 @@ impl LogArchive {
             None => {
                 cache.truncate(CACHED_SEGMENTS - 1);
                 let next = marks.partition_point(|mark| mark.height < height);
-                self.read_segment(marks[next - 1], *marks.get(next).unwrap_or(end))?
+                let segment_end = *marks.get(next).unwrap_or(end);
+                self.read_segment(marks[next - 1], segment_end)?
             }
         };
         let block = Rc::clone(segment.block(height).expect("only decided blocks are evicted"));
@@ -139,25 +153,24 @@ impl LogArchive {
         Ok(block)
     }
 
+    /// Replays the frames between two marks, and returns the decided blocks in them.
     fn read_segment(&self, start: Mark, end: Mark) -> Result<Segment, LogProblem> {
         let damaged = |why| LogProblem::DamagedBlocks { first: start.height + 1, last: end.height, why };
-        let (mut reader, mut offset, mut blocks) = (self.log.reader(), start.offset, Vec::new());
+        let mut reader = self.log.reader();
+        let mut offset = start.offset;
+        let mut blocks = Vec::new();
         while offset < end.offset {
             let in_frame = |what| damaged(format!("the frame at offset {} {what}", self.log.offset_in_file(offset)));
             let frame = reader.frame_at(offset).map_err(LogProblem::Unreadable)?;
             let (header, records) = frame.ok_or_else(|| in_frame("is corrupt".to_owned()))?;
             // The first record of a log names its owner.
-            for record in &records[usize::from(offset == 0).min(records.len())..] {
-                let last = blocks.last().map_or(start.hash, |block: &Rc<Block>| Some(block.hash));
-                let more = (self.blocks_in_record)(record, last);
-                for block in more.map_err(|why| in_frame(format!("has an invalid record: {why}")))? {
-                    let kept = kept_before(&block, &blocks, start.hash);
-                    blocks.truncate(kept.ok_or_else(|| in_frame("has a block that continues no other".to_owned()))?);
-                    blocks.push(block);
-                }
+            let owner_records = usize::from(offset == 0);
+            for record in records.iter().skip(owner_records) {
+                self.replay_record(record, start.hash, &mut blocks).map_err(in_frame)?;
             }
             offset += header.frame_length();
         }
+        // Blocks above the end's height were not decided yet.
         let count = usize::try_from(end.height - start.height).unwrap_or(usize::MAX);
         blocks.truncate(count);
         if blocks.len() < count || blocks.last().map(|block| block.hash) != end.hash {
@@ -165,18 +178,45 @@ impl LogArchive {
         }
         Ok(Segment { skip: start.height, blocks })
     }
+
+    /// Adds the blocks in a record to `blocks`, and removes those that they replace. `base` is the hash of the block
+    /// before `blocks`. An error says what is wrong with the record's frame.
+    fn replay_record(&self, record: &[u8], base: Option<Hash>, blocks: &mut Vec<Rc<Block>>) -> Result<(), String> {
+        let previous = match blocks.last() {
+            Some(last) => Some(last.hash),
+            None => base,
+        };
+        let added = (self.blocks_in_record)(record, previous).map_err(|why| format!("has an invalid record: {why}"))?;
+        for block in added {
+            let Some(kept) = kept_before(&block, blocks, base) else {
+                return Err("has a block that continues no other".to_owned());
+            };
+            blocks.truncate(kept);
+            blocks.push(block);
+        }
+        Ok(())
+    }
 }
 
 /// Returns how many of `blocks` precede `block`, which replaces the others. `base` is the hash of the block before them.
 fn kept_before(block: &Block, blocks: &[Rc<Block>], base: Option<Hash>) -> Option<usize> {
-    let previous = blocks.iter().rposition(|before| Some(before.hash) == block.previous);
-    previous.map(|index| index + 1).or((block.previous == base).then_some(0))
+    match blocks.iter().rposition(|before| Some(before.hash) == block.previous) {
+        Some(index) => Some(index + 1),
+        None if block.previous == base => Some(0),
+        None => None,
+    }
 }
 
 impl BlockArchive for LogArchive {
     fn block(&self, height: u64) -> Option<Rc<Block>> {
-        let block = self.read_block(height);
-        block.map_err(|problem| self.state.borrow_mut().error = Some(self.log.error(problem))).ok()
+        match self.read_block(height) {
+            Ok(block) => Some(block),
+            Err(problem) => {
+                // The machine only sees a missing block. The shell fetches the error before it sends any output.
+                self.state.borrow_mut().error = Some(self.log.error(problem));
+                None
+            }
+        }
     }
 }
 

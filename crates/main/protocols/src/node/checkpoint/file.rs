@@ -80,6 +80,7 @@ pub struct Checkpoint {
 }
 
 impl Checkpoint {
+    /// Decodes the contents of the file. Returns `None` for any kind of damage, because the remedy is always the same.
     fn decode(bytes: Vec<u8>) -> Option<Self> {
         let (header, body) = bytes.split_at_checked(HEADER_BYTES)?;
         if header != header_of(body) {
@@ -150,7 +151,8 @@ impl CheckpointFile {
         machine.save(&mut body);
         self.last_size = HEADER_BYTES + body.len();
         let path = self.path.clone();
-        self.writer = Some(thread::Builder::new().name("checkpoint".to_owned()).spawn(move || replace(&path, &body)));
+        let builder = thread::Builder::new().name("checkpoint".to_owned());
+        self.writer = Some(builder.spawn(move || replace(&path, &body)));
         self.last_size as u64
     }
 
@@ -161,11 +163,20 @@ impl CheckpointFile {
 
     /// Returns the error of a write that has ended, unless the one before it has failed too.
     pub fn take_error(&mut self) -> Option<CheckpointError> {
-        let writer = self.writer.take_if(|writer| writer.as_ref().map_or(true, JoinHandle::is_finished))?;
+        if let Some(Ok(thread)) = &self.writer
+            && !thread.is_finished()
+        {
+            return None;
+        }
+        let writer = self.writer.take()?;
         let result = writer.and_then(|thread| thread.join().expect("writing a file does not panic"));
         let was_failing = std::mem::replace(&mut self.is_failing, result.is_err());
-        let problem = CheckpointProblem::Unwritable(result.err()?);
-        (!was_failing).then(|| CheckpointError { path: self.path.clone(), problem })
+        match result {
+            Err(error) if !was_failing => {
+                Some(CheckpointError { path: self.path.clone(), problem: CheckpointProblem::Unwritable(error) })
+            }
+            Ok(()) | Err(_) => None,
+        }
     }
 }
 
@@ -189,7 +200,7 @@ fn replace(path: &Path, body: &[u8]) -> io::Result<()> {
         fs::rename(&new, path)
     };
     write().inspect_err(|_| {
-        // An incomplete file would take up the last space on a full disk.
+        // An incomplete file would take up the last space on a full disk. The write's error is the one to report.
         let _ = fs::remove_file(&new);
     })
 }

@@ -47,6 +47,12 @@ pub struct CheckpointOptions {
     pub on_record: Option<RecordObserver>,
 }
 
+impl CheckpointOptions {
+    fn report(&self, problem: CheckpointProblem) {
+        (self.on_error)(CheckpointError { path: self.path.clone(), problem });
+    }
+}
+
 /// A function that gets the records of a log, in order.
 pub type RecordObserver = Box<dyn FnMut(&[u8])>;
 
@@ -101,16 +107,17 @@ impl Checkpointer {
             RestoreAttempt::Restored(recovery) => recovery,
             RestoreAttempt::Skipped => Recovery::from_whole_log(create(), &mut log, &mut options)?,
             RestoreAttempt::Unusable(problem) => {
-                (options.on_error)(CheckpointError { path: options.path.clone(), problem });
+                options.report(problem);
                 Recovery::from_whole_log(create(), &mut log, &mut options)?
             }
         };
         let (log, _torn_write) = log.finish()?;
         // Nothing is changed until the log is accepted.
-        if is_unusable {
-            file.set_aside();
-        } else if is_empty && file.set_aside() {
-            (options.on_error)(CheckpointError { path: options.path.clone(), problem: CheckpointProblem::EmptyLog });
+        if is_unusable || is_empty {
+            let had_checkpoint = file.set_aside();
+            if is_empty && had_checkpoint {
+                options.report(CheckpointProblem::EmptyLog);
+            }
         }
         Ok((Self { options, file, archive, due_at }, machine, log))
     }
@@ -129,12 +136,15 @@ impl Checkpointer {
         }
     }
 
-    /// Returns the reason if the machine has met a block that cannot be read since the last call.
+    /// Checks that every evicted block which the machine has needed since the last call could be read.
     ///
     /// # Errors
-    /// That reason.
+    /// A block is damaged, or the log cannot be read.
     pub fn check_archive(&self) -> Result<(), LogError> {
-        self.archive.take_error().map_or(Ok(()), Err)
+        match self.archive.take_error() {
+            Some(error) => Err(error),
+            None => Ok(()),
+        }
     }
 }
 
@@ -147,7 +157,7 @@ fn standalone(machine: &mut dyn AnyMachine) -> &mut dyn StandaloneMachine {
     machine.as_standalone().expect("all built-in servers can run standalone")
 }
 
-/// What came of the attempt to start from a checkpoint.
+/// The result of an attempt to start from a checkpoint.
 enum RestoreAttempt {
     Restored(Recovery),
     /// There is no checkpoint, or all records are wanted.
@@ -160,6 +170,7 @@ enum RestoreAttempt {
 struct Recovery {
     machine: Box<dyn AnyMachine>,
     archive: Rc<LogArchive>,
+    /// The length of the log from which the next checkpoint is due.
     due_at: u64,
 }
 
@@ -194,18 +205,24 @@ impl Recovery {
         if checkpoint.owner != log.owner || !log.skip_to(checkpoint.end)? {
             return Ok(RestoreAttempt::Unusable(CheckpointProblem::OtherLog));
         }
+        // An observer needs every record. The check above still runs, because it detects a truncated log.
         if options.on_record.is_some() {
             return Ok(RestoreAttempt::Skipped);
         }
-        Self::new(create(), log, options).restore(checkpoint, log)
+        Self::new(create(), log, options).restore(checkpoint, log, options.interval_bytes)
     }
 
     /// Gives the machine a checkpoint, and the records after it.
-    fn restore(mut self, checkpoint: Checkpoint, log: &mut LogRecovery) -> Result<RestoreAttempt, LogError> {
+    fn restore(
+        mut self,
+        checkpoint: Checkpoint,
+        log: &mut LogRecovery,
+        interval_bytes: u64,
+    ) -> Result<RestoreAttempt, LogError> {
         if let Err(why) = standalone(&mut *self.machine).restore(checkpoint.state()) {
             return Ok(RestoreAttempt::Unusable(CheckpointProblem::Refused(why)));
         }
-        self.due_at = next_due(checkpoint.end, checkpoint.size(), self.due_at);
+        self.due_at = next_due(checkpoint.end, checkpoint.size(), interval_bytes);
         self.archive.restore(checkpoint.into_marks());
         self.archive.advance(standalone(&mut *self.machine), log.end().offset);
         match self.replay(log, None) {
@@ -220,7 +237,8 @@ impl Recovery {
 
     /// Gives the machine the remaining records.
     fn replay(&mut self, log: &mut LogRecovery, mut on_record: Option<RecordObserver>) -> Result<(), RecoveryError> {
-        let (machine, mut number) = (standalone(&mut *self.machine), 0);
+        let machine = standalone(&mut *self.machine);
+        let mut number = 0;
         while let Some(records) = log.next_frame()? {
             for record in records {
                 number += 1;
@@ -229,6 +247,7 @@ impl Recovery {
                     on_record(&record);
                 }
             }
+            // Evicting during the replay bounds its memory.
             self.archive.advance(machine, log.end().offset);
         }
         Ok(())

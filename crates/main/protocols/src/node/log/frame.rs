@@ -26,6 +26,8 @@ const SEQUENCE: std::ops::Range<usize> = 8..16;
 const LENGTH: std::ops::Range<usize> = 16..20;
 /// The length of a header, in bytes.
 pub const HEADER_BYTES: usize = 20;
+/// The size of the length that precedes each record, in bytes.
+const RECORD_PREFIX_BYTES: usize = 4;
 
 /// Appends one frame to `out`.
 ///
@@ -33,18 +35,19 @@ pub const HEADER_BYTES: usize = 20;
 /// If the records take more than 4 GiB, which is far above the limit for one step.
 pub fn write(sequence: u64, records: &[Vec<u8>], out: &mut Vec<u8>) {
     let start = out.len();
-    let length: usize = records.iter().map(|record| 4 + record.len()).sum();
-    let count = |length: usize| u32::try_from(length).expect("a frame takes less than 4 GiB").to_le_bytes();
+    let length: usize = records.iter().map(|record| RECORD_PREFIX_BYTES + record.len()).sum();
+    let encode_length = |length: usize| u32::try_from(length).expect("a frame takes less than 4 GiB").to_le_bytes();
     out.extend_from_slice(MAGIC);
     // The checksum covers everything after it, so it is filled in last.
     out.extend_from_slice(&[0; 4]);
     out.extend_from_slice(&sequence.to_le_bytes());
-    out.extend_from_slice(&count(length));
+    out.extend_from_slice(&encode_length(length));
     for record in records {
-        out.extend_from_slice(&count(record.len()));
+        out.extend_from_slice(&encode_length(record.len()));
         out.extend_from_slice(record);
     }
-    out.resize(start + (HEADER_BYTES + length).next_multiple_of(SECTOR_BYTES), 0);
+    let padded_length = (HEADER_BYTES + length).next_multiple_of(SECTOR_BYTES);
+    out.resize(start + padded_length, 0);
     let checksum = crc32fast::hash(&out[start + CHECKSUM.end..]);
     out[start..][CHECKSUM].copy_from_slice(&checksum.to_le_bytes());
 }
@@ -62,7 +65,10 @@ impl FrameHeader {
     /// Reads the header with which `bytes` begin, if they begin with one. It may be corrupt.
     #[must_use]
     pub fn read(bytes: &[u8]) -> Option<Self> {
-        let header = bytes.get(..HEADER_BYTES).filter(|header| header.starts_with(MAGIC))?;
+        let header = bytes.get(..HEADER_BYTES)?;
+        if !header.starts_with(MAGIC) {
+            return None;
+        }
         Some(Self {
             checksum: u32::from_le_bytes(header[CHECKSUM].try_into().ok()?),
             sequence: u64::from_le_bytes(header[SEQUENCE].try_into().ok()?),
@@ -82,11 +88,12 @@ impl FrameHeader {
         if frame.len() as u64 != self.frame_length() || crc32fast::hash(&frame[CHECKSUM.end..]) != self.checksum {
             return None;
         }
-        records_of(&frame[HEADER_BYTES..][..usize::try_from(self.records_length).ok()?])
+        let length = usize::try_from(self.records_length).ok()?;
+        records_of(&frame[HEADER_BYTES..][..length])
     }
 }
 
-/// Returns whether `bytes` begin as a frame does, as far as they reach.
+/// Returns whether `bytes` begin with the magic of a frame, or are a prefix of it.
 #[must_use]
 pub fn begins_as_frame(bytes: &[u8]) -> bool {
     bytes.iter().zip(MAGIC).all(|(found, expected)| found == expected)
@@ -96,8 +103,9 @@ pub fn begins_as_frame(bytes: &[u8]) -> bool {
 fn records_of(mut bytes: &[u8]) -> Option<Vec<Vec<u8>>> {
     let mut records = Vec::new();
     while !bytes.is_empty() {
-        let (length, rest) = bytes.split_first_chunk()?;
-        let (record, rest) = rest.split_at_checked(usize::try_from(u32::from_le_bytes(*length)).ok()?)?;
+        let (prefix, rest) = bytes.split_first_chunk::<RECORD_PREFIX_BYTES>()?;
+        let length = usize::try_from(u32::from_le_bytes(*prefix)).ok()?;
+        let (record, rest) = rest.split_at_checked(length)?;
         records.push(record.to_vec());
         bytes = rest;
     }

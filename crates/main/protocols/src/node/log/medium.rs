@@ -11,7 +11,7 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::FileExt as _;
 use std::rc::Rc;
 
-use crate::node::log::folder::{FolderError, LockedFolder};
+use crate::node::log::directory::{FolderError, LockedFolder};
 
 /// A file that holds a log.
 pub trait Medium {
@@ -63,18 +63,19 @@ pub struct Preamble {
 pub struct LogFile {
     file: File,
     /// Keeps the directory locked.
-    _folder: Rc<LockedFolder>,
+    _directory: Rc<LockedFolder>,
 }
 
 impl LogFile {
-    /// Opens the file `name` in `folder`, and creates it if it does not exist.
+    /// Opens the file `name` in `directory`, and creates it if it does not exist.
     ///
     /// # Errors
     /// The file cannot be created or opened.
-    pub fn open(folder: Rc<LockedFolder>, name: &str) -> Result<Self, FolderError> {
-        let path = folder.path().join(name);
+    pub fn open(directory: Rc<LockedFolder>, name: &str) -> Result<Self, FolderError> {
+        let path = directory.path().join(name);
         let file = OpenOptions::new().read(true).append(true).create(true).open(&path);
-        Ok(Self { file: file.map_err(FolderError::while_trying("open", &path))?, _folder: folder })
+        let file = file.map_err(FolderError::while_trying("open", &path))?;
+        Ok(Self { file, _directory: directory })
     }
 }
 
@@ -99,7 +100,8 @@ impl Medium for LogFile {
 /// Returns `count` bytes of a file from `offset`, or fewer at its end.
 pub(super) fn read_range(file: &File, offset: u64, count: usize) -> io::Result<Vec<u8>> {
     // The count may come from a damaged header, so it must not decide how much memory is taken.
-    let left = usize::try_from(file.metadata()?.len().saturating_sub(offset)).unwrap_or(usize::MAX);
+    let file_length = file.metadata()?.len();
+    let left = usize::try_from(file_length.saturating_sub(offset)).unwrap_or(usize::MAX);
     let mut bytes = vec![0; count.min(left)];
     file.read_exact_at(&mut bytes, offset)?;
     Ok(bytes)
@@ -116,29 +118,30 @@ impl MemoryFolder {
         act(&mut self.0.borrow_mut())
     }
 
-    /// Returns the file `name`, as the place of a log.
+    /// Returns the file `name`, as the medium of a log.
     #[must_use]
     pub fn file(&self, name: &str) -> MemoryMedium {
-        MemoryMedium { folder: self.clone(), name: name.to_owned() }
+        MemoryMedium { directory: self.clone(), name: name.to_owned() }
     }
 }
 
 /// The capacity of a new file, in bytes. It is enough for a log of about fifty frames, and most logs have fewer.
-const FIRST_BYTES: usize = 32 * 1024;
+const INITIAL_CAPACITY_BYTES: usize = 32 * 1024;
 
 /// A file of a [`MemoryFolder`].
 #[derive(Clone, Debug)]
 pub struct MemoryMedium {
-    folder: MemoryFolder,
+    directory: MemoryFolder,
     name: String,
 }
 
 impl MemoryMedium {
     /// Gives the contents of the file to `act`. The file is created if it does not exist.
     fn with<T>(&self, act: impl FnOnce(&mut Vec<u8>) -> T) -> T {
-        self.folder.with(|files| match files.get_mut(&self.name) {
+        // `entry` alone would copy the name at every access.
+        self.directory.with(|files| match files.get_mut(&self.name) {
             Some(bytes) => act(bytes),
-            None => act(files.entry(self.name.clone()).or_insert_with(|| Vec::with_capacity(FIRST_BYTES))),
+            None => act(files.entry(self.name.clone()).or_insert_with(|| Vec::with_capacity(INITIAL_CAPACITY_BYTES))),
         })
     }
 }
@@ -146,7 +149,8 @@ impl MemoryMedium {
 impl Medium for MemoryMedium {
     fn read(&self, offset: u64, count: usize) -> io::Result<Vec<u8>> {
         Ok(self.with(|bytes| {
-            let rest = usize::try_from(offset).ok().and_then(|offset| bytes.get(offset..)).unwrap_or_default();
+            let start = usize::try_from(offset).unwrap_or(usize::MAX);
+            let rest = &bytes[start.min(bytes.len())..];
             rest[..count.min(rest.len())].to_vec()
         }))
     }

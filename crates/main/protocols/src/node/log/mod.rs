@@ -10,140 +10,31 @@
 //! Deliberately missing: compaction, because chains keep all their blocks. A [checkpoint](super::checkpoint) saves
 //! reading them.
 
-mod folder;
+mod directory;
+mod error;
 pub mod frame;
 mod medium;
+mod owner;
 mod reader;
 mod synced;
 
-pub use folder::{FolderError, LockedFolder, sync_folder};
+pub use directory::{FolderError, LockedFolder, sync_folder};
+pub(super) use error::REPAIR;
+pub use error::{LogError, LogProblem};
 pub use medium::{LogFile, Medium, MemoryFolder, MemoryMedium, Preamble};
+pub use owner::LogOwner;
 pub use reader::{Corrupt, FrameEnd, LogReader, Recovered, recover_frames};
 pub use synced::SyncedLogFile;
 
 use std::cell::RefCell;
+use std::io;
 use std::rc::Rc;
-use std::{fmt, io};
 
-use serde::{Deserialize, Serialize};
-use splitbrain_core::base::NodeName;
 use splitbrain_core::wire::disk::{DiskOutput, DiskSpace, FileName};
 
 use crate::node::log::frame::FrameHeader;
 use crate::node::log::medium::SharedMedium;
-
-/// The version of the log's format. Logs of other versions are refused.
-const FORMAT: u32 = 1;
-
-/// The remedy for a damaged log. A server with an older log would vote as if it had never acknowledged the later writes.
-pub(super) const REPAIR: &str = "copy the damaged bytes from a backup (not the whole file, which lacks later writes), or use an empty data directory";
-
-/// The owner of a log. It is the first record of the log, as JSON.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LogOwner {
-    /// The version of the log's format.
-    format: u32,
-    /// The protocol that the node runs.
-    pub protocol: String,
-    /// The cluster of the node.
-    pub cluster: String,
-    /// The name of the node.
-    pub node: NodeName,
-}
-
-impl LogOwner {
-    /// Returns the owner of a log in the current format.
-    #[must_use]
-    pub fn new(protocol: &str, cluster: &str, node: NodeName) -> Self {
-        Self { format: FORMAT, protocol: protocol.to_owned(), cluster: cluster.to_owned(), node }
-    }
-}
-
-/// Writes for instance `server 1 of the cluster "main", which runs gossip`.
-impl fmt::Display for LogOwner {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { protocol, cluster, node, format: _ } = self;
-        write!(formatter, "{} of the cluster {cluster:?}, which runs {protocol}", node.in_words())
-    }
-}
-
-/// Why a log cannot be used.
-#[derive(Debug, thiserror::Error)]
-#[error("{place}: {problem}")]
-pub struct LogError {
-    /// The name of the log file.
-    pub place: String,
-    /// The reason.
-    pub problem: LogProblem,
-}
-
-/// The reasons for which a log cannot be used.
-#[derive(Debug, thiserror::Error)]
-pub enum LogProblem {
-    /// The file cannot be read.
-    #[error("could not read it: {0}")]
-    Unreadable(io::Error),
-    /// The file cannot be written.
-    #[error("could not {attempt} it: {source}; nothing that was acknowledged is lost")]
-    Unwritable {
-        /// The operation that failed.
-        attempt: &'static str,
-        /// The error of the operating system.
-        source: io::Error,
-    },
-    /// A frame before the end of the log is corrupt.
-    #[error("{0}. Nothing was changed; {REPAIR}")]
-    Corrupt(Corrupt),
-    /// The end of the log is missing or damaged, although it was synced.
-    #[error(
-        "the log was synced up to offset {synced}, but is intact only up to offset {whole}: its end has been truncated \
-         or damaged. Nothing was changed; {REPAIR}"
-    )]
-    CutShort {
-        /// The end of the synced part, as an offset in the file.
-        synced: u64,
-        /// The end of the last good frame, as an offset in the file.
-        whole: u64,
-    },
-    /// The log is shorter than it was at its last checkpoint.
-    #[error(
-        "the log ends before offset {synced}, up to which it was synced according to the file `checkpoint`, so it may \
-         lack acknowledged writes. Nothing was changed; put the complete log back, or use an empty data directory"
-    )]
-    BehindCheckpoint {
-        /// The end of the checkpoint's last frame, as an offset in the file.
-        synced: u64,
-    },
-    /// Blocks before the checkpoint cannot be read back.
-    #[error(
-        "{} damaged: {why}. No damaged block was printed or sent; {REPAIR}",
-        if first == last { format!("block {first} is") } else { format!("blocks {first} to {last} are") }
-    )]
-    DamagedBlocks {
-        /// The height of the first block that cannot be read.
-        first: u64,
-        /// The height of the last one.
-        last: u64,
-        /// What is wrong with them.
-        why: String,
-    },
-    /// The log belongs to another node.
-    #[error(
-        "this log belongs to {found}, but this is {expected}. Nothing was changed; each server needs its own data \
-         directory"
-    )]
-    Foreign {
-        /// The owner of the log.
-        found: Box<LogOwner>,
-        /// The node that tried to open the log.
-        expected: Box<LogOwner>,
-    },
-    /// The file is not a log, or is a log of another version.
-    #[error(
-        "not a splitbrain log of format version {FORMAT}. Nothing was changed; each server needs its own data directory"
-    )]
-    Unknown,
-}
+use crate::node::log::owner::FORMAT;
 
 /// An open log.
 pub struct Log {
@@ -157,7 +48,7 @@ pub struct Log {
     /// The records of the next frame.
     records: Vec<Vec<u8>>,
     /// The record that names the owner, until the first frame is written.
-    founding: Option<Vec<u8>>,
+    owner_record: Option<Vec<u8>>,
     /// The buffer in which frames are encoded.
     frame: Vec<u8>,
 }
@@ -178,7 +69,8 @@ impl Log {
     /// # Errors
     /// The log is corrupt, belongs to another node, or cannot be read.
     pub fn open(medium: Box<dyn Medium>, place: String, owner: &LogOwner) -> Result<OpenedLog, LogError> {
-        let (mut recovery, mut records) = (LogRecovery::begin(medium, place, owner)?, Vec::new());
+        let mut recovery = LogRecovery::begin(medium, place, owner)?;
+        let mut records = Vec::new();
         while let Some(more) = recovery.next_frame()? {
             records.extend(more);
         }
@@ -206,7 +98,9 @@ impl Log {
             return Ok(None);
         }
         // The owner is the first record of the first frame.
-        self.records.splice(0..0, self.founding.take());
+        if let Some(owner) = self.owner_record.take() {
+            self.records.insert(0, owner);
+        }
         self.frame.clear();
         frame::write(self.end.frames(), &self.records, &mut self.frame);
         let result = match self.space {
@@ -283,9 +177,12 @@ impl LogRecovery {
     /// The log belongs to another node, or cannot be read.
     pub fn begin(medium: Box<dyn Medium>, place: String, owner: &LogOwner) -> Result<Self, LogError> {
         let contents = LogContents { medium: Rc::new(RefCell::new(medium)), place };
-        let (reader, owner) = (contents.reader(), owner.clone());
+        let reader = contents.reader();
+        let owner = owner.clone();
         let mut recovery = Self { contents, owner, reader, end: FrameEnd::default(), has_records: false };
-        recovery.has_records = recovery.next_frame()?.is_some_and(|records| !records.is_empty());
+        // Reading the first frame checks the owner.
+        let first_frame = recovery.next_frame()?;
+        recovery.has_records = first_frame.is_some_and(|records| !records.is_empty());
         recovery.rewind();
         Ok(recovery)
     }
@@ -330,14 +227,14 @@ impl LogRecovery {
     /// # Errors
     /// The log belongs to another node, or cannot be read.
     pub fn next_frame(&mut self) -> Result<Option<Vec<Vec<u8>>>, LogError> {
-        let mut records = self.reader.next_frame(&mut self.end).map_err(|source| self.contents.unreadable(source))?;
-        if let Some(records) = &mut records
-            && self.end.frames() == 1
-        {
+        let frame = self.reader.next_frame(&mut self.end).map_err(|source| self.contents.unreadable(source))?;
+        let Some(mut records) = frame else { return Ok(None) };
+        if self.end.frames() == 1 {
+            // A first frame without records has no owner, and fails the check.
             let first = if records.is_empty() { Vec::new() } else { records.remove(0) };
             check_owner(&first, &self.owner).map_err(|problem| self.contents.error(problem))?;
         }
-        Ok(records)
+        Ok(Some(records))
     }
 
     /// Cuts off a torn write after the last good frame, which must have been read. Returns the log, and that change.
@@ -348,13 +245,20 @@ impl LogRecovery {
         let cut = self.cut_torn_write().map_err(|problem| self.contents.error(problem))?;
         let Self { contents: LogContents { medium, place }, owner, end, .. } = self;
         // The owner is written with the first records, so that opening a log changes nothing.
-        let founding =
-            (end.frames() == 0).then(|| serde_json::to_vec(&owner).expect("an owner is representable in JSON"));
-        Ok((Log { medium, place, space: DiskSpace::Space, end, records: Vec::new(), founding, frame: Vec::new() }, cut))
+        let owner_record = if end.frames() == 0 {
+            Some(serde_json::to_vec(&owner).expect("an owner is representable in JSON"))
+        } else {
+            None
+        };
+        let log =
+            Log { medium, place, space: DiskSpace::Space, end, records: Vec::new(), owner_record, frame: Vec::new() };
+        Ok((log, cut))
     }
 
+    /// Truncates the file after the last good frame, but only if a torn write explains what follows that frame.
     fn cut_torn_write(&mut self) -> Result<Option<DiskOutput>, LogProblem> {
-        let (reader, length) = (&mut self.reader, self.end.offset);
+        let reader = &mut self.reader;
+        let length = self.end.offset;
         let Preamble { length: preamble, synced } = self.contents.medium.borrow().preamble();
         if let Some(Corrupt { offset, good }) = reader.find_corruption(self.end).map_err(LogProblem::Unreadable)? {
             return Err(LogProblem::Corrupt(Corrupt { offset: preamble + offset, good: preamble + good }));
@@ -367,7 +271,8 @@ impl LogRecovery {
         if length < synced {
             return Err(LogProblem::CutShort { synced: preamble + synced, whole: preamble + length });
         }
-        if !reader.reaches(length + 1).map_err(LogProblem::Unreadable)? {
+        let has_trailing_bytes = reader.reaches(length + 1).map_err(LogProblem::Unreadable)?;
+        if !has_trailing_bytes {
             return Ok(None);
         }
         let truncated = self.contents.medium.borrow_mut().truncate(length);

@@ -32,7 +32,8 @@ impl FrameEnd {
 
     /// Moves past the next frame.
     pub(super) fn advance(&mut self, header: FrameHeader) {
-        *self = Self { offset: self.offset + header.frame_length(), last: Some(header) };
+        self.offset += header.frame_length();
+        self.last = Some(header);
     }
 }
 
@@ -52,6 +53,7 @@ pub struct Corrupt {
 /// Reads frames at any offset. It does not see what is written to a part of the file after it has read that part.
 pub struct LogReader {
     medium: SharedMedium,
+    /// The bytes that were read last. They begin at `window_offset` in the log.
     window: Vec<u8>,
     window_offset: u64,
 }
@@ -63,8 +65,10 @@ impl LogReader {
 
     /// Returns `count` bytes from `offset`, or fewer at the end of the file.
     fn bytes(&mut self, offset: u64, count: usize) -> io::Result<&[u8]> {
-        let start = offset.checked_sub(self.window_offset).and_then(|start| usize::try_from(start).ok());
-        if let Some(start) = start.filter(|start| start.saturating_add(count) <= self.window.len()) {
+        if let Some(start) = offset.checked_sub(self.window_offset)
+            && let Ok(start) = usize::try_from(start)
+            && start.saturating_add(count) <= self.window.len()
+        {
             return Ok(&self.window[start..start + count]);
         }
         self.window = self.medium.borrow().read(offset, count.max(WINDOW_BYTES))?;
@@ -75,40 +79,50 @@ impl LogReader {
     /// Returns the header and the records of the frame at an offset, or `None` if no good frame begins there.
     pub fn frame_at(&mut self, offset: u64) -> io::Result<Option<(FrameHeader, Vec<Vec<u8>>)>> {
         let Some(header) = FrameHeader::read(self.bytes(offset, HEADER_BYTES)?) else { return Ok(None) };
-        let frame = self.bytes(offset, usize::try_from(header.frame_length()).unwrap_or(usize::MAX))?;
+        let length = usize::try_from(header.frame_length()).unwrap_or(usize::MAX);
+        let frame = self.bytes(offset, length)?;
         Ok(header.records(frame).map(|records| (header, records)))
     }
 
     /// Returns the records of the frame after `end`, and moves `end` past it. Returns `None` if there is no such frame.
     pub(super) fn next_frame(&mut self, end: &mut FrameEnd) -> io::Result<Option<Vec<Vec<u8>>>> {
-        let frame = self.frame_at(end.offset)?.filter(|(header, _)| header.sequence == end.frames());
-        let Some((header, records)) = frame else { return Ok(None) };
+        let Some((header, records)) = self.frame_at(end.offset)? else { return Ok(None) };
+        // A checksum does not show whether the frame belongs at this offset.
+        if header.sequence != end.frames() {
+            return Ok(None);
+        }
         end.advance(header);
         Ok(Some(records))
     }
 
     /// Returns whether this log has the header of the frame that ends at `end`.
     pub(super) fn has(&mut self, end: FrameEnd) -> io::Result<bool> {
-        let Some(start) = end.last.and_then(|last| end.offset.checked_sub(last.frame_length())) else {
-            return Ok(false);
-        };
-        Ok(FrameHeader::read(self.bytes(start, HEADER_BYTES)?) == end.last)
+        let Some(expected) = end.last else { return Ok(false) };
+        let Some(start) = end.offset.checked_sub(expected.frame_length()) else { return Ok(false) };
+        let found = FrameHeader::read(self.bytes(start, HEADER_BYTES)?);
+        Ok(found == Some(expected))
     }
 
     /// Returns whether the file has at least `length` bytes.
     pub(super) fn reaches(&mut self, length: u64) -> io::Result<bool> {
-        Ok(length == 0 || !self.bytes(length - 1, 1)?.is_empty())
+        if length == 0 {
+            return Ok(true);
+        }
+        let last_byte = self.bytes(length - 1, 1)?;
+        Ok(!last_byte.is_empty())
     }
 
     /// Searches the rest of the file for a good frame. If there is none, whatever follows `end` is a torn write.
     pub(super) fn find_corruption(&mut self, end: FrameEnd) -> io::Result<Option<Corrupt>> {
-        let mut good = end.offset;
-        while self.reaches(good + 1)? {
+        let mut offset = end.offset;
+        while self.reaches(offset + 1)? {
             // A frame with a smaller number does not belong after this point, and does not prove that one is missing.
-            if self.frame_at(good)?.is_some_and(|(header, _)| header.sequence >= end.frames()) {
-                return Ok(Some(Corrupt { offset: end.offset, good }));
+            if let Some((header, _)) = self.frame_at(offset)?
+                && header.sequence >= end.frames()
+            {
+                return Ok(Some(Corrupt { offset: end.offset, good: offset }));
             }
-            good += SECTOR_BYTES as u64;
+            offset += SECTOR_BYTES as u64;
         }
         Ok(None)
     }
@@ -150,7 +164,9 @@ pub struct Recovered {
 /// # Panics
 /// Never: memory can be read.
 pub fn recover_frames(log: &[u8]) -> Result<Recovered, Corrupt> {
-    let (mut reader, mut end, mut records) = (reader_of(log), FrameEnd::default(), Vec::new());
+    let mut reader = reader_of(log);
+    let mut end = FrameEnd::default();
+    let mut records = Vec::new();
     while let Some(more) = reader.next_frame(&mut end).expect("memory can be read") {
         records.extend(more);
     }
@@ -161,9 +177,9 @@ pub fn recover_frames(log: &[u8]) -> Result<Recovered, Corrupt> {
 }
 
 fn reader_of(log: &[u8]) -> LogReader {
-    let folder = MemoryFolder::default();
-    folder.with(|files| files.insert(String::new(), log.to_vec()));
-    LogReader::new(Rc::new(RefCell::new(Box::new(folder.file("")))))
+    let directory = MemoryFolder::default();
+    directory.with(|files| files.insert(String::new(), log.to_vec()));
+    LogReader::new(Rc::new(RefCell::new(Box::new(directory.file("")))))
 }
 
 #[cfg(test)]
@@ -207,7 +223,7 @@ mod tests {
 
     /// A torn write of the last frame loses that frame, and nothing else.
     #[test]
-    fn a_log_cut_at_every_byte_of_its_last_frame_recovers() {
+    fn truncation_anywhere_in_last_frame_is_recovered() {
         let (log, [_, second, third]) = three();
         for end in second..third {
             let recovered = recover_frames(&log[..end]).unwrap();
@@ -217,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bit_flipped_anywhere_before_the_last_frame_is_refused_with_its_place() {
+    fn bit_flip_before_last_frame_is_reported_with_its_offset() {
         let (log, [first, second, _]) = three();
         for at in 0..second {
             for bit in 0..8 {
@@ -231,7 +247,7 @@ mod tests {
 
     /// This cannot be distinguished from a torn write: the last frame is lost, and all others are kept.
     #[test]
-    fn a_bit_flipped_in_the_last_frame_is_a_torn_end() {
+    fn bit_flip_in_last_frame_is_treated_as_torn_write() {
         let (log, [_, second, third]) = three();
         for at in second..third {
             let mut log = log.clone();
@@ -242,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_log_is_not_taken_for_a_torn_one() {
+    fn unrelated_file_is_not_treated_as_torn_write() {
         for torn in [&b""[..], b"S", b"SBF", b"SBF1", b"SBF1 and so on", &[0; 700]] {
             assert!(reader_of(torn).may_be_torn().unwrap(), "{torn:?}");
         }
@@ -252,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn a_frame_in_anothers_place_is_refused() {
+    fn out_of_sequence_frame_is_rejected() {
         let (log, [first, second, _]) = three();
         let without_the_second = [&log[..first], &log[second..]].concat();
         assert_eq!(recover_frames(&without_the_second), corrupt(first, first));
@@ -262,7 +278,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_written_is_recovered(frames in prop::collection::vec(
+        fn written_records_are_recovered(frames in prop::collection::vec(
             prop::collection::vec(prop::collection::vec(any::<u8>(), 0..700), 0..4), 0..5)
         ) {
             let log = log_of(&frames);

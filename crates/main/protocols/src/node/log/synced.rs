@@ -26,7 +26,7 @@ use std::rc::Rc;
 
 use nix::errno::Errno;
 
-use crate::node::log::folder::{FolderError, LockedFolder};
+use crate::node::log::directory::{FolderError, LockedFolder};
 use crate::node::log::medium::{Medium, Preamble, read_range};
 
 /// The first bytes of the file. The digit is the version of its format.
@@ -35,7 +35,7 @@ const PREAMBLE_BYTES: u64 = 4096;
 /// The length of the part of the preamble that is not just zeros, in bytes.
 const USED_BYTES: usize = 16;
 /// The space that is reserved at once, in bytes.
-const ROOM_BYTES: u64 = 16 * 1024 * 1024;
+const RESERVE_BYTES: u64 = 16 * 1024 * 1024;
 
 /// A log in a file with a preamble. Its directory is locked until this is dropped.
 ///
@@ -51,42 +51,43 @@ pub struct SyncedLogFile {
     /// The offset of the next append, in bytes.
     end: u64,
     /// The offset up to which space is reserved.
-    room_end: u64,
+    reserved_end: u64,
     /// Keeps the directory locked, and syncs the names in it.
-    folder: Rc<LockedFolder>,
+    directory: Rc<LockedFolder>,
 }
 
 impl SyncedLogFile {
-    /// Opens the file `name` in `folder`, and creates it if it does not exist.
+    /// Opens the file `name` in `directory`, and creates it if it does not exist.
     ///
     /// # Errors
     /// The file cannot be created, opened, synced or read.
-    pub fn open(folder: Rc<LockedFolder>, name: &str) -> Result<Self, FolderError> {
-        let path = folder.path().join(name);
+    pub fn open(directory: Rc<LockedFolder>, name: &str) -> Result<Self, FolderError> {
+        let path = directory.path().join(name);
         let file = File::options().read(true).write(true).create(true).truncate(false).open(&path);
         let file = file.map_err(FolderError::while_trying("open", &path))?;
         // A killed server may have left a frame without its sync. It is about to be read as durable, and with a second
         // such frame after it, a loss of power could leave a gap.
         file.sync_data().map_err(FolderError::while_trying("sync", &path))?;
         // The file may be new: its name must survive a loss of power, too.
-        folder.sync()?;
-        let look = || Ok((file.metadata()?.len(), read_preamble(&file)?));
-        let (length, preamble) = look().map_err(FolderError::while_trying("inspect", &path))?;
-        let end = preamble.length.max(length);
-        Ok(Self { file, path, preamble, end, room_end: end, folder })
+        directory.sync()?;
+        let metadata = file.metadata().map_err(FolderError::while_trying("inspect", &path))?;
+        let preamble = read_preamble(&file).map_err(FolderError::while_trying("inspect", &path))?;
+        // A damaged file may end inside its preamble.
+        let end = preamble.length.max(metadata.len());
+        Ok(Self { file, path, preamble, end, reserved_end: end, directory })
     }
 
     /// Replaces the file by one with a preamble. A crash leaves the old file or the new one.
     fn add_preamble(&mut self) -> io::Result<()> {
         let new_path = self.path.with_extension("new");
-        self.write_anew(&new_path).inspect_err(|_| {
-            // An incomplete copy would take up the last space on a full disk.
+        self.rewrite_with_preamble(&new_path).inspect_err(|_| {
+            // An incomplete copy would take up the last space on a full disk. The copy's error is the one to report.
             let _ = fs::remove_file(&new_path);
         })
     }
 
     /// Copies the log after a preamble into a new file, and renames that to the name of the old one.
-    fn write_anew(&mut self, new_path: &Path) -> io::Result<()> {
+    fn rewrite_with_preamble(&mut self, new_path: &Path) -> io::Result<()> {
         let mut new = File::options().read(true).write(true).create(true).truncate(true).open(new_path)?;
         let preamble = Preamble { length: PREAMBLE_BYTES, synced: self.end };
         write_preamble(&new, preamble)?;
@@ -98,30 +99,33 @@ impl SyncedLogFile {
         // The contents must be on the disk before the name refers to them.
         new.sync_all()?;
         fs::rename(new_path, &self.path)?;
-        self.folder.sync().map_err(io::Error::other)?;
-        (self.file, self.preamble, self.end, self.room_end) = (new, preamble, end, end);
+        self.directory.sync().map_err(io::Error::other)?;
+        self.file = new;
+        self.preamble = preamble;
+        self.end = end;
+        self.reserved_end = end;
         Ok(())
     }
 
     /// Reserves space for at least `bytes` more. If the disk is nearly full, less is reserved in advance. A file system
     /// that cannot reserve space allocates it at each append.
-    fn make_room(&mut self, bytes: u64) -> io::Result<()> {
-        if self.end + bytes <= self.room_end {
+    fn reserve(&mut self, bytes: u64) -> io::Result<()> {
+        if self.end + bytes <= self.reserved_end {
             return Ok(());
         }
-        let mut room = bytes.next_multiple_of(ROOM_BYTES);
+        let mut reserved = bytes.next_multiple_of(RESERVE_BYTES);
         let offset = |bytes: u64| i64::try_from(bytes).map_err(io::Error::other);
         loop {
-            match allocate(&self.file, offset(self.end)?, offset(room)?) {
+            match allocate(&self.file, offset(self.end)?, offset(reserved)?) {
                 Ok(()) => {
-                    self.room_end = self.end + room;
+                    self.reserved_end = self.end + reserved;
                     return Ok(());
                 }
                 Err(Errno::EOPNOTSUPP | Errno::ENOSYS) => return Ok(()),
-                Err(Errno::ENOSPC | Errno::EDQUOT) if room > bytes => {
+                Err(Errno::ENOSPC | Errno::EDQUOT) if reserved > bytes => {
                     // The failed attempt may have reserved a part of the space.
                     self.file.set_len(self.end)?;
-                    room = bytes.max(room / 2);
+                    reserved = bytes.max(reserved / 2);
                 }
                 Err(error) => return Err(error.into()),
             }
@@ -148,7 +152,7 @@ impl Medium for SyncedLogFile {
         if self.preamble.length == 0 {
             self.add_preamble()?;
         }
-        self.make_room(bytes.len() as u64)?;
+        self.reserve(bytes.len() as u64)?;
         self.file.write_all_at(bytes, self.end)?;
         self.end += bytes.len() as u64;
         Ok(())
@@ -156,7 +160,7 @@ impl Medium for SyncedLogFile {
 
     fn truncate(&mut self, length: u64) -> io::Result<()> {
         self.end = self.preamble.length + length;
-        self.room_end = self.end;
+        self.reserved_end = self.end;
         self.file.set_len(self.end)
     }
 
@@ -180,7 +184,7 @@ impl Medium for SyncedLogFile {
 /// Releases the space that was reserved in advance, so that the file ends where its log ends.
 impl Drop for SyncedLogFile {
     fn drop(&mut self) {
-        if self.room_end > self.end {
+        if self.reserved_end > self.end {
             // After an error the zeros stay in the file, and the next start cuts them off.
             let _ = self.file.set_len(self.end);
         }
@@ -198,6 +202,7 @@ fn read_preamble(file: &File) -> io::Result<Preamble> {
     }
     let synced = u64::from_le_bytes(bytes[8..].try_into().expect("eight bytes"));
     let preamble = Preamble { length: PREAMBLE_BYTES, synced };
+    // Encoding it again checks both the magic and the checksum.
     Ok(if bytes == preamble_bytes(preamble) { preamble } else { Preamble::default() })
 }
 
@@ -221,14 +226,14 @@ mod tests {
     use super::*;
     use crate::node::log::{Log, LogError, LogOwner, OpenedLog, frame};
 
-    fn open(folder: &Path) -> SyncedLogFile {
-        SyncedLogFile::open(Rc::new(LockedFolder::open(folder).unwrap()), "log").unwrap()
+    fn open(directory: &Path) -> SyncedLogFile {
+        SyncedLogFile::open(Rc::new(LockedFolder::open(directory).unwrap()), "log").unwrap()
     }
 
-    fn open_log(folder: &Path) -> Result<OpenedLog, LogError> {
+    fn open_log(directory: &Path) -> Result<OpenedLog, LogError> {
         let owner = LogOwner::new("raft", "main", NodeName::server(1));
         let place = "data/log".to_owned();
-        Log::open(Box::new(open(folder)), place, &owner)
+        Log::open(Box::new(open(directory)), place, &owner)
     }
 
     /// Appends one frame with one record.
@@ -241,36 +246,37 @@ mod tests {
     /// sectors, and has written a fourth one without a sync. Also returns the bytes of the file up to the last sync,
     /// and all of its bytes.
     fn written() -> (tempfile::TempDir, Vec<u8>, Vec<u8>) {
-        let folder = tempfile::tempdir().unwrap();
-        let bytes = || fs::read(folder.path().join("log")).unwrap();
-        let mut log = open_log(folder.path()).unwrap().log;
+        let directory = tempfile::tempdir().unwrap();
+        let bytes = || fs::read(directory.path().join("log")).unwrap();
+        let mut log = open_log(directory.path()).unwrap().log;
         for record in ["one", &"two".repeat(500), "three"] {
             append(&mut log, record);
             log.sync().unwrap();
         }
         drop(log);
         let synced = bytes();
-        let mut log = open_log(folder.path()).unwrap().log;
+        let mut log = open_log(directory.path()).unwrap().log;
         append(&mut log, "four");
         drop(log);
         let all = bytes();
-        (folder, synced, all)
+        (directory, synced, all)
     }
 
     #[test]
-    fn what_is_appended_stands_before_the_room_and_the_room_goes_with_the_node() {
-        let folder = tempfile::tempdir().unwrap();
-        let bytes = || fs::read(folder.path().join("log")).unwrap().split_off(usize::try_from(PREAMBLE_BYTES).unwrap());
-        let mut file = open(folder.path());
+    fn preallocated_space_follows_log_and_is_released_on_drop() {
+        let directory = tempfile::tempdir().unwrap();
+        let bytes =
+            || fs::read(directory.path().join("log")).unwrap().split_off(usize::try_from(PREAMBLE_BYTES).unwrap());
+        let mut file = open(directory.path());
         file.append(b"one").unwrap();
         file.append(b"two").unwrap();
         file.sync().unwrap();
-        let (used, room) = (&bytes()[..6], &bytes()[6..]);
-        assert_eq!((used, room.len() as u64), (&b"onetwo"[..], ROOM_BYTES - 6));
-        assert!(room.iter().all(|byte| *byte == 0));
+        let (used, reserved) = (&bytes()[..6], &bytes()[6..]);
+        assert_eq!((used, reserved.len() as u64), (&b"onetwo"[..], RESERVE_BYTES - 6));
+        assert!(reserved.iter().all(|byte| *byte == 0));
         drop(file);
         assert_eq!(bytes(), b"onetwo");
-        let mut file = open(folder.path());
+        let mut file = open(directory.path());
         assert_eq!((file.read(0, usize::MAX).unwrap(), file.preamble().synced), (b"onetwo".to_vec(), 6));
         file.truncate(3).unwrap();
         file.append(b"2").unwrap();
@@ -279,21 +285,21 @@ mod tests {
     }
 
     #[test]
-    fn an_append_longer_than_the_room_makes_more_of_it() {
-        let folder = tempfile::tempdir().unwrap();
-        let mut file = open(folder.path());
-        let long = vec![7; usize::try_from(ROOM_BYTES).unwrap() + 1];
+    fn large_append_extends_preallocation() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut file = open(directory.path());
+        let long = vec![7; usize::try_from(RESERVE_BYTES).unwrap() + 1];
         file.append(&long).unwrap();
         file.append(b"x").unwrap();
         drop(file);
-        assert_eq!(folder.path().join("log").metadata().unwrap().len(), PREAMBLE_BYTES + ROOM_BYTES + 2);
+        assert_eq!(directory.path().join("log").metadata().unwrap().len(), PREAMBLE_BYTES + RESERVE_BYTES + 2);
     }
 
     /// The missing end may also be replaced by zeros, as after the repair of a file system.
     #[test]
-    fn a_log_without_the_end_that_was_synced_is_refused_and_left_as_it_is() {
-        let (folder, synced, _) = written();
-        let path = folder.path().join("log");
+    fn log_missing_synced_tail_is_rejected_unmodified() {
+        let (directory, synced, _) = written();
+        let path = directory.path().join("log");
         for end in (USED_BYTES..synced.len()).step_by(61) {
             let cut = synced[..end].to_vec();
             let zeros = [&cut[..], &vec![0; synced.len() - end]].concat();
@@ -303,7 +309,7 @@ mod tests {
                     continue;
                 }
                 fs::write(&path, &left).unwrap();
-                let error = open_log(folder.path()).err().unwrap_or_else(|| panic!("cut at {end}")).to_string();
+                let error = open_log(directory.path()).err().unwrap_or_else(|| panic!("cut at {end}")).to_string();
                 assert!(
                     error.contains(&format!("the log was synced up to offset {}", synced.len())),
                     "cut at {end}: {error}"
@@ -312,43 +318,43 @@ mod tests {
             }
         }
         fs::write(&path, &synced).unwrap();
-        assert_eq!(open_log(folder.path()).unwrap().records.len(), 3);
+        assert_eq!(open_log(directory.path()).unwrap().records.len(), 3);
     }
 
     #[test]
-    fn what_was_written_and_not_synced_may_be_torn() {
-        let (folder, synced, all) = written();
+    fn unsynced_tail_may_be_torn() {
+        let (directory, synced, all) = written();
         for end in synced.len()..all.len() {
-            fs::write(folder.path().join("log"), &all[..end]).unwrap();
-            assert_eq!(open_log(folder.path()).unwrap().records.len(), 3, "cut at {end}");
+            fs::write(directory.path().join("log"), &all[..end]).unwrap();
+            assert_eq!(open_log(directory.path()).unwrap().records.len(), 3, "cut at {end}");
         }
     }
 
     #[test]
-    fn a_log_without_a_preamble_is_read_whole_and_gets_one_with_the_first_append() {
-        let (folder, _, all) = written();
-        let path = folder.path().join("log");
+    fn log_without_preamble_is_upgraded_on_first_append() {
+        let (directory, _, all) = written();
+        let path = directory.path().join("log");
         let old = &all[usize::try_from(PREAMBLE_BYTES).unwrap()..];
         fs::write(&path, old).unwrap();
-        let OpenedLog { mut log, records, .. } = open_log(folder.path()).unwrap();
+        let OpenedLog { mut log, records, .. } = open_log(directory.path()).unwrap();
         assert_eq!(records.len(), 4);
         assert!(fs::read(&path).unwrap() == old, "reading changes nothing");
         append(&mut log, "five");
         drop(log);
         let new = fs::read(&path).unwrap();
         assert!(new[usize::try_from(PREAMBLE_BYTES).unwrap()..].starts_with(old));
-        assert_eq!(open(folder.path()).preamble().synced, old.len() as u64);
-        assert_eq!(open_log(folder.path()).unwrap().records.len(), 5);
-        assert!(!folder.path().join("log.new").exists());
+        assert_eq!(open(directory.path()).preamble().synced, old.len() as u64);
+        assert_eq!(open_log(directory.path()).unwrap().records.len(), 5);
+        assert!(!directory.path().join("log.new").exists());
     }
 
     #[test]
     fn a_damaged_preamble_is_refused() {
-        let (folder, mut synced, _) = written();
+        let (directory, mut synced, _) = written();
         for at in 0..USED_BYTES {
             synced[at] ^= 1;
-            fs::write(folder.path().join("log"), &synced).unwrap();
-            let error = open_log(folder.path()).err().unwrap_or_else(|| panic!("byte {at}")).to_string();
+            fs::write(directory.path().join("log"), &synced).unwrap();
+            let error = open_log(directory.path()).err().unwrap_or_else(|| panic!("byte {at}")).to_string();
             assert!(
                 error.contains("the frame at offset 0 is corrupt, but a later frame at offset 4096 is intact"),
                 "{error}"
@@ -358,12 +364,12 @@ mod tests {
     }
 
     #[test]
-    fn errors_name_places_in_the_file() {
-        let (folder, mut synced, _) = written();
+    fn errors_report_file_offsets() {
+        let (directory, mut synced, _) = written();
         let first = usize::try_from(PREAMBLE_BYTES).unwrap();
         synced[first + 30] ^= 1;
-        fs::write(folder.path().join("log"), &synced).unwrap();
-        let error = open_log(folder.path()).err().unwrap().to_string();
+        fs::write(directory.path().join("log"), &synced).unwrap();
+        let error = open_log(directory.path()).err().unwrap().to_string();
         let good = first + frame::SECTOR_BYTES;
         assert!(
             error.contains(&format!("at offset {first} is corrupt, but a later frame at offset {good} is intact")),

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use splitbrain_core::base::{Incarnation, Span, Time};
+use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
 use splitbrain_core::machine::{AnyInput, Payload};
 use splitbrain_core::wire::control::{Init, Inspect, LOCKSTEP, Part, ProtocolOptions, Timeouts};
 use splitbrain_core::wire::request::{Request, Write};
@@ -123,14 +123,14 @@ fn disk_outputs(effects: &[NodeOutput]) -> Vec<String> {
 }
 
 #[test]
-fn frames_are_one_a_step_and_aligned() {
+fn each_step_writes_one_aligned_frame() {
     let (log, ends) = written();
     assert_eq!(ends, [512, 1024, 1024 + 3 * 512, 1024 + 4 * 512]);
     assert_eq!(log.len(), ends[3]);
 }
 
 #[test]
-fn a_log_cut_at_every_byte_of_its_last_frame_is_recovered_and_goes_on() {
+fn log_with_torn_last_frame_recovers_and_accepts_appends() {
     let (log, ends) = written();
     let kept = ends[2];
     for end in kept..ends[3] {
@@ -151,7 +151,7 @@ fn a_log_cut_at_every_byte_of_its_last_frame_is_recovered_and_goes_on() {
 
 /// If the first frame is torn, the log has no owner yet, and becomes the log of the node that opens it.
 #[test]
-fn a_log_cut_at_every_byte_of_its_first_frame_begins_anew() {
+fn log_with_torn_first_frame_starts_empty() {
     let (log, ends) = written();
     for end in 0..ends[0] {
         let disk = Disk::holding(&log[..end]);
@@ -163,7 +163,7 @@ fn a_log_cut_at_every_byte_of_its_first_frame_begins_anew() {
 }
 
 #[test]
-fn a_flip_at_every_byte_before_the_last_frame_is_refused_with_its_place() {
+fn corruption_before_last_frame_is_rejected_with_its_offset() {
     let (log, ends) = written();
     for at in 0..ends[2] {
         let mut flipped = log.clone();
@@ -179,7 +179,7 @@ fn a_flip_at_every_byte_before_the_last_frame_is_refused_with_its_place() {
 }
 
 #[test]
-fn a_flip_in_the_last_frame_is_a_torn_end() {
+fn corrupt_last_frame_is_treated_as_torn_write() {
     let (log, ends) = written();
     for at in ends[2]..ends[3] {
         let mut flipped = log.clone();
@@ -191,7 +191,7 @@ fn a_flip_in_the_last_frame_is_a_torn_end() {
 }
 
 #[test]
-fn the_log_of_another_is_refused() {
+fn foreign_log_is_rejected() {
     let disk = Disk::holding(&written().0);
     let refusal = |owner: LogOwner| disk.refusal_for(&owner);
     insta::assert_snapshot!(refusal(LogOwner::new("gossip", "main", NodeName::server(2))), @r#"data/log: this log belongs to server 1 of the cluster "main", which runs gossip, but this is server 2 of the cluster "main", which runs gossip. Nothing was changed; each server needs its own data directory"#);
@@ -201,14 +201,14 @@ fn the_log_of_another_is_refused() {
 
 /// A torn write in the log of another node is not cut off.
 #[test]
-fn the_torn_log_of_another_is_left_as_it_is() {
+fn torn_foreign_log_is_not_modified() {
     let (log, ends) = written();
     let disk = Disk::holding(&log[..ends[3] - 1]);
     assert!(disk.refusal_for(&LogOwner::new("gossip", "test", SERVER)).contains("this log belongs to server 1"));
 }
 
 #[test]
-fn a_log_of_another_format_and_what_is_no_log_are_refused() {
+fn unknown_file_format_is_rejected() {
     let founded_by = |record: &str| {
         let mut log = Vec::new();
         frame::write(0, &[record.as_bytes().to_vec()], &mut log);
@@ -228,7 +228,7 @@ fn a_log_of_another_format_and_what_is_no_log_are_refused() {
 }
 
 #[test]
-fn a_full_disk_refuses_appends_until_there_is_room_and_loses_nothing() {
+fn full_disk_fails_appends_without_losing_data() {
     let disk = Disk::default();
     let (mut server, _) = disk.server(DiskSpace::Space).unwrap();
     put(&mut server, 1, "before").unwrap();
@@ -245,42 +245,42 @@ fn a_full_disk_refuses_appends_until_there_is_room_and_loses_nothing() {
 }
 
 /// Locks a directory on the disk, and opens a file in it.
-fn folder(path: &Path) -> Result<LogFile, String> {
+fn open_locked(path: &Path) -> Result<LogFile, String> {
     let file = LockedFolder::open(path).and_then(|locked| LogFile::open(Rc::new(locked), "log"));
     file.map_err(|error| error.to_string())
 }
 
 #[test]
-fn a_folder_is_one_nodes_at_a_time() {
+fn data_directory_lock_is_exclusive() {
     let temporary = tempfile::tempdir().unwrap();
     let path = temporary.path().join("made/for/it");
-    let mut first = folder(&path).unwrap();
+    let mut first = open_locked(&path).unwrap();
     first.append(b"abc").unwrap();
     let expected = format!(
         "the data directory {} is in use: this server is already running, or another server uses it; each server needs \
          its own directory",
         path.display()
     );
-    assert_eq!(folder(&path).err(), Some(expected));
+    assert_eq!(open_locked(&path).err(), Some(expected));
     drop(first);
-    assert_eq!(folder(&path).unwrap().read(0, usize::MAX).unwrap(), b"abc");
+    assert_eq!(open_locked(&path).unwrap().read(0, usize::MAX).unwrap(), b"abc");
 }
 
 /// Tests may run as root, for whom permissions do not matter. At these paths nobody can create a file.
 #[test]
-fn where_no_file_can_be_it_is_said_what_could_not_be_done_where() {
+fn unusable_directory_error_names_operation_and_path() {
     let temporary = tempfile::tempdir().unwrap();
     let file = temporary.path().join("file");
     fs::write(&file, "mine").unwrap();
-    let with_a_folder = temporary.path().join("log-is-a-folder");
-    fs::create_dir_all(with_a_folder.join("log")).unwrap();
+    let with_directory = temporary.path().join("log-is-a-folder");
+    fs::create_dir_all(with_directory.join("log")).unwrap();
     for (path, what) in [
         (PathBuf::from("/proc/none"), "could not create the data directory /proc/none: "),
         (file.clone(), "[path] is not a directory; "),
         (file.join("below"), "could not create the data directory [path]: "),
-        (with_a_folder, "could not open [path]/log: "),
+        (with_directory, "could not open [path]/log: "),
     ] {
-        let error = folder(&path).err().unwrap_or_else(|| panic!("{} can be used", path.display()));
+        let error = open_locked(&path).err().unwrap_or_else(|| panic!("{} can be used", path.display()));
         let expected = what.replace("[path]", &path.display().to_string());
         assert!(error.starts_with(&expected) && error.len() > expected.len(), "{error}");
     }

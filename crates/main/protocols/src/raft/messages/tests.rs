@@ -44,7 +44,7 @@ fn samples() -> Vec<RaftMessage> {
 }
 
 #[test]
-fn every_message_has_both_forms() {
+fn every_message_round_trips_in_json_and_binary() {
     insta::assert_snapshot!(assert_both_forms(&samples()), @r#"
     {"type":"prevote","term":300,"last":{"index":9,"term":2}}
     {"type":"prevote_ok","term":300,"is_granted":true,"commit":7}
@@ -76,7 +76,7 @@ proptest::proptest! {
 
 /// A server that adopted a greater term could not enter the next one.
 #[test]
-fn a_term_behind_which_there_is_none_makes_its_message_none() {
+fn term_above_maximum_is_rejected() {
     use splitbrain_core::base::limits;
     use splitbrain_core::machine::Message as _;
     for (term, is_one) in [(limits::GREATEST_TERM, true), (limits::GREATEST_TERM + 1, false), (u64::MAX, false)] {

@@ -9,8 +9,7 @@ use splitbrain_core::store::Operation;
 
 use crate::ServerBug;
 use crate::raft::messages::{
-    Append, AppendOk, AppendRefused, LogPosition, PreVote, RaftEntry, RaftHeartbeat, RaftHeartbeatOk, RaftMessage,
-    Vote, VoteOk,
+    Append, AppendOk, AppendRefused, LogPosition, PreVote, RaftHeartbeat, RaftHeartbeatOk, RaftMessage, Vote, VoteOk,
 };
 use crate::raft::record::RaftRecord;
 use crate::raft::role::RaftRole;
@@ -97,9 +96,11 @@ impl ServerBug<RaftServer> for RaftBug {
             Input::Peer { message: RaftMessage::Append(append), .. }
                 if self == Self::AcknowledgesOldLeaders && is_of_last_leader(append, server) =>
             {
+                // The follower handles this one append as if it were still in the old term.
                 let term = std::mem::replace(&mut server.term, append.term);
                 server.step(now, input, outputs)?;
-                (server.term, server.leader) = (term, None);
+                server.term = term;
+                server.leader = None;
                 Ok(())
             }
             Input::Peer { message: RaftMessage::AppendOk(_), .. } if self == Self::CommitsWithHalf => {
@@ -109,13 +110,9 @@ impl ServerBug<RaftServer> for RaftBug {
             }
             Input::Peer { from, message } => {
                 let misread = self.misread(server, message, outputs).or_else(|| self.miscount(server, from, message));
-                server.step(now, Input::Peer { from, message: misread.as_ref().unwrap_or(message) }, outputs)?;
-                let restarts = match self {
-                    Self::RestartsTimerAtAnyMessage => true,
-                    Self::RestartsTimerAtPreVote => matches!(message, RaftMessage::PreVote(_)),
-                    _ => false,
-                };
-                if restarts && !matches!(server.role, RaftRole::Leader(_)) {
+                let perceived = misread.as_ref().unwrap_or(message);
+                server.step(now, Input::Peer { from, message: perceived }, outputs)?;
+                if self.restarts_timer_at(message) && !matches!(server.role, RaftRole::Leader(_)) {
                     server.restart_election_timer(outputs);
                 }
                 Ok(())
@@ -143,6 +140,15 @@ impl ServerBug<RaftServer> for RaftBug {
 }
 
 impl RaftBug {
+    /// Returns whether this bug restarts the election timer at a message.
+    fn restarts_timer_at(self, message: &RaftMessage) -> bool {
+        match self {
+            Self::RestartsTimerAtAnyMessage => true,
+            Self::RestartsTimerAtPreVote => matches!(message, RaftMessage::PreVote(_)),
+            _ => false,
+        }
+    }
+
     /// Applies a bug that does not depend on the next input.
     fn disturb(self, server: &mut RaftServer, outputs: &mut Outputs) {
         match self {
@@ -236,7 +242,8 @@ impl RaftBug {
                 RaftMessage::AppendOk(AppendOk { term, ..*answer })
             }
             (Self::MatchesAllSent, RaftRole::Leader(leader), RaftMessage::AppendOk(answer)) => {
-                RaftMessage::AppendOk(AppendOk { index: leader.followers.get(&from)?.progress.sent, ..*answer })
+                let sent = leader.followers.get(&from)?.progress.sent;
+                RaftMessage::AppendOk(AppendOk { index: sent, ..*answer })
             }
             (Self::ConfirmsReadsByOldHeartbeats, RaftRole::Leader(leader), RaftMessage::HeartbeatOk(answer)) => {
                 RaftMessage::HeartbeatOk(RaftHeartbeatOk { sequence: leader.confirmations.sequence(), ..*answer })
@@ -251,11 +258,15 @@ fn own_entry_at(position: LogPosition, server: &RaftServer) -> LogPosition {
     if position.index <= server.log.length() { server.log.position(position.index) } else { position }
 }
 
+/// Returns a copy of an append in which every block has a wrong nonce.
 fn with_other_nonces(append: &Append) -> RaftMessage {
-    let other = |block: &Rc<Block>| Rc::new(Block { nonce: Nonce(block.nonce.0 + 1), ..Block::clone(block) });
-    let entries = append.entries.iter();
-    let entries = entries.map(|RaftEntry { term, block }| RaftEntry { term: *term, block: block.as_ref().map(other) });
-    RaftMessage::Append(Rc::new(Append { entries: entries.collect(), ..append.clone() }))
+    let mut corrupt = append.clone();
+    for entry in &mut corrupt.entries {
+        if let Some(block) = &mut entry.block {
+            *block = Rc::new(Block { nonce: Nonce(block.nonce.0 + 1), ..Block::clone(block) });
+        }
+    }
+    RaftMessage::Append(Rc::new(corrupt))
 }
 
 /// Removes the entries after `index`, unless a committed one is among them.
@@ -330,6 +341,7 @@ fn commit_with_half(server: &mut RaftServer, outputs: &mut Outputs) {
     let voters = leader.followers.values().filter(|follower| follower.is_voter);
     let mut held: Vec<_> = voters.map(|follower| follower.progress.acknowledged).chain([leader.flushed]).collect();
     held.sort_unstable_by(|one, other| other.cmp(one));
+    // A majority is at `count / 2`, which differs only for an even count.
     if let Some(&index) = held.get((server.members.count() - 1) / 2)
         && server.log.position(index).term == server.term
     {
@@ -348,14 +360,18 @@ fn forget_stalls(server: &mut RaftServer) {
 
 /// Returns the records of a disk on which an entry stays once it is written: only entries after the end are added.
 fn without_truncations(records: &[Vec<u8>]) -> Vec<Vec<u8>> {
-    let mut length = 0;
-    let rewrite = |bytes: &Vec<u8>| {
-        let Ok(RaftRecord::Append { skip, commit, entries }) = RaftRecord::decode(bytes) else { return bytes.clone() };
-        let behind = (skip..).zip(entries.iter()).filter(|(before, _)| *before >= length);
-        let entries: Vec<_> = behind.map(|(_, entry)| entry.clone()).collect();
+    let mut length: u64 = 0;
+    let mut rewritten = Vec::with_capacity(records.len());
+    for bytes in records {
+        let Ok(RaftRecord::Append { skip, commit, entries }) = RaftRecord::decode(bytes) else {
+            rewritten.push(bytes.clone());
+            continue;
+        };
+        let overlap = usize::try_from(length.saturating_sub(skip)).unwrap_or(usize::MAX);
+        let added = &entries[overlap.min(entries.len())..];
         let skip = skip.max(length);
-        length = skip + entries.len() as u64;
-        RaftRecord::Append { skip, commit, entries: entries.into() }.encode()
-    };
-    records.iter().map(rewrite).collect()
+        length = skip + added.len() as u64;
+        rewritten.push(RaftRecord::Append { skip, commit, entries: added.into() }.encode());
+    }
+    rewritten
 }

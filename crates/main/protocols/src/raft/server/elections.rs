@@ -10,31 +10,42 @@ use splitbrain_core::base::{NodeName, Span, Time};
 use splitbrain_core::machine::Outputs;
 use splitbrain_core::wire::control::{PreVoteMode, Revision};
 
-use crate::raft::leader::HEARTBEATS_IN_A_TIMEOUT;
+use crate::raft::leader::HEARTBEATS_PER_TIMEOUT;
 use crate::raft::messages::{PreVote, PreVoteOk, RaftMessage, RaftPull, TimeoutNow, Transfer, Vote, VoteOk};
 use crate::raft::record::RaftRecord;
 use crate::raft::role::RaftRole;
-use crate::raft::server::{ELECTION, HEARTBEAT, RaftServer, is_within};
+use crate::raft::server::{ELECTION, HEARTBEAT, MeasuredElection, RaftServer, is_within};
 use crate::replicated::ReplicatedRecord as _;
 
 /// How many times as long as usual an election timeout may become while votes are slow. After a pause they are very
 /// slow once, and the cluster must not stay without a leader for long.
-const LONGEST_FACTOR: u64 = 4;
+const MAX_TIMEOUT_FACTOR: u64 = 4;
+
+/// Why a server stands for election.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum CampaignReason {
+    /// It has heard no leader in time.
+    Timeout,
+    /// The leader or the user wants it to lead. The others vote even though they hear a leader.
+    Transfer,
+}
 
 impl RaftServer {
-    /// Restarts the election timer. Each timeout is drawn, so that two servers rarely begin an election at the same
-    /// time.
+    /// Restarts the election timer. The timeout is random, so that split votes are rare (section 5.2).
     pub(super) fn restart_election_timer(&mut self, outputs: &mut Outputs) {
         self.draws += 1;
-        let (shortest, longest) = (self.shortest_election_timeout(), self.longest_election_timeout());
-        outputs.set_timer(ELECTION, self.draw.numbered(self.draws).between(shortest, longest));
+        let shortest = self.shortest_election_timeout();
+        let longest = self.longest_election_timeout();
+        let timeout = self.draw.numbered(self.draws).between(shortest, longest);
+        outputs.set_timer(ELECTION, timeout);
     }
 
     /// Returns the shortest election timeout for the measured delay of votes. A server that gave up every election
     /// before the votes can arrive would never be elected, and would depose all others with its next term. It therefore
     /// waits twice as long as votes take, because its own clock may be fast.
     fn shortest_election_timeout(&self) -> Span {
-        self.vote_delay.times(2).clamp(self.election_timeout, self.election_timeout.times(LONGEST_FACTOR))
+        let limit = self.election_timeout.times(MAX_TIMEOUT_FACTOR);
+        self.vote_delay.times(2).clamp(self.election_timeout, limit)
     }
 
     fn longest_election_timeout(&self) -> Span {
@@ -42,20 +53,23 @@ impl RaftServer {
     }
 
     /// Returns after how many heartbeats a leader checks whether a majority has answered.
-    pub(super) fn heartbeats_in_a_check(&self) -> u32 {
+    pub(super) fn heartbeats_per_check(&self) -> u32 {
+        // If votes were slow, answers to heartbeats will be too. So the interval grows as the timeout has.
         let timeouts = self.shortest_election_timeout().0.div_ceil(self.election_timeout.0.max(1));
-        HEARTBEATS_IN_A_TIMEOUT.saturating_mul(u32::try_from(timeouts).unwrap_or(u32::MAX))
+        HEARTBEATS_PER_TIMEOUT.saturating_mul(u32::try_from(timeouts).unwrap_or(u32::MAX))
     }
 
     /// Measures how long votes take, from an answer in the measured election. That election may have been given up
     /// since.
     fn measure_votes(&mut self, now: Time, term: u64) {
+        let Some(measured) = self.measured_election else { return };
+        if term < measured.term {
+            return;
+        }
         // An answer of a later election ends the measurement without a result.
-        if let Some((measured, begun)) = self.measured_election.take_if(|(measured, _)| *measured <= term)
-            && measured == term
-            && self.revision > Revision::Initial
-        {
-            self.vote_delay = Span(now.0.saturating_sub(begun.0));
+        self.measured_election = None;
+        if term == measured.term && self.revision > Revision::Initial {
+            self.vote_delay = Span(now.0.saturating_sub(measured.began.0));
         }
     }
 
@@ -75,11 +89,11 @@ impl RaftServer {
             self.restart_election_timer(outputs);
         } else if self.nominated_at.is_some_and(|at| is_within(self.longest_election_timeout(), at, now)) {
             // The user has nominated this server, and the leader that it asked is gone.
-            self.campaign(now, true, outputs);
+            self.campaign(now, CampaignReason::Transfer, outputs);
         } else if self.prevote == PreVoteMode::On {
             self.become_precandidate(now, outputs);
         } else {
-            self.campaign(now, false, outputs);
+            self.campaign(now, CampaignReason::Timeout, outputs);
         }
     }
 
@@ -89,15 +103,17 @@ impl RaftServer {
         let question = PreVote { term: self.term + 1, last: self.log.last() };
         self.members.broadcast(RaftMessage::PreVote(question), outputs);
         self.restart_election_timer(outputs);
+        // In a cluster of one, the server's own vote is a majority.
         self.advance_if_elected(now, outputs);
     }
 
+    /// Answers whether this server would vote for the sender. Its own term, vote and timer stay as they are.
     pub(super) fn handle_prevote(&self, now: Time, from: NodeName, question: PreVote, outputs: &mut Outputs) {
         if self.is_learner {
             return;
         }
-        let is_granted =
-            question.term > self.term && question.last.is_up_to_date_with(&self.log.last()) && !self.hears_leader(now);
+        let is_up_to_date = question.last.is_up_to_date_with(&self.log.last());
+        let is_granted = question.term > self.term && is_up_to_date && !self.hears_leader(now);
         // An outdated sender learns the later term from a refusal.
         let term = if is_granted { question.term } else { self.term };
         let answer = PreVoteOk { term, is_granted, commit: self.log.commit() };
@@ -115,22 +131,29 @@ impl RaftServer {
         }
     }
 
-    /// Stands for election in the next term. In a transfer of leadership, servers vote even though they hear a leader.
-    fn campaign(&mut self, now: Time, is_transfer: bool, outputs: &mut Outputs) {
+    /// Stands for election in the next term.
+    fn campaign(&mut self, now: Time, reason: CampaignReason, outputs: &mut Outputs) {
         self.enter_term(self.term + 1, Some(self.members.own), outputs);
-        (self.leader, self.nominated_at) = (None, None);
+        self.leader = None;
+        self.nominated_at = None;
         // A measurement continues over elections that were given up, because their votes may still arrive.
-        self.measured_election.get_or_insert((self.term, now));
+        if self.measured_election.is_none() {
+            self.measured_election = Some(MeasuredElection { term: self.term, began: now });
+        }
         self.role = RaftRole::Candidate(BTreeSet::from([self.members.own]));
+        let is_transfer = reason == CampaignReason::Transfer;
         let question = Vote { term: self.term, last: self.log.last(), is_transfer };
         self.members.broadcast(RaftMessage::Vote(question), outputs);
         self.restart_election_timer(outputs);
         self.advance_if_elected(now, outputs);
     }
 
+    /// Grants or refuses a vote. A server votes for at most one candidate in a term (section 5.2).
     pub(super) fn handle_vote(&mut self, from: NodeName, question: Vote, outputs: &mut Outputs) {
         let may_vote = self.vote.is_none_or(|vote| vote == from) && !self.is_learner;
-        let is_granted = question.term == self.term && may_vote && question.last.is_up_to_date_with(&self.log.last());
+        // Section 5.4.1: this restriction makes sure that a leader has all committed entries.
+        let is_up_to_date = question.last.is_up_to_date_with(&self.log.last());
+        let is_granted = question.term == self.term && may_vote && is_up_to_date;
         if is_granted {
             // The vote is on the disk already if the candidate asks again.
             if self.vote.is_none() {
@@ -164,7 +187,9 @@ impl RaftServer {
     fn advance_if_elected(&mut self, now: Time, outputs: &mut Outputs) {
         let majority = self.members.majority();
         match &self.role {
-            RaftRole::PreCandidate(votes) if votes.len() >= majority => self.campaign(now, false, outputs),
+            RaftRole::PreCandidate(votes) if votes.len() >= majority => {
+                self.campaign(now, CampaignReason::Timeout, outputs);
+            }
             RaftRole::Candidate(votes) if votes.len() >= majority => self.become_leader(outputs),
             RaftRole::Follower | RaftRole::PreCandidate(_) | RaftRole::Candidate(_) | RaftRole::Leader(_) => {}
         }
@@ -172,7 +197,8 @@ impl RaftServer {
 
     /// Enters a term, and persists the term with this server's vote in it, if there is one.
     fn enter_term(&mut self, term: u64, vote: Option<NodeName>, outputs: &mut Outputs) {
-        (self.term, self.vote) = (term, vote);
+        self.term = term;
+        self.vote = vote;
         outputs.persist(RaftRecord::Term { term, vote }.encode());
     }
 
@@ -187,7 +213,9 @@ impl RaftServer {
 
     /// Becomes a follower, whatever role this server had.
     pub(super) fn step_down(&mut self, outputs: &mut Outputs) {
-        if let RaftRole::Leader(_) = std::mem::take(&mut self.role) {
+        let was_leader = matches!(self.role, RaftRole::Leader(_));
+        self.role = RaftRole::Follower;
+        if was_leader {
             // Only a leader has no election timer.
             outputs.cancel_timer(HEARTBEAT);
             self.restart_election_timer(outputs);
@@ -197,21 +225,23 @@ impl RaftServer {
     /// Handles the user's nomination of this server: asks the leader to hand leadership over, or begins an election if
     /// no leader is known.
     pub(super) fn nominate(&mut self, now: Time, outputs: &mut Outputs) {
+        if self.is_learner {
+            return;
+        }
         match self.leader {
-            _ if self.is_learner => {}
             Some(leader) if leader == self.members.own => {}
             Some(leader) => {
                 self.nominated_at = Some(now);
                 outputs.send_message(leader, RaftMessage::Transfer(Transfer { term: self.term }));
             }
-            None => self.campaign(now, true, outputs),
+            None => self.campaign(now, CampaignReason::Transfer, outputs),
         }
     }
 
     /// Begins an election, because the leader hands leadership over to this server.
-    pub(super) fn handle_timeout_now(&mut self, now: Time, order: TimeoutNow, outputs: &mut Outputs) {
-        if order.term == self.term && !self.is_learner && matches!(self.role, RaftRole::Follower) {
-            self.campaign(now, true, outputs);
+    pub(super) fn handle_timeout_now(&mut self, now: Time, request: TimeoutNow, outputs: &mut Outputs) {
+        if request.term == self.term && !self.is_learner && matches!(self.role, RaftRole::Follower) {
+            self.campaign(now, CampaignReason::Transfer, outputs);
         }
     }
 }

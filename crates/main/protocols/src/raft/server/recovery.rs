@@ -20,9 +20,11 @@ struct RaftCheckpoint<'a> {
 }
 
 impl RaftServer {
+    /// Recovers from the records of earlier incarnations, and starts as a follower.
     pub(super) fn start(&mut self, records: &[Vec<u8>], outputs: &mut Outputs) -> Result<(), Violation> {
         self.recover_all(records)?;
-        self.is_learner |= begin_incarnation::<RaftRecord<'_>>(self.incarnation, self.has_records, outputs);
+        let is_disk_lost = begin_incarnation::<RaftRecord<'_>>(self.incarnation, self.has_records, outputs);
+        self.is_learner |= is_disk_lost;
         self.log.blocks.end_recovery();
         self.restart_election_timer(outputs);
         Ok(())
@@ -35,7 +37,10 @@ impl StandaloneMachine for RaftServer {
         match decode_record(record)? {
             RaftRecord::Life => {}
             RaftRecord::Learner => self.is_learner = true,
-            RaftRecord::Term { term, vote } => (self.term, self.vote) = (term, vote),
+            RaftRecord::Term { term, vote } => {
+                self.term = term;
+                self.vote = vote;
+            }
             RaftRecord::Append { skip, commit, entries } => self.log.recover(skip, commit, &entries)?,
         }
         Ok(())
@@ -50,7 +55,10 @@ impl StandaloneMachine for RaftServer {
     fn restore(&mut self, checkpoint: &[u8]) -> Result<(), String> {
         let RaftCheckpoint { term, vote, is_learner, log } =
             postcard::from_bytes(checkpoint).map_err(|error| error.to_string())?;
-        (self.term, self.vote, self.is_learner, self.has_records) = (term, vote, is_learner, true);
+        self.term = term;
+        self.vote = vote;
+        self.is_learner = is_learner;
+        self.has_records = true;
         self.log.restore(log)
     }
 

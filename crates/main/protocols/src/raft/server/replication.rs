@@ -15,6 +15,7 @@ use crate::raft::role::RaftRole;
 use crate::raft::server::{RaftServer, is_within};
 
 impl RaftServer {
+    /// Appends a leader's entries and acknowledges them, or refuses them (figure 2, AppendEntries).
     pub(super) fn handle_append(
         &mut self,
         now: Time,
@@ -23,18 +24,22 @@ impl RaftServer {
         outputs: &mut Outputs,
     ) -> Result<(), Violation> {
         let Append { term, previous, ref entries, commit } = *append;
-        if term == self.term {
-            if !self.follow(now, from, outputs) {
-                return Ok(());
-            }
-            if self.log.holds(previous) {
-                if self.append_after(previous.index, from, entries, outputs)? {
-                    self.acknowledge(from, previous.index + entries.len() as u64, commit);
-                }
-                return Ok(());
-            }
+        if term != self.term {
+            // The refusal tells a deposed leader the current term.
+            self.refuse_append(from, previous, outputs);
+            return Ok(());
         }
-        self.refuse_append(from, previous, outputs);
+        if !self.follow(now, from, outputs) {
+            return Ok(());
+        }
+        if !self.log.holds(previous) {
+            // The log has a gap or a conflict. The leader retries from an earlier entry.
+            self.refuse_append(from, previous, outputs);
+            return Ok(());
+        }
+        if self.append_after(previous.index, from, entries, outputs)? {
+            self.acknowledge(from, previous.index + entries.len() as u64, commit);
+        }
         Ok(())
     }
 
@@ -48,12 +53,16 @@ impl RaftServer {
     /// Notes that the log up to `index` equals the leader's. The next flush sends the acknowledgement.
     fn acknowledge(&mut self, leader: NodeName, index: u64, commit: u64) {
         // Entries after `index` may be another leader's (figure 2, AppendEntries 5).
-        self.log.commit_to(commit.min(index).max(self.log.commit()), |_, _| {});
-        let (term, is_voter) = (self.term, !self.is_learner);
+        self.log.commit_to(commit.min(index), |_, _| {});
+        let mut answer = AppendOk { term: self.term, index, is_voter: !self.is_learner };
         // Acknowledgements to one leader are merged until the next flush. The greatest index counts.
-        let before = self.acknowledgement.filter(|(to, before)| (*to, before.term) == (leader, term));
-        let index = before.map_or(index, |(_, before)| before.index.max(index));
-        self.acknowledgement = Some((leader, AppendOk { term, index, is_voter }));
+        if let Some((to, pending)) = self.acknowledgement
+            && to == leader
+            && pending.term == self.term
+        {
+            answer.index = index.max(pending.index);
+        }
+        self.acknowledgement = Some((leader, answer));
     }
 
     /// Takes entries that follow the first `skip` in the log of `from`. Returns whether they continue this log.
@@ -99,10 +108,12 @@ impl RaftServer {
             }
             self.commit_if_held(commit);
             self.check_held(from, matched, outputs);
+            // Forwarded requests may be lost, so they are repeated once in every election timeout.
             if !is_within(self.election_timeout, self.forwarded_at, now) {
                 self.forward_again(now, outputs);
             }
         }
+        // A deposed leader gets an answer too, from which it learns the current term.
         let answer = RaftHeartbeatOk { term: self.term, sequence, is_voter: !self.is_learner };
         outputs.send_message(from, RaftMessage::HeartbeatOk(answer));
     }
@@ -160,6 +171,7 @@ impl RaftServer {
         }
     }
 
+    /// Sends the next piece of the committed entries that another server lacks.
     pub(super) fn handle_pull(&self, from: NodeName, pull: RaftPull, outputs: &mut Outputs) {
         if pull.index >= self.log.commit() {
             return;
@@ -179,9 +191,12 @@ impl RaftServer {
     ) -> Result<(), Violation> {
         let Entries { previous, ref entries, more, .. } = *piece;
         let end = previous.index.saturating_add(entries.len() as u64);
-        let is_new = previous.index <= self.log.commit() && end > self.log.commit() && self.log.holds(previous);
+        let extends_committed = previous.index <= self.log.commit() && self.log.commit() < end;
+        if !extends_committed || !self.log.holds(previous) {
+            return Ok(());
+        }
         // A leader has all committed entries, and commits others by counting acknowledgements.
-        if !is_new || matches!(self.role, RaftRole::Leader(_)) {
+        if matches!(self.role, RaftRole::Leader(_)) {
             return Ok(());
         }
         if self.append_after(previous.index, from, entries, outputs)? {

@@ -51,6 +51,7 @@ impl ProtocolUnderTest for Raft {
         let RaftServer { term, vote, ref log, ref role, .. } = *server;
         let role = match role {
             RaftRole::Follower => ObservedRole::Follower,
+            // Unlike a ballot, a term may have several candidates.
             RaftRole::PreCandidate(_) | RaftRole::Candidate(_) => ObservedRole::PreCandidate,
             RaftRole::Leader(_) => ObservedRole::Leader(term),
         };
@@ -96,16 +97,18 @@ impl ProtocolUnderTest for Raft {
         now: &ServerState<Self>,
         same: usize,
     ) -> Result<(), InvariantViolation> {
-        for place in same..now.log.len() {
-            let term = now.log[place].term;
+        for index in same..now.log.len() {
+            let term = now.log[index].term;
             // Logs that share an entry share all entries before it. It suffices to compare them at the last entry of
             // each term.
-            let is_last_of_term = now.log.get(place + 1).is_none_or(|next| next.term != term);
-            let is_leaders = !is_last_of_term
-                || checker.leaders.led(term).is_some_and(|led| led.log.get(..=place) == now.log.get(..=place));
-            check(Invariant::LogMatching, is_leaders, || {
+            let is_last_of_term = now.log.get(index + 1).is_none_or(|next| next.term != term);
+            if !is_last_of_term {
+                continue;
+            }
+            let matches_leader = checker.leaders.led(term).is_some_and(|led| led.log.starts_with(&now.log[..=index]));
+            check(Invariant::LogMatching, matches_leader, || {
                 format!(
-                    "{of} has an entry of term {term} at index {place}, but its log up to there differs from the \
+                    "{of} has an entry of term {term} at index {index}, but its log up to there differs from the \
                      log of that term's leader"
                 )
             })?;
@@ -128,50 +131,64 @@ impl ProtocolUnderTest for Raft {
             Ok(term > in_term || vote == Some(whom))
         };
         let is_chosen = |commit: u64| commit <= checker.chosen.length() as u64;
-        let (is_voting, is_durable) = match message {
-            RaftMessage::PreVote(_) | RaftMessage::Transfer(_) | RaftMessage::TimeoutNow(_) => (true, true),
-            RaftMessage::PreVoteOk(answer) => (true, is_chosen(answer.commit)),
-            RaftMessage::Vote(vote) => (true, has_voted(vote.term, server_name(from))?),
-            RaftMessage::VoteOk(answer) => {
-                (true, (!answer.is_granted || has_voted(answer.term, to)?) && is_chosen(answer.commit))
+        let mut claim = match message {
+            RaftMessage::PreVote(_) | RaftMessage::Transfer(_) | RaftMessage::TimeoutNow(_) => {
+                MessageClaim::voting(true)
             }
-            RaftMessage::Append(append) => (true, is_chosen(append.commit)),
-            RaftMessage::AppendOk(answer) => (answer.is_voter, has_of_leader(checker, from, *answer)),
-            RaftMessage::AppendRefused(answer) => (answer.is_voter, true),
-            RaftMessage::Commit(commit) => (true, is_chosen_at(checker, commit.last)),
-            RaftMessage::Heartbeat(heartbeat) => (true, is_chosen_at(checker, heartbeat.commit)),
-            RaftMessage::HeartbeatOk(answer) => (answer.is_voter, true),
-            RaftMessage::Pull(pull) => (false, is_chosen(pull.index)),
-            RaftMessage::Entries(entries) => (false, has_chosen(checker, entries)),
-            RaftMessage::ReadIndexOk(answer) => (true, answer.length <= checker.chosen.height() as u64),
-            RaftMessage::Forward(_) | RaftMessage::ReadIndex(_) => (false, true),
+            RaftMessage::PreVoteOk(answer) => MessageClaim::voting(is_chosen(answer.commit)),
+            RaftMessage::Vote(vote) => MessageClaim::voting(has_voted(vote.term, server_name(from))?),
+            RaftMessage::VoteOk(answer) => {
+                let is_vote_durable = !answer.is_granted || has_voted(answer.term, to)?;
+                MessageClaim::voting(is_vote_durable && is_chosen(answer.commit))
+            }
+            RaftMessage::Append(append) => MessageClaim::voting(is_chosen(append.commit)),
+            RaftMessage::AppendOk(answer) => MessageClaim {
+                is_voting: answer.is_voter,
+                is_durable: is_acknowledgement_durable(checker, from, *answer),
+            },
+            RaftMessage::AppendRefused(answer) => MessageClaim { is_voting: answer.is_voter, is_durable: true },
+            RaftMessage::Commit(commit) => MessageClaim::voting(is_chosen_at(checker, commit.last)),
+            RaftMessage::Heartbeat(heartbeat) => MessageClaim::voting(is_chosen_at(checker, heartbeat.commit)),
+            RaftMessage::HeartbeatOk(answer) => MessageClaim { is_voting: answer.is_voter, is_durable: true },
+            RaftMessage::Pull(pull) => MessageClaim::passive(is_chosen(pull.index)),
+            RaftMessage::Entries(entries) => MessageClaim::passive(is_piece_chosen(checker, entries)),
+            RaftMessage::ReadIndexOk(answer) => MessageClaim::voting(answer.length <= checker.chosen.height() as u64),
+            RaftMessage::Forward(_) | RaftMessage::ReadIndex(_) => MessageClaim::passive(true),
         };
         // The term of a message has to be durable before the message is sent.
-        let is_in_term = message.term().is_none_or(|said| said <= term);
-        Ok(MessageClaim { is_voting, is_durable: is_durable && is_in_term })
+        if message.term().is_some_and(|sent_term| sent_term > term) {
+            claim.is_durable = false;
+        }
+        Ok(claim)
     }
 }
 
 /// Returns whether the entry at a position is chosen.
 fn is_chosen_at(checker: &Checker<Raft>, last: LogPosition) -> bool {
-    let place = usize::try_from(last.index).expect("a few entries").checked_sub(1);
-    place.is_none_or(|place| checker.chosen.log.get(place).is_some_and(|(entry, _)| entry.term == last.term))
+    let index = usize::try_from(last.index).expect("a few entries");
+    // Indices begin at 1, so 0 is the empty prefix.
+    if index == 0 {
+        return true;
+    }
+    checker.chosen.log.get(index - 1).is_some_and(|(entry, _)| entry.term == last.term)
 }
 
 /// Returns whether a server's disk holds the part of a leader's log that the server acknowledges, or held it before the
 /// server entered a later term.
-fn has_of_leader(checker: &Checker<Raft>, server: usize, answer: AppendOk) -> bool {
-    let (durable, term) = (checker.durable(server), answer.term);
+fn is_acknowledgement_durable(checker: &Checker<Raft>, server: usize, answer: AppendOk) -> bool {
     let index = usize::try_from(answer.index).expect("a few entries");
-    index <= checker.chosen.length()
-        || checker.leaders.led(term).is_some_and(|led| {
-            let has_now = durable.log.get(..index).is_some_and(|log| led.log.get(..index) == Some(log));
-            has_now || (durable.promises.term > term && index <= led.kept[server])
-        })
+    if index <= checker.chosen.length() {
+        return true;
+    }
+    let Some(led) = checker.leaders.led(answer.term) else { return false };
+    let durable = checker.durable(server);
+    let holds_now = durable.log.get(..index).is_some_and(|prefix| led.log.starts_with(prefix));
+    let held_before = durable.promises.term > answer.term && index <= led.kept[server];
+    holds_now || held_before
 }
 
 /// Returns whether all entries of a piece are chosen.
-fn has_chosen(checker: &Checker<Raft>, piece: &Entries) -> bool {
+fn is_piece_chosen(checker: &Checker<Raft>, piece: &Entries) -> bool {
     let skip = usize::try_from(piece.previous.index).expect("a few entries");
-    (skip..).zip(&piece.entries).all(|(place, entry)| checker.chosen.is_at(place, entry))
+    (skip..).zip(&piece.entries).all(|(index, entry)| checker.chosen.is_at(index, entry))
 }

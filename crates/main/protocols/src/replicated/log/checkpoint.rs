@@ -67,9 +67,11 @@ impl ReplicatedLog {
             // Changes are reported from blocks in memory, so these are reported by digest and length only.
             self.end_recovery();
         }
+        // A client may retry its last request, so that result has to outlive its block.
         let evicted = self.last_results().filter(|last| last.height <= height);
         self.evicted_results = evicted.map(|last| (last.height, last.result)).collect();
-        self.results.drain(..usize::try_from(height - before).expect("these blocks are in memory"));
+        let count = usize::try_from(height - before).expect("these blocks are in memory");
+        self.results.drain(..count);
         self.chain.evict(height);
     }
 

@@ -43,7 +43,7 @@ fn take<'i>(server: &mut PaxosServer, inputs: impl IntoIterator<Item = Input<'i,
 
 /// In real time, one batch may contain a request and the message that makes the leader raise its ballot.
 #[test]
-fn what_was_proposed_before_a_leader_begins_anew_is_on_its_disk() {
+fn proposals_are_persisted_before_leader_raises_ballot() {
     let (client, second) = (NodeName::client(1), NodeName::server(2));
     let put = |msg_id| Request::Write(Write { msg_id, session: 0, key: "a".into(), value: "1".into(), clock: 0 });
     let promise = |server: &PaxosServer| {

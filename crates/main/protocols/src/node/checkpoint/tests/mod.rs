@@ -163,7 +163,7 @@ fn the_checkpoint_of_another_log_is_not_used() {
 
 /// The first log is from an old backup, and has forgotten acknowledged writes.
 #[test]
-fn a_log_that_is_behind_its_checkpoint_or_lacks_its_owner_is_refused_and_nothing_is_changed() {
+fn log_behind_checkpoint_or_without_owner_is_rejected_unmodified() {
     let changes: [fn(&mut Vec<u8>); 2] = [|log| log.truncate(10 * frame::SECTOR_BYTES), |log| log[30] ^= 1];
     for (protocol, change) in PROTOCOLS.iter().flat_map(|protocol| changes.map(|change| (protocol, change))) {
         let mut server = server_with(protocol, 60);
@@ -178,7 +178,7 @@ fn a_log_that_is_behind_its_checkpoint_or_lacks_its_owner_is_refused_and_nothing
 }
 
 #[test]
-fn a_checkpoint_that_cannot_be_written_is_reported_once_and_stops_nothing() {
+fn checkpoint_write_failure_is_reported_once_and_not_fatal() {
     let mut server = server_with(&raft::PROTOCOL, 0);
     let in_the_way = server.checkpoint_path().with_extension("new");
     fs::create_dir(&in_the_way).unwrap();
@@ -228,7 +228,7 @@ fn a_damaged_old_block_is_reported_and_never_shown() {
 }
 
 #[test]
-fn no_bit_of_an_old_frame_changes_what_is_shown() {
+fn bit_flip_in_old_frame_never_changes_served_blocks() {
     for protocol in PROTOCOLS {
         let mut server = server_with(protocol, 40);
         let (blocks, log) = (server.blocks(), server.with_log(|log| log.clone()));

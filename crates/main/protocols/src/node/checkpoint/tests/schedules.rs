@@ -302,25 +302,25 @@ fn run<S: ProtocolUnderTest<Server: 'static>>(protocol: &'static Protocol, resta
 
 #[test]
 #[ignore = "slow"]
-fn raft_servers_that_evict_blocks_send_what_others_send() {
+fn eviction_does_not_change_raft_messages() {
     run::<Raft>(&raft::PROTOCOL, Restart::FromLog);
 }
 
 #[test]
 #[ignore = "slow"]
-fn multi_paxos_servers_that_evict_blocks_send_what_others_send_and_break_no_invariant() {
+fn eviction_preserves_multi_paxos_messages_and_invariants() {
     let coverage = run::<MultiPaxos>(&multi_paxos::PROTOCOL, Restart::FromLog);
     assert!(coverage.staged_decided > 0 && coverage.adopted_decided > 0);
 }
 
 #[test]
 #[ignore = "slow"]
-fn a_checkpoint_of_raft_restores_what_the_log_does() {
+fn raft_checkpoint_matches_log_replay() {
     assert!(run::<Raft>(&raft::PROTOCOL, Restart::FromCheckpoint).restored > 5);
 }
 
 #[test]
 #[ignore = "slow"]
-fn a_checkpoint_of_multi_paxos_restores_what_the_log_does() {
+fn multi_paxos_checkpoint_matches_log_replay() {
     assert!(run::<MultiPaxos>(&multi_paxos::PROTOCOL, Restart::FromCheckpoint).restored > 5);
 }

@@ -166,7 +166,7 @@ fn an_entry_of_an_earlier_term_is_committed_with_one_of_the_leaders_own() {
 /// An append leaves before the leader's own sync. Its commit index therefore leaves out entries that are committed only
 /// with the leader's disk. Of the entries on a majority of the other disks, it counts those up to one of this term.
 #[test]
-fn an_append_tells_what_is_committed_without_the_leaders_disk() {
+fn commit_index_in_append_excludes_leaders_disk() {
     let large = "x".repeat(limits::CHUNK_BYTES);
     let old = RaftRecord::Append { skip: 0, commit: 0, entries: entries(1, &[&large, "y"]).into() };
     let mut bench = Bench::among(5, vec![RaftRecord::Term { term: 1, vote: Some(OWN) }.encode(), old.encode()]);
@@ -184,7 +184,7 @@ fn an_append_tells_what_is_committed_without_the_leaders_disk() {
 
 /// A message of an earlier incarnation may arrive after one of the next incarnation.
 #[test]
-fn a_late_answer_makes_no_learner_count() {
+fn late_response_does_not_turn_learner_into_voter() {
     let mut bench = Bench::new(Vec::new());
     bench.lead();
     let ok = |is_voter| RaftMessage::AppendOk(AppendOk { term: 1, index: 1, is_voter });
@@ -197,7 +197,7 @@ fn a_late_answer_makes_no_learner_count() {
 
 /// A server whose disk was lost may hold another leader's entries where the leader believes it to be up to date.
 #[test]
-fn what_is_committed_is_told_by_index_and_term() {
+fn commit_is_identified_by_index_and_term() {
     let mut bench = Bench::new(Vec::new());
     bench.hear(SECOND, &append(1, at(0, 0), entries(1, &["1", "2"]), 0));
     let said = bench.hear(
@@ -211,7 +211,7 @@ fn what_is_committed_is_told_by_index_and_term() {
 
 /// The acknowledgement of these entries may be lost.
 #[test]
-fn whoever_has_the_last_committed_entry_commits_up_to_it() {
+fn follower_holding_last_committed_entry_commits_up_to_it() {
     let mut bench = Bench::new(Vec::new());
     bench.hear(SECOND, &append(1, at(0, 0), entries(1, &["1", "2"]), 0));
     let heartbeat = |index| RaftHeartbeat { term: 1, commit: at(index, 1), matched: at(0, 0), sequence: 0 };
@@ -223,7 +223,7 @@ fn whoever_has_the_last_committed_entry_commits_up_to_it() {
 
 /// Figure 2, AppendEntries 5: entries after the last appended one may be another leader's.
 #[test]
-fn a_short_append_commits_no_more_than_it_brings() {
+fn append_commits_only_up_to_its_last_entry() {
     let mut bench = Bench::new(Vec::new());
     bench.hear(SECOND, &append(1, at(0, 0), entries(1, &["1", "2"]), 1));
     let said = bench.hear(THIRD, &append(2, at(1, 1), Vec::new(), 3));
@@ -234,7 +234,7 @@ fn a_short_append_commits_no_more_than_it_brings() {
 
 /// Figure 2, AppendEntries 3: only entries that differ are removed.
 #[test]
-fn an_append_that_comes_again_takes_nothing_away() {
+fn duplicate_append_does_not_truncate_log() {
     let mut bench = Bench::new(Vec::new());
     let all = entries(1, &["1", "2", "3"]);
     bench.hear(SECOND, &append(1, at(0, 0), all.clone(), 0));
@@ -244,7 +244,7 @@ fn an_append_that_comes_again_takes_nothing_away() {
 }
 
 #[test]
-fn a_tail_of_an_earlier_term_gives_way() {
+fn conflicting_suffix_of_earlier_term_is_replaced() {
     let mut bench = Bench::new(Vec::new());
     bench.hear(SECOND, &append(1, at(0, 0), entries(1, &["1", "2"]), 0));
     bench.hear(THIRD, &append(2, at(1, 1), entries(2, &["3"]), 0));
@@ -255,7 +255,7 @@ fn a_tail_of_an_earlier_term_gives_way() {
 
 /// The refusal names the last entry that the leader's log may have, so that each term takes one step.
 #[test]
-fn who_refuses_says_where_the_logs_may_part() {
+fn append_rejection_includes_conflict_hint() {
     let mut bench = Bench::new(Vec::new());
     bench.hear(SECOND, &append(1, at(0, 0), entries(1, &["1", "2"]), 0));
     bench.hear(SECOND, &append(3, at(3, 1), vec![RaftEntry { term: 3, block: None }], 0));
@@ -265,7 +265,7 @@ fn who_refuses_says_where_the_logs_may_part() {
 }
 
 #[test]
-fn a_server_votes_once_in_a_term_also_in_its_next_life() {
+fn server_votes_once_per_term_across_restarts() {
     let mut bench = Bench::new(Vec::new());
     assert!(bench.vote_for(SECOND, 1, at(0, 0)));
     assert!(bench.vote_for(SECOND, 1, at(0, 0)), "a lost answer may be given again");
@@ -278,7 +278,7 @@ fn a_server_votes_once_in_a_term_also_in_its_next_life() {
 
 /// Section 5.4.1.
 #[test]
-fn nobody_votes_for_a_log_that_is_behind() {
+fn candidate_with_outdated_log_gets_no_vote() {
     let mut bench = Bench::new(Vec::new());
     bench.hear(SECOND, &append(2, at(0, 0), entries(2, &["1"]), 0));
     assert!(!bench.vote_for(THIRD, 3, at(1, 2)), "shorter");
@@ -287,7 +287,7 @@ fn nobody_votes_for_a_log_that_is_behind() {
 }
 
 #[test]
-fn who_asks_first_is_in_no_later_term() {
+fn prevote_does_not_raise_term() {
     let mut bench = Bench::new(Vec::new());
     let said = bench.take(Input::Timer { id: ELECTION });
     assert!(said.iter().all(|(_, message)| matches!(message, RaftMessage::PreVote(question) if question.term == 1)));
@@ -296,7 +296,7 @@ fn who_asks_first_is_in_no_later_term() {
 
 /// The server's disk may have been lost since the leader last heard from it.
 #[test]
-fn who_has_less_than_its_leader_thinks_says_what_it_has() {
+fn follower_behind_match_index_reports_its_log() {
     let mut bench = Bench::new(Vec::new());
     let said = bench.hear(
         SECOND,

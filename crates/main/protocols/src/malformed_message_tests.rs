@@ -178,7 +178,7 @@ fn alter(message: &mut Json, rng: &mut Rng) {
 }
 
 #[test]
-fn whatever_a_stranger_sends_no_server_fails() {
+fn servers_survive_malformed_messages() {
     for protocol in PROTOCOLS {
         let (mut taken, mut refused) = (0, 0);
         for seed in (0..400).step_by(one_of(20)) {

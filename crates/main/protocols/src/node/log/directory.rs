@@ -45,19 +45,19 @@ impl LockedFolder {
     ///
     /// # Errors
     /// Another node has locked the directory, or it cannot be created, opened or locked.
-    pub fn open(folder: &Path) -> Result<Self, FolderError> {
+    pub fn open(directory: &Path) -> Result<Self, FolderError> {
         let failed = FolderError::while_trying;
-        if folder.exists() && !folder.is_dir() {
-            return Err(FolderError::NoFolder(folder.to_path_buf()));
+        if directory.exists() && !directory.is_dir() {
+            return Err(FolderError::NoFolder(directory.to_path_buf()));
         }
-        fs::create_dir_all(folder).map_err(failed("create the data directory", folder))?;
-        let handle = File::open(folder).map_err(failed("open the data directory", folder))?;
+        fs::create_dir_all(directory).map_err(failed("create the data directory", directory))?;
+        let handle = File::open(directory).map_err(failed("open the data directory", directory))?;
         // The lock is on the directory itself, so no lock file is needed.
         let lock = Flock::lock(handle, FlockArg::LockExclusiveNonblock).map_err(|(_, error)| match error {
-            nix::errno::Errno::EWOULDBLOCK => FolderError::InUse(folder.to_path_buf()),
-            other => failed("lock the data directory", folder)(other.into()),
+            nix::errno::Errno::EWOULDBLOCK => FolderError::InUse(directory.to_path_buf()),
+            other => failed("lock the data directory", directory)(other.into()),
         })?;
-        Ok(Self { path: folder.to_path_buf(), handle: lock })
+        Ok(Self { path: directory.to_path_buf(), handle: lock })
     }
 
     /// Returns the path of the directory.
@@ -81,8 +81,8 @@ impl LockedFolder {
 ///
 /// # Errors
 /// The disk failed.
-pub fn sync_folder(folder: &File) -> io::Result<bool> {
-    match folder.sync_all() {
+pub fn sync_folder(directory: &File) -> io::Result<bool> {
+    match directory.sync_all() {
         Ok(()) => Ok(true),
         Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(false),
         Err(error) => Err(error),
