@@ -1,7 +1,7 @@
-//! The operations on one key as the searches for an order take them, and the limits and results of these searches.
+//! The input, the limits and the result of a search for an order of the operations on one key.
 //!
-//! A history that does not hold is searched many times, for its first wrong answer. So values are compared as texts
-//! only once, and then have numbers.
+//! Finding the first invalid result of a history takes many searches. So values are interned: they are compared as
+//! strings only once, and by their indices from then on.
 
 use std::collections::BTreeMap;
 
@@ -14,8 +14,15 @@ pub(super) type Action = HistoryAction<usize>;
 pub(super) struct NumberedKey<'h> {
     pub model: ModelName,
     texts: Vec<&'h str>,
-    /// The action of each operation, with the line of its invocation and that of its end.
-    operations: Vec<(Action, u64, Option<u64>)>,
+    operations: Vec<NumberedOperation>,
+}
+
+struct NumberedOperation {
+    action: Action,
+    /// The line of the invocation.
+    begun: u64,
+    /// The line of the completion; `None` if the outcome is unknown.
+    ended: Option<u64>,
 }
 
 /// The operations on a key up to some line, in the order of their invocations.
@@ -30,7 +37,7 @@ pub(super) struct KeyHistory<'h> {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Candidate<'h> {
     /// The index among all operations on the key.
-    pub place: usize,
+    pub index: usize,
     pub action: &'h Action,
     /// The line of the invocation.
     pub begun: u64,
@@ -41,40 +48,46 @@ pub(super) struct Candidate<'h> {
 impl<'h> NumberedKey<'h> {
     /// Numbers the values of operations, which must be in the order of their invocations.
     pub fn of(operations: &[&'h CheckedOperation], model: ModelName) -> Self {
-        let (mut numbers, mut texts) = (BTreeMap::new(), Vec::new());
+        let mut numbers = BTreeMap::new();
+        let mut texts = Vec::new();
         let mut number = |text: &'h String| {
             *numbers.entry(SortKey::of(text)).or_insert_with(|| {
                 texts.push(text.as_str());
                 texts.len() - 1
             })
         };
-        let operations = operations.iter().map(|one| (one.action.map(&mut number), one.begun, one.ended)).collect();
+        let numbered = operations.iter().map(|operation| NumberedOperation {
+            action: operation.action.map(&mut number),
+            begun: operation.begun,
+            ended: operation.ended,
+        });
+        let operations = numbered.collect();
         Self { model, texts, operations }
     }
 
     /// Returns the line in which an operation was answered.
-    pub fn end_of(&self, place: usize) -> u64 {
-        self.operations[place].2.expect("it was answered")
+    pub fn end_of(&self, index: usize) -> u64 {
+        self.operations[index].ended.expect("it was answered")
     }
 
     /// Returns the operations up to a line, as if the history ended there: those in progress have an unknown outcome.
     pub fn until(&self, line: u64) -> KeyHistory<'_> {
-        let begun = &self.operations[..self.operations.partition_point(|(_, begun, _)| *begun <= line)];
-        let candidates = begun.iter().enumerate().map(|(place, (action, begun, ended))| Candidate {
-            place,
-            action,
-            begun: *begun,
-            ended: ended.filter(|ended| *ended <= line),
-        });
-        let mut operations = Vec::with_capacity(begun.len());
-        // A read without an answer says nothing.
-        operations.extend(candidates.filter(|one| one.ended.is_some() || !one.action.is_read()));
+        let invoked = self.operations.partition_point(|operation| operation.begun <= line);
+        let mut operations = Vec::with_capacity(invoked);
+        for (index, operation) in self.operations[..invoked].iter().enumerate() {
+            let ended = operation.ended.filter(|ended| *ended <= line);
+            // A read without a response constrains no order.
+            if ended.is_none() && operation.action.is_read() {
+                continue;
+            }
+            operations.push(Candidate { index, action: &operation.action, begun: operation.begun, ended });
+        }
         KeyHistory { model: self.model, texts: &self.texts, operations }
     }
 }
 
-/// The key under which a value is sorted. Values are often counted up, so with their lengths first, those of one time
-/// are close together. Most comparisons, and all of short values, need no look at the text.
+/// The key under which a value is interned. Values are often consecutive numbers, which stay close together if their
+/// lengths are compared first. Most comparisons, and all of short values, never dereference the string.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct SortKey<'h> {
     length: usize,
@@ -95,11 +108,15 @@ impl<'h> SortKey<'h> {
 /// Returns the first eight bytes of a string, padded with zeros. A smaller number means a lexicographically smaller
 /// text.
 pub(super) fn first_bytes(text: &str) -> u64 {
-    text.bytes().zip((0..u64::BITS).step_by(8).rev()).fold(0, |start, (byte, shift)| start | u64::from(byte) << shift)
+    let mut prefix = 0;
+    for (byte, shift) in text.bytes().zip((0..u64::BITS).step_by(8).rev()) {
+        prefix |= u64::from(byte) << shift;
+    }
+    prefix
 }
 
-/// How many steps a search makes before it looks at the clock again, so that this costs little.
-pub(super) const STEPS_BETWEEN_LOOKS: u64 = 4_096;
+/// How many steps a search makes between two reads of the clock, which is slow compared with a step.
+pub(super) const STEPS_PER_CLOCK_CHECK: u64 = 4_096;
 
 /// The limits of a search.
 #[derive(Clone, Copy)]
@@ -111,26 +128,34 @@ pub struct Budget<'b> {
 }
 
 impl<'b> Budget<'b> {
-    /// Returns the budget of a search whose verdict somebody waits for: 1 GiB, until `is_over` returns `true`.
+    /// Returns the default budget: 1 GiB of memory, and time until `is_over` returns `true`.
     #[must_use]
     pub fn until(is_over: &'b dyn Fn() -> bool) -> Self {
         Self { bytes: 1 << 30, is_over }
     }
 
-    /// Returns whether there is no time left for a pass over so many operations. For a few there always is.
+    /// Returns whether a search must give up, after this many steps and with this much memory in use.
+    pub(super) fn is_exhausted(&self, steps: u64, used_bytes: usize) -> bool {
+        if used_bytes > self.bytes {
+            return true;
+        }
+        steps.is_multiple_of(STEPS_PER_CLOCK_CHECK) && (self.is_over)()
+    }
+
+    /// Returns whether there is no time left for a pass over this many operations. A short pass is always allowed.
     pub(super) fn is_over_before(&self, operations: usize) -> bool {
-        operations as u64 >= STEPS_BETWEEN_LOOKS && (self.is_over)()
+        operations as u64 >= STEPS_PER_CLOCK_CHECK && (self.is_over)()
     }
 }
 
 /// The result of a search.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Found {
-    /// An order that explains all answers, as indices of operations. Operations of unknown outcome may be missing.
+    /// An order that explains all responses, as indices of operations. Operations of unknown outcome may be missing.
     Order(Vec<usize>),
-    /// No order explains all answers.
+    /// No order explains all responses.
     Nothing,
-    /// No order explains all answers, and that of the operation at this index is the first that none explains.
+    /// No order explains all responses, and that of the operation at this index is the first that none explains.
     NothingAt(usize),
     /// The budget was used up.
     TooLarge,

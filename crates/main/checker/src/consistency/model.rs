@@ -1,4 +1,4 @@
-//! The sequential specification of keys: the state that an operation leaves, and the answers that are impossible in a
+//! The sequential specification of keys: the state that an operation leaves, and the responses that are impossible in a
 //! state.
 
 use std::collections::BTreeSet;
@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::consistency::operation::{HistoryAction, ModelName};
-use crate::consistency::word::TextHash;
+use crate::consistency::text_hash::TextHash;
 
 /// An action under a model, in a form that can be compared quickly.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,7 +20,7 @@ pub(super) enum Effect {
     Append(TextHash),
     AddElement(TextHash),
     AddNumber(i64),
-    /// An answer that no state allows.
+    /// A response that no state allows.
     Impossible,
 }
 
@@ -43,9 +43,8 @@ impl Effect {
             (ModelName::Register | ModelName::Text, HistoryAction::Read(found)) => {
                 Self::Find(found.as_ref().map(|found| TextHash::of(found)))
             }
-            (ModelName::Counter, HistoryAction::Read(found)) => {
-                found.as_ref().map_or(Self::FindNumber(0), |found| number(found, Self::FindNumber))
-            }
+            (ModelName::Counter, HistoryAction::Read(None)) => Self::FindNumber(0),
+            (ModelName::Counter, HistoryAction::Read(Some(found))) => number(found, Self::FindNumber),
             (ModelName::Set, HistoryAction::ReadAll(found)) => {
                 let elements: BTreeSet<_> = found.iter().map(|element| TextHash::of(element)).collect();
                 // A set has no element twice.
@@ -64,7 +63,7 @@ impl Effect {
             (ModelName::Register | ModelName::Text, HistoryAction::Append(more)) => Self::Append(TextHash::of(more)),
             (ModelName::Set, HistoryAction::Add(element)) => Self::AddElement(TextHash::of(element)),
             (ModelName::Counter, HistoryAction::Add(more)) => number(more, Self::AddNumber),
-            // [`ModelName::has`] is `false` for these, so no history with them is judged.
+            // [`ModelName::has`] is `false` for these, so no history with them is checked.
             _ => Self::Impossible,
         }
     }
@@ -94,65 +93,65 @@ impl ModelState {
         size_of::<Self>() + elements * 2 * size_of::<TextHash>()
     }
 
-    /// Returns a number that differs for different states of one key, as far as their hashes do.
+    /// Returns a hash that tells the states of one key apart.
     pub fn fingerprint(&self) -> u128 {
         match self {
             Self::Value(Some(value)) => value.fingerprint(),
             Self::Value(None) => u128::MAX,
             Self::Unseen => u128::MAX - 1,
             Self::Number(number) => u128::from(number.cast_unsigned()),
-            Self::Elements(elements) => elements.iter().fold(0, |all, element| all ^ scattered(element.fingerprint())),
+            Self::Elements(elements) => {
+                elements.iter().fold(0, |all, element| all ^ zobrist_hash(element.fingerprint()))
+            }
         }
     }
 
-    /// Returns the state that an operation leaves; `None` if its answer is impossible in this state.
+    /// Returns the state that an operation leaves; `None` if its response is impossible in this state.
     pub fn after(&self, effect: &Effect) -> Option<Self> {
         match (self, effect) {
-            // A key without a value may also be read as an empty text.
-            (Self::Value(value), Effect::Find(found)) => {
-                (value == found || value.is_none() && *found == Some(TextHash::EMPTY)).then(|| self.clone())
-            }
-            (Self::Value(value), Effect::FindOther(from)) => (*value != Some(*from)).then(|| self.clone()),
+            (Self::Value(value), Effect::Find(found)) if value == found => Some(self.clone()),
+            // A key without a value may also be read as an empty string.
+            (Self::Value(None), Effect::Find(Some(TextHash::EMPTY))) => Some(self.clone()),
+            (Self::Value(value), Effect::FindOther(from)) if *value != Some(*from) => Some(self.clone()),
             // Only a write leads from an unseen state to one that a read may find.
             (Self::Unseen, Effect::Append(_) | Effect::AddElement(_)) => Some(Self::Unseen),
             (Self::Value(_) | Self::Unseen, Effect::Write(written)) => Some(Self::Value(Some(*written))),
-            (Self::Value(value), Effect::Replace(from, to)) => {
-                (*value == Some(*from)).then_some(Self::Value(Some(*to)))
-            }
-            (Self::Value(value), Effect::Append(more)) => {
-                Some(Self::Value(Some(value.unwrap_or(TextHash::EMPTY).then(*more))))
+            (Self::Value(Some(value)), Effect::Replace(from, to)) if value == from => Some(Self::Value(Some(*to))),
+            (Self::Value(value), Effect::Append(suffix)) => {
+                let prefix = value.unwrap_or(TextHash::EMPTY);
+                Some(Self::Value(Some(prefix.concat(*suffix))))
             }
             (Self::Elements(elements), Effect::AddElement(element)) => {
                 let mut elements = elements.clone();
                 elements.insert(*element);
                 Some(Self::Elements(elements))
             }
-            (Self::Elements(elements), Effect::FindAll(found)) => (elements == found).then(|| self.clone()),
-            (Self::Number(number), Effect::AddNumber(more)) => Some(Self::Number(number.checked_add(*more)?)),
-            (Self::Number(number), Effect::FindNumber(found)) => (number == found).then(|| self.clone()),
+            (Self::Elements(elements), Effect::FindAll(found)) if elements == found => Some(self.clone()),
+            (Self::Number(number), Effect::AddNumber(delta)) => number.checked_add(*delta).map(Self::Number),
+            (Self::Number(number), Effect::FindNumber(found)) if number == found => Some(self.clone()),
             _ => None,
         }
     }
 }
 
-/// Returns a hash of a number. Such hashes, joined by exclusive or, stand for a set of numbers.
-pub(super) fn scattered(number: u128) -> u128 {
+/// Returns a hash of a number. The XOR of such hashes identifies a set of numbers (Zobrist hashing).
+pub(super) fn zobrist_hash(number: u128) -> u128 {
     xxh3_128(&number.to_le_bytes())
 }
 
 /// The states that a key may have before a read, if until then operations only add to it.
-pub(super) enum Beginnings {
+pub(super) enum Precursors {
     /// One value, or none.
     Value(TextHash),
-    /// The beginnings of a string, or the elements of a set, in ascending order. Each is half of a fingerprint: to take
-    /// a state for possible that is not only costs time.
+    /// The sorted hashes of the prefixes of a string, or of the elements of a set. 64 bits suffice, because a collision
+    /// only makes the search prune less.
     Parts(Vec<u64>),
     /// The numbers up to this one.
     UpTo(i64),
 }
 
-impl Beginnings {
-    /// Returns the beginnings of what was read.
+impl Precursors {
+    /// Returns the states from which appends and additions can lead to the result of this read.
     pub fn of(action: &HistoryAction<&str>, model: ModelName) -> Self {
         let mut parts: Vec<_> = match (model, action) {
             (ModelName::Register, HistoryAction::Read(found)) => {
@@ -161,16 +160,10 @@ impl Beginnings {
             (ModelName::Counter, HistoryAction::Read(found)) => {
                 return Self::UpTo(found.and_then(|found| found.parse().ok()).unwrap_or(0));
             }
-            (_, HistoryAction::Read(found)) => {
-                let text = found.unwrap_or_default();
-                let mut word = TextHash::EMPTY;
-                let longer = text.char_indices().map(|(at, c)| {
-                    word = word.then(TextHash::of(&text[at..at + c.len_utf8()]));
-                    word
-                });
-                longer.chain([TextHash::EMPTY]).map(half).collect()
+            (_, HistoryAction::Read(found)) => prefix_hashes(found.unwrap_or_default()),
+            (_, HistoryAction::ReadAll(found)) => {
+                found.iter().map(|element| short_hash(TextHash::of(element))).collect()
             }
-            (_, HistoryAction::ReadAll(found)) => found.iter().map(|element| half(TextHash::of(element))).collect(),
             _ => Vec::new(),
         };
         parts.sort_unstable();
@@ -179,7 +172,7 @@ impl Beginnings {
 
     /// Returns whether the key may have this state before the read.
     pub fn contains(&self, state: &ModelState) -> bool {
-        let has = |parts: &[u64], part: &TextHash| parts.binary_search(&half(*part)).is_ok();
+        let has = |parts: &[u64], part: &TextHash| parts.binary_search(&short_hash(*part)).is_ok();
         match (self, state) {
             (_, ModelState::Value(None)) => true,
             (Self::Value(found), ModelState::Value(Some(value))) => found == value,
@@ -191,6 +184,19 @@ impl Beginnings {
     }
 }
 
-fn half(text: TextHash) -> u64 {
+/// Returns the hash of each prefix of a string, including the empty one.
+fn prefix_hashes(text: &str) -> Vec<u64> {
+    let mut prefix = TextHash::EMPTY;
+    let mut hashes = Vec::with_capacity(text.chars().count() + 1);
+    hashes.push(short_hash(prefix));
+    for (offset, character) in text.char_indices() {
+        let end = offset + character.len_utf8();
+        prefix = prefix.concat(TextHash::of(&text[offset..end]));
+        hashes.push(short_hash(prefix));
+    }
+    hashes
+}
+
+fn short_hash(text: TextHash) -> u64 {
     text.fingerprint() as u64
 }

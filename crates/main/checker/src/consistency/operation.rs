@@ -23,7 +23,7 @@ pub(super) struct CheckedOperation {
     pub command: Option<Command>,
     /// The position of the invocation among all events, by which checkers compare times.
     pub begun: u64,
-    /// The position of the answer; `None` if it is unknown whether the operation took effect.
+    /// The position of the response; `None` if it is unknown whether the operation took effect.
     pub ended: Option<u64>,
 }
 
@@ -59,59 +59,89 @@ pub(super) enum HistoryAction<V = String> {
 }
 
 /// Returns what calls did to their keys, in the order of their invocations. Left out are calls that show nothing about
-/// a key: they certainly had no effect, or are reads without an answer.
+/// a key: they certainly had no effect, or are reads without a response.
 ///
 /// # Errors
-/// A call is none that the checkers know.
+/// A call is not a supported operation.
 pub(super) fn operations_of(calls: &[Call], model: ModelName) -> Result<Vec<CheckedOperation>, HistoryError> {
     let mut operations = Vec::with_capacity(calls.len());
     for call in calls {
         let line = call.begun.number;
-        operations.extend(CheckedOperation::of(call, model).map_err(|reason| HistoryError::Line { line, reason })?);
+        let operation = CheckedOperation::of(call, model).map_err(|reason| HistoryError::Line { line, reason })?;
+        if let Some(operation) = operation {
+            operations.push(operation);
+        }
     }
     Ok(operations)
 }
 
+/// Added to line numbers in the histories of other tools. Their first operation may begin on line 1, and the initial
+/// state must be written before that.
+const LINE_SHIFT: u64 = 1;
+
 impl CheckedOperation {
     /// Returns what the call did to its key, if it shows anything about that.
     fn of(call: &Call, model: ModelName) -> Result<Option<Self>, String> {
-        let (key, action) = match &call.request {
-            Request::Operation(operation) => {
-                (Some(operation.key().canonical().to_string()), action_of_operation(call, operation))
-            }
-            Request::Message(body) => (body.get("key").map(as_key), action_of_message(call, model)?),
-        };
-        let command = matches!(call.request, Request::Operation(_)).then(|| Command {
+        match &call.request {
+            Request::Operation(operation) => Ok(Self::of_operation(call, operation)),
+            Request::Message(body) => Self::of_message(call, body, model),
+        }
+    }
+
+    /// Converts a call from a run of splitbrain.
+    fn of_operation(call: &Call, operation: &Operation) -> Option<Self> {
+        let action = action_of_operation(call, operation)?;
+        let command = Command {
             text: call.command(),
             is_of_workload: call.workload.is_some(),
             event: call.event,
             begun: call.begun.at,
             ended: call.ended.unwrap_or(call.begun).at,
-        });
-        // After an unknown outcome a client continues as another process. But it still makes one call after the other,
-        // and sequential consistency must keep that order.
-        let process = if command.is_some() { call.client.to_string() } else { call.process.to_string() };
-        // In histories of other tools the first operation may begin in line 1, and the initial state comes before that.
-        let shift = u64::from(command.is_none());
-        let (begun, ended) = (call.begun.number + shift, call.decided().map(|ended| ended.number + shift));
-        Ok(action.map(|action| Self { process, key, action, command, begun, ended }))
+        };
+        Some(Self {
+            // After an unknown outcome a client continues as another process. But it still makes one call after the
+            // other, and sequential consistency must keep that order.
+            process: call.client.to_string(),
+            key: Some(operation.key().canonical().to_string()),
+            action,
+            command: Some(command),
+            begun: call.begun.number,
+            ended: call.decided().map(|ended| ended.number),
+        })
     }
 
-    /// Returns an operation that ends before all others begin, see [`Self::of`].
+    /// Converts a call from the history of another tool.
+    fn of_message(call: &Call, body: &Json, model: ModelName) -> Result<Option<Self>, String> {
+        let Some(action) = action_of_message(call, model)? else { return Ok(None) };
+        Ok(Some(Self {
+            process: call.process.to_string(),
+            key: body.get("key").map(as_key),
+            action,
+            command: None,
+            begun: call.begun.number + LINE_SHIFT,
+            ended: call.decided().map(|ended| ended.number + LINE_SHIFT),
+        }))
+    }
+
+    /// Returns an operation that ends before all others begin, see [`LINE_SHIFT`].
     pub fn before_all(key: Option<String>, action: HistoryAction) -> Self {
         Self { process: BEFORE_ALL.to_owned(), key, action, command: None, begun: 0, ended: Some(1) }
     }
 
     /// Returns when the operation began: its time in a run, and else its line.
     pub fn begun_text(&self) -> String {
-        let line = || self.begun.saturating_sub(1).to_string();
-        self.command.as_ref().map_or_else(line, |command| command.begun.to_string())
+        match &self.command {
+            Some(command) => command.begun.to_string(),
+            None => self.begun.saturating_sub(LINE_SHIFT).to_string(),
+        }
     }
 
     /// Returns when the operation, which was answered, ended: its time in a run, and else its line.
     pub fn ended_text(&self) -> String {
-        let line = || (self.ended.expect("the operation was answered") - 1).to_string();
-        self.command.as_ref().map_or_else(line, |command| command.ended.to_string())
+        match &self.command {
+            Some(command) => command.ended.to_string(),
+            None => (self.ended.expect("the operation was answered") - LINE_SHIFT).to_string(),
+        }
     }
 
     /// Returns the unit that follows [`Self::begun_text`] and [`Self::ended_text`]. The number of a line has none.
@@ -120,9 +150,9 @@ impl CheckedOperation {
     }
 
     /// Describes who did what, with the result. `is_known` tells whether the operation certainly took effect.
-    pub fn in_words(&self, is_known: bool) -> String {
+    pub fn describe(&self, is_known: bool) -> String {
         match &self.command {
-            None => format!("process {}: {}", self.process, self.action.in_words(is_known)),
+            None => format!("process {}: {}", self.process, self.action.describe(is_known)),
             Some(command) => format!("{}: {}", command.text, self.action.result(is_known)),
         }
     }
@@ -147,7 +177,7 @@ const HELD: &str = "held";
 /// Returns the text of a value in the history of another tool.
 fn text_of(value: &Json, model: ModelName) -> String {
     match value {
-        // What is appended to no value is the whole text.
+        // For an append, a missing value is an empty string.
         Json::Null if model == ModelName::Text => String::new(),
         // Appends join texts, so these have no quotes. Elsewhere `1` and `"1"` are different values.
         other if model == ModelName::Text => as_text(other).into_owned(),
@@ -180,19 +210,20 @@ fn action_of_message(call: &Call, model: ModelName) -> Result<Option<HistoryActi
         "release" => HistoryAction::Replace(HELD.to_owned(), FREE.to_owned()),
         "cas" if call.is_mismatch() => return Ok(Some(HistoryAction::Differs(text(&body["from"])))),
         "cas" if body.get("from").is_some() => HistoryAction::Replace(text(&body["from"]), text(&body["to"])),
-        kind => {
-            let known =
-                ["read", "write", "cas", "get", "put", "append", "add", "acquire", "release", "txn", "broadcast"]
-                    .map(|name| format!("`:{name}`"));
-            if known.contains(&format!("`:{kind}`")) {
-                let operation = format!("`:{kind} {}`", as_edn(&body["value"]));
-                return Err(format!("cannot check {operation}: it is not a valid operation on a single key"));
-            }
-            let count = counted(known.len() as u64, "operation");
-            return Err(format!("unknown operation `:{kind}`; expected one of {count}: {}", known.join(", ")));
-        }
+        kind => return Err(why_unsupported(kind, &body["value"])),
     };
     Ok(if is_refused { None } else { Some(action) })
+}
+
+/// Explains why an operation of this kind, with this value, cannot be checked.
+fn why_unsupported(kind: &str, value: &Json) -> String {
+    let known = ["read", "write", "cas", "get", "put", "append", "add", "acquire", "release", "txn", "broadcast"];
+    if known.contains(&kind) {
+        return format!("cannot check `:{kind} {}`: it is not a valid operation on a single key", as_edn(value));
+    }
+    let count = counted(known.len() as u64, "operation");
+    let names = known.map(|name| format!("`:{name}`")).join(", ");
+    format!("unknown operation `:{kind}`; expected one of {count}: {names}")
 }
 
 /// Returns the actions that lead to an initial state, which is written as in the history.
@@ -234,19 +265,21 @@ pub(super) fn actions_to(
 /// The process that gives keys their initial state.
 pub(super) const BEFORE_ALL: &str = "initial state";
 
-/// Lets these actions happen to every key before all operations.
+/// Prepends these actions, for every key, to the operations.
 pub(super) fn begin_with(operations: &mut Vec<CheckedOperation>, actions: &[HistoryAction]) {
     let keys: BTreeSet<_> = operations.iter().map(|operation| operation.key.clone()).collect();
-    let first = keys
-        .into_iter()
-        .flat_map(|key| actions.iter().map(move |action| CheckedOperation::before_all(key.clone(), action.clone())));
-    let first: Vec<_> = first.collect();
-    operations.splice(0..0, first);
+    let mut initial = Vec::new();
+    for key in keys {
+        for action in actions {
+            initial.push(CheckedOperation::before_all(key.clone(), action.clone()));
+        }
+    }
+    operations.splice(0..0, initial);
 }
 
-/// Lets `nil` count as a value if operations write it or compare with it, or if it is the initial one. Returns whether
-/// it does. Reads of `nil` then find that value.
-pub(super) fn let_nil_be_a_value(operations: &mut [CheckedOperation], model: ModelName, is_initial: bool) -> bool {
+/// Returns whether `nil` is an ordinary value in this history: it is written, compared with, or the initial value. If
+/// so, reads that found nothing become reads of that value.
+pub(super) fn resolve_nil_reads(operations: &mut [CheckedOperation], model: ModelName, is_initial: bool) -> bool {
     let nil = text_of(&Json::Null, model);
     let names_nil = |operation: &CheckedOperation| match &operation.action {
         HistoryAction::Write(value) | HistoryAction::Differs(value) => *value == nil,
@@ -254,20 +287,23 @@ pub(super) fn let_nil_be_a_value(operations: &mut [CheckedOperation], model: Mod
         _ => false,
     };
     let is_foreign = |operation: &CheckedOperation| operation.command.is_none();
-    let counts = is_initial || operations.iter().any(|operation| is_foreign(operation) && names_nil(operation));
-    if counts {
-        for operation in operations.iter_mut().filter(|operation| operation.action == HistoryAction::Read(None)) {
+    let is_value = is_initial || operations.iter().any(|operation| is_foreign(operation) && names_nil(operation));
+    if !is_value {
+        return false;
+    }
+    for operation in operations {
+        if operation.action == HistoryAction::Read(None) {
             operation.action = HistoryAction::Read(Some(nil.clone()));
         }
     }
-    counts
+    true
 }
 
 /// Returns the indices of the operations on each key.
 pub(super) fn by_key(operations: &[CheckedOperation]) -> BTreeMap<Option<&str>, Vec<usize>> {
     let mut keys: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for (place, operation) in operations.iter().enumerate() {
-        keys.entry(operation.key.as_deref()).or_default().push(place);
+    for (index, operation) in operations.iter().enumerate() {
+        keys.entry(operation.key.as_deref()).or_default().push(index);
     }
     keys
 }
@@ -306,7 +342,8 @@ impl ModelName {
                 matches!(self, Self::Register | Self::Text)
             }
             HistoryAction::Append(_) => self == Self::Text,
-            HistoryAction::Add(value) => self == Self::Set || self == Self::Counter && value.parse::<i64>().is_ok(),
+            HistoryAction::Add(value) if self == Self::Counter => value.parse::<i64>().is_ok(),
+            HistoryAction::Add(_) => self == Self::Set,
         }
     }
 
@@ -315,16 +352,21 @@ impl ModelName {
     #[must_use]
     pub fn of(calls: &[Call]) -> Self {
         let has = |kind: &str| calls.iter().any(|call| call.kind() == kind);
-        // Numbers may be the elements of a set.
-        let shows_elements = |call: &Call| match call.answer() {
-            Some(answer) if call.kind() != "add" => elements_of(&answer["value"]).is_some(),
-            _ => call.kind() == "add" && !call.body()["value"].is_i64(),
+        // Both sets and counters have `add`. Only a set takes a non-integer, or is read as a collection.
+        let implies_set = |call: &Call| {
+            if call.kind() == "add" {
+                return !call.body()["value"].is_i64();
+            }
+            call.answer().is_some_and(|answer| elements_of(&answer["value"]).is_some())
         };
-        match (has("append"), has("add")) {
-            (true, _) => Self::Text,
-            (false, false) => Self::Register,
-            (false, true) if calls.iter().any(shows_elements) => Self::Set,
-            (false, true) => Self::Counter,
+        if has("append") {
+            Self::Text
+        } else if !has("add") {
+            Self::Register
+        } else if calls.iter().any(implies_set) {
+            Self::Set
+        } else {
+            Self::Counter
         }
     }
 }
@@ -351,7 +393,7 @@ impl<V> HistoryAction<V> {
 
 impl HistoryAction {
     /// Describes the operation with its result. `is_known` tells whether it certainly took effect.
-    pub fn in_words(&self, is_known: bool) -> String {
+    pub fn describe(&self, is_known: bool) -> String {
         let asked = match self {
             Self::Read(_) | Self::ReadAll(_) => "read".to_owned(),
             Self::Write(value) => format!("write {value}"),

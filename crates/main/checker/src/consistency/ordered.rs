@@ -1,42 +1,75 @@
-//! Judges texts with appends only, and sets with additions only. Reads show the order of these changes, so no order has
-//! to be tried.
+//! Checks append-only strings and grow-only sets. Reads show the order of the updates, so no search is needed.
 //!
-//! The longest read has found everything that any read has, so it gives each change its position. The position of a
-//! read is behind what it found. Then only real time can contradict: no operation may be ordered after another one that
-//! began only when the first had ended.
+//! The longest read contains everything that any read found, so it gives each update its position. A read comes right
+//! after the updates that it found. Then only real time can contradict: no operation may be ordered after one that was
+//! invoked after its completion.
 
 use crate::consistency::key::{Action, Candidate, Found, KeyHistory, first_bytes};
 use crate::consistency::operation::HistoryAction;
 
-/// The position of an operation: how long the text or how large the set was before it, and whether the operation adds
-/// to that. So a read comes before the change at the same length.
-type Position = (usize, bool);
+/// Where an operation is in the order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Position {
+    /// The length of the string, or the size of the set, before the operation.
+    length: usize,
+    /// Sorts a read before the update at the same length.
+    is_update: bool,
+}
 
-/// Searches for an order. Returns `None` if there are other operations, or two equal changes: then another search must
-/// judge them.
+impl Position {
+    fn read(length: usize) -> Self {
+        Self { length, is_update: false }
+    }
+
+    fn update(length: usize) -> Self {
+        Self { length, is_update: true }
+    }
+}
+
+/// The position of each operation; `None` for an update of unknown outcome that nobody read.
+type Positions = Vec<Option<Position>>;
+
+/// Why the reads yield no positions.
+enum NoPositions {
+    /// No order explains some read.
+    InvalidRead,
+    /// The reads do not determine the order of the updates.
+    Ambiguous,
+}
+
+/// Infers an order. Returns `None` if there are other operations, or the reads are ambiguous: then a search is needed.
 pub(super) fn search(history: &KeyHistory<'_>) -> Option<Found> {
     let operations = history.operations.as_slice();
-    let is = |is_it: fn(&Action) -> bool| operations.iter().all(|operation| is_it(operation.action));
-    let positions = if is(|action| matches!(action, HistoryAction::Append(_) | HistoryAction::Read(_))) {
-        positions_in_text(history)?
-    } else if is(|action| {
-        matches!(action, HistoryAction::Add(_) | HistoryAction::ReadAll(_) | HistoryAction::Read(None))
-    }) {
-        positions_in_set(history)?
+    let is_on_text = |operation: &Candidate<'_>| matches!(operation.action, Action::Append(_) | Action::Read(_));
+    let is_on_set = |operation: &Candidate<'_>| {
+        matches!(operation.action, Action::Add(_) | Action::ReadAll(_) | Action::Read(None))
+    };
+    let positions = if operations.iter().all(is_on_text) {
+        positions_in_text(history)
+    } else if operations.iter().all(is_on_set) {
+        positions_in_set(history)
     } else {
         return None;
     };
-    Some(positions.map_or(Found::Nothing, |positions| order(operations, positions)))
+    match positions {
+        Ok(positions) => Some(order(operations, positions)),
+        Err(NoPositions::InvalidRead) => Some(Found::Nothing),
+        Err(NoPositions::Ambiguous) => None,
+    }
 }
 
 /// Returns the operations in the order of their positions, if that agrees with real time.
-fn order(operations: &[Candidate<'_>], positions: Vec<Option<Position>>) -> Found {
+fn order(operations: &[Candidate<'_>], positions: Positions) -> Found {
     let placed = positions.into_iter().enumerate().filter_map(|(index, position)| Some((position?, index)));
     let mut placed: Vec<_> = placed.collect();
     placed.sort_by_key(|(position, index)| (*position, operations[*index].begun));
-    let (mut last_begin, mut last_begin_before, mut at) = (0, 0, None);
+    // The latest invocation among all operations so far, and among those before the current position.
+    let mut last_begin = 0;
+    let mut last_begin_before = 0;
+    let mut current = None;
     for (position, index) in &placed {
-        if at.replace(position) != Some(position) {
+        if current != Some(position) {
+            current = Some(position);
             last_begin_before = last_begin;
         }
         // Operations at one position are in the order of their invocations, which agrees with real time. So only
@@ -49,54 +82,48 @@ fn order(operations: &[Candidate<'_>], positions: Vec<Option<Position>>) -> Foun
     Found::Order(placed.into_iter().map(|(_, index)| index).collect())
 }
 
-/// Returns the position of each operation on a string. A position is `None` for an append of unknown outcome that
-/// nobody read.
-///
-/// Returns `Some(None)` if no order explains a read, and `None` if reads do not show the order: then another search
-/// must judge the text.
-fn positions_in_text(history: &KeyHistory<'_>) -> Option<Option<Vec<Option<Position>>>> {
+/// Returns the position of each operation on a string.
+fn positions_in_text(history: &KeyHistory<'_>) -> Result<Positions, NoPositions> {
     let KeyHistory { operations, texts, .. } = history;
     let found = |action: &Action| if let HistoryAction::Read(Some(found)) = action { texts[*found] } else { "" };
     let longest = operations.iter().map(|operation| found(operation.action)).max_by_key(|found| found.len());
     let longest = longest.unwrap_or_default();
-    let pieces = Pieces::of(history)?;
+    let pieces = Pieces::of(history).ok_or(NoPositions::Ambiguous)?;
     let mut positions = vec![None; operations.len()];
     let mut is_boundary = vec![false; longest.len() + 1];
-    let mut at = 0;
-    // Divides the longest read into the pieces that were appended.
-    while at < longest.len() {
-        // No append explains the rest of the text.
-        let Some(piece) = pieces.longest_prefix_of(&longest[at..]) else { return Some(None) };
+
+    // Splitting the longest read into the appended pieces orders their appends.
+    let mut offset = 0;
+    while offset < longest.len() {
+        let piece = pieces.longest_prefix_of(&longest[offset..]).ok_or(NoPositions::InvalidRead)?;
         // Several pieces fit, so the read does not show which came first.
         if piece.shorter.is_some() {
-            return None;
+            return Err(NoPositions::Ambiguous);
         }
         // The piece is there twice, and was appended once.
-        if positions[piece.operation].replace((at, true)).is_some() {
-            return Some(None);
+        if positions[piece.operation].is_some() {
+            return Err(NoPositions::InvalidRead);
         }
-        is_boundary[at] = true;
-        at += piece.text.len();
+        positions[piece.operation] = Some(Position::update(offset));
+        is_boundary[offset] = true;
+        offset += piece.text.len();
     }
-    is_boundary[at] = true;
+    is_boundary[offset] = true;
+
     for (index, operation) in operations.iter().enumerate() {
-        match operation.action {
-            HistoryAction::Read(_) => {
-                let found = found(operation.action);
-                if !longest.starts_with(found) {
-                    return Some(None);
-                }
-                positions[index] = Some((found.len(), false));
+        if operation.action.is_read() {
+            let found = found(operation.action);
+            // An append is atomic, so no read ends in the middle of a piece.
+            if !longest.starts_with(found) || !is_boundary[found.len()] {
+                return Err(NoPositions::InvalidRead);
             }
+            positions[index] = Some(Position::read(found.len()));
+        } else if positions[index].is_none() && operation.ended.is_some() {
             // An append that nobody read comes after everything that was read.
-            _ if positions[index].is_none() && operation.ended.is_some() => {
-                positions[index] = Some((longest.len(), true));
-            }
-            _ => {}
+            positions[index] = Some(Position::update(longest.len()));
         }
     }
-    // A read ends where the next piece begins, or where the longest read ends: no state has a part of a piece.
-    Some(positions.iter().flatten().all(|(at, _)| is_boundary[*at]).then_some(positions))
+    Ok(positions)
 }
 
 /// The appended texts in lexicographic order, in which the prefixes of a string come before it.
@@ -127,7 +154,8 @@ impl<'h> Pieces<'h> {
         for index in 0..pieces.0.len() {
             let text = pieces.0[index].text;
             let shorter = pieces.prefix_before(index, text);
-            if shorter.map_or(0, |shorter| pieces.0[shorter].text.len()) == text.len() {
+            let is_duplicate = shorter.is_some_and(|shorter| pieces.0[shorter].text.len() == text.len());
+            if text.is_empty() || is_duplicate {
                 return None;
             }
             pieces.0[index].shorter = shorter;
@@ -141,63 +169,73 @@ impl<'h> Pieces<'h> {
         self.prefix_before(end, text).map(|index| &self.0[index])
     }
 
-    /// Returns the longest prefix of a string that sorts at `end`. Each one is also a prefix of the piece before `end`.
+    /// Returns the index of the longest piece that is a prefix of `text`, which sorts at index `end`. Any such piece is
+    /// also a prefix of the piece just before `end`, so only the prefixes of that piece are candidates.
     fn prefix_before(&self, end: usize, text: &str) -> Option<usize> {
         let mut prefixes = std::iter::successors(end.checked_sub(1), |index| self.0[*index].shorter);
         prefixes.find(|index| text.starts_with(self.0[*index].text))
     }
 }
 
-/// Returns the position of each operation on a set. A position is `None` for an addition of unknown outcome that nobody
-/// read.
-///
-/// Returns `Some(None)` if no order explains a read, and `None` if two operations add the same element: then another
-/// search must judge the set.
-fn positions_in_set(history: &KeyHistory<'_>) -> Option<Option<Vec<Option<Position>>>> {
+/// Returns the position of each operation on a set.
+fn positions_in_set(history: &KeyHistory<'_>) -> Result<Positions, NoPositions> {
     let operations = &history.operations;
-    let mut added = vec![None; history.texts.len()];
-    for (index, operation) in operations.iter().enumerate() {
-        if let HistoryAction::Add(element) = operation.action
-            && added[*element].replace(index).is_some()
-        {
-            return None;
-        }
-    }
-    let found = |action: &Action| match action {
-        HistoryAction::ReadAll(found) => found.len(),
-        _ => 0,
-    };
+    let added_by = additions_by_element(history)?;
     let mut reads: Vec<_> = (0..operations.len()).filter(|index| operations[*index].action.is_read()).collect();
     // Sets only grow, so a larger read comes later, and has all that the smaller ones have.
-    reads.sort_by_key(|read| found(operations[*read].action));
+    reads.sort_by_key(|read| elements_read(operations[*read].action).len());
     let mut positions = vec![None; operations.len()];
-    let (mut last_found_by, mut known) = (vec![None; added.len()], 0);
+    let mut last_found_by = vec![None; added_by.len()];
+    // How many distinct elements the reads so far have found.
+    let mut size = 0;
     for read in reads {
-        let before = known;
-        let elements = if let HistoryAction::ReadAll(found) = operations[read].action { found.as_slice() } else { &[] };
+        let size_before = size;
+        let elements = elements_read(operations[read].action);
         for element in elements {
-            // Nobody added the element.
-            let Some(add) = added[*element] else { return Some(None) };
+            let addition = added_by[*element].ok_or(NoPositions::InvalidRead)?;
             match last_found_by[*element].replace(read) {
-                None => (positions[add], known) = (Some((before, true)), known + 1),
+                None => {
+                    positions[addition] = Some(Position::update(size_before));
+                    size += 1;
+                }
                 // The read has the element twice.
-                Some(last) if last == read => return Some(None),
+                Some(last) if last == read => return Err(NoPositions::InvalidRead),
                 Some(_) => {}
             }
         }
-        // The read lacks an element that a read of no more elements found.
-        if known != elements.len() {
-            return Some(None);
+        // The read lacks an element that an earlier one found.
+        if size != elements.len() {
+            return Err(NoPositions::InvalidRead);
         }
-        positions[read] = Some((elements.len(), false));
+        positions[read] = Some(Position::read(size));
     }
     for (index, operation) in operations.iter().enumerate() {
         // An addition that nobody read comes after everything that was read.
         if positions[index].is_none() && operation.ended.is_some() {
-            positions[index] = Some((known, true));
+            positions[index] = Some(Position::update(size));
         }
     }
-    Some(Some(positions))
+    Ok(positions)
+}
+
+/// Returns the index of the operation that adds each element. An element that is added twice makes reads ambiguous.
+fn additions_by_element(history: &KeyHistory<'_>) -> Result<Vec<Option<usize>>, NoPositions> {
+    let mut added_by = vec![None; history.texts.len()];
+    for (index, operation) in history.operations.iter().enumerate() {
+        let HistoryAction::Add(element) = operation.action else { continue };
+        if added_by[*element].is_some() {
+            return Err(NoPositions::Ambiguous);
+        }
+        added_by[*element] = Some(index);
+    }
+    Ok(added_by)
+}
+
+fn elements_read(action: &Action) -> &[usize] {
+    match action {
+        HistoryAction::ReadAll(elements) => elements,
+        _ => &[],
+    }
 }
 
 #[cfg(test)]
@@ -208,7 +246,7 @@ mod tests {
     use crate::consistency::operation::ModelName;
 
     #[test]
-    fn pieces_find_the_prefixes_that_a_linear_search_finds() {
+    fn prefix_lookup_matches_linear_search() {
         let mut rng = Rng::new(Draw::of(1).named("pieces"));
         // Texts share their first eight bytes or differ in them, and a zero byte looks like the padding of a short one.
         let mut text = |max_parts| -> String {
@@ -219,7 +257,7 @@ mod tests {
             let owned: Vec<_> = (0..5).map(|_| text(5)).collect();
             let texts: Vec<_> = owned.iter().map(String::as_str).collect();
             let actions: Vec<_> = (0..texts.len()).map(HistoryAction::Append).collect();
-            let operations = actions.iter().map(|action| Candidate { place: 0, action, begun: 0, ended: None });
+            let operations = actions.iter().map(|action| Candidate { index: 0, action, begun: 0, ended: None });
             let history = KeyHistory { model: ModelName::Text, texts: &texts, operations: operations.collect() };
             let is_unusable = |index: usize| texts[index].is_empty() || texts[..index].contains(&texts[index]);
             let pieces = Pieces::of(&history);

@@ -1,7 +1,7 @@
-//! Judges what an eventually consistent store promises a client: no key goes back to an older write.
+//! Checks what an eventually consistent store promises a client: no key goes back to an older write.
 //!
 //! Under gossip every write has a stamp, and of two writes the one with the greater stamp is the newer. So the stamps
-//! of the answers to a client show whether the four session guarantees hold. Source: Terry et al. 1994, "Session
+//! of the responses to a client show whether the four session guarantees hold. Source: Terry et al. 1994, "Session
 //! Guarantees for Weakly Consistent Replicated Data".
 
 use std::collections::BTreeMap;
@@ -30,111 +30,137 @@ struct Session<'h> {
     newest: Option<KnownWrite<'h>>,
 }
 
-/// Judges the session of each client, in a history of operations on keys. Where answers have stamps, these decide. Else
-/// a value is judged if it was read from a server that had acknowledged a write of the client.
+/// Checks the session of each client, in a history of operations on keys. Where responses have stamps, these decide.
+/// Else a value is checked if it was read from a server that had acknowledged a write of the client.
 #[must_use]
 pub fn judge_sessions(calls: &[Call]) -> HistoryVerdict {
     let mut sessions: BTreeMap<NodeName, Session<'_>> = BTreeMap::new();
-    let (mut judged, mut violated) = (0, Vec::<Problem>::new());
+    let mut checked = 0;
+    let mut problems = Vec::new();
     for (index, call) in calls.iter().enumerate().filter(|(_, call)| call.succeeded().is_some()) {
         let session = sessions.entry(call.client).or_default();
-        if call.stamp().is_some() || session.keys.contains_key(call.operation().key()) {
-            judged += 1;
-            violated.extend(session.take(call));
-        } else if let Some(flaw) = flaw_of_value(calls, index) {
-            judged += 1;
-            violated.extend(flaw);
+        let violation = if call.stamp().is_some() || session.keys.contains_key(call.operation().key()) {
+            let violation = session.check(call);
+            session.record(call);
+            violation
+        } else if let Some(write) = own_write_before_read(calls, index) {
+            check_unstamped_read(calls, index, write)
+        } else {
+            continue;
+        };
+        checked += 1;
+        if let Some(problem) = violation {
+            problems.push(problem);
         }
     }
-    let exercised = format!("{} of {}", counted(judged, "answer"), counted(sessions.len() as u64, "client"));
-    let (verdict, text) = match (judged, violated.is_empty()) {
-        (0, _) => (Verdict::Undecided, "no response can be attributed to a specific write".to_owned()),
-        (_, true) => (Verdict::Passed, exercised),
-        (_, false) => {
-            let clients = counted(sessions.len() as u64, "client");
-            let checked = format!("checked {} to {clients}", counted(judged, "response"));
-            (Verdict::Failed, violated.iter().fold(checked, |text, problem| text + "\n" + &problem.text))
-        }
-    };
-    HistoryVerdict { verdict, text, problems: violated }
+    if checked == 0 {
+        return HistoryVerdict::new(Verdict::Undecided, "no response can be attributed to a specific write".to_owned());
+    }
+    let clients = counted(sessions.len() as u64, "client");
+    if problems.is_empty() {
+        return HistoryVerdict::new(Verdict::Passed, format!("{} of {clients}", counted(checked, "answer")));
+    }
+    let mut text = format!("checked {} to {clients}", counted(checked, "response"));
+    for problem in &problems {
+        text.push('\n');
+        text.push_str(&problem.text);
+    }
+    HistoryVerdict { verdict: Verdict::Failed, text, problems }
 }
 
 impl<'h> Session<'h> {
-    /// Adds an answer to what the client knows. Returns an explanation if the answer is older than that.
-    fn take(&mut self, call: &'h Call) -> Option<Problem> {
-        let (key, is_read) = (call.operation().key(), call.written().is_none());
+    /// Returns a violation if the result of a call is older than a write that the client already knows.
+    fn check(&self, call: &Call) -> Option<Problem> {
+        let key = call.operation().key();
+        let is_read = call.written().is_none();
         // A write must be newer than all that its client knows, of any key. A read must not be older than what its
         // client knows of this key.
-        let known = if is_read { self.keys.get(key).copied() } else { self.newest };
-        let is_older = |known: &KnownWrite<'_>| match call.stamp() {
+        let known = if is_read { *self.keys.get(key)? } else { self.newest? };
+        let is_older = match call.stamp() {
             Some(stamp) if is_read => stamp < known.stamp,
             Some(stamp) => stamp <= known.stamp,
             // A read without a stamp found no value, although the client knows one.
             None => is_read,
         };
-        let flaw = known.filter(is_older).map(|known| explain(call, known.call));
-        if let Some(stamp) = call.stamp() {
-            let new = KnownWrite { stamp, call };
-            let is_newer = |known: &KnownWrite<'_>| known.stamp >= stamp;
-            if !self.keys.get(key).is_some_and(is_newer) {
-                self.keys.insert(key, new);
-            }
-            if !self.newest.as_ref().is_some_and(is_newer) {
-                self.newest = Some(new);
-            }
+        if is_older { Some(explain(call, known.call)) } else { None }
+    }
+
+    /// Adds the write that a call made or read to what the client knows.
+    fn record(&mut self, call: &'h Call) {
+        let Some(stamp) = call.stamp() else { return };
+        let key = call.operation().key();
+        let write = KnownWrite { stamp, call };
+        if self.keys.get(key).is_none_or(|known| known.stamp < stamp) {
+            self.keys.insert(key, write);
         }
-        flaw
+        if self.newest.is_none_or(|known| known.stamp < stamp) {
+            self.newest = Some(write);
+        }
     }
 }
 
-/// Judges the call with this index, which has no stamp, by the client's last write of the key that the same server
-/// acknowledged before. The outer result is `None` if there is no such write, and the inner one if the read may find
-/// this value.
-fn flaw_of_value(calls: &[Call], index: usize) -> Option<Option<Problem>> {
-    let (before, read) = (&calls[..index], &calls[index]);
+/// If the call at `index` is a read, returns the index of its client's last write to that key which the same server
+/// acknowledged.
+fn own_write_before_read(calls: &[Call], index: usize) -> Option<usize> {
+    let read = &calls[index];
     if read.written().is_some() {
         return None;
     }
-    let is_own = |other: &Call| other.client == read.client;
-    let writes_there = |other: &Call| other.written().is_some() && other.operation().key() == read.operation().key();
-    let is_taken = |other: &Call| other.succeeded().is_some() && other.server == read.server;
-    let last = before.iter().rposition(|other| is_own(other) && is_taken(other) && writes_there(other))?;
-    // The read may find that write, one of another client, or one of unknown outcome. The client's earlier writes are
-    // overwritten.
-    let may_be = |(index, other): (usize, &Call)| {
-        let is_open = index >= last || !is_own(other) || other.outcome == CallOutcome::Unknown;
-        is_open && writes_there(other) && other.written() == read.found()
-    };
-    // A write that begins while the read waits for its answer may come first.
-    let meanwhile = calls[index..].iter().take_while(|other| Some(other.begun) < read.ended).count();
-    let is_possible = calls[..index + meanwhile].iter().enumerate().rev().any(may_be);
-    Some((!is_possible).then(|| explain(read, &before[last])))
+    calls[..index].iter().rposition(|other| {
+        let is_acknowledged_there = other.succeeded().is_some() && other.server == read.server;
+        other.client == read.client && is_acknowledged_there && writes_key_of(other, read)
+    })
 }
 
-/// Describes the guarantee that an answer breaks, with the write that the client knew already.
+fn writes_key_of(call: &Call, read: &Call) -> bool {
+    call.written().is_some() && call.operation().key() == read.operation().key()
+}
+
+/// Returns a violation if the read at `index` found a value that is impossible after its client's write at `own_write`.
+fn check_unstamped_read(calls: &[Call], index: usize, own_write: usize) -> Option<Problem> {
+    let read = &calls[index];
+    // A write that begins while the read waits for its response may come first.
+    let meanwhile = calls[index..].iter().take_while(|other| Some(other.begun) < read.ended).count();
+    for (other_index, other) in calls[..index + meanwhile].iter().enumerate().rev() {
+        // Only the client's own earlier writes are certainly overwritten, and only if their outcome is known.
+        let is_overwritten =
+            other_index < own_write && other.client == read.client && other.outcome != CallOutcome::Unknown;
+        if !is_overwritten && writes_key_of(other, read) && other.written() == read.found() {
+            return None;
+        }
+    }
+    Some(explain(read, &calls[own_write]))
+}
+
+/// Describes a successful call: `get c1 x: 1 (from s2)`.
+fn describe(call: &Call) -> String {
+    let result = match (call.operation(), call.found()) {
+        (Operation::Get { .. }, Some(value)) => value.canonical().to_string(),
+        (Operation::Get { .. }, None) => "nothing".to_owned(),
+        (Operation::Put { .. } | Operation::Cas { .. }, _) => "ok".to_owned(),
+    };
+    match call.server {
+        Some(server) => format!("{}: {result} (from {server})", call.command()),
+        None => format!("{}: {result}", call.command()),
+    }
+}
+
+/// Describes the guarantee that a response breaks, with the write that the client knew already.
 fn explain(call: &Call, known: &Call) -> Problem {
-    let [is_read, was_read] = [call, known].map(|call| call.written().is_none());
+    let is_read = call.written().is_none();
+    let was_read = known.written().is_none();
     let guarantee = match (is_read, was_read) {
         (true, false) => "read-your-writes",
         (true, true) => "monotonic-reads",
         (false, false) => "monotonic-writes",
         (false, true) => "writes-follow-reads",
     };
-    let answered = |call: &Call| {
-        let answer = match call.operation() {
-            Operation::Get { .. } => {
-                call.found().map_or_else(|| "nothing".to_owned(), |value| value.canonical().to_string())
-            }
-            Operation::Put { .. } | Operation::Cas { .. } => "ok".to_owned(),
-        };
-        let server = call.server.map(|server| format!(" (from {server})")).unwrap_or_default();
-        format!("{}: {answer}{server}", call.command())
-    };
-    let line = |call: &Call| format!("\n  at {} s  {}", call.ended.expect("the call succeeded").at, answered(call));
+    let line = |call: &Call| format!("\n  at {} s  {}", call.ended.expect("the call succeeded").at, describe(call));
     let what = if is_read { "a read returned a value older than" } else { "a write was ordered before" };
     let lines = line(known) + &line(call);
     let text = format!("{guarantee} violation: {what} one that the client had already read or written{lines}");
-    let (earlier, later) = (answered(known), answered(call));
+    let earlier = describe(known);
+    let later = describe(call);
     let kind = if is_read {
         FailureKind::StaleRead { earlier, later }
     } else {
@@ -166,14 +192,16 @@ mod tests {
         read_history(&(header + &operations.iter().map(line).collect::<String>())).unwrap()
     }
 
-    /// Three clients use one register without stamps. Each operation takes effect at a drawn moment before its answer.
+    /// Three clients use one register without stamps. Each operation takes effect at a drawn moment before its
+    /// response.
     #[test]
-    fn a_linearizable_store_keeps_every_session() {
+    fn linearizable_store_satisfies_session_guarantees() {
         for seed in 0..300 {
             let mut rng = Rng::new(Draw::of(seed));
             let mut text = "{\"format\":\"splitbrain history\",\"version\":1}\n".to_owned();
             // For each client that waits: its operation, the value, and whether the operation has taken effect.
-            let (mut held, mut waiting) = (0, [None; 3]);
+            let mut held = 0;
+            let mut waiting = [None; 3];
             for time in 1..100 {
                 let client = rng.index(3);
                 let mut line = |phase: &str, f: &str, value: u64| {
@@ -198,13 +226,13 @@ mod tests {
                     }
                 };
             }
-            let said = judge_sessions(&read_history(&text).unwrap());
-            assert_eq!(said.verdict, Verdict::Passed, "seed {seed}: {}", said.text);
+            let result = judge_sessions(&read_history(&text).unwrap());
+            assert_eq!(result.verdict, Verdict::Passed, "seed {seed}: {}", result.text);
         }
     }
 
     #[test]
-    fn a_client_never_sees_a_key_go_back() {
+    fn each_session_guarantee_violation_is_detected() {
         let good = history(&[("get", "null", 0), ("put", "1", 1), ("get", "1", 1), ("get", "2", 4), ("put", "3", 5)]);
         assert_eq!(judge_sessions(&good).text, "4 answers of 1 client");
         for (guarantee, operations) in [
@@ -214,9 +242,9 @@ mod tests {
             ("monotonic-writes", [("put", "1", 3), ("put", "2", 3)]),
             ("writes-follow-reads", [("get", "1", 3), ("put", "2", 2)]),
         ] {
-            let said = judge_sessions(&history(&operations));
-            assert_eq!(said.verdict, Verdict::Failed);
-            assert!(said.text.contains(guarantee), "{guarantee}: {}", said.text);
+            let result = judge_sessions(&history(&operations));
+            assert_eq!(result.verdict, Verdict::Failed);
+            assert!(result.text.contains(guarantee), "{guarantee}: {}", result.text);
         }
         assert_eq!(judge_sessions(&history(&[("put", "1", 0)])).verdict, Verdict::Undecided);
         // Without stamps only the client's own writes show what it may read.

@@ -1,16 +1,16 @@
-//! Judges a history, and explains the verdict.
+//! Checks a history, and explains the verdict.
 
 use splitbrain_core::base::{ShellCommand, Verdict, counted};
 use splitbrain_core::trace::Problem;
 
 use crate::consistency::key::{Budget, Found, NumberedKey};
-use crate::consistency::linearizable::{KeyVerdict, judge_key, order_before};
+use crate::consistency::linearizable::{KeyVerdict, check_key, order_before};
 use crate::consistency::operation::{
-    BEFORE_ALL, CheckedOperation, FREE, HistoryAction, ModelName, actions_to, begin_with, by_key, let_nil_be_a_value,
-    operations_of,
+    BEFORE_ALL, CheckedOperation, FREE, HistoryAction, ModelName, actions_to, begin_with, by_key, operations_of,
+    resolve_nil_reads,
 };
 use crate::consistency::sequential;
-use crate::consistency::wrong_answer::{SHOWN, WrongAnswer, events_of, shortly};
+use crate::consistency::wrong_answer::{MAX_SHOWN, WrongAnswer, describe_briefly, events_of};
 use crate::history::{Call, HistoryError};
 
 /// The result of checking a history.
@@ -32,7 +32,7 @@ impl HistoryVerdict {
     }
 }
 
-/// What a history is judged by.
+/// The options of a check.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Question<'q> {
     /// The data type of each key. Without it, the one that fits the calls is taken.
@@ -43,7 +43,7 @@ pub struct Question<'q> {
     pub initial: Option<&'q str>,
     /// The command that shows the run, if it is known: `master show run`.
     pub shown_by: Option<&'q ShellCommand>,
-    /// Whether to write an order that explains all answers, if there is one: for linearizability, one key after the
+    /// Whether to write an order that explains all responses, if there is one: for linearizability, one key after the
     /// other.
     pub with_order: bool,
     /// Whether no golden file can contain the verdict, so that it need not use the frozen words.
@@ -76,88 +76,116 @@ pub fn verdict_word(verdict: Verdict) -> &'static str {
     }
 }
 
-/// Judges whether the calls of clients keep a guarantee.
+/// Checks whether the calls of clients keep a guarantee.
 ///
 /// # Errors
-/// A call is none that checkers know, or the model has no such initial state.
+/// A call is not a supported operation, or the model has no such initial state.
 pub fn judge(calls: &[Call], question: &Question<'_>, budget: &Budget<'_>) -> Result<HistoryVerdict, HistoryError> {
     let model = question.model.unwrap_or_else(|| ModelName::of(calls));
     let mut operations = operations_of(calls, model)?;
     // Any history of operations that all timed out has an order: the empty one.
     let has_evidence = operations.iter().any(|operation| operation.ended.is_some());
     let is_lock = calls.iter().any(|call| ["acquire", "release"].contains(&call.kind()));
-    let is_value = matches!(model, ModelName::Register | ModelName::Text) && !is_lock;
-    let has_nil = is_value && let_nil_be_a_value(&mut operations, model, question.initial == Some("nil"));
-    // Locks are free at first.
-    let initial = question.initial.or(is_lock.then_some(FREE)).or(has_nil.then_some("nil"));
-    if let Some(initial) = initial {
-        let actions = if is_lock {
-            vec![HistoryAction::Write(initial.trim_start_matches(':').to_owned())]
-        } else {
-            actions_to(initial, model, &operations).map_err(HistoryError::Initial)?
-        };
-        begin_with(&mut operations, &actions);
+    if is_lock {
+        let initial = question.initial.unwrap_or(FREE).trim_start_matches(':');
+        begin_with(&mut operations, &[HistoryAction::Write(initial.to_owned())]);
+    } else {
+        add_initial_state(&mut operations, model, question.initial)?;
     }
-    let judged = judge_operations(&operations, model, question, budget);
-    Ok(if judged.verdict == Verdict::Passed && !has_evidence { nothing_to_judge() } else { judged })
+    let result = check_operations(&operations, model, question, budget);
+    if result.verdict == Verdict::Passed && !has_evidence {
+        return Ok(nothing_to_check());
+    }
+    Ok(result)
 }
 
-fn nothing_to_judge() -> HistoryVerdict {
+/// Prepends the operations that give each key its initial state: `initial`, or else `nil` if that is used as a value.
+fn add_initial_state(
+    operations: &mut Vec<CheckedOperation>,
+    model: ModelName,
+    initial: Option<&str>,
+) -> Result<(), HistoryError> {
+    let has_nil = match model {
+        ModelName::Register | ModelName::Text => resolve_nil_reads(operations, model, initial == Some("nil")),
+        ModelName::Set | ModelName::Counter => false,
+    };
+    let initial = match initial {
+        Some(initial) => initial,
+        None if has_nil => "nil",
+        None => return Ok(()),
+    };
+    let actions = actions_to(initial, model, operations).map_err(HistoryError::Initial)?;
+    begin_with(operations, &actions);
+    Ok(())
+}
+
+fn nothing_to_check() -> HistoryVerdict {
     HistoryVerdict::new(Verdict::Undecided, "no operation is known to have taken effect".to_owned())
 }
 
-/// Judges operations, which must be in the order of their invocations.
-fn judge_operations(
+/// Checks operations, which must be in the order of their invocations.
+fn check_operations(
     operations: &[CheckedOperation],
     model: ModelName,
     question: &Question<'_>,
     budget: &Budget<'_>,
 ) -> HistoryVerdict {
     if operations.is_empty() {
-        return nothing_to_judge();
+        return nothing_to_check();
     }
     if let Some(foreign) = operations.iter().find(|operation| !model.has(&operation.action)) {
-        let (action, line) = (foreign.action.in_words(foreign.ended.is_some()), foreign.begun_text());
+        let action = foreign.action.describe(foreign.ended.is_some());
+        let line = foreign.begun_text();
         let text = format!("`{action}` (line {line}) does not fit the model; check the other operations and --model");
         return HistoryVerdict::new(Verdict::Mistake, text);
     }
     let Evidence { order, violated, undecided } = match question.guarantee {
-        Guarantee::Linearizable => judge_keys(operations, model, question.shown_by, budget),
-        Guarantee::Sequential => judge_whole(operations, model, budget),
+        Guarantee::Linearizable => check_linearizable(operations, model, question.shown_by, budget),
+        Guarantee::Sequential => check_sequential(operations, model, budget),
     };
-    let unknown = operations.iter().filter(|operation| operation.ended.is_none()).count();
-    let count = counted(operations.iter().filter(|one| one.process != BEFORE_ALL).count() as u64, "operation");
-    let count = format!("{count} on {}", counted(by_key(operations).len() as u64, "key"));
-    // Golden files contain the text of a history that holds, so that text never changes.
-    let exercised = match (violated.is_empty(), unknown) {
-        (true, 0) => count,
-        (true, _) if question.may_reword => {
-            format!("{count} ({} with an unknown outcome)", counted(unknown as u64, "operation"))
+    let mut lines = vec![headline(operations, &violated, question)];
+    let verdict = if !violated.is_empty() {
+        lines.extend(violated.iter().map(|problem| problem.text.clone()));
+        Verdict::Failed
+    } else if !undecided.is_empty() {
+        lines.extend(undecided);
+        Verdict::Undecided
+    } else {
+        if question.with_order {
+            lines.extend(order.iter().map(|index| line_of_order(&operations[*index])));
         }
-        (true, _) => format!("{count}, the fate of {unknown} unknown"),
-        (false, 0) => format!("checked {count}"),
-        (false, _) => format!("checked {count} ({} with an unknown outcome)", counted(unknown as u64, "operation")),
+        Verdict::Passed
     };
-    let in_order = || order.iter().map(|place| line_of_order(&operations[*place])).collect();
-    let (verdict, more) = match (violated.is_empty(), undecided.is_empty()) {
-        (true, true) => (Verdict::Passed, if question.with_order { in_order() } else { Vec::new() }),
-        (true, false) => (Verdict::Undecided, undecided),
-        (false, _) => (Verdict::Failed, violated.iter().map(|problem| problem.text.clone()).collect()),
-    };
-    let text = std::iter::once(exercised).chain(more).collect::<Vec<_>>().join("\n");
-    HistoryVerdict { verdict, text, problems: violated }
+    HistoryVerdict { verdict, text: lines.join("\n"), problems: violated }
 }
 
-/// Returns the line for an operation in an order that explains all answers.
+/// Returns the first line of a verdict, which says what was checked.
+fn headline(operations: &[CheckedOperation], violations: &[Problem], question: &Question<'_>) -> String {
+    let of_clients = operations.iter().filter(|operation| operation.process != BEFORE_ALL).count();
+    let keys = by_key(operations).len();
+    let prefix = if violations.is_empty() { "" } else { "checked " };
+    let counts = format!("{prefix}{} on {}", counted(of_clients as u64, "operation"), counted(keys as u64, "key"));
+    let unknown = operations.iter().filter(|operation| operation.ended.is_none()).count();
+    if unknown == 0 {
+        return counts;
+    }
+    // Golden files contain the text of a history that holds, so that text never changes.
+    if violations.is_empty() && !question.may_reword {
+        return format!("{counts}, the fate of {unknown} unknown");
+    }
+    format!("{counts} ({} with an unknown outcome)", counted(unknown as u64, "operation"))
+}
+
+/// Returns the line for an operation in an order that explains all responses.
 fn line_of_order(operation: &CheckedOperation) -> String {
     let key = match (&operation.key, &operation.command) {
         (Some(key), None) => format!("key {key}, "),
         _ => String::new(),
     };
-    format!("  {key}{}  {}", operation.begun_text(), operation.in_words(operation.ended.is_some()))
+    format!("  {key}{}  {}", operation.begun_text(), operation.describe(operation.ended.is_some()))
 }
 
-/// The order that was found, and what speaks for `violated` or `undecided`, in words.
+/// The order that was found, the violations, and the reasons why parts of the history are undecided.
 #[derive(Default)]
 struct Evidence {
     order: Vec<usize>,
@@ -165,97 +193,101 @@ struct Evidence {
     undecided: Vec<String>,
 }
 
-/// Judges linearizability key by key: a history is linearizable if the operations on each key are.
-fn judge_keys(
+/// Checks linearizability key by key: a history is linearizable if the operations on each key are.
+fn check_linearizable(
     all: &[CheckedOperation],
     model: ModelName,
     shown_by: Option<&ShellCommand>,
     budget: &Budget<'_>,
 ) -> Evidence {
     let mut evidence = Evidence::default();
-    for (key, places) in &by_key(all) {
+    for (key, indices) in &by_key(all) {
         // The verdict stands, and further keys would delay it beyond the limit.
         if !evidence.violated.is_empty() && (budget.is_over)() {
             break;
         }
-        let operations: Vec<_> = places.iter().map(|place| &all[*place]).collect();
-        let name = key.map_or_else(|| "the history".to_owned(), |key| format!("key {key}"));
+        let operations: Vec<_> = indices.iter().map(|index| &all[*index]).collect();
+        let name = match key {
+            Some(key) => format!("key {key}"),
+            None => "the history".to_owned(),
+        };
         let numbered = NumberedKey::of(&operations, model);
-        match judge_key(&numbered, budget) {
-            KeyVerdict::Order(found) => evidence.order.extend(found.into_iter().map(|place| places[place])),
+        match check_key(&numbered, budget) {
+            KeyVerdict::Order(found) => evidence.order.extend(found.into_iter().map(|index| indices[index])),
             KeyVerdict::NoneFor(broken, order) => {
                 let order = order.unwrap_or_else(|| order_before(&numbered, broken, budget));
                 let wrong = WrongAnswer { operations: &operations, model, broken, order };
                 evidence.violated.push(wrong.explain(&name, shown_by, budget));
             }
-            KeyVerdict::NoneUpTo(place) => {
-                let text = format!(
-                    "{name} is not linearizable: no order of operations explains all results up to {}{}; the search \
-                     for the first invalid result ran out of time or memory",
-                    if operations[place].command.is_some() { "time " } else { "line " },
-                    operations[place].ended_text() + operations[place].unit()
-                );
-                evidence.violated.push(text.into());
-            }
-            KeyVerdict::TooLarge => evidence.undecided.push(too_many(&name, operations.len())),
+            KeyVerdict::NoneUpTo(index) => evidence.violated.push(violation_up_to(&name, operations[index])),
+            KeyVerdict::TooLarge => evidence.undecided.push(budget_exceeded(&name, operations.len())),
         }
     }
     evidence
 }
 
-/// Judges sequential consistency of all keys together: that of each key alone does not imply it.
-fn judge_whole(operations: &[CheckedOperation], model: ModelName, budget: &Budget<'_>) -> Evidence {
+/// Describes a violation that could not be located: it is at the end of `last`, or earlier.
+fn violation_up_to(name: &str, last: &CheckedOperation) -> Problem {
+    let scale = if last.command.is_some() { "time" } else { "line" };
+    let end = last.ended_text() + last.unit();
+    Problem::from(format!(
+        "{name} is not linearizable: no order of operations explains all results up to {scale} {end}; the search for \
+         the first invalid result ran out of time or memory"
+    ))
+}
+
+/// Checks sequential consistency of all keys together: that of each key alone does not imply it.
+fn check_sequential(operations: &[CheckedOperation], model: ModelName, budget: &Budget<'_>) -> Evidence {
     let operations: Vec<_> = operations.iter().collect();
     let mut evidence = Evidence::default();
     match sequential::search(&operations, model, budget) {
         Found::Order(order) => evidence.order = order,
-        Found::TooLarge => evidence.undecided.push(too_many("the history", operations.len())),
+        Found::TooLarge => evidence.undecided.push(budget_exceeded("the history", operations.len())),
         Found::Nothing | Found::NothingAt(_) => {
-            let part = sequential::shortest_part(&operations, model, budget);
+            let part = sequential::minimal_violation(&operations, model, budget);
             let mut text = "no total order that preserves each process's order explains these results:".to_owned();
-            for place in part.iter().take(SHOWN) {
-                let operation = operations[*place];
-                let words = shortly(operation, operation.ended.is_some());
+            let shown = part.iter().take(MAX_SHOWN).map(|index| operations[*index]);
+            for operation in shown.clone() {
+                let words = describe_briefly(operation, operation.ended.is_some());
                 text.push_str(&format!("\n  {}{}  {words}", operation.begun_text(), operation.unit()));
             }
-            if part.len() > SHOWN {
-                text.push_str(&format!("\n  and {} more", part.len() - SHOWN));
+            if part.len() > MAX_SHOWN {
+                text.push_str(&format!("\n  and {} more", part.len() - MAX_SHOWN));
             }
-            evidence
-                .violated
-                .push(Problem::of(events_of(part.iter().take(SHOWN).map(|place| operations[*place])), text));
+            evidence.violated.push(Problem::of(events_of(shown), text));
         }
     }
     evidence
 }
 
-fn too_many(name: &str, operations: usize) -> String {
+fn budget_exceeded(name: &str, operations: usize) -> String {
     let count = counted(operations as u64, "operation");
     format!("{name}: the search for a valid order of its {count} ran out of time or memory")
 }
 
-/// Whether an order of operations explains all answers.
+/// Whether an order of operations explains all responses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Explanation {
-    /// An order that explains all answers exists.
+    /// An order that explains all responses exists.
     Order,
-    /// No order explains all answers. That of the operation at this index is the first that cannot be explained.
+    /// No order explains all responses. That of the operation at this index is the first that cannot be explained.
     NoneFor(usize),
-    /// No order explains all answers, and the budget did not suffice to find the first wrong one.
+    /// No order explains all responses, and the budget did not suffice to find the first wrong one.
     NoneAtAll,
     /// Undecided: the search took more time or memory than its budget.
     TooLarge,
 }
 
-/// Searches for an order that explains the answers of calls on one key, which must be in the order of their
+/// Searches for an order that explains the responses of calls on one key, which must be in the order of their
 /// invocations.
 ///
 /// # Panics
-/// A call is none that checkers know.
+/// A call is not a supported operation.
 #[must_use]
 pub fn explanation(calls: &[Call], model: ModelName, budget: &Budget<'_>) -> Explanation {
     let operations = operations_of(calls, model).expect("the calls are operations on keys");
-    match judge_key(&NumberedKey::of(&operations.iter().collect::<Vec<_>>(), model), budget) {
+    let operations: Vec<_> = operations.iter().collect();
+    match check_key(&NumberedKey::of(&operations, model), budget) {
         KeyVerdict::Order(_) => Explanation::Order,
         KeyVerdict::NoneFor(index, _) => {
             let found = calls.binary_search_by_key(&operations[index].begun, |call| call.begun.number);
@@ -266,11 +298,11 @@ pub fn explanation(calls: &[Call], model: ModelName, budget: &Budget<'_>) -> Exp
     }
 }
 
-/// Returns the problem, without a string, of the call at index `broken`, whose answer is the first that nothing
-/// explains. The calls are those for [`explanation`], of a register.
+/// Returns the problem for the first invalid result on a register, with an exhibit and an empty text. `broken` is the
+/// index that [`explanation`] returned for these calls.
 ///
 /// # Panics
-/// A call is none that checkers know, or that at `broken` was not answered.
+/// A call is not a supported operation, or that at `broken` was not answered.
 #[must_use]
 pub fn impossible_answer(calls: &[Call], broken: usize, budget: &Budget<'_>) -> Problem {
     let model = ModelName::Register;

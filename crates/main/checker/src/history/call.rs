@@ -27,7 +27,7 @@ pub struct Call {
     pub event: u64,
     /// When the call began.
     pub begun: Moment,
-    /// When the client got the answer, or gave up; `None` while the call is in progress.
+    /// When the client got the response, or gave up; `None` while the call is in progress.
     pub ended: Option<Moment>,
     /// What the end of the call proves. [`CallOutcome::Unknown`] while the call is in progress.
     pub outcome: CallOutcome,
@@ -59,7 +59,7 @@ pub enum Request {
 /// What the end of a call proves about its effect.
 #[derive(Clone, Debug, PartialEq)]
 pub enum CallOutcome {
-    /// The call took effect, and had this answer.
+    /// The call took effect, and had this response.
     Answered(Answer),
     /// The call took no effect, and never will.
     Refused(ErrorCode),
@@ -70,17 +70,17 @@ pub enum CallOutcome {
 /// The errors by which a compare-and-set says that the key held another value, or none.
 const MISMATCHES: [ErrorCode; 2] = [ErrorCode::KEY_DOES_NOT_EXIST, ErrorCode::PRECONDITION_FAILED];
 
-/// The answer to a request that succeeded.
+/// The response to a request that succeeded.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Answer {
-    /// The answer to an operation on a key.
+    /// The response to an operation on a key.
     Operation {
         /// The value that a `get` found; `None` if the key has no value, and for other operations.
         found: Option<Value>,
         /// The stamp of the write that was read or made, under gossip.
         stamp: Option<Stamp>,
     },
-    /// The answer to a message: its body.
+    /// The response to a message: its body.
     Message(Json),
 }
 
@@ -95,21 +95,22 @@ impl CallOutcome {
         }
     }
 
-    /// Returns what the end of an operation proves. `requests` is how many requests the client sent for it, and
-    /// `is_repeated` whether the server answers the repetition of a request as it has answered the request.
+    /// Returns what the end of an operation proves. `requests` is how many requests the client sent for it.
+    /// `deduplicates` says whether the server deduplicates retries, and repeats its first response to them.
     #[must_use]
-    pub fn of_operation(operation: &Operation, completion: &Completion, requests: u64, is_repeated: bool) -> Self {
+    pub fn of_operation(operation: &Operation, completion: &Completion, requests: u64, deduplicates: bool) -> Self {
         let is_get = matches!(operation, Operation::Get { .. });
         match completion {
             Completion::Ok(InvokeOk { value, stamp, .. }) => {
-                Self::Answered(Answer::Operation { found: if is_get { value.clone() } else { None }, stamp: *stamp })
+                let found = if is_get { value.clone() } else { None };
+                Self::Answered(Answer::Operation { found, stamp: *stamp })
             }
-            // That a key has no value is the answer to a `get`, and not a failure.
+            // That a key has no value is the response to a `get`, and not a failure.
             Completion::Error(error) if is_get && error.code == ErrorCode::KEY_DOES_NOT_EXIST => {
                 Self::Answered(Answer::Operation { found: None, stamp: None })
             }
-            // An error that tells the state of the key is then the answer to all requests.
-            Completion::Error(error) if is_repeated && MISMATCHES.contains(&error.code) => Self::Refused(error.code),
+            // With deduplication, a mismatch is the result of all attempts.
+            Completion::Error(error) if deduplicates && MISMATCHES.contains(&error.code) => Self::Refused(error.code),
             // Any other refusal is about one request. An earlier request for the same operation may have taken effect,
             // except for a `get`, which has no effect.
             Completion::Error(error) if error.code.is_definite() && (is_get || requests <= 1) => {
@@ -119,7 +120,7 @@ impl CallOutcome {
         }
     }
 
-    /// Returns what the answer to a message proves. `None` means that no answer came.
+    /// Returns what the response to a message proves. `None` means that no response came.
     #[must_use]
     pub fn of_message(answer: Option<Json>) -> Self {
         match answer {
@@ -130,7 +131,7 @@ impl CallOutcome {
         }
     }
 
-    /// Returns what an error code in the answer to a message proves.
+    /// Returns what an error code in the response to a message proves.
     #[must_use]
     pub fn of_error(code: ErrorCode) -> Self {
         /// The first error code that Maelstrom leaves to programs. It treats the outcome of such errors as unknown.
@@ -145,10 +146,11 @@ pub fn kind_of_body(body: &Json) -> &str {
     body["type"].as_str().unwrap_or_default()
 }
 
-/// Returns the code of an answer that is an error, if it has a valid one.
+/// Returns the code of a response that is an error, if it has a valid one.
 #[must_use]
 pub fn error_code(body: &Json) -> Option<ErrorCode> {
-    body["code"].as_u64().and_then(|code| u32::try_from(code).ok()).map(ErrorCode)
+    let code = body["code"].as_u64()?;
+    u32::try_from(code).ok().map(ErrorCode)
 }
 
 impl Call {
@@ -181,18 +183,18 @@ impl Call {
         kind_of_body(self.body())
     }
 
-    /// Returns the body of the answer to a message, if the call succeeded.
+    /// Returns the body of the response to a message, if the call succeeded.
     #[must_use]
     pub fn answer(&self) -> Option<&Json> {
         if let CallOutcome::Answered(Answer::Message(answer)) = &self.outcome { Some(answer) } else { None }
     }
 
-    /// Returns the body of the answer to a message, to be changed.
+    /// Returns the body of the response to a message, to be changed.
     pub fn answer_mut(&mut self) -> Option<&mut Json> {
         if let CallOutcome::Answered(Answer::Message(answer)) = &mut self.outcome { Some(answer) } else { None }
     }
 
-    /// Empties the lists in the answer to a `read` without a key. Each such answer has all elements of a set, so
+    /// Empties the lists in the response to a `read` without a key. Each such response has all elements of a set, so
     /// together they take memory that grows with the square of the run.
     pub fn forget_elements(&mut self) {
         if self.kind() == "read"
@@ -285,11 +287,6 @@ impl Call {
     #[must_use]
     pub fn on_key(&self) -> Option<Cow<'_, Self>> {
         let Request::Message(body) = &self.request else { return Some(Cow::Borrowed(self)) };
-        // A server may answer with any JSON. What is no value of a store must differ from all of them, and from none.
-        let field = |body: &Json, name: &str| {
-            let json = body.get(name).filter(|json| !json.is_null())?;
-            Some(serde_json::from_value(json.clone()).unwrap_or_else(|_| Value::Literal(json.to_string().into())))
-        };
         let key = field(body, "key")?;
         let operation = match kind_of_body(body) {
             "read" => Operation::Get { key },
@@ -303,13 +300,27 @@ impl Call {
                 found: if is_get { field(answer, "value") } else { None },
                 stamp: answer.get("stamp").and_then(|stamp| serde_json::from_value(stamp.clone()).ok()),
             }),
-            // That a key has no value is the answer to a read, as in [`CallOutcome::of_operation`].
+            // That a key has no value is the response to a read, as in [`CallOutcome::of_operation`].
             CallOutcome::Refused(ErrorCode::KEY_DOES_NOT_EXIST) if is_get => {
                 CallOutcome::Answered(Answer::Operation { found: None, stamp: None })
             }
             other => other.clone(),
         };
-        let (request, workload) = (Request::Operation(operation), self.workload.clone());
+        let request = Request::Operation(operation);
+        let workload = self.workload.clone();
         Some(Cow::Owned(Self { request, outcome, workload, ..*self }))
+    }
+}
+
+/// Returns a field of a message as a value of the store; `None` if it is missing or `null`.
+fn field(body: &Json, name: &str) -> Option<Value> {
+    let json = body.get(name)?;
+    if json.is_null() {
+        return None;
+    }
+    match serde_json::from_value(json.clone()) {
+        Ok(value) => Some(value),
+        // A server may respond with any JSON, which must not pass for a valid value or for a missing one.
+        Err(_) => Some(Value::Literal(json.to_string().into())),
     }
 }

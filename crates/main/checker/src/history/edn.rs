@@ -4,7 +4,7 @@
 //! and nemesis values in a history contain printed Java objects that are not valid EDN.
 
 /// How deep values may be nested. Reading is recursive, and must not exhaust the stack.
-const DEPTH: usize = 64;
+const MAX_DEPTH: usize = 64;
 
 /// An element of an EDN text. Each `&str` is a slice of that text, which gives the position for errors.
 #[derive(Clone, Debug)]
@@ -22,7 +22,8 @@ pub(super) enum Edn<'t> {
     Set(&'t str, Box<[Self]>),
     /// A map, with its opening bracket.
     Map(&'t str, Box<[(Self, Self)]>),
-    /// A tag without its `#`, and its element. The tag of `#:ns{…}` is `:ns`, and that of a regular expression is empty.
+    /// A tag without its `#`, and its element. The tag of `#:ns{…}` is `:ns`, and that of a regular expression is
+    /// empty.
     Tagged(&'t str, Box<Self>),
 }
 
@@ -81,19 +82,22 @@ impl<'t> Reader<'t> {
     }
 
     fn skip_nested(&mut self, depth: usize) -> Result<(), EdnError<'t>> {
-        if depth > DEPTH {
-            return Err(EdnError::new(self.rest, format!("values are nested more than {DEPTH} levels deep")));
+        if depth > MAX_DEPTH {
+            return Err(EdnError::new(self.rest, format!("values are nested more than {MAX_DEPTH} levels deep")));
         }
         loop {
-            self.take(self.rest.bytes().take_while(|byte| matches!(byte, b' ' | b',' | b'\n')).count());
-            // Nearly always an element follows, and nothing has to be decoded.
-            if self.rest.bytes().next().is_none_or(|byte| byte.is_ascii_graphic() && !matches!(byte, b';' | b'#')) {
+            let spaces = self.rest.bytes().take_while(|byte| matches!(byte, b' ' | b',' | b'\n')).count();
+            self.take(spaces);
+            // Fast path: nearly always an element follows, and no UTF-8 has to be decoded.
+            let starts_element = |byte: u8| byte.is_ascii_graphic() && !matches!(byte, b';' | b'#');
+            if self.rest.bytes().next().is_none_or(starts_element) {
                 return Ok(());
             }
             self.rest = self.rest.trim_start_matches(is_separator);
             if self.rest.starts_with(';') {
                 self.take(self.rest.find('\n').unwrap_or(self.rest.len()));
             } else if self.rest.starts_with("#_") {
+                // `#_` discards the next element.
                 let mark = self.take(2);
                 self.operand(mark, depth)?;
             } else {
@@ -106,13 +110,13 @@ impl<'t> Reader<'t> {
         self.skip_nested(depth)?;
         Ok(Some(match self.rest.as_bytes() {
             [] | [b')' | b']' | b'}', ..] => return Ok(None),
-            [b'(', ..] => Edn::List(self.collection(1, ')', depth)?.1.collect()),
-            [b'[', ..] => Edn::List(self.collection(1, ']', depth)?.1.collect()),
+            [b'(', ..] => self.list(')', depth)?,
+            [b'[', ..] => self.list(']', depth)?,
             [b'{', ..] => self.map(depth)?,
             [b'"', ..] => self.string()?,
             [b'\\', ..] => self.character(),
-            [b'#', b'{', ..] => self.collection(2, '}', depth).map(|(at, items)| Edn::Set(at, items.collect()))?,
-            [b'#', b'"', ..] => Edn::Tagged(&self.take(1)[1..], Box::new(self.string()?)),
+            [b'#', b'{', ..] => self.set(depth)?,
+            [b'#', b'"', ..] => self.regex()?,
             // `##Inf` and the var `#'name` are single tokens.
             [b'#', b'#' | b'\'', ..] => Edn::Token(self.token()),
             [b'#', ..] => {
@@ -138,12 +142,30 @@ impl<'t> Reader<'t> {
         end: char,
         depth: usize,
     ) -> Result<(&'t str, std::vec::Drain<'_, Edn<'t>>), EdnError<'t>> {
-        let (start, first) = (self.take(opening), self.items.len());
+        let start = self.take(opening);
+        let first = self.items.len();
         while let Some(item) = self.nested_element(depth + 1)? {
             self.items.push(item);
         }
         self.close(start, end)?;
         Ok((start, self.items.drain(first..)))
+    }
+
+    fn list(&mut self, end: char, depth: usize) -> Result<Edn<'t>, EdnError<'t>> {
+        let (_, items) = self.collection(1, end, depth)?;
+        Ok(Edn::List(items.collect()))
+    }
+
+    fn set(&mut self, depth: usize) -> Result<Edn<'t>, EdnError<'t>> {
+        let (start, items) = self.collection("#{".len(), '}', depth)?;
+        Ok(Edn::Set(start, items.collect()))
+    }
+
+    fn regex(&mut self) -> Result<Edn<'t>, EdnError<'t>> {
+        // Even an empty tag must be a slice of the input, because errors take their position from it.
+        let empty_tag = &self.take(1)[1..];
+        let pattern = self.string()?;
+        Ok(Edn::Tagged(empty_tag, Box::new(pattern)))
     }
 
     fn map(&mut self, depth: usize) -> Result<Edn<'t>, EdnError<'t>> {
@@ -152,7 +174,9 @@ impl<'t> Reader<'t> {
             return Err(EdnError::new(start, "this map has a key without a value"));
         }
         let mut pairs = Vec::with_capacity(items.len() / 2);
-        pairs.extend(std::iter::from_fn(|| Some((items.next()?, items.next()?))));
+        while let (Some(key), Some(value)) = (items.next(), items.next()) {
+            pairs.push((key, value));
+        }
         Ok(Edn::Map(start, pairs.into()))
     }
 
@@ -161,8 +185,10 @@ impl<'t> Reader<'t> {
         while let Some(found) = self.rest.as_bytes().get(end..).and_then(|rest| memchr::memchr2(b'"', b'\\', rest)) {
             end += found;
             if self.rest.as_bytes()[end] == b'"' {
-                return Ok(Edn::Text(&self.take(end + 1)[1..end]));
+                let quoted = self.take(end + 1);
+                return Ok(Edn::Text(&quoted[1..end]));
             }
+            // The byte after a backslash cannot close the string.
             end += 2;
         }
         Err(EdnError::new(self.rest, "this string has no closing quote"))
@@ -170,15 +196,20 @@ impl<'t> Reader<'t> {
 
     /// Reads a character such as `\a` or `\newline`. The first one after the backslash may be a delimiter: `\(`.
     fn character(&mut self) -> Edn<'t> {
-        let end = self.rest.char_indices().skip(2).find(|(_, c)| !c.is_alphanumeric());
-        Edn::Token(self.take(end.map_or(self.rest.len(), |(at, _)| at)))
+        let delimiter = self.rest.char_indices().skip(2).find(|(_, c)| !c.is_alphanumeric());
+        let length = delimiter.map_or(self.rest.len(), |(offset, _)| offset);
+        Edn::Token(self.take(length))
     }
 
     fn token(&mut self) -> &'t str {
         let ends = |c| is_separator(c) || matches!(c, '(' | ')' | '[' | ']' | '{' | '}' | '"' | ';');
         // Names and numbers are skipped without decoding them.
         let plain = self.rest.bytes().take_while(|byte| matches!(byte, b'-'..=b':' | b'a'..=b'z')).count();
-        self.take(self.rest[plain..].find(ends).map_or(self.rest.len(), |more| plain + more))
+        let length = match self.rest[plain..].find(ends) {
+            Some(offset) => plain + offset,
+            None => self.rest.len(),
+        };
+        self.take(length)
     }
 }
 
@@ -189,9 +220,12 @@ fn is_separator(c: char) -> bool {
 
 /// Returns the line and the column, both from 1, at which a slice of `text` begins.
 pub(super) fn position(text: &str, slice: &str) -> (u64, usize) {
-    let before = &text[..slice.as_ptr().addr() - text.as_ptr().addr()];
-    let line_start = before.rfind('\n').map_or(0, |at| at + 1);
-    (1 + line_breaks(before), 1 + before[line_start..].chars().count())
+    let offset = slice.as_ptr().addr() - text.as_ptr().addr();
+    let before = &text[..offset];
+    let line_start = before.rfind('\n').map_or(0, |newline| newline + 1);
+    let line = 1 + line_breaks(before);
+    let column = 1 + before[line_start..].chars().count();
+    (line, column)
 }
 
 pub(super) fn line_breaks(text: &str) -> u64 {

@@ -12,11 +12,11 @@ pub enum HistoryError {
     /// The first line is not the header of a history of this version.
     #[error("the first line is not the header of a version {HISTORY_VERSION} splitbrain history")]
     Header,
-    /// Lines are missing, because the history is that of a temporary record, which leaves out the middle of a long run.
+    /// Lines are missing, because a temporary run directory omits the middle of a long run.
     #[error(
         "cannot check an incomplete history: {} omitted at line {line}; use `master --out DIR SCRIPT` to record \
          the whole run",
-        are(*.lines)
+        lines_are(*.lines)
     )]
     Omitted {
         /// The number of the line that stands in place of the missing ones, from 1.
@@ -24,7 +24,7 @@ pub enum HistoryError {
         /// How many lines are missing.
         lines: u64,
     },
-    /// A line does not belong to any history, or not to the lines before it.
+    /// A line is malformed, or contradicts the lines before it.
     #[error("invalid history at line {line}: {reason}")]
     Line {
         /// The number of the line, from 1.
@@ -51,6 +51,6 @@ impl HistoryError {
 }
 
 /// Returns a count of lines as a subject with its verb: `1 line is`, `7 lines are`.
-fn are(lines: u64) -> String {
+fn lines_are(lines: u64) -> String {
     format!("{} {}", counted(lines, "line"), if lines == 1 { "is" } else { "are" })
 }

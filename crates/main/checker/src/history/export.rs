@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use splitbrain_core::store::{Operation, Value};
 
 use crate::history::call::{Call, Moment, Request};
-use crate::history::pairing::NANOSECONDS_IN_A_MICROSECOND;
+use crate::history::pairing::NANOSECONDS_PER_MICROSECOND;
 use crate::history::value::as_edn;
 
 /// Returns the history of one key for Knossos and its model `cas-register`.
@@ -90,7 +90,9 @@ struct Entry<'c> {
 fn entries(calls: &[Call]) -> Vec<Entry<'_>> {
     let mut entries: Vec<_> = calls.iter().map(|call| Entry { call, kind: "invoke", moment: call.begun }).collect();
     for call in calls {
-        entries.extend(call.ended.map(|moment| Entry { call, kind: call.outcome.name(), moment }));
+        if let Some(moment) = call.ended {
+            entries.push(Entry { call, kind: call.outcome.name(), moment });
+        }
     }
     entries.sort_by_key(|entry| entry.moment.number);
     entries
@@ -105,13 +107,14 @@ struct Edn {
 
 impl Edn {
     fn line(&mut self, moment: Moment, process: i64, kind: &str, f: &str, value: &str) {
-        let (index, time) = (self.lines, moment.at.0 * NANOSECONDS_IN_A_MICROSECOND);
+        let index = self.lines;
+        let time = moment.at.0 * NANOSECONDS_PER_MICROSECOND;
         self.lines += 1;
         writeln!(
             self.text,
             "{{:index {index}, :time {time}, :type :{kind}, :process {process}, :f {f}, :value {value}}}"
         )
-        .expect("a text takes everything");
+        .expect("writing to a string cannot fail");
     }
 }
 
@@ -131,7 +134,7 @@ mod tests {
     use crate::history::read_history;
 
     #[test]
-    fn both_checkers_get_every_operation_in_their_own_form() {
+    fn every_operation_is_exported_for_knossos_and_elle() {
         let entries = read_history(concat!(
             "{\"format\":\"splitbrain history\",\"version\":1}\n",
             r#"{"index":0,"event":1,"time":5000,"process":0,"client":"c1","type":"invoke","f":"get","key":"a","value":null}"#,

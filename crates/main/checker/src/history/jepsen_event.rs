@@ -13,9 +13,7 @@ use splitbrain_core::wire::ErrorCode;
 use crate::history::call::{Answer, Call, CallOutcome, Moment};
 use crate::history::edn::{Edn, EdnError};
 use crate::history::error::HistoryError;
-use crate::history::pairing::{
-    EventOrder, HistoryDoubt, HistoryWarnings, NANOSECONDS_IN_A_MICROSECOND, Pairing, Phase,
-};
+use crate::history::pairing::{EventOrder, HistoryWarnings, NANOSECONDS_PER_MICROSECOND, Pairing, Phase, WarningKind};
 use crate::history::value::{as_edn, converted, quoted};
 
 /// The fields on which a verdict depends.
@@ -42,7 +40,7 @@ pub(super) struct JepsenEvent<'t> {
 }
 
 impl<'t> JepsenEvent<'t> {
-    /// Reads the event in a line. Returns `None` for one of the nemesis, and the reason if the fields are no event.
+    /// Reads the event on a line. Returns `None` for an event of the nemesis, and an error if it is malformed.
     pub fn of(
         line: u64,
         mut fields: Vec<(Edn<'t>, Edn<'t>)>,
@@ -62,13 +60,7 @@ impl<'t> JepsenEvent<'t> {
             None => 0,
             process => number(process).and_then(|process| process.as_i64()).ok_or("`:process` is not an integer")?,
         };
-        let phase = match take("type") {
-            Some(Edn::Keyword(name)) => Phase::of(name).ok_or_else(|| {
-                format!("`:type` must be :invoke, :ok, :fail or :info, found {}", quoted(&format!(":{name}")))
-            })?,
-            Some(_) => return Err("`:type` must be a keyword: :invoke, :ok, :fail or :info".to_owned()),
-            None => return Err("the event has no `:type`".to_owned()),
-        };
+        let phase = phase_of(take("type").as_ref())?;
         let value = take("value").unwrap_or(Edn::Nil);
         let function = match take("f") {
             Some(Edn::Keyword(name)) => name,
@@ -77,7 +69,12 @@ impl<'t> JepsenEvent<'t> {
             _ if is_transaction(&value) => "txn",
             _ => return Err("the event has no `:f`".to_owned()),
         };
-        let [index, time] = ["index", "time"].map(|name| number(take(name))?.as_u64());
+        let index = number(take("index")).and_then(|index| index.as_u64());
+        let time = number(take("time")).and_then(|time| time.as_u64());
+        let error = match take("error") {
+            Some(error) if phase == Phase::Fail => error,
+            _ => Edn::Nil,
+        };
         Ok(Some(Self {
             order: EventOrder { line, index, time },
             number: line,
@@ -86,10 +83,7 @@ impl<'t> JepsenEvent<'t> {
             function,
             key: take("key"),
             value,
-            error: error_code(&match take("error") {
-                Some(error) if phase == Phase::Fail => error,
-                _ => Edn::Nil,
-            }),
+            error: error_code(&error),
             is_final: matches!(take("final?"), Some(Edn::Token("true"))),
         }))
     }
@@ -100,22 +94,25 @@ impl<'t> JepsenEvent<'t> {
 
     /// Returns whether the value of an invocation may be a key with its value.
     pub fn has_pair(&self) -> bool {
-        // The value of a `cas` without a key is a pair as well: `[from to]`. With a key it is `[key [from to]]`.
-        pair(&self.value).is_some_and(|[_, value]| match self.function {
+        let Some([_, value]) = pair(&self.value) else { return false };
+        match self.function {
+            // The value of a `cas` without a key is a pair as well: `[from to]`. With a key it is `[key [from to]]`.
             "cas" => pair(value).is_some(),
             // So is a transaction of two steps.
             "txn" => !is_transaction(&self.value),
             _ => true,
-        })
+        }
     }
 
     /// Returns whether the value of an invocation can only be a key with its value, such as `[key nil]` in a read.
     pub fn shows_key(&self) -> bool {
-        pair(&self.value).is_some_and(|[key, value]| match self.function {
+        let Some([key, value]) = pair(&self.value) else { return false };
+        match self.function {
             "read" | "get" => matches!(value, Edn::Nil),
             "cas" => pair(key).is_none() && !matches!(key, Edn::Nil),
-            function => ["acquire", "release"].contains(&function),
-        })
+            "acquire" | "release" => true,
+            _ => false,
+        }
     }
 
     /// Separates the key from the value, if that is a pair.
@@ -124,7 +121,8 @@ impl<'t> JepsenEvent<'t> {
             && pair.len() == 2
         {
             let value = pair.swap_remove(1);
-            (self.key, self.value) = (pair.pop(), value);
+            self.key = pair.pop();
+            self.value = value;
         }
     }
 
@@ -147,27 +145,37 @@ impl<'t> JepsenEvent<'t> {
             Phase::Info | Phase::Late => (Json::Null, CallOutcome::Unknown),
         };
         let client = NodeName::client(u32::try_from(self.process).unwrap_or(u32::MAX));
-        let at = Time(self.order.time.unwrap_or(0) / NANOSECONDS_IN_A_MICROSECOND);
+        let at = Time(self.order.time.unwrap_or(0) / NANOSECONDS_PER_MICROSECOND);
         // The history does not say which server was asked: each process is taken to have a server of its own.
         let call = Call::of_message(client, NodeName::node(client.number), request, Moment { number: self.number, at });
         let call = Call { process: self.process, is_last: self.is_final, outcome, ..call };
-        pairing.add(self.order.line, self.phase, Some(self.function).filter(|name| !name.is_empty()), call)
+        let function = if self.function.is_empty() { None } else { Some(self.function) };
+        pairing.add(self.order.line, self.phase, function, call)
     }
 
     /// Checks that a successful operation has the key and the written value of its invocation.
     fn compare_with_invocation(&self, answer: &Json, pairing: &mut Pairing) -> Result<(), HistoryError> {
-        let invocation = pairing.invocation(self.process).filter(|(call, _)| call.kind() == self.function);
-        let Some((request, invoked)) = invocation.map(|(call, line)| (call.body(), line)) else { return Ok(()) };
+        let Some((invocation, invoked)) = pairing.invocation(self.process) else { return Ok(()) };
+        // `Pairing::add` reports the completion of a different operation.
+        if invocation.kind() != self.function {
+            return Ok(());
+        }
+        let request = invocation.body();
         let fields: &[_] = if WRITES.contains(&self.function) { &["key", "value", "from", "to"] } else { &["key"] };
         // A completion may leave out what its invocation says.
         let changed = |name: &&'static str| {
-            let (asked, done) = (request.get(*name)?, answer.get(*name)?);
-            (asked != done && !done.is_null()).then_some((*name, asked, done))
+            let asked = request.get(*name)?;
+            let done = answer.get(*name)?;
+            if asked == done || done.is_null() {
+                return None;
+            }
+            Some((*name, asked, done))
         };
         let Some((name, asked, done)) = fields.iter().find_map(changed) else { return Ok(()) };
         // Some clients complete a write with the response of the database, or an addition with the new total.
         let is_response = name == "value";
-        let (line, name) = (self.order.line, if name == "key" { "key" } else { "value" });
+        let line = self.order.line;
+        let name = if name == "key" { "key" } else { "value" };
         let reason = format!(
             "process {} completes its `:{}` with the {name} {}, but invoked it with {} on line {invoked}",
             self.process,
@@ -178,7 +186,7 @@ impl<'t> JepsenEvent<'t> {
         if !is_response {
             return Err(HistoryError::Line { line, reason });
         }
-        pairing.warnings.add(HistoryDoubt::ChangedValue, line, || format!("{reason}; the invoked value is used"));
+        pairing.warnings.add(WarningKind::ChangedValue, line, || format!("{reason}; the invoked value is used"));
         Ok(())
     }
 
@@ -203,45 +211,76 @@ impl<'t> JepsenEvent<'t> {
     }
 }
 
+/// Parses the `:type` of an event.
+fn phase_of(field: Option<&Edn<'_>>) -> Result<Phase, String> {
+    match field {
+        Some(Edn::Keyword(name)) => Phase::of(name).ok_or_else(|| {
+            format!("`:type` must be :invoke, :ok, :fail or :info, found {}", quoted(&format!(":{name}")))
+        }),
+        Some(_) => Err("`:type` must be a keyword: :invoke, :ok, :fail or :info".to_owned()),
+        None => Err("the event has no `:type`".to_owned()),
+    }
+}
+
+/// Returns the items of a list that has exactly two.
 fn pair<'e, 't>(value: &'e Edn<'t>) -> Option<&'e [Edn<'t>; 2]> {
     if let Edn::List(items) = value { items.as_slice().try_into().ok() } else { None }
 }
 
 /// Reports keys that an event has twice. That is an error if a verdict depends on which value counts.
 fn check_duplicates(line: u64, fields: &[(Edn<'_>, Edn<'_>)], warnings: &mut HistoryWarnings) -> Result<(), String> {
-    // Keys that differ in their length or first character are different, which spares most events the sorting.
-    let mut seen = 0_u128;
-    let is_new = |(key, _): &(Edn<'_>, Edn<'_>)| {
-        let Edn::Keyword(name) = key else { return true };
-        let bit = 1 << ((name.len() * 26 + usize::from(name.bytes().next().unwrap_or(0))) % 128);
-        seen ^= bit;
-        seen & bit != 0
-    };
-    if fields.iter().all(is_new) {
+    if !may_have_duplicates(fields) {
         return Ok(());
     }
-    let named =
-        fields.iter().filter_map(|(key, value)| if let Edn::Keyword(name) = key { Some((*name, value)) } else { None });
-    let mut named: Vec<_> = named.collect();
+    let mut named = Vec::new();
+    for (key, value) in fields {
+        if let Edn::Keyword(name) = key {
+            named.push((*name, value));
+        }
+    }
     named.sort_unstable_by_key(|(name, _)| (name.len(), *name));
-    for twice in named.windows(2).filter(|pair| pair[0].0 == pair[1].0) {
-        let text = format!("the event has the key {} twice", quoted(&format!(":{}", twice[0].0)));
-        let is_same = twice[0].1.as_json().ok().is_some_and(|one| Some(one) == twice[1].1.as_json().ok());
-        if CHECKED_FIELDS.contains(&twice[0].0) && !is_same {
+    for neighbours in named.windows(2) {
+        let (name, value) = neighbours[0];
+        let (next_name, next_value) = neighbours[1];
+        if name != next_name {
+            continue;
+        }
+        let text = format!("the event has the key {} twice", quoted(&format!(":{name}")));
+        let is_same = matches!((value.as_json(), next_value.as_json()), (Ok(one), Ok(other)) if one == other);
+        if CHECKED_FIELDS.contains(&name) && !is_same {
             return Err(format!("{text}, with different values"));
         }
-        warnings.add(HistoryDoubt::DuplicateKey, line, || text);
+        warnings.add(WarningKind::DuplicateKey, line, || text);
     }
     Ok(())
 }
 
+/// A Bloom filter on the length and the first byte of each key. It saves sorting the fields of most events.
+fn may_have_duplicates(fields: &[(Edn<'_>, Edn<'_>)]) -> bool {
+    let mut seen = 0_u128;
+    for (key, _) in fields {
+        let Edn::Keyword(name) = key else { continue };
+        let first_byte = name.bytes().next().unwrap_or(0);
+        let hash = name.len() * 26 + usize::from(first_byte);
+        let bit = 1 << (hash % 128);
+        if seen & bit != 0 {
+            return true;
+        }
+        seen |= bit;
+    }
+    false
+}
+
+/// Returns the code for the `:error` of a failed operation.
 fn error_code(error: &Edn<'_>) -> ErrorCode {
-    let known = [
-        ("precondition-failed", ErrorCode::PRECONDITION_FAILED),
-        ("key-does-not-exist", ErrorCode::KEY_DOES_NOT_EXIST),
-    ];
-    let code = known.into_iter().find(|(name, _)| mentions(error, name)).map(|(_, code)| code);
-    code.unwrap_or(ErrorCode::TEMPORARILY_UNAVAILABLE)
+    if mentions(error, "precondition-failed") {
+        ErrorCode::PRECONDITION_FAILED
+    } else if mentions(error, "key-does-not-exist") {
+        ErrorCode::KEY_DOES_NOT_EXIST
+    } else {
+        // Any definite code will do that says nothing about the value of the key.
+        ErrorCode::TEMPORARILY_UNAVAILABLE
+    }
 }
 
 fn mentions(element: &Edn<'_>, word: &str) -> bool {
@@ -259,7 +298,11 @@ fn mentions(element: &Edn<'_>, word: &str) -> bool {
 /// Returns whether a value is a list of steps, such as `[[:r x nil] [:append y 1]]`, or `nil` because they are unknown.
 fn is_transaction(value: &Edn<'_>) -> bool {
     let is_step = |step: &Edn<'_>| matches!(step, Edn::List(parts) if matches!(parts.first(), Some(Edn::Keyword(_))));
-    matches!(value, Edn::Nil) || matches!(value, Edn::List(steps) if steps.iter().all(is_step))
+    match value {
+        Edn::Nil => true,
+        Edn::List(steps) => steps.iter().all(is_step),
+        _ => false,
+    }
 }
 
 /// Returns the steps of a transaction with the names `r`, `w` and `append`. Some histories write `:read` and `:write`.

@@ -36,8 +36,12 @@ pub(super) enum LogLine<'t> {
 
 impl<'t> LogLine<'t> {
     pub fn of(line: &'t str) -> Option<Self> {
-        let has_type = || line.contains('\t') && ["\t:invoke\t", "\t:ok\t"].iter().any(|phase| line.contains(phase));
-        Self::known(line).or_else(|| (has_type() && !line.contains(":nemesis")).then_some(Self::Unassigned))
+        if let Some(known) = Self::known(line) {
+            return Some(known);
+        }
+        // Silently skipping an event of a client could change the verdict.
+        let has_type = line.contains('\t') && (line.contains("\t:invoke\t") || line.contains("\t:ok\t"));
+        if has_type && !line.contains(":nemesis") { Some(Self::Unassigned) } else { None }
     }
 
     fn known(line: &'t str) -> Option<Self> {
@@ -46,8 +50,11 @@ impl<'t> LogLine<'t> {
             return is_event(line).then_some(Self::Bare(line));
         }
         let message = |logger: &str| {
+            let (prefix, message) = line.split_once(logger)?;
             // After a quotation mark, the name of the logger is part of a string in EDN.
-            let (_, message) = line.split_once(logger).filter(|(prefix, _)| !prefix.contains('"'))?;
+            if prefix.contains('"') {
+                return None;
+            }
             Some(message.trim_start_matches([' ', '\t', '-', ':']))
         };
         let says = |logger, words| message(logger).is_some_and(|message| message.starts_with(words));
@@ -61,24 +68,40 @@ impl<'t> LogLine<'t> {
             Some(Self::Start)
         } else if says("jepsen.core", "Run complete") || says("jepsen.core", "Analyzing") {
             Some(Self::End)
+        } else if says("jepsen.generator.interpreter", "Waiting for recovery") {
+            Some(Self::Recovery)
         } else {
-            says("jepsen.generator.interpreter", "Waiting for recovery").then_some(Self::Recovery)
+            None
         }
     }
 }
 
-/// Returns whether a string has an event of a client as a line of a log.
+/// Returns whether any line is an event of a client in the format of a log.
 pub(super) fn is_log(text: &str) -> bool {
     text.lines().any(|line| matches!(LogLine::of(line), Some(LogLine::Logged(_) | LogLine::Bare(_))))
 }
 
-/// Splits off the process of a client and the type without its colon. Events of the nemesis have no number.
-fn columns(text: &str) -> Option<(&str, &str, &str)> {
+/// The first columns of an event.
+struct Columns<'t> {
+    process: &'t str,
+    /// The type, without its colon.
+    phase: &'t str,
+    rest: &'t str,
+}
+
+/// Splits an event of a client. Returns `None` for anything else, such as the nemesis, whose process is not a number.
+fn columns(text: &str) -> Option<Columns<'_>> {
     let text = text.trim_start_matches(|c: char| c.is_whitespace() || c == '\u{feff}');
-    let (process, rest) = text.split_at(text.find(|c: char| !c.is_ascii_digit()).filter(|at| *at > 0)?);
-    let rest = rest.strip_prefix(char::is_whitespace)?.trim_start().strip_prefix(':')?;
-    let (phase, rest) = rest.split_at(rest.find(char::is_whitespace).unwrap_or(rest.len()));
-    Some((process, phase, rest))
+    let digits = text.find(|c: char| !c.is_ascii_digit())?;
+    if digits == 0 {
+        return None;
+    }
+    let (process, rest) = text.split_at(digits);
+    let rest = rest.strip_prefix(char::is_whitespace)?;
+    let rest = rest.trim_start().strip_prefix(':')?;
+    let phase_end = rest.find(char::is_whitespace).unwrap_or(rest.len());
+    let (phase, rest) = rest.split_at(phase_end);
+    Some(Columns { process, phase, rest })
 }
 
 /// Returns whether a message begins with a number, and has a keyword where an event has its type or function.
@@ -90,12 +113,13 @@ fn resembles_event(message: &str) -> bool {
 
 /// Returns whether a line without a logger is an event. With tabs it is one even if its type is misspelled.
 fn is_event(line: &str) -> bool {
-    columns(line).is_some_and(|(_, phase, rest)| Phase::of(phase).is_some() || rest.starts_with('\t'))
+    let Some(Columns { phase, rest, .. }) = columns(line) else { return false };
+    Phase::of(phase).is_some() || rest.starts_with('\t')
 }
 
 /// Parses an event to the fields that it has in `history.edn`.
 pub(super) fn fields(event: &str) -> Result<Vec<(Edn<'_>, Edn<'_>)>, EdnError<'_>> {
-    let (process, phase, rest) = columns(event).expect("it is an event");
+    let Columns { process, phase, rest } = columns(event).expect("it is an event");
     let mut reader = Reader::new(rest);
     let Some(function @ Edn::Keyword(name)) = reader.element()? else {
         return Err(EdnError::new(rest, "expected a function such as `:read` after the type"));
@@ -110,21 +134,31 @@ pub(super) fn fields(event: &str) -> Result<Vec<(Edn<'_>, Edn<'_>)>, EdnError<'_
         return Err(EdnError::new(column, "the value returned by the read is missing"));
     }
     let surplus = reader.rest.split('\t').next().unwrap_or_default();
-    let is_split = column.starts_with('\t') && !surplus.trim().is_empty() || surplus.starts_with([',', ']', ')', '}']);
+    // With tabs between the columns, the value must fill its column. With spaces, an error in free text may follow it.
+    let has_more_in_column = column.starts_with('\t') && !surplus.trim().is_empty();
+    let is_split = has_more_in_column || surplus.starts_with([',', ']', ')', '}']);
     if is_split && ["invoke", "ok"].contains(&phase) {
         return Err(EdnError::new(surplus, format!("unexpected {} after the value", quoted(surplus.trim()))));
     }
-    let values = [Edn::Token(process), Edn::Keyword(phase), function, value.unwrap_or(Edn::Nil), Edn::Text(column)];
-    Ok(["process", "type", "f", "value", "error"].map(Edn::Keyword).into_iter().zip(values).collect())
+    Ok(vec![
+        (Edn::Keyword("process"), Edn::Token(process)),
+        (Edn::Keyword("type"), Edn::Keyword(phase)),
+        (Edn::Keyword("f"), function),
+        (Edn::Keyword("value"), value.unwrap_or(Edn::Nil)),
+        (Edn::Keyword("error"), Edn::Text(column)),
+    ])
 }
 
 /// Removes the escape sequences that color the output on a terminal.
 pub(super) fn without_colors(text: &str) -> Cow<'_, str> {
     const INTRODUCER: &str = "\u{1b}[";
     let Some((first, rest)) = text.split_once(INTRODUCER) else { return text.into() };
-    let parts = rest.split(INTRODUCER).map(|part| {
-        let end = part.trim_start_matches(|c| matches!(c, '0'..='?'));
-        end.strip_prefix(|c: char| c.is_ascii_alphabetic()).unwrap_or(end)
-    });
-    std::iter::once(first).chain(parts).collect::<String>().into()
+    let mut plain = first.to_owned();
+    for part in rest.split(INTRODUCER) {
+        // An ANSI control sequence has parameter bytes, and ends with a letter.
+        let after_parameters = part.trim_start_matches(|c| matches!(c, '0'..='?'));
+        let after_sequence = after_parameters.strip_prefix(|c: char| c.is_ascii_alphabetic());
+        plain.push_str(after_sequence.unwrap_or(after_parameters));
+    }
+    plain.into()
 }

@@ -1,7 +1,7 @@
 //! Builds the history of a run from its events: in memory, or as `history.jsonl` in Jepsen's format.
 //!
-//! `docs/reference/record-formats.md` describes the file. Its first line is a header. Then each call has two lines: `invoke`, and `ok`,
-//! `fail` or `info`. Checkers read the file, so it never claims more than is known:
+//! `docs/reference/record-formats.md` describes the file. Its first line is a header. Then each call has two lines:
+//! `invoke`, and `ok`, `fail` or `info`. Checkers read the file, so it never claims more than is known:
 //! 1. `fail` is written only for a call that certainly took no effect, and never will.
 //! 2. A process has one call in progress at a time, and none after an `info`: its client continues as a new process.
 //! 3. Every `invoke` is followed by an end. A call that is in progress when the run stops ends with `info`.
@@ -23,12 +23,12 @@ use splitbrain_core::wire::{Completion, ErrorCode};
 
 use crate::history::call::{Answer, Call, CallOutcome, Moment, Request, error_code};
 use crate::history::error::HISTORY_VERSION;
-use crate::history::pairing::NANOSECONDS_IN_A_MICROSECOND;
+use crate::history::pairing::NANOSECONDS_PER_MICROSECOND;
 
 /// The calls of a run so far, in the order of their invocations.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct CallLog {
-    /// The calls, without the elements that reads of sets have found: the workload judges those as they come.
+    /// The calls, without the elements that reads of sets have found: the workload checks those as they come.
     pub calls: Vec<Call>,
     /// The [`Moment::number`] of the last invocation or end.
     pub last: u64,
@@ -50,20 +50,20 @@ pub struct History {
     process_of: BTreeMap<NodeName, i64>,
     /// The call in progress of each client.
     open: BTreeMap<NodeName, OpenCall>,
-    /// The servers that run a protocol of splitbrain. They execute each request once, and give its answer again if the
+    /// The servers that run a built-in protocol. They execute each request once, and give its response again if the
     /// request is repeated. Not every program of a user does.
-    own_servers: BTreeSet<NodeName>,
-    /// The operations of each client that timed out, in the order of their invocations: an answer may still come.
+    builtin_servers: BTreeSet<NodeName>,
+    /// The operations of each client that timed out, in the order of their invocations: a response may still come.
     timed_out: BTreeMap<NodeName, VecDeque<Call>>,
 }
 
 /// A call in progress.
 struct OpenCall {
     call: Call,
-    /// The `msg_id` of a message, by which its answer is recognized; `null` for an operation.
+    /// The `msg_id` of a message, by which its response is recognized; `null` for an operation.
     msg_id: Json,
     /// The index of the call in [`CallLog::calls`]; 0 if the history is written as text.
-    place: usize,
+    index: usize,
 }
 
 /// Why a call did not succeed: the field `error` of its last line.
@@ -114,18 +114,27 @@ impl History {
             self.processes - 1
         });
         let begun = self.next_moment(header);
-        let (workload, is_last) = (workload.cloned(), workload.is_some_and(|workload| workload.is_last));
-        let (ended, outcome) = (None, CallOutcome::Unknown);
-        let call =
-            Call { process, client, server, request, event: header.event, begun, ended, outcome, workload, is_last };
+        let call = Call {
+            process,
+            client,
+            server,
+            request,
+            event: header.event,
+            begun,
+            ended: None,
+            outcome: CallOutcome::Unknown,
+            workload: workload.cloned(),
+            is_last: workload.is_some_and(|workload| workload.is_last),
+        };
         self.write(header, &call, "invoke", None)?;
-        let mut place = 0;
+        let mut index = 0;
         if let Some(log) = &self.memory {
             let mut log = log.borrow_mut();
-            (log.last, place) = (begun.number, log.calls.len());
+            log.last = begun.number;
+            index = log.calls.len();
             log.calls.push(call.clone());
         }
-        self.open.insert(client, OpenCall { call, msg_id, place });
+        self.open.insert(client, OpenCall { call, msg_id, index });
         Ok(())
     }
 
@@ -138,16 +147,18 @@ impl History {
         server: Option<NodeName>,
         error: Option<Error<'_>>,
     ) -> Result<(), SystemError> {
-        let OpenCall { mut call, place, .. } = self.open.remove(&client).expect("a call that ends was begun");
+        let OpenCall { mut call, index, .. } = self.open.remove(&client).expect("a call that ends was begun");
         let ended = self.next_moment(header);
-        (call.ended, call.outcome, call.server) = (Some(ended), outcome, server.or(call.server));
+        call.ended = Some(ended);
+        call.outcome = outcome;
+        call.server = server.or(call.server);
         // The call may take effect at any later time, so its process makes no further one.
         if call.outcome == CallOutcome::Unknown {
             self.process_of.remove(&client);
         }
         self.write(header, &call, call.outcome.name(), error)?;
-        // Only after a timeout an answer may still come. Any other error was the answer, even if it does not prove that
-        // the operation had no effect.
+        // Only after a timeout a response may still come. Any other error was the response, even if it does not prove
+        // that the operation had no effect.
         let may_be_answered = matches!(call.request, Request::Operation(_))
             && error.is_some_and(|error| error.code == Some(ErrorCode::TIMEOUT));
         if may_be_answered {
@@ -157,7 +168,7 @@ impl History {
             let mut log = log.borrow_mut();
             log.last = ended.number;
             call.forget_elements();
-            log.calls[place] = call;
+            log.calls[index] = call;
         }
         Ok(())
     }
@@ -171,8 +182,8 @@ impl History {
         requests: Requests,
     ) -> Result<(), SystemError> {
         let operation = self.open.get(&client).expect("an operation that ends was begun").call.operation();
-        let is_repeated = requests.server.is_some_and(|server| self.own_servers.contains(&server));
-        let outcome = match CallOutcome::of_operation(operation, completion, requests.count, is_repeated) {
+        let deduplicates = requests.server.is_some_and(|server| self.builtin_servers.contains(&server));
+        let outcome = match CallOutcome::of_operation(operation, completion, requests.count, deduplicates) {
             // A program for Maelstrom may mean anything by the codes that splitbrain has defined for itself.
             CallOutcome::Refused(code) if requests.server.is_some_and(|server| server.kind == NodeKind::Node) => {
                 CallOutcome::of_error(code)
@@ -186,8 +197,9 @@ impl History {
         self.end(header, client, outcome, requests.server, error)
     }
 
-    /// Writes the answer to an operation that had timed out. The outcome of the call stays unknown: its process ended
-    /// with the timeout, and has no later results. So the log in memory, and readers of the file, ignore late answers.
+    /// Writes the response to an operation that had timed out. The outcome of the call stays unknown: its process ended
+    /// with the timeout, and has no later results. So the log in memory, and readers of the file, ignore late
+    /// responses.
     fn add_late_answer(
         &mut self,
         header: EventHeader,
@@ -197,8 +209,8 @@ impl History {
     ) -> Result<(), SystemError> {
         // An earlier operation may never be answered.
         let timed_out = self.timed_out.get_mut(&client).and_then(|calls| {
-            let place = calls.iter().position(|call| call.operation() == operation)?;
-            calls.remove(place)
+            let index = calls.iter().position(|call| call.operation() == operation)?;
+            calls.remove(index)
         });
         let mut call = timed_out.expect("only an operation that timed out is answered late");
         call.ended = Some(self.next_moment(header));
@@ -214,19 +226,48 @@ impl History {
         self.write(header, &call, "late", error)
     }
 
+    /// Writes the invocation of the request that a client sends in a message.
+    fn begin_message(
+        &mut self,
+        header: EventHeader,
+        client: NodeName,
+        to: NodeName,
+        mut body: Json,
+        workload: Option<&WorkloadTag>,
+    ) -> Result<(), SystemError> {
+        // The trace has no event for the timeout of a message. So a call stays open until its client sends the next.
+        self.end_message(header, client, None)?;
+        let mut msg_id = Json::Null;
+        let mut server = to;
+        if let Some(fields) = body.as_object_mut() {
+            msg_id = fields.remove("msg_id").unwrap_or_default();
+            // A request to an adapter at a client node names its server in the body.
+            if !to.is_server()
+                && let Some(Json::String(name)) = fields.remove(SERVER_FIELD)
+            {
+                server = name.parse().unwrap_or(to);
+            }
+        }
+        self.begin(header, client, Some(server), Request::Message(body), msg_id, workload)
+    }
+
     /// Writes the end of the client's request in progress, if `answer` replies to it. `None` means that the client
     /// waits no longer: the outcome is then unknown.
     fn end_message(&mut self, header: EventHeader, client: NodeName, answer: Option<Json>) -> Result<(), SystemError> {
-        let is_answer = |open: &OpenCall| answer.as_ref().is_none_or(|answer| answer["in_reply_to"] == open.msg_id);
-        if !self.open.get(&client).is_some_and(is_answer) {
+        let Some(open) = self.open.get(&client) else { return Ok(()) };
+        let Some(answer) = answer else {
+            let error = Error { code: None, text: "no answer" };
+            return self.end(header, client, CallOutcome::Unknown, None, Some(error));
+        };
+        if answer["in_reply_to"] != open.msg_id {
             return Ok(());
         }
-        let is_error = answer.as_ref().is_some_and(|answer| answer["type"] == "error");
-        let text = answer.as_ref().and_then(|answer| answer["text"].as_str()).unwrap_or("no answer").to_owned();
-        let code = if is_error { answer.as_ref().and_then(error_code) } else { None };
-        let outcome = CallOutcome::of_message(answer);
-        let error = (!matches!(outcome, CallOutcome::Answered(_))).then_some(Error { code, text: &text });
-        self.end(header, client, outcome, None, error)
+        if answer["type"] != "error" {
+            return self.end(header, client, CallOutcome::of_message(Some(answer)), None, None);
+        }
+        let text = answer["text"].as_str().unwrap_or("no answer").to_owned();
+        let error = Error { code: error_code(&answer), text: &text };
+        self.end(header, client, CallOutcome::of_message(Some(answer)), None, Some(error))
     }
 
     /// Writes the end of all calls in progress when the run is over. Their outcomes stay unknown.
@@ -238,7 +279,10 @@ impl History {
             let text = if is_message { "no answer" } else { "the run stopped" };
             self.end(header, client, CallOutcome::Unknown, None, Some(Error { code: None, text }))?;
         }
-        self.file.as_ref().map_or(Ok(()), |(sink, _)| sink.flush())
+        if let Some((sink, _)) = &self.file {
+            sink.flush()?;
+        }
+        Ok(())
     }
 
     /// Writes the line of a call's invocation or end, if the history is written as text.
@@ -255,7 +299,7 @@ impl History {
             // Indices are numbered from 0, and the header has none: line 2 has index 0.
             .field("index", ended.unwrap_or(*begun).number - 2)
             .field("event", header.event)
-            .field("time", header.at.0 * NANOSECONDS_IN_A_MICROSECOND)
+            .field("time", header.at.0 * NANOSECONDS_PER_MICROSECOND)
             .field("process", process)
             .field("client", client)
             .field("type", kind);
@@ -283,7 +327,7 @@ impl History {
 }
 
 /// Returns a body without the fields that every message has. The line has the type as `f`, and other fields pair
-/// requests with answers.
+/// requests with responses.
 fn without_envelope(body: &Json) -> Json {
     let mut body = body.clone();
     if let Some(fields) = body.as_object_mut() {
@@ -310,7 +354,8 @@ impl Observer for History {
                     self.add_late_answer(header, *client, operation, completion)
                 }
             },
-            // The master closes the connections of a dead node under `network=localhost`.
+            // Under `network=localhost` the master sends packets to close a dead node's connections. They are not
+            // calls.
             Event::Outside { message, body, .. }
                 if str::from_utf8(body).is_ok_and(|body| packet_in_body(message.kind, body).is_some()) =>
             {
@@ -322,34 +367,17 @@ impl Observer for History {
                 let read = || serde_json::from_slice::<Json>(body).unwrap_or_default();
                 match end {
                     MessageEnd::Departure if from.kind == NodeKind::Client => {
-                        // The trace has no event for the timeout of a message. So a call stays open until its client
-                        // sends the next one.
-                        self.end_message(header, *from, None)?;
-                        let mut body = read();
-                        let msg_id = body.as_object_mut().and_then(|fields| fields.remove("msg_id"));
-                        let named = match body.as_object_mut() {
-                            Some(fields) if !to.is_server() => fields.remove(SERVER_FIELD),
-                            Some(_) | None => None,
-                        };
-                        let server = named.and_then(|name| name.as_str()?.parse().ok()).unwrap_or(*to);
-                        self.begin(
-                            header,
-                            *from,
-                            Some(server),
-                            Request::Message(body),
-                            msg_id.unwrap_or_default(),
-                            *workload,
-                        )
+                        self.begin_message(header, *from, *to, read(), *workload)
                     }
                     MessageEnd::Arrival if to.kind == NodeKind::Client => self.end_message(header, *to, Some(read())),
-                    // Messages among servers and services are no calls of clients.
+                    // Messages among servers and services are not calls of clients.
                     MessageEnd::Departure | MessageEnd::Arrival => Ok(()),
                 }
             }
             Event::Node(node, NodeEvent::Started { program, .. }) => {
                 match program {
-                    NodeProgram::Protocol(_) => self.own_servers.insert(*node),
-                    NodeProgram::Command(_) | NodeProgram::Session(_) => self.own_servers.remove(node),
+                    NodeProgram::Protocol(_) => self.builtin_servers.insert(*node),
+                    NodeProgram::Command(_) | NodeProgram::Session(_) => self.builtin_servers.remove(node),
                 };
                 Ok(())
             }

@@ -9,7 +9,7 @@
 //! (`jepsen_log.rs` finds events in logs, `edn.rs` parses their notation, and `value.rs` decides which values are
 //! equal). `pairing.rs` joins the events of any format to calls.
 //!
-//! Deliberately missing: whether the answers are right. Checkers and workloads judge that.
+//! Deliberately missing: whether the results are correct. Checkers and workloads check that.
 
 mod call;
 mod edn;
@@ -29,4 +29,5 @@ pub use error::{HISTORY_VERSION, HistoryError};
 pub use export::{for_elle, for_knossos, transactions_for_elle};
 pub use log::{CallLog, History};
 pub use saved::{SavedHistory, on_keys, read_history};
-pub use value::{as_edn, as_key, as_text, elements_of, is_word, read_value, set_as_list, with_plain_literals};
+pub(crate) use value::read_value;
+pub use value::{as_edn, as_key, as_text, elements_of, is_word, set_as_list, with_plain_literals};

@@ -10,7 +10,7 @@ use crate::history::call::{Call, Request};
 use crate::history::error::HistoryError;
 use crate::history::value::quoted;
 
-pub(super) const NANOSECONDS_IN_A_MICROSECOND: u64 = 1_000;
+pub(super) const NANOSECONDS_PER_MICROSECOND: u64 = 1_000;
 
 /// The `type` of an event: its call begins, or ended in this way.
 #[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
@@ -23,7 +23,8 @@ pub(super) enum Phase {
     Fail,
     /// The outcome of the call is unknown.
     Info,
-    /// The answer to an operation that had timed out: its outcome stays unknown. Only histories of splitbrain have it.
+    /// The response to an operation that had timed out: its outcome stays unknown. Only histories of splitbrain have
+    /// it.
     Late,
 }
 
@@ -49,9 +50,9 @@ pub(super) struct EventOrder {
     pub time: Option<u64>,
 }
 
-/// What makes a history doubtful.
+/// The kinds of warnings about a history.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum HistoryDoubt {
+pub(super) enum WarningKind {
     Index,
     Time,
     DuplicateKey,
@@ -61,20 +62,32 @@ pub(super) enum HistoryDoubt {
     Unassigned,
 }
 
-/// The first warning of each kind with its line, and the number of further ones.
+/// The first warning of each kind. Further ones are only counted.
 #[derive(Default)]
-pub(super) struct HistoryWarnings(BTreeMap<HistoryDoubt, (u64, String, u64)>);
+pub(super) struct HistoryWarnings(BTreeMap<WarningKind, Warning>);
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Warning {
+    line: u64,
+    text: String,
+    /// How many further warnings of this kind there were.
+    more: u64,
+}
 
 impl HistoryWarnings {
-    pub fn add(&mut self, doubt: HistoryDoubt, line: u64, text: impl FnOnce() -> String) {
-        self.0.entry(doubt).and_modify(|(_, _, more)| *more += 1).or_insert_with(|| (line, text(), 0));
+    pub fn add(&mut self, kind: WarningKind, line: u64, text: impl FnOnce() -> String) {
+        if let Some(first) = self.0.get_mut(&kind) {
+            first.more += 1;
+        } else {
+            self.0.insert(kind, Warning { line, text: text(), more: 0 });
+        }
     }
 
     /// Returns the warnings in the order of their lines.
     pub fn into_texts(self) -> Vec<String> {
         let mut warnings: Vec<_> = self.0.into_values().collect();
         warnings.sort();
-        let text = |(line, text, more)| match more {
+        let text = |Warning { line, text, more }| match more {
             0 => format!("line {line}: {text}"),
             _ => format!("line {line}: {text} (and {more} more like this)"),
         };
@@ -99,17 +112,22 @@ impl Pairing {
         let Some(last) = self.last.replace(order) else { return Ok(()) };
         let is_earlier = order.time.zip(last.time).is_some_and(|(time, before)| time < before);
         let by_lines = "events are checked in file order";
-        match order.index.zip(last.index) {
-            Some((0, 1..)) if self.open.is_empty() || is_earlier => return Err(HistoryError::second_run(order.line)),
-            Some((index, before)) if index <= before => self.warnings.add(HistoryDoubt::Index, order.line, || {
-                let line = last.line;
-                format!("`index` is {index}, but the previous event (line {line}) has `index` {before}; {by_lines}")
-            }),
-            Some(_) | None => {}
+        if let (Some(index), Some(before)) = (order.index, last.index) {
+            // An index of 0 alone may be a misplaced event. A new run also has no pending call, or a reset clock.
+            let restarts = index == 0 && before > 0;
+            if restarts && (self.open.is_empty() || is_earlier) {
+                return Err(HistoryError::second_run(order.line));
+            }
+            if index <= before {
+                self.warnings.add(WarningKind::Index, order.line, || {
+                    let line = last.line;
+                    format!("`index` is {index}, but the previous event (line {line}) has `index` {before}; {by_lines}")
+                });
+            }
         }
         if is_earlier {
             let text = || format!("the timestamp is earlier than the one on line {}; {by_lines}", last.line);
-            self.warnings.add(HistoryDoubt::Time, order.line, text);
+            self.warnings.add(WarningKind::Time, order.line, text);
         }
         Ok(())
     }
@@ -140,7 +158,8 @@ impl Pairing {
                 if let Some([asked, done]) = difference(begun, &call, function) {
                     return wrong(format!("completes {done}, but invoked {asked} on line {invoked}"));
                 }
-                (begun.ended, begun.outcome) = (Some(call.begun), call.outcome);
+                begun.ended = Some(call.begun);
+                begun.outcome = call.outcome;
                 begun.server = call.server.or(begun.server);
             }
         }

@@ -16,8 +16,8 @@ use splitbrain_core::wire::{ErrorCode, Stamp};
 
 use crate::history::call::{Answer, Call, CallOutcome, Moment, Request};
 use crate::history::error::{HISTORY_VERSION, HistoryError};
-use crate::history::jepsen::read_jepsen;
-use crate::history::pairing::{EventOrder, NANOSECONDS_IN_A_MICROSECOND, Pairing, Phase};
+use crate::history::jepsen::{read_jepsen, starts_with_json_object};
+use crate::history::pairing::{EventOrder, NANOSECONDS_PER_MICROSECOND, Pairing, Phase};
 use crate::history::value::exact_json;
 
 #[derive(Deserialize)]
@@ -51,7 +51,7 @@ struct LineError {
     code: Option<ErrorCode>,
 }
 
-/// The line that a temporary record has in place of those that it leaves out.
+/// The line that replaces the omitted lines in a temporary run directory.
 #[derive(Deserialize)]
 struct Omission {
     kind: String,
@@ -70,28 +70,31 @@ impl SavedHistory {
     /// Reads a history in any format: `history.jsonl`, the EDN of Jepsen and Maelstrom, or the lines of Jepsen's log.
     ///
     /// # Errors
-    /// The text is no history, or has no call.
+    /// The text is not a history, or has no call.
     pub fn read(text: &str) -> Result<Self, HistoryError> {
         Self::read_with_warnings(text).map(|(history, _)| history)
     }
 
-    /// Reads a history like [`SavedHistory::read`]. Also returns warnings about lines that are ambiguous or out of order.
+    /// Reads a history like [`SavedHistory::read`]. Also returns warnings about lines that are ambiguous or out of
+    /// order.
     ///
     /// # Errors
-    /// The text is no history, or has no call.
+    /// The text is not a history, or has no call.
     pub fn read_with_warnings(text: &str) -> Result<(Self, Vec<String>), HistoryError> {
         let text = text.trim_start_matches('\u{feff}');
-        // A line of JSON begins with a quoted name, and one of EDN with a keyword.
-        let is_own = text.trim_start().strip_prefix('{').is_some_and(|rest| rest.trim_start().starts_with('"'));
+        let is_own = starts_with_json_object(text.trim_start());
         let Pairing { calls, warnings, .. } = if is_own { read_own(text)? } else { read_jepsen(text)? };
-        if calls.is_empty() { Err(HistoryError::Empty) } else { Ok((Self { calls, is_own }, warnings.into_texts())) }
+        if calls.is_empty() {
+            return Err(HistoryError::Empty);
+        }
+        Ok((Self { calls, is_own }, warnings.into_texts()))
     }
 }
 
 /// Reads the calls of a saved history, in the order of their invocations.
 ///
 /// # Errors
-/// The text is no history, is one of another version, or is incomplete.
+/// The text is not a history, is one of another version, or is incomplete.
 pub fn read_history(text: &str) -> Result<Vec<Call>, HistoryError> {
     read_own(text).map(|pairing| pairing.calls)
 }
@@ -99,11 +102,9 @@ pub fn read_history(text: &str) -> Result<Vec<Call>, HistoryError> {
 fn read_own(text: &str) -> Result<Pairing, HistoryError> {
     let lines = text.lines().map(|line| line.trim_start_matches('\u{feff}'));
     let mut lines = (1..).zip(lines).filter(|(_, line)| !line.trim().is_empty());
-    let is_header = |line: &str| {
-        let is_known = |header: Header| header.format == "splitbrain history" && header.version == HISTORY_VERSION;
-        serde_json::from_str(line).is_ok_and(is_known)
-    };
-    lines.next().filter(|(_, line)| is_header(line)).ok_or(HistoryError::Header)?;
+    if !lines.next().is_some_and(|(_, line)| is_header(line)) {
+        return Err(HistoryError::Header);
+    }
     let mut pairing = Pairing::default();
     for (line, text) in lines {
         let explain = |reason: serde_json::Error| match serde_json::from_str(text) {
@@ -113,10 +114,17 @@ fn read_own(text: &str) -> Result<Pairing, HistoryError> {
         };
         let parsed: Line<'_> = serde_json::from_str(text).map_err(explain)?;
         pairing.check_order(EventOrder { line, index: parsed.index, time: Some(parsed.time) })?;
-        let (phase, function) = (parsed.r#type, parsed.f.clone());
-        pairing.add(line, phase, Some(&function), parsed.call(line).map_err(explain)?)?;
+        let phase = parsed.r#type;
+        let function = parsed.f.clone();
+        let call = parsed.call(line).map_err(explain)?;
+        pairing.add(line, phase, Some(&function), call)?;
     }
     Ok(pairing)
+}
+
+fn is_header(line: &str) -> bool {
+    let Ok(Header { format, version }) = serde_json::from_str(line) else { return false };
+    format == "splitbrain history" && version == HISTORY_VERSION
 }
 
 /// Returns the calls that are operations on keys, also those that a workload made by messages.
@@ -133,7 +141,7 @@ impl Line<'_> {
             serde_json::from_str(value.get())
         }
         let Line { event, time, process, r#type: phase, f, key, client, server, stamp, workload, error, .. } = self;
-        let begun = Moment { number, at: Time(time / NANOSECONDS_IN_A_MICROSECOND) };
+        let begun = Moment { number, at: Time(time / NANOSECONDS_PER_MICROSECOND) };
         let mut found = None;
         let mut request = match key {
             None => {
@@ -158,8 +166,8 @@ impl Line<'_> {
                 other => return Err(serde::de::Error::custom(format!("unknown operation `{other}`"))),
             }),
         };
-        // A `fail` says by itself that the operation had no effect, so without a code it gets a definite one. Only the
-        // codes of a workload's servers are judged again: earlier releases wrote `fail` for some that prove nothing.
+        // A `fail` alone says that the operation had no effect, so without a code it gets a definite one. Only the
+        // codes of a workload's servers are checked again: earlier releases wrote `fail` for some that prove nothing.
         let code = error.and_then(|error| error.code).unwrap_or(ErrorCode::TEMPORARILY_UNAVAILABLE);
         let outcome = match (phase, &mut request) {
             (Phase::Ok, Request::Operation(_)) => CallOutcome::Answered(Answer::Operation { found, stamp }),
@@ -186,14 +194,17 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_history_is_refused_with_its_place() {
+    fn invalid_history_is_rejected_with_line_number() {
         assert!(matches!(read_history(""), Err(HistoryError::Header)));
         let newer = HEADER.replace("1}", "2}");
         assert!(matches!(read_history(&newer), Err(HistoryError::Header)));
         let wrong = r#"{"time":1,"process":0,"type":"invoke","f":"push","key":"a","value":null}"#;
-        let said = read(wrong).unwrap_err().to_string();
-        assert!(said.starts_with("invalid history at line 2: unknown operation `push`"), "{said}");
-        let said = read(r#"{"kind":"omitted","lines":7}"#).unwrap_err().to_string();
-        assert!(said.contains("7 lines are omitted at line 2; use `master --out DIR SCRIPT` to record"), "{said}");
+        let message = read(wrong).unwrap_err().to_string();
+        assert!(message.starts_with("invalid history at line 2: unknown operation `push`"), "{message}");
+        let message = read(r#"{"kind":"omitted","lines":7}"#).unwrap_err().to_string();
+        assert!(
+            message.contains("7 lines are omitted at line 2; use `master --out DIR SCRIPT` to record"),
+            "{message}"
+        );
     }
 }

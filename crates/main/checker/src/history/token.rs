@@ -24,19 +24,19 @@ pub(super) fn scalar(token: &str) -> Result<Scalar, &'static str> {
     }
     let unsigned = token.strip_prefix(['+', '-']).unwrap_or(token);
     if unsigned.starts_with(|first: char| first.is_ascii_digit()) {
-        let number = number(if token.starts_with('-') { "-" } else { "" }, unsigned);
-        return number
-            .or_else(|reason| if is_identifier(token) { Ok(Scalar::Literal(token.to_owned())) } else { Err(reason) });
+        let sign = if token.starts_with('-') { "-" } else { "" };
+        return match number(sign, unsigned) {
+            Err(_) if is_identifier(token) => Ok(Scalar::Literal(token.to_owned())),
+            result => result,
+        };
     }
     match token {
         "true" | "false" => Ok(Scalar::Boolean(token == "true")),
         "##Inf" | "##-Inf" | "##NaN" => Ok(Scalar::Literal(token.to_owned())),
         "..." => Err("marks a truncated collection; print the history without `*print-length*`"),
         _ if token.starts_with('\\') => match character(token).ok_or("is not a valid EDN character")? {
-            letter if letter.is_control() || letter.is_whitespace() => {
-                Ok(Scalar::Literal(format!("\\u{:04x}", u32::from(letter))))
-            }
-            letter => Ok(Scalar::Literal(format!("\\{letter}"))),
+            c if c.is_control() || c.is_whitespace() => Ok(Scalar::Literal(format!("\\u{:04x}", u32::from(c)))),
+            c => Ok(Scalar::Literal(format!("\\{c}"))),
         },
         _ if is_symbol(token) => Ok(Scalar::Literal(token.to_owned())),
         _ => Err("is not a valid EDN value; a string needs straight double quotes"),
@@ -45,7 +45,7 @@ pub(super) fn scalar(token: &str) -> Result<Scalar, &'static str> {
 
 pub(super) fn is_symbol(token: &str) -> bool {
     let name = token.trim_start_matches(['+', '-', '.']);
-    let is_allowed = |letter: char| letter.is_alphanumeric() || ".*+!-_?$%&=<>/:#'".contains(letter);
+    let is_allowed = |c: char| c.is_alphanumeric() || ".*+!-_?$%&=<>/:#'".contains(c);
     !token.is_empty()
         && !token.starts_with(['#', ':', '\''])
         && !name.starts_with(char::is_numeric)
@@ -56,11 +56,13 @@ pub(super) fn is_symbol(token: &str) -> bool {
 /// and they cannot be a mistyped number.
 fn is_identifier(token: &str) -> bool {
     let is_part = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_alphanumeric());
-    token.split(['-', ':', '.']).all(is_part) && (token.contains(['-', ':']) || token.matches('.').count() > 2)
+    let has_separators = token.contains(['-', ':']) || token.matches('.').count() > 2;
+    has_separators && token.split(['-', ':', '.']).all(is_part)
 }
 
 const NOT_A_NUMBER: &str = "is not a valid EDN number";
 
+/// Parses a number in any of Clojure's forms: `42`, `42N`, `0x2a`, `2r101`, `1/3`, `1.5M` or `1.5`.
 fn number(sign: &str, unsigned: &str) -> Result<Scalar, &'static str> {
     let digits = unsigned.strip_suffix('N').unwrap_or(unsigned);
     if is_digits(digits) {
@@ -73,7 +75,7 @@ fn number(sign: &str, unsigned: &str) -> Result<Scalar, &'static str> {
         return Ok(integer(sign, &magnitude(digits, 16)?.to_string()));
     }
     if let Some((radix, digits)) = unsigned.split_once(['r', 'R']) {
-        let radix = radix.parse().ok().filter(|radix| (2..=36).contains(radix)).ok_or(NOT_A_NUMBER)?;
+        let Ok(radix @ 2..=36) = radix.parse::<u32>() else { return Err(NOT_A_NUMBER) };
         return Ok(integer(sign, &magnitude(digits, radix)?.to_string()));
     }
     if let Some((numerator, denominator)) = unsigned.split_once('/') {
@@ -85,7 +87,10 @@ fn number(sign: &str, unsigned: &str) -> Result<Scalar, &'static str> {
     let size: f64 = unsigned.parse().map_err(|_| NOT_A_NUMBER)?;
     // -0.0 equals 0.0.
     let float = if sign.is_empty() || size == 0.0 { size } else { -size };
-    Ok(Number::from_f64(float).map_or_else(|| Scalar::Literal(format!("##{sign}Inf")), Scalar::Number))
+    match Number::from_f64(float) {
+        Some(finite) => Ok(Scalar::Number(finite)),
+        None => Ok(Scalar::Literal(format!("##{sign}Inf"))),
+    }
 }
 
 fn magnitude(digits: &str, radix: u32) -> Result<u128, &'static str> {
@@ -95,13 +100,17 @@ fn magnitude(digits: &str, radix: u32) -> Result<u128, &'static str> {
     u128::from_str_radix(digits, radix).map_err(|_| "exceeds 128 bits; write larger integers in decimal")
 }
 
+/// Returns an integer as a number if it fits in 64 bits, and otherwise as a literal.
 fn integer(sign: &str, digits: &str) -> Scalar {
-    match digits.parse::<u64>() {
-        Ok(size) if sign.is_empty() => Scalar::Number(size.into()),
-        _ => {
-            let text = [sign, digits].concat();
-            text.parse::<i64>().map_or(Scalar::Literal(text), |number| Scalar::Number(number.into()))
-        }
+    if sign.is_empty()
+        && let Ok(number) = digits.parse::<u64>()
+    {
+        return Scalar::Number(number.into());
+    }
+    let text = [sign, digits].concat();
+    match text.parse::<i64>() {
+        Ok(number) => Scalar::Number(number.into()),
+        Err(_) => Scalar::Literal(text),
     }
 }
 
@@ -110,7 +119,8 @@ fn ratio(sign: &str, numerator: u128, denominator: u128) -> Result<Scalar, &'sta
         return Err("has a zero denominator");
     }
     // Euclid's algorithm.
-    let (mut divisor, mut rest) = (denominator, numerator);
+    let mut divisor = denominator;
+    let mut rest = numerator;
     while rest != 0 {
         (divisor, rest) = (rest, divisor % rest);
     }
@@ -126,10 +136,17 @@ fn decimal(sign: &str, unsigned: &str) -> Option<String> {
     const MAX_ZEROS: usize = 20;
     let (mantissa, exponent) = unsigned.split_once(['e', 'E']).unwrap_or((unsigned, "0"));
     let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
-    let all = Some([whole, fraction].concat()).filter(|digits| is_digits(digits))?;
+    let all = [whole, fraction].concat();
+    if !is_digits(&all) {
+        return None;
+    }
+    // The canonical form is `digits` times ten to the `exponent`, with no zero at either end of `digits`.
     let digits = all.trim_end_matches('0');
-    let exponent = i64::from(exponent.parse::<i32>().ok()?) + (all.len() - digits.len()) as i64 - fraction.len() as i64;
-    let (digits, places) = (digits.trim_start_matches('0'), exponent.unsigned_abs() as usize);
+    let trailing_zeros = all.len() - digits.len();
+    let written_exponent: i32 = exponent.parse().ok()?;
+    let exponent = i64::from(written_exponent) + trailing_zeros as i64 - fraction.len() as i64;
+    let digits = digits.trim_start_matches('0');
+    let places = exponent.unsigned_abs() as usize;
     Some(match exponent {
         _ if digits.is_empty() => "0M".to_owned(),
         _ if places > MAX_ZEROS => format!("{sign}{digits}e{exponent}M"),
@@ -145,7 +162,10 @@ fn decimal(sign: &str, unsigned: &str) -> Option<String> {
 /// Interprets a character such as `\a`, `\newline` or `\u00e9`.
 pub(super) fn character(token: &str) -> Option<char> {
     let name = token.strip_prefix('\\')?;
-    let code = |digits, radix| char::from_u32(magnitude(digits, radix).ok()?.try_into().ok()?);
+    let code = |digits, radix| {
+        let code_point = magnitude(digits, radix).ok()?;
+        char::from_u32(code_point.try_into().ok()?)
+    };
     match name {
         "newline" => Some('\n'),
         "return" => Some('\r'),
@@ -176,6 +196,7 @@ pub(super) fn unescaped(mut rest: &str) -> Option<String> {
             b'f' => (0xc, 1),
             byte @ (b'"' | b'\\' | b'/' | b'\'') => (byte.into(), 1),
             b'u' => (magnitude(escape.get(1..5)?, 16).ok()?, 5),
+            // An octal escape, up to `\377`.
             _ => {
                 let length = escape.bytes().take(3).take_while(u8::is_ascii_digit).count();
                 (magnitude(&escape[..length], 8).ok().filter(|unit| *unit <= 0xff)?, length)
@@ -188,44 +209,62 @@ pub(super) fn unescaped(mut rest: &str) -> Option<String> {
     String::from_utf16(&units).ok()
 }
 
+const MINUTES_PER_DAY: i32 = 24 * 60;
+
 /// Returns a timestamp of RFC 3339 in UTC, without trailing zeros. As in Clojure, it may end after any field.
 pub(super) fn instant(text: &str) -> Option<String> {
-    const FIRST: &str = "0000-01-01T00:00:00";
-    let (local, offset) = match text.rfind(['+', '-']).filter(|at| text.get(at + 3..at + 4) == Some(":")) {
-        Some(at) => {
-            let minutes =
-                text[at + 1..at + 3].parse::<i32>().ok()? * 60 + i32::from(text[at + 4..].parse::<u8>().ok()?);
-            (&text[..at], if text[at..].starts_with('-') { -minutes } else { minutes })
-        }
-        None => (text.strip_suffix('Z').unwrap_or(text), 0),
-    };
+    /// Gives the shape of a timestamp, and the defaults of omitted fields.
+    const TEMPLATE: &str = "0000-01-01T00:00:00";
+    let (local, offset_minutes) = split_utc_offset(text)?;
     let (local, fraction) = local.split_once('.').unwrap_or((local, "0"));
-    let local = [local, FIRST.get(local.len()..)?].concat();
-    let fits = |(found, wanted): (u8, u8)| found == wanted || found.is_ascii_digit() && wanted.is_ascii_digit();
-    if !local.bytes().zip(FIRST.bytes()).all(fits) || !is_digits(fraction) || offset.abs() >= 24 * 60 {
+    let omitted = TEMPLATE.get(local.len()..)?;
+    let local = [local, omitted].concat();
+    let fits = |(found, wanted): (u8, u8)| found == wanted || (found.is_ascii_digit() && wanted.is_ascii_digit());
+    let is_well_formed = local.bytes().zip(TEMPLATE.bytes()).all(fits) && is_digits(fraction);
+    if !is_well_formed || offset_minutes.abs() >= MINUTES_PER_DAY {
         return None;
     }
     let field = |at: usize, length: usize| local[at..at + length].parse::<i32>().ok();
-    let (mut year, mut month, mut day) = (field(0, 4)?, field(5, 2)?, field(8, 2)?);
+    let mut year = field(0, 4)?;
+    let mut month = field(5, 2)?;
+    let mut day = field(8, 2)?;
     if !(1..=12).contains(&month) || !(1..=days_in(year, month)).contains(&day) {
         return None;
     }
-    let minutes = field(11, 2)? * 60 + field(14, 2)? - offset;
-    day += minutes.div_euclid(24 * 60);
+    // Converting to UTC may cross midnight, and with it the end of a month or a year.
+    let minutes = field(11, 2)? * 60 + field(14, 2)? - offset_minutes;
+    day += minutes.div_euclid(MINUTES_PER_DAY);
     if day == 0 {
         (year, month) = if month == 1 { (year - 1, 12) } else { (year, month - 1) };
         day = days_in(year, month);
     } else if day > days_in(year, month) {
-        (year, month, day) = if month == 12 { (year + 1, 1, 1) } else { (year, month + 1, 1) };
+        (year, month) = if month == 12 { (year + 1, 1) } else { (year, month + 1) };
+        day = 1;
     }
-    let (hour, minute, second) = (minutes.rem_euclid(24 * 60) / 60, minutes.rem_euclid(60), &local[17..]);
+    let hour = minutes.rem_euclid(MINUTES_PER_DAY) / 60;
+    let minute = minutes.rem_euclid(60);
+    let second = &local[17..];
     let fraction = fraction.trim_end_matches('0');
     Some(format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second}.{fraction:0<3}Z"))
 }
 
+/// Splits a timestamp into its local time and its offset from UTC, in minutes.
+fn split_utc_offset(text: &str) -> Option<(&str, i32)> {
+    // The colon of `-HH:MM` tells the sign from a hyphen in the date.
+    let sign = text.rfind(['+', '-']).filter(|sign| text.get(sign + 3..sign + 4) == Some(":"));
+    let Some(sign) = sign else { return Some((text.strip_suffix('Z').unwrap_or(text), 0)) };
+    let (local, offset) = text.split_at(sign);
+    let hours: i32 = offset[1..3].parse().ok()?;
+    let minutes: u8 = offset[4..].parse().ok()?;
+    let total = hours * 60 + i32::from(minutes);
+    Some((local, if offset.starts_with('-') { -total } else { total }))
+}
+
 fn days_in(year: i32, month: i32) -> i32 {
+    let is_leap_year = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
     match month {
-        2 => 28 + i32::from(year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)),
+        2 if is_leap_year => 29,
+        2 => 28,
         4 | 6 | 9 | 11 => 30,
         _ => 31,
     }

@@ -78,11 +78,13 @@ fn literal(edn: &str) -> Json {
 }
 
 fn string(text: String) -> Json {
+    // A string that happens to begin with the mark is quoted, so that it cannot equal another literal.
     if text.starts_with(LITERAL_MARK) { literal(&Json::from(text).to_string()) } else { text.into() }
 }
 
 fn set<'t>(at: &'t str, items: &[Edn<'t>]) -> Result<Json, EdnError<'t>> {
     let mut elements = converted(items, |_, item| item.as_json())?;
+    // `Ok` sorts before `Err`: integers come first, by value, and then all others by their EDN.
     elements.sort_by_cached_key(|element| element.as_i64().ok_or_else(|| as_edn(element)));
     if let Some(pair) = elements.windows(2).find(|pair| pair[0] == pair[1]) {
         return Err(EdnError::new(at, format!("this set has the element {} twice", quoted(&as_edn(&pair[0])))));
@@ -94,11 +96,6 @@ fn set<'t>(at: &'t str, items: &[Edn<'t>]) -> Result<Json, EdnError<'t>> {
 fn map<'t>(at: &'t str, entries: &[(Edn<'t>, Edn<'t>)], namespace: Option<&str>) -> Result<Json, EdnError<'t>> {
     let mut sorted = BTreeMap::new();
     for (key, value) in entries {
-        let qualified = |namespace: &str, name: &str| match name.split_once('/') {
-            None => format!("{namespace}/{name}"),
-            Some(("_", bare)) => bare.to_owned(),
-            Some(_) => name.to_owned(),
-        };
         let key = match (key, namespace, key.as_json()?) {
             (Edn::Keyword(name), Some(namespace), _) => format!(":{}", qualified(namespace, name)),
             (Edn::Token(name), Some(namespace), Json::String(_)) if token::is_symbol(name) => {
@@ -111,7 +108,17 @@ fn map<'t>(at: &'t str, entries: &[(Edn<'t>, Edn<'t>)], namespace: Option<&str>)
         }
         sorted.insert(key, as_edn(&value.as_json()?));
     }
-    Ok(literal(&format!("{{{}}}", listed(sorted.iter().map(|(key, value)| format!("{key} {value}"))))))
+    let entries = listed(sorted.iter().map(|(key, value)| format!("{key} {value}")));
+    Ok(literal(&format!("{{{entries}}}")))
+}
+
+/// Returns the full name of a key in `#:namespace{…}`. A key keeps a namespace of its own, and `_` means none.
+fn qualified(namespace: &str, name: &str) -> String {
+    match name.split_once('/') {
+        None => format!("{namespace}/{name}"),
+        Some(("_", bare)) => bare.to_owned(),
+        Some(_) => name.to_owned(),
+    }
 }
 
 fn tagged<'t>(tag: &'t str, element: &Edn<'t>) -> Result<Json, EdnError<'t>> {
@@ -119,7 +126,8 @@ fn tagged<'t>(tag: &'t str, element: &Edn<'t>) -> Result<Json, EdnError<'t>> {
         ("", Edn::Text(pattern)) => format!("#\"{pattern}\""),
         ("uuid", Edn::Text(digits)) => format!("#uuid \"{}\"", digits.to_ascii_lowercase()),
         ("inst", Edn::Text(time)) => {
-            format!("#inst \"{}\"", token::instant(time).ok_or_else(|| invalid(time, "is not a valid timestamp"))?)
+            let utc = token::instant(time).ok_or_else(|| invalid(time, "is not a valid timestamp"))?;
+            format!("#inst \"{utc}\"")
         }
         (_, Edn::Map(at, entries)) if tag.strip_prefix(':').is_some_and(token::is_symbol) => {
             return map(at, entries, Some(&tag[1..]));
@@ -135,7 +143,7 @@ fn tagged<'t>(tag: &'t str, element: &Edn<'t>) -> Result<Json, EdnError<'t>> {
 ///
 /// # Errors
 /// The text has none, or several, or is not EDN.
-pub fn read_value(text: &str) -> Result<Json, String> {
+pub(crate) fn read_value(text: &str) -> Result<Json, String> {
     let mut reader = Reader::new(text);
     let value = reader.element().map_err(|error| error.reason)?;
     reader.skip_ignored().map_err(|error| error.reason)?;
@@ -181,7 +189,10 @@ pub fn as_edn(value: &Json) -> String {
 /// Returns a key as explanations name it: a string loses its quotes unless it would then read as another value.
 #[must_use]
 pub fn as_key(value: &Json) -> String {
-    value.as_str().filter(|text| is_word(text)).map_or_else(|| as_edn(value), str::to_owned)
+    match value {
+        Json::String(text) if is_word(text) => text.clone(),
+        _ => as_edn(value),
+    }
 }
 
 /// Returns whether EDN reads a string as a symbol.
@@ -203,14 +214,20 @@ pub fn elements_of(value: &Json) -> Option<&Vec<Json>> {
 /// Converts a set to the list of its elements, and leaves other values as they are.
 #[must_use]
 pub fn set_as_list(mut value: Json) -> Json {
-    value.get_mut(SET).map(Json::take).unwrap_or(value)
+    match value.get_mut(SET) {
+        Some(elements) => elements.take(),
+        None => value,
+    }
 }
 
 /// Returns the characters of a string or a character, and any other value as EDN.
 #[must_use]
 pub fn as_text(value: &Json) -> Cow<'_, str> {
     match (literal_of(value), value) {
-        (Some(edn), _) => token::character(edn).map_or(edn.into(), |c| c.to_string().into()),
+        (Some(edn), _) => match token::character(edn) {
+            Some(character) => character.to_string().into(),
+            None => edn.into(),
+        },
         (None, Json::String(text)) => text.into(),
         (None, other) => as_edn(other).into(),
     }
@@ -219,11 +236,13 @@ pub fn as_text(value: &Json) -> Cow<'_, str> {
 /// Replaces the encoded literals in a message that quotes JSON with their EDN.
 #[must_use]
 pub fn with_plain_literals(mut message: &str) -> String {
-    let (mut plain, opening) = (String::new(), format!("\"{LITERAL_MARK}"));
+    let mut plain = String::new();
+    let opening = format!("\"{LITERAL_MARK}");
     while let Some(at) = message.find(&opening) {
         let mut strings = serde_json::Deserializer::from_str(&message[at..]).into_iter();
         let Some(Ok(value)) = strings.next() else { break };
-        plain.extend([&message[..at], &as_edn(&value)]);
+        plain.push_str(&message[..at]);
+        plain.push_str(&as_edn(&value));
         message = &message[at + strings.byte_offset()..];
     }
     plain + message

@@ -21,7 +21,7 @@ pub(super) const PN_COUNTER: WorkloadKind = WorkloadKind {
 };
 
 /// The greatest number that is added at once.
-const GREATEST: i64 = 4;
+const MAX_DELTA: i64 = 4;
 
 struct Counter {
     /// The least number that is added at once.
@@ -36,8 +36,8 @@ impl Counter {
     }
 }
 
-/// Returns the possible sums after these operations, from those before. An addition of unknown outcome may count or
-/// not, and so may double their number.
+/// Returns the possible sums after these operations, given those before. An addition of unknown outcome may or may not
+/// have taken effect, so each can double the number of sums.
 fn sums_after(operations: &[Call], mut sums: BTreeSet<i64>) -> BTreeSet<i64> {
     let mut certain = 0_i64;
     for operation in operations.iter().filter(|operation| operation.kind() == "add") {
@@ -56,8 +56,9 @@ impl Workload for Counter {
         if rng.below(2) == 0 {
             return json!({"type": "read"});
         }
-        let width = u64::try_from(GREATEST - self.least).expect("the greatest is the greater one") + 1;
-        json!({"type": "add", "delta": self.least + i64::try_from(rng.below(width)).expect("a few")})
+        let width = u64::try_from(MAX_DELTA - self.least).expect("the range of deltas is not empty") + 1;
+        let offset = i64::try_from(rng.below(width)).expect("the range of deltas is small");
+        json!({"type": "add", "delta": self.least + offset})
     }
 
     fn last(&mut self, _client: usize, round: u32) -> Option<Json> {
@@ -83,7 +84,8 @@ impl Workload for Counter {
     fn check(&self, operations: &[Call]) -> WorkloadReport {
         let mut report = WorkloadReport::default();
         let sums = sums_after(operations, self.others.clone());
-        let (least, greatest) = (sums.first().copied().unwrap_or(0), sums.last().copied().unwrap_or(0));
+        let least = sums.first().copied().unwrap_or(0);
+        let greatest = sums.last().copied().unwrap_or(0);
         // Not every sum in between is possible, but a problem shows only the range.
         let expected = if least == greatest { least.to_string() } else { format!("from {least} to {greatest}") };
         for operation in operations.iter().filter(|operation| operation.is_last) {

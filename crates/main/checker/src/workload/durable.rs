@@ -1,12 +1,11 @@
 //! `durable`: every acknowledged write can be read in the end.
 //!
 //! Each write has a key and a value of its own, so no later write hides its loss. A write is lost if any server says
-//! that its key has no value. A key for which no server gives an answer is neither kept nor lost.
+//! that its key has no value. A key for which no server gives a response is neither kept nor lost.
 //!
 //! Deliberately missing: reads before the end, and so any claim about consistency.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
 
 use serde_json::{Value as Json, json};
 use splitbrain_core::base::{Rng, counted, listed};
@@ -14,7 +13,8 @@ use splitbrain_core::trace::Problem;
 use splitbrain_core::wire::ErrorCode;
 
 use crate::history::{Call, CallOutcome};
-use crate::workload::{Figure, OtherRequests, Workload, WorkloadKind, WorkloadReport};
+use crate::workload::other_requests::OtherRequests;
+use crate::workload::{Figure, Workload, WorkloadKind, WorkloadReport};
 
 pub(super) const DURABLE: WorkloadKind = WorkloadKind {
     name: "durable",
@@ -27,7 +27,7 @@ pub(super) const DURABLE: WorkloadKind = WorkloadKind {
 /// How much greater a value is than its key, so that neither the key nor a part of the value passes for the value.
 const VALUE_OFFSET: u64 = 1_000_000;
 /// How many writes a problem lists.
-const SHOWN: usize = 10;
+const MAX_SHOWN: usize = 10;
 
 struct UniqueWrites {
     first_key: u64,
@@ -67,7 +67,9 @@ impl Workload for UniqueWrites {
     fn check(&self, operations: &[Call]) -> WorkloadReport {
         let writes = writes_with_reads(operations);
         let mut report = WorkloadReport::default();
-        let (mut lost, mut corrupt, mut unread) = (Vec::new(), Vec::new(), Vec::new());
+        let mut lost = Vec::new();
+        let mut corrupt = Vec::new();
+        let mut unread = Vec::new();
         for (key, write) in &writes {
             let is_lost = write.call.succeeded().is_some() && write.empty_reads().next().is_some();
             let is_corrupt = write.wrong_reads().next().is_some();
@@ -76,13 +78,24 @@ impl Workload for UniqueWrites {
             } else if (is_lost || is_corrupt) && self.foreign_keys.contains(key) {
                 report.unknown.push(format!("key {key} cannot be checked: clients outside the workload used it"));
             } else {
-                lost.extend(is_lost.then_some(write));
-                corrupt.extend(is_corrupt.then_some(write));
+                if is_lost {
+                    lost.push(write);
+                }
+                if is_corrupt {
+                    corrupt.push(write);
+                }
             }
         }
         let acknowledged = writes.values().filter(|write| write.call.succeeded().is_some()).count();
-        report.problems.extend(lost_writes(&lost, acknowledged).into_iter().chain(wrong_values(&corrupt)));
-        report.unknown.extend(unread_keys(&unread, operations));
+        if let Some(problem) = lost_writes(&lost, acknowledged) {
+            report.problems.push(problem);
+        }
+        if let Some(problem) = wrong_values(&corrupt) {
+            report.problems.push(problem);
+        }
+        if let Some(reason) = unread_keys(&unread, operations) {
+            report.unknown.push(reason);
+        }
         report.figure("acknowledged", Figure::count(acknowledged));
         report.figure("lost", Figure::count(lost.len()));
         report.figure("unread", Figure::count(unread.len()));
@@ -122,7 +135,7 @@ impl ReadBackWrite<'_> {
         self.reads.iter().copied().filter(|read| value_of(read).is_none())
     }
 
-    fn right_reads(&self) -> impl Iterator<Item = &Call> {
+    fn correct_reads(&self) -> impl Iterator<Item = &Call> {
         self.reads.iter().copied().filter(|read| value_of(read) == Some(self.value()))
     }
 
@@ -132,7 +145,9 @@ impl ReadBackWrite<'_> {
 
     /// Returns `key 3 = 1000003, acknowledged by s1 at 0.500000 s`.
     fn describe(&self) -> String {
-        let (key, value, server) = (key_of(self.call), self.value(), self.call.asked());
+        let key = key_of(self.call);
+        let value = self.value();
+        let server = self.call.asked();
         match self.call.succeeded() {
             Some(ended) => format!("key {key} = {value}, acknowledged by {server} at {} s", ended.at),
             None => format!("key {key} = {value}, sent to {server} at {} s (outcome unknown)", self.call.begun.at),
@@ -146,7 +161,8 @@ pub(super) fn key_of(call: &Call) -> u64 {
 
 /// Returns the value that a read found. Some servers say `null` for a key without a value.
 pub(super) fn value_of(read: &Call) -> Option<&Json> {
-    read.answer().map(|answer| &answer["value"]).filter(|value| !value.is_null())
+    let value = &read.answer()?["value"];
+    if value.is_null() { None } else { Some(value) }
 }
 
 fn may_have_written(call: &Call) -> bool {
@@ -168,24 +184,31 @@ fn writes_with_reads(operations: &[Call]) -> BTreeMap<u64, ReadBackWrite<'_>> {
     writes
 }
 
+/// Describes the lost writes, if there are any.
 fn lost_writes(lost: &[&ReadBackWrite<'_>], acknowledged: usize) -> Option<Problem> {
     let last = lost.iter().filter_map(|write| write.call.succeeded()).max()?;
     let verb = if lost.len() == 1 { "is" } else { "are" };
     let all = counted(acknowledged as u64, "acknowledged write");
     let mut problem = Problem::from(format!("{} of {all} {verb} lost:", lost.len()));
-    for write in lost.iter().take(SHOWN) {
-        let (missing, present) = (servers_of(write.empty_reads()), servers_of(write.right_reads()));
-        let present = if present.is_empty() { present } else { format!("; present on {present}") };
-        let _ = write!(problem.text, "\n  {}: missing on {missing}{present}", write.describe());
-        problem.wrong.extend(write.empty_reads().take(1).map(|read| read.event));
+    for write in lost.iter().take(MAX_SHOWN) {
+        let missing = servers_of(write.empty_reads());
+        let present = servers_of(write.correct_reads());
+        problem.text += &format!("\n  {}: missing on {missing}", write.describe());
+        if !present.is_empty() {
+            problem.text += &format!("; present on {present}");
+        }
+        if let Some(read) = write.empty_reads().next() {
+            problem.wrong.push(read.event);
+        }
         problem.witnesses.push(write.call.event);
     }
-    if lost.len() > SHOWN {
-        let _ = write!(problem.text, "\n  and {} more, the last acknowledged at {} s", lost.len() - SHOWN, last.at);
+    if lost.len() > MAX_SHOWN {
+        problem.text += &format!("\n  and {} more, the last acknowledged at {} s", lost.len() - MAX_SHOWN, last.at);
     }
     Some(problem.identified_as("acknowledged writes are lost"))
 }
 
+/// Describes the keys that were read with a value other than the written one, if there are any.
 fn wrong_values(corrupt: &[&ReadBackWrite<'_>]) -> Option<Problem> {
     let count = match corrupt.len() {
         0 => return None,
@@ -193,19 +216,20 @@ fn wrong_values(corrupt: &[&ReadBackWrite<'_>]) -> Option<Problem> {
         count => format!("{count} keys have"),
     };
     let mut problem = Problem::from(format!("{count} a wrong value:"));
-    for write in corrupt.iter().take(SHOWN) {
+    for write in corrupt.iter().take(MAX_SHOWN) {
         let read = write.wrong_reads().next()?;
-        let _ = write!(problem.text, "\n  {}: {} returned {}", write.describe(), read.asked(), value_of(read)?);
+        let value = value_of(read)?;
+        problem.text += &format!("\n  {}: {} returned {value}", write.describe(), read.asked());
         problem.wrong.push(read.event);
         problem.witnesses.push(write.call.event);
     }
-    if corrupt.len() > SHOWN {
-        let _ = write!(problem.text, "\n  and {} more", corrupt.len() - SHOWN);
+    if corrupt.len() > MAX_SHOWN {
+        problem.text += &format!("\n  and {} more", corrupt.len() - MAX_SHOWN);
     }
     Some(problem.identified_as("keys have wrong values"))
 }
 
-/// Returns why the verdict is undecided, if there are such keys.
+/// Returns why the verdict is undecided, if any keys could not be read back.
 fn unread_keys(keys: &[u64], operations: &[Call]) -> Option<String> {
     let reason = why_unread(*keys.first()?, operations);
     Some(format!("{} could not be read back, and may be lost: {reason}", counted(keys.len() as u64, "write")))
@@ -259,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn the_fate_of_a_write_follows_from_its_outcome_and_its_reads() {
+    fn write_is_classified_by_outcome_and_final_reads() {
         let cases: [(&str, &[&str], &str); 14] = [
             ("ok", &["7", "7"], "valid"),
             ("ok", &["error 11", "timeout", "7"], "valid"),
@@ -292,8 +316,8 @@ mod tests {
         let operations: Vec<_> = (0..25).flat_map(|key| history(key, "ok", &["error 20"])).collect();
         let [problem] = &workload().check(&operations).problems[..] else { panic!("one problem") };
         assert!(problem.text.starts_with("25 of 25 acknowledged writes are lost:"), "{}", problem.text);
-        assert!(problem.text.lines().nth(SHOWN + 1).unwrap().starts_with("  and 15 more"), "{}", problem.text);
-        assert_eq!((problem.wrong.len(), problem.witnesses.len()), (SHOWN, SHOWN));
+        assert!(problem.text.lines().nth(MAX_SHOWN + 1).unwrap().starts_with("  and 15 more"), "{}", problem.text);
+        assert_eq!((problem.wrong.len(), problem.witnesses.len()), (MAX_SHOWN, MAX_SHOWN));
     }
 
     #[test]

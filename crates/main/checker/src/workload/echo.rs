@@ -13,7 +13,7 @@ struct Echo;
 
 impl Workload for Echo {
     fn next(&mut self, _client: usize, rng: &mut Rng) -> Json {
-        // The spaces at both ends find servers that trim texts: an answer must have the text unchanged.
+        // The spaces at both ends catch servers that trim the payload.
         json!({"type": "echo", "echo": format!(" Please echo {} ", rng.below(128))})
     }
 
@@ -32,8 +32,10 @@ impl Workload for Echo {
     fn check(&self, operations: &[Call]) -> WorkloadReport {
         let mut report = WorkloadReport::default();
         for operation in operations {
-            let (sent, answer) = (&operation.body()["echo"], operation.answer().map(|answer| &answer["echo"]));
-            if let Some(echo) = answer.filter(|echo| *echo != sent) {
+            let Some(answer) = operation.answer() else { continue };
+            let sent = &operation.body()["echo"];
+            let echo = &answer["echo"];
+            if echo != sent {
                 report.wrong_answer(
                     operation,
                     format!("{} received {sent} but echoed {echo}", operation.asked()),

@@ -17,9 +17,9 @@ pub(super) const KAFKA: WorkloadKind = WorkloadKind {
 };
 
 /// How many logs a client reads at a time, at most.
-const READ_AT_ONCE: usize = 4;
+const MAX_POLLED_LOGS: usize = 4;
 /// How many final polls a client makes, at most.
-const LAST_ROUNDS: u32 = 1_000;
+const MAX_FINAL_POLLS: u32 = 1_000;
 
 struct Logs {
     keys: KeyPool,
@@ -49,7 +49,8 @@ impl Workload for Logs {
         }
         // Now and then a client turns to other logs, and begins at their committed offsets.
         if reader.next.is_empty() || rng.below(16) == 0 {
-            let keys: BTreeSet<_> = (0..READ_AT_ONCE).map(|_| rng.one_of(&self.keys.active).0.to_string()).collect();
+            let keys: BTreeSet<_> =
+                (0..MAX_POLLED_LOGS).map(|_| rng.one_of(&self.keys.active).key.to_string()).collect();
             return json!({"type": "list_committed_offsets", "keys": keys});
         }
         if rng.below(2) == 0 {
@@ -82,14 +83,17 @@ impl Workload for Logs {
 
     /// Lets every client read all logs once more, from their beginnings on, until a poll is answered without messages.
     fn last(&mut self, client: usize, round: u32) -> Option<Json> {
-        let all: BTreeMap<_, _> = self.keys.all.clone().map(|key| (key.to_string(), 0)).collect();
         let reader = self.readers.entry(client).or_default();
         if round == 0 {
-            (reader.next, reader.has_more) = (all, true);
+            reader.next = self.keys.all.clone().map(|key| (key.to_string(), 0)).collect();
+            reader.has_more = true;
         }
-        // Only an answer with messages sets `has_more` again, so a client whose poll gets no answer asks no more.
+        // Only a response with messages sets `has_more` again, so a client whose poll gets no response asks no more.
         let has_more = std::mem::replace(&mut reader.has_more, false);
-        (has_more && round < LAST_ROUNDS).then(|| json!({"type": "poll", "offsets": reader.next}))
+        if !has_more || round >= MAX_FINAL_POLLS {
+            return None;
+        }
+        Some(json!({"type": "poll", "offsets": reader.next}))
     }
 
     fn measures_the_end(&self) -> bool {
@@ -107,7 +111,7 @@ impl Workload for Logs {
 
     fn check_form(&self, request: &Json, result: &Json) -> Result<(), &'static str> {
         let is_message = |pair: &Json| pair.as_array().is_some_and(|pair| pair.len() == 2 && pair[0].is_u64());
-        // Go writes an empty list as null, and Maelstrom takes it.
+        // Go writes an empty list as null, and Maelstrom accepts it.
         let is_log = |log: &Json| log.is_null() || log.as_array().is_some_and(|log| log.iter().all(is_message));
         match kind_of_body(request) {
             "send" if !result.is_u64() => Err("a non-negative integer"),
@@ -129,28 +133,16 @@ impl Workload for Logs {
         for operation in operations.iter().filter(|operation| operation.kind() == "poll") {
             check_poll(operation, &logs, &mut report.problems);
         }
-        let (mut lost, mut unobserved) = (0, 0);
+        let mut lost = 0;
+        let mut unobserved = 0;
         for (key, log) in &logs {
-            let (passed, gone) = (log.passed_over(), log.gone_in_the_end());
-            let offsets = |of: &BTreeSet<u64>| listed(of.iter());
-            if !passed.is_empty() {
-                let offsets = offsets(&passed);
-                let text = format!("lost writes in log {key}: polls skipped these offsets: {offsets}");
-                let frozen = format!("log {key} was read beyond these offsets, and nobody ever read them");
-                report.problems.push(Problem::from(text).against(log.first_send(&passed)).identified_as(frozen));
-            }
-            if !gone.is_empty() {
-                let offsets = offsets(&gone);
-                let text =
-                    format!("lost writes in log {key}: these offsets are missing from all final polls: {offsets}");
-                let frozen = format!("log {key} had messages at these offsets, and in the end nobody is given them");
-                report.problems.push(Problem::from(text).against(log.first_send(&gone)).identified_as(frozen));
-            }
-            let is_lost = |offset: &&u64| passed.contains(offset) || gone.contains(offset);
-            lost += passed.len() + gone.len();
-            unobserved += log.sent.difference(&log.read).filter(|offset| !is_lost(offset)).count();
+            let lost_offsets = log.report_lost(key, &mut report.problems);
+            lost += lost_offsets.len();
+            unobserved += log.sent.difference(&log.read).filter(|offset| !lost_offsets.contains(offset)).count();
         }
-        if logs.values().any(|log| !log.sent.is_empty()) && logs.values().all(|log| log.read.is_empty()) {
+        let any_sent = logs.values().any(|log| !log.sent.is_empty());
+        let any_read = logs.values().any(|log| !log.read.is_empty());
+        if any_sent && !any_read {
             let problem = Problem::from("messages were acknowledged, but no poll ever returned one".to_owned());
             report.problems.push(problem.identified_as("nobody was ever given a message"));
         }
@@ -160,7 +152,7 @@ impl Workload for Logs {
     }
 }
 
-/// The messages in the answer to a `poll`: log, offset, message.
+/// The messages in the response to a `poll`: log, offset, message.
 fn messages(answer: &Json) -> impl Iterator<Item = (&str, u64, &Json)> {
     let logs = answer["msgs"].as_object().into_iter().flatten();
     logs.flat_map(|(key, log)| {
@@ -169,11 +161,37 @@ fn messages(answer: &Json) -> impl Iterator<Item = (&str, u64, &Json)> {
     })
 }
 
-/// A log, and what the answers to clients show about it.
+/// Returns the log, the offset and the message of an acknowledged `send`; `None` for any other call.
+fn sent_message(call: &Call) -> Option<(&str, u64, &Json)> {
+    if call.kind() != "send" {
+        return None;
+    }
+    let key = call.body()["key"].as_str()?;
+    let offset = call.answer()?["offset"].as_u64()?;
+    Some((key, offset, &call.body()["msg"]))
+}
+
+/// Records the offsets that a final poll returned. An empty response shows that its logs were read to their ends.
+fn note_final_poll(request: &Json, answer: &Json, logs: &mut BTreeMap<String, Log>) {
+    for (key, offset, _) in messages(answer) {
+        logs.entry(key.to_owned()).or_default().last_read.insert(offset);
+    }
+    if messages(answer).next().is_none()
+        && let Some(polled) = request["offsets"].as_object()
+    {
+        for key in polled.keys() {
+            logs.entry(key.clone()).or_default().is_read_to_its_end = true;
+        }
+    }
+}
+
+/// A log, and what the responses to clients show about it.
 #[derive(Default)]
 struct Log {
     /// The message at each offset.
     messages: BTreeMap<u64, String>,
+    /// The first offset at which each message was seen.
+    offsets: BTreeMap<String, u64>,
     /// The offsets of messages whose sending was acknowledged.
     sent: BTreeSet<u64>,
     /// The event of the first call that named each offset.
@@ -191,52 +209,60 @@ impl Log {
     /// Returns all logs by their keys. Reports offsets with two messages, and messages with two offsets.
     fn all(operations: &[Call], problems: &mut Vec<Problem>) -> BTreeMap<String, Self> {
         let mut logs: BTreeMap<String, Self> = BTreeMap::new();
-        let mut offsets: BTreeMap<(String, String), u64> = BTreeMap::new();
         for operation in operations {
             let Some(answer) = operation.answer() else { continue };
-            let sent = operation.kind() == "send";
-            let own = (operation.body()["key"].as_str(), answer["offset"].as_u64(), &operation.body()["msg"]);
-            let own = match own {
-                (Some(key), Some(offset), message) if sent => Some((key, offset, message)),
-                _ => None,
-            };
-            for (key, offset, message) in own.into_iter().chain(messages(answer)) {
+            let is_send = operation.kind() == "send";
+            for (key, offset, message) in sent_message(operation).into_iter().chain(messages(answer)) {
                 let log = logs.entry(key.to_owned()).or_default();
-                if sent {
-                    log.sent.insert(offset)
+                if is_send {
+                    log.sent.insert(offset);
                 } else {
-                    log.read.insert(offset)
-                };
-                let first_call = *log.named_by.entry(offset).or_insert(operation.event);
-                let message = message.to_string();
-                let known = log.messages.entry(offset).or_insert_with(|| message.clone());
-                if *known != message {
-                    let text = format!("offset {offset} of log {key} has conflicting messages: {known} and {message}");
-                    let frozen = format!("offset {offset} of log {key} has two messages");
-                    problems.push(Problem::of([operation.event], text).against([first_call]).identified_as(frozen));
+                    log.read.insert(offset);
                 }
-                let first = *offsets.entry((key.to_owned(), message.clone())).or_insert(offset);
-                if first != offset {
-                    let text = format!("message {message} of log {key} has two offsets: {first} and {offset}");
-                    let frozen = format!("message {message} of log {key} has two offsets");
-                    problems.push(
-                        Problem::of([operation.event], text).against([log.named_by[&first]]).identified_as(frozen),
-                    );
-                }
+                log.note_message(key, offset, message, operation.event, problems);
             }
             if operation.is_last {
-                for (key, offset, _) in messages(answer) {
-                    logs.entry(key.to_owned()).or_default().last_read.insert(offset);
-                }
-                if messages(answer).next().is_none() {
-                    let asked = operation.body()["offsets"].as_object().into_iter().flat_map(|keys| keys.keys());
-                    for key in asked {
-                        logs.entry(key.clone()).or_default().is_read_to_its_end = true;
-                    }
-                }
+                note_final_poll(operation.body(), answer, &mut logs);
             }
         }
         logs
+    }
+
+    /// Records that the call of `event` saw a message at an offset, and reports any conflict with earlier calls.
+    fn note_message(&mut self, key: &str, offset: u64, message: &Json, event: u64, problems: &mut Vec<Problem>) {
+        let first_call = *self.named_by.entry(offset).or_insert(event);
+        let message = message.to_string();
+        let known = self.messages.entry(offset).or_insert_with(|| message.clone());
+        if *known != message {
+            let text = format!("offset {offset} of log {key} has conflicting messages: {known} and {message}");
+            let frozen = format!("offset {offset} of log {key} has two messages");
+            problems.push(Problem::of([event], text).against([first_call]).identified_as(frozen));
+        }
+        let first = *self.offsets.entry(message.clone()).or_insert(offset);
+        if first != offset {
+            let text = format!("message {message} of log {key} has two offsets: {first} and {offset}");
+            let frozen = format!("message {message} of log {key} has two offsets");
+            problems.push(Problem::of([event], text).against([self.named_by[&first]]).identified_as(frozen));
+        }
+    }
+
+    /// Reports the lost messages, and returns their offsets.
+    fn report_lost(&self, key: &str, problems: &mut Vec<Problem>) -> BTreeSet<u64> {
+        let skipped = self.skipped_offsets();
+        if !skipped.is_empty() {
+            let offsets = listed(skipped.iter());
+            let text = format!("lost writes in log {key}: polls skipped these offsets: {offsets}");
+            let frozen = format!("log {key} was read beyond these offsets, and nobody ever read them");
+            problems.push(Problem::from(text).against(self.first_send(&skipped)).identified_as(frozen));
+        }
+        let missing = self.missing_from_final_polls();
+        if !missing.is_empty() {
+            let offsets = listed(missing.iter());
+            let text = format!("lost writes in log {key}: these offsets are missing from all final polls: {offsets}");
+            let frozen = format!("log {key} had messages at these offsets, and in the end nobody is given them");
+            problems.push(Problem::from(text).against(self.first_send(&missing)).identified_as(frozen));
+        }
+        skipped.union(&missing).copied().collect()
     }
 
     /// Returns the event of the call that named the first of these offsets, which is usually its `send`.
@@ -245,32 +271,33 @@ impl Log {
     }
 
     /// Returns the offsets that were acknowledged and never read, although a later one was.
-    fn passed_over(&self) -> BTreeSet<u64> {
-        let last = self.read.last();
-        self.sent.difference(&self.read).filter(|offset| Some(*offset) < last).copied().collect()
+    fn skipped_offsets(&self) -> BTreeSet<u64> {
+        let Some(last) = self.read.last() else { return BTreeSet::new() };
+        self.sent.difference(&self.read).filter(|offset| *offset < last).copied().collect()
     }
 
     /// Returns the other offsets that were acknowledged or read, and that no final poll has returned. Empty if no
     /// client read the log to its end: then it is unknown what is left.
-    fn gone_in_the_end(&self) -> BTreeSet<u64> {
+    fn missing_from_final_polls(&self) -> BTreeSet<u64> {
         if !self.is_read_to_its_end {
             return BTreeSet::new();
         }
         let known = self.sent.union(&self.read);
-        let passed = self.passed_over();
+        let passed = self.skipped_offsets();
         known.filter(|offset| !self.last_read.contains(offset) && !passed.contains(offset)).copied().collect()
     }
 }
 
 /// Reports messages that a poll returned out of order, or from before the offset that it asked for, and messages that
-/// it passed over.
+/// it skipped.
 fn check_poll(poll: &Call, logs: &BTreeMap<String, Log>, problems: &mut Vec<Problem>) {
     let mut next: BTreeMap<&str, u64> = BTreeMap::new();
     for (key, offset, _) in poll.answer().into_iter().flat_map(messages) {
         let asked = poll.body()["offsets"][key].as_u64().unwrap_or(0);
         let expected = next.get(key).copied().unwrap_or(asked);
-        let (client, at) = (poll.client, poll.begun.at);
-        // Offsets may have gaps: a message is passed over only if some answer shows that it exists.
+        let client = poll.client;
+        let at = poll.begun.at;
+        // Offsets may have gaps: a message is skipped only if some response shows that it exists.
         if offset < expected {
             let text =
                 format!("{client}'s poll at {at} returned offset {offset} of log {key}, expected {expected} or later");
@@ -293,7 +320,7 @@ mod tests {
     use super::*;
     use crate::history::{CallOutcome, Moment};
 
-    /// Returns a request with its answer; `None` if there was no answer.
+    /// Returns a request with its response; `None` if there was no response.
     fn operation(request: Json, answer: Option<Json>, is_last: bool) -> Call {
         let moment = Moment { number: 0, at: Time(0) };
         Call {
@@ -308,7 +335,7 @@ mod tests {
         operation(json!({"type": "send", "key": "0", "msg": offset}), Some(json!({"offset": offset})), false)
     }
 
-    /// Returns a poll of log 0 from an offset on, with the offsets in its answer.
+    /// Returns a poll of log 0 from an offset on, with the offsets in its response.
     fn poll(from: u64, given: Option<&[u64]>, is_last: bool) -> Call {
         let log = |given: &[u64]| given.iter().map(|offset| json!([offset, offset])).collect::<Vec<_>>();
         let answer = given.map(|given| json!({"msgs": {"0": log(given)}}));
@@ -319,20 +346,20 @@ mod tests {
         let mut problems = Vec::new();
         let logs = Log::all(operations, &mut problems);
         assert_eq!(problems, []);
-        logs["0"].gone_in_the_end().into_iter().collect()
+        logs["0"].missing_from_final_polls().into_iter().collect()
     }
 
     const NONE: [u64; 0] = [];
 
     #[test]
-    fn what_the_last_polls_do_not_give_is_lost() {
+    fn message_missing_from_final_polls_is_lost() {
         let before = [sent(0), sent(1), sent(2), poll(0, Some(&[0, 1]), false)];
         let then = |last: &[Call]| gone(&[&before[..], last].concat());
         assert_eq!(then(&[poll(0, Some(&[0]), true), poll(1, Some(&[]), true)]), [1, 2]);
         assert_eq!(then(&[poll(0, Some(&[0, 1, 2]), true), poll(3, Some(&[]), true)]), NONE);
         // A message that one server lacks and another one has is not lost.
         assert_eq!(then(&[poll(0, Some(&[]), true), poll(0, Some(&[0, 1, 2]), true), poll(3, None, true)]), NONE);
-        // Without an answer to the last poll it is unknown what is left.
+        // Without a response to the last poll it is unknown what is left.
         assert_eq!(then(&[poll(0, Some(&[0]), true), poll(1, None, true)]), NONE);
         assert_eq!(then(&[poll(0, None, true)]), NONE);
     }

@@ -13,7 +13,8 @@ use splitbrain_core::base::{Rng, counted};
 use crate::history::Call;
 use crate::workload::durable::{is_conclusive, key_of, value_of, why_unread};
 use crate::workload::lin_kv::{check_keys, other_requests};
-use crate::workload::{OtherRequests, Workload, WorkloadKind, WorkloadOptions, WorkloadReport};
+use crate::workload::other_requests::OtherRequests;
+use crate::workload::{Workload, WorkloadKind, WorkloadOptions, WorkloadReport};
 
 pub(super) const REGISTER: WorkloadKind = WorkloadKind {
     name: "register",
@@ -112,7 +113,7 @@ impl UniqueRegisters {
         }
     }
 
-    /// Draws a recently retired key, or sometimes any key.
+    /// Chooses a recently retired key, or sometimes any key.
     fn older_key(&self, rng: &mut Rng) -> usize {
         let recent = &self.retired[self.retired.len().saturating_sub(RECENT_KEYS)..];
         if recent.is_empty() || rng.one_in(3) { rng.index(self.keys.len()) } else { rng.one_of(recent) }
@@ -126,30 +127,40 @@ impl UniqueRegisters {
         }
     }
 
+    /// Chooses the key for a write to a server, and counts that write as unacknowledged.
     fn key_to_write(&mut self, server: usize, rng: &mut Rng) -> usize {
         let usage = &mut self.servers[server];
         usage.unacknowledged += 1;
         if usage.unacknowledged <= WRITES_BEFORE_SPARE {
             return if rng.one_in(16) { self.older_key(rng) } else { rng.one_of(&self.hot) };
         }
-        usage.spare_key.take_if(|index| self.keys[*index].is_spent());
-        *usage.spare_key.get_or_insert_with(|| {
-            self.keys.push(KeyUse { quota: 1, ..KeyUse::default() });
-            self.keys.len() - 1
-        })
+        // The server seems to be unavailable, and writes to it must not use up the hot keys.
+        if let Some(spare) = usage.spare_key
+            && !self.keys[spare].is_spent()
+        {
+            return spare;
+        }
+        let spare = self.keys.len();
+        self.keys.push(KeyUse { quota: 1, ..KeyUse::default() });
+        usage.spare_key = Some(spare);
+        spare
     }
 
     fn read(&self, index: usize) -> Json {
         json!({"type": "read", "key": self.first_key + index as u64})
     }
 
+    /// Returns a write or a compare-and-set of a new value.
     fn write(&mut self, index: usize, rng: &mut Rng) -> Json {
         self.last_value += 1;
-        let (key, value, usage) = (self.first_key + index as u64, self.last_value, &mut self.keys[index]);
+        let key = self.first_key + index as u64;
+        let value = self.last_value;
+        let usage = &mut self.keys[index];
         usage.attempts += 1;
         let previous = std::mem::replace(&mut usage.last_sent, value);
         match usage.last_seen {
             Some(seen) if self.has_cas && rng.one_in(2) => {
+                // Expecting the last value sent tests whether a write without an acknowledgment took effect.
                 let from = if rng.one_in(4) { previous } else { seen };
                 json!({"type": "cas", "key": key, "from": from, "to": value})
             }
@@ -161,18 +172,26 @@ impl UniqueRegisters {
 impl Workload for UniqueRegisters {
     fn next(&mut self, client: usize, rng: &mut Rng) -> Json {
         self.replace_spent_keys(rng);
-        let count = self.servers.len();
-        let server = &mut self.servers[client % count];
+        let server_count = self.servers.len();
+        let server_index = client % server_count;
+        let server = &mut self.servers[server_index];
         self.requests += 1;
-        if self.requests - std::mem::replace(&mut server.last_request, self.requests) > 2 * count {
+        let pause = self.requests - server.last_request;
+        server.last_request = self.requests;
+        if pause > 2 * server_count {
             server.reads_due = READS_AFTER_PAUSE;
         }
         // A deposed leader blocks every client that writes, but may still answer reads.
-        let only_reads = client / count == 1;
-        let is_read = only_reads || server.reads_due > 0;
-        server.reads_due = if is_read { server.reads_due.saturating_sub(1) } else { 1 };
-        let index = if is_read { self.key_to_read(rng) } else { self.key_to_write(client % count, rng) };
-        if is_read || self.keys[index].attempts >= MAX_ATTEMPTS { self.read(index) } else { self.write(index, rng) }
+        // So the second client of each server never writes.
+        let only_reads = client / server_count == 1;
+        if only_reads || server.reads_due > 0 {
+            server.reads_due = server.reads_due.saturating_sub(1);
+            return self.read(self.key_to_read(rng));
+        }
+        // A server gets a read between any two writes.
+        server.reads_due = 1;
+        let index = self.key_to_write(server_index, rng);
+        if self.keys[index].attempts >= MAX_ATTEMPTS { self.read(index) } else { self.write(index, rng) }
     }
 
     fn note_answer(&mut self, client: usize, request: &Json, answer: &Json) {
@@ -187,7 +206,10 @@ impl Workload for UniqueRegisters {
             self.servers[server].unacknowledged = 0;
             self.last_acknowledged = Some(index);
         }
-        if usage.last_seen.replace(value).is_none() && !self.hot.contains(&index) {
+        let is_first_value = usage.last_seen.is_none();
+        usage.last_seen = Some(value);
+        // A spare key, or one that was replaced before any response, is worth reading only now.
+        if is_first_value && !self.hot.contains(&index) {
             self.retired.push(index);
         }
     }
@@ -213,7 +235,9 @@ impl Workload for UniqueRegisters {
 
     fn check(&self, operations: &[Call]) -> WorkloadReport {
         let mut report = check_keys(operations, &self.others, evidence);
-        report.unknown.extend(unread_keys(operations));
+        if let Some(reason) = unread_keys(operations) {
+            report.unknown.push(reason);
+        }
         if operations.iter().all(|call| call.is_last) {
             report.unknown.push("no request was sent; raise `rate`, `time` or `load`".to_owned());
         }
@@ -242,8 +266,11 @@ fn evidence<'c>(operations: &[&'c Call], broken: &'c Call) -> Vec<&'c Call> {
     // A failed compare-and-set does not say what it found, so any write may be the cause.
     let is_cause = |value: &Json| broken.is_mismatch() || found.contains(&value);
     shown.retain(|call| {
-        recent.contains(&call.begun)
-            || written_by(call.body()).is_some_and(|value| call.succeeded().is_some() || is_cause(value))
+        if recent.contains(&call.begun) {
+            return true;
+        }
+        let Some(value) = written_by(call.body()) else { return false };
+        call.succeeded().is_some() || is_cause(value)
     });
     shown.push(broken);
     shown

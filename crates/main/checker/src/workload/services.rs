@@ -15,7 +15,7 @@ pub enum Service {
     LinearizableStore(BTreeMap<String, Json>),
     /// A sequentially consistent store: a client may read old values, but none older than what it has already seen.
     SequentialStore(SequentialStore),
-    /// An eventually consistent store: any replica answers by itself, and the write with the greatest timestamp wins.
+    /// An eventually consistent store: each replica responds alone, and the write with the greatest timestamp wins.
     LastWriteWinsStore(LastWriteWinsStore),
     /// An oracle that returns ascending timestamps, with the next one.
     TimestampOracle(u64),
@@ -38,8 +38,9 @@ impl Service {
         }
     }
 
-    /// Returns whether a service has the interface that a workload tests, so that a server only has to forward requests.
-    /// Building on a service with another interface, such as `g-counter` on `seq-kv`, is what services are for.
+    /// Returns whether a service has the interface that a workload tests, so that a server only has to forward
+    /// requests. Building on a service with another interface, such as `g-counter` on `seq-kv`, is what services are
+    /// for.
     #[must_use]
     pub fn implements(service: NodeName, workload: &str) -> bool {
         // The weaker stores count too: in a short run their responses are often linearizable.
@@ -54,15 +55,18 @@ impl Service {
         match self {
             Self::LinearizableStore(values) => {
                 let key = request["key"].to_string();
-                let Ok(effect) = effect(request, values.get(&key)) else { return not_supported(request) };
-                values.extend(effect.written.map(|value| (key, value)));
+                let Some(effect) = effect(request, values.get(&key)) else { return not_supported(request) };
+                if let Some(value) = effect.written {
+                    values.insert(key, value);
+                }
                 effect.answer
             }
             Self::SequentialStore(store) => store.answer(client, request),
             Self::LastWriteWinsStore(store) => store.answer(request),
             Self::TimestampOracle(next) if request["type"] == "ts" => {
+                let timestamp = *next;
                 *next += 1;
-                json!({"type": "ts_ok", "ts": *next - 1})
+                json!({"type": "ts_ok", "ts": timestamp})
             }
             Self::TimestampOracle(_) => not_supported(request),
         }
@@ -85,11 +89,11 @@ struct Effect {
     written: Option<Json>,
 }
 
-/// Returns the effect of a request on a key with this value. The only error is a request of unknown type.
-fn effect(request: &Json, value: Option<&Json>) -> Result<Effect, ()> {
+/// Returns the effect of a request on a key with this value; `None` if the type of the request is unknown.
+fn effect(request: &Json, value: Option<&Json>) -> Option<Effect> {
     let refused = |code, text: &str| Effect { answer: error(code, text), written: None };
     let done = |kind: &str, written: &Json| Effect { answer: json!({"type": kind}), written: Some(written.clone()) };
-    Ok(match (request["type"].as_str(), value) {
+    Some(match (request["type"].as_str(), value) {
         (Some("read"), Some(value)) => Effect { answer: json!({"type": "read_ok", "value": value}), written: None },
         (Some("write"), _) => done("write_ok", &request["value"]),
         (Some("cas"), Some(value)) if *value == request["from"] => done("cas_ok", &request["to"]),
@@ -98,12 +102,12 @@ fn effect(request: &Json, value: Option<&Json>) -> Result<Effect, ()> {
         }
         (Some("cas"), None) if request["create_if_not_exists"] == true => done("cas_ok", &request["to"]),
         (Some("read" | "cas"), None) => refused(ErrorCode::KEY_DOES_NOT_EXIST, "the key has no value"),
-        _ => return Err(()),
+        _ => return None,
     })
 }
 
 /// How old a state may be that a sequentially consistent read finds, in writes.
-const PAST_WRITES: u64 = 32;
+const MAX_STALENESS_WRITES: u64 = 32;
 
 /// A sequentially consistent store: see [`Service::SequentialStore`].
 pub struct SequentialStore {
@@ -124,26 +128,25 @@ impl SequentialStore {
     fn answer(&mut self, client: NodeName, request: &Json) -> Json {
         let key = request["key"].to_string();
         let versions = self.values.entry(key).or_default();
-        let least = self.seen.get(&client).copied().unwrap_or(0).max(self.writes.saturating_sub(PAST_WRITES));
+        let seen = self.seen.get(&client).copied().unwrap_or(0);
+        let least = seen.max(self.writes.saturating_sub(MAX_STALENESS_WRITES));
         // The number of the write whose state answers the request, unless that changes something.
         let instant = least + self.rng.below(self.writes - least + 1);
         let at = |instant: u64| versions.iter().rev().find(|(write, _)| *write <= instant).map(|(_, value)| value);
-        let effect_of = |instant: u64| effect(request, at(instant));
-        let effect = match effect_of(instant) {
-            // An operation that changes nothing may take effect in the past. So may a write of the value that the key
-            // had then.
-            Ok(effect) if effect.written.is_none() || effect.written.as_ref() == at(instant) => {
-                self.seen.insert(client, instant);
-                return effect.answer;
-            }
-            // Any other write takes effect now.
-            Ok(_) => effect_of(self.writes).expect("the same request"),
-            Err(()) => return not_supported(request),
-        };
+        let past_value = at(instant);
+        let Some(past) = effect(request, past_value) else { return not_supported(request) };
+        // An operation that changes nothing may take effect in the past. So may a write of the value that the key
+        // had then.
+        if past.written.is_none() || past.written.as_ref() == past_value {
+            self.seen.insert(client, instant);
+            return past.answer;
+        }
+        // Any other write takes effect now.
+        let effect = effect(request, at(self.writes)).expect("the type of the request is known");
         if let Some(value) = effect.written {
             self.writes += 1;
             // Drops the versions that are too old for any read.
-            let oldest = self.writes.saturating_sub(PAST_WRITES);
+            let oldest = self.writes.saturating_sub(MAX_STALENESS_WRITES);
             let kept = versions.iter().rposition(|(write, _)| *write <= oldest).unwrap_or(0);
             versions.drain(..kept);
             versions.push((self.writes, value));
@@ -159,8 +162,21 @@ const REPLICAS: usize = 5;
 /// An eventually consistent store: see [`Service::LastWriteWinsStore`].
 pub struct LastWriteWinsStore {
     rng: Rng,
-    /// The values of each replica, each with its timestamp.
-    replicas: [BTreeMap<String, (u64, Json)>; REPLICAS],
+    replicas: [BTreeMap<String, Stamped>; REPLICAS],
+}
+
+/// A value with the logical timestamp of its write.
+#[derive(Clone)]
+struct Stamped {
+    stamp: u64,
+    value: Json,
+}
+
+impl Stamped {
+    /// Breaks ties between timestamps by the JSON text, so that all replicas choose the same value.
+    fn wins_over(&self, other: &Self) -> bool {
+        (self.stamp, self.value.to_string()) > (other.stamp, other.value.to_string())
+    }
 }
 
 impl LastWriteWinsStore {
@@ -173,21 +189,25 @@ impl LastWriteWinsStore {
         let mut request = request.clone();
         request["create_if_not_exists"] = false.into();
         let key = request["key"].to_string();
-        // Replicas exchange values only here: with each request, one of them sends another one its value of the key.
-        let (from, to) = (self.rng.index(REPLICAS), self.rng.index(REPLICAS));
-        if let Some((stamp, value)) = self.replicas[from].get(&key).cloned() {
-            let known = self.replicas[to].entry(key.clone()).or_insert_with(|| (stamp, value.clone()));
-            // Of two values with one timestamp the greater text wins, so that all replicas choose the same.
-            if (stamp, value.to_string()) > (known.0, known.1.to_string()) {
-                *known = (stamp, value);
-            }
-        }
+        self.gossip(&key);
         let replica = &mut self.replicas[self.rng.index(REPLICAS)];
         let known = replica.get(&key);
-        let Ok(effect) = effect(&request, known.map(|(_, value)| value)) else { return not_supported(&request) };
-        let stamp = known.map_or(0, |(stamp, _)| stamp + 1);
-        replica.extend(effect.written.map(|value| (key, (stamp, value))));
+        let Some(effect) = effect(&request, known.map(|known| &known.value)) else { return not_supported(&request) };
+        if let Some(value) = effect.written {
+            let stamp = known.map_or(0, |known| known.stamp + 1);
+            replica.insert(key, Stamped { stamp, value });
+        }
         effect.answer
+    }
+
+    /// Sends the value of a key from one random replica to another. Replicas exchange values in no other way.
+    fn gossip(&mut self, key: &str) {
+        let from = self.rng.index(REPLICAS);
+        let to = self.rng.index(REPLICAS);
+        let Some(sent) = self.replicas[from].get(key).cloned() else { return };
+        if self.replicas[to].get(key).is_none_or(|known| sent.wins_over(known)) {
+            self.replicas[to].insert(key.to_owned(), sent);
+        }
     }
 }
 
@@ -207,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn a_linearizable_store_answers_as_maelstroms_does() {
+    fn lin_kv_responses_match_maelstrom() {
         let mut ask = store("lin-kv");
         assert_eq!(ask(json!({"type": "read", "key": "a"}))["code"], 20);
         assert_eq!(ask(json!({"type": "cas", "key": "a", "from": 1, "to": 2}))["code"], 20);
@@ -221,7 +241,7 @@ mod tests {
 
     /// Other clients may read old values, but the one that writes reads at least its own write.
     #[test]
-    fn in_a_sequential_store_time_never_goes_back_for_a_client() {
+    fn seq_kv_reads_are_monotonic() {
         let mut service = service("seq-kv");
         let mut last = 0;
         let mut was_stale = false;
@@ -238,7 +258,7 @@ mod tests {
 
     /// An operation that changes nothing proves nothing about the latest value.
     #[test]
-    fn in_a_sequential_store_what_changes_nothing_may_happen_in_the_past() {
+    fn seq_kv_may_apply_no_op_writes_to_stale_state() {
         let requests =
             [json!({"type": "cas", "key": "a", "from": 0, "to": 0}), json!({"type": "write", "key": "a", "value": 0})];
         for (request, may_be_late) in requests.iter().zip([false, true]) {
@@ -262,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn in_a_store_where_the_last_write_wins_all_replicas_have_it_at_last() {
+    fn lww_kv_replicas_converge() {
         let mut ask = store("lww-kv");
         ask(json!({"type": "write", "key": "a", "value": 1}));
         let answers: Vec<_> = (0..300).map(|_| ask(json!({"type": "read", "key": "a"}))["value"].clone()).collect();

@@ -37,20 +37,25 @@ impl Topology {
         let side = (1..=count).find(|side| side * side >= count).unwrap_or(1);
         let are_neighbours = |one: usize, other: usize| match self {
             Self::Grid => {
-                let (row, column) = (one / side, one % side);
+                let row = one / side;
+                let column = one % side;
                 row.abs_diff(other / side) + column.abs_diff(other % side) == 1
             }
             Self::Line => one.abs_diff(other) == 1,
             Self::Total => one != other,
             Self::Tree(children) => {
                 // The tree is numbered level by level, from its root, 0.
-                let (parent, child) = (one.min(other), one.max(other));
+                let parent = one.min(other);
+                let child = one.max(other);
                 child > 0 && (child - 1) / children == parent && child != parent
             }
         };
-        let of =
-            |one: usize| (0..count).filter(|other| are_neighbours(one, *other)).map(|other| servers[other]).collect();
-        servers.iter().enumerate().map(|(index, server)| (*server, of(index))).collect()
+        let mut neighbours = BTreeMap::new();
+        for (index, server) in servers.iter().enumerate() {
+            let adjacent = (0..count).filter(|other| are_neighbours(index, *other));
+            neighbours.insert(*server, adjacent.map(|other| servers[other]).collect());
+        }
+        neighbours
     }
 }
 
@@ -67,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn each_shape_has_its_neighbours() {
+    fn each_topology_has_expected_neighbours() {
         assert_eq!(neighbours(Topology::Grid, 5), "n0: n1 n3, n1: n0 n2 n4, n2: n1, n3: n0 n4, n4: n1 n3");
         assert_eq!(neighbours(Topology::Line, 3), "n0: n1, n1: n0 n2, n2: n1");
         assert_eq!(neighbours(Topology::Total, 3), "n0: n1 n2, n1: n0 n2, n2: n0 n1");

@@ -45,7 +45,8 @@ impl Workload for UniqueIds {
         for operation in self.others.iter().chain(operations) {
             let Some(id) = operation.answer().map(|answer| answer["id"].to_string()) else { continue };
             if let Some(first) = first.get(&id) {
-                let (one, other) = (first.asked(), operation.asked());
+                let one = first.asked();
+                let other = operation.asked();
                 let time = operation.begun.at;
                 let text = format!("duplicate ID {id}: {one} generated it, and so did {other} for a request at {time}");
                 let frozen =

@@ -1,37 +1,49 @@
-//! The operations that have not taken effect yet in a search. Each step costs as much as operations overlap, however
-//! long the history is. Operations are put back in the reverse order of their removal.
+//! The operations that have not taken effect yet in a search. The cost of a step depends on how many operations are
+//! concurrent, not on the length of the history. Operations must be put back in the reverse order of their removal.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::consistency::key::Candidate;
 use crate::consistency::model::Effect;
-use crate::consistency::word::TextHash;
+use crate::consistency::text_hash::TextHash;
 
-/// Operations whose ends are known, in the order of their invocations: a list that is linked in both directions.
+/// A doubly linked list of completed operations, in the order of their invocations.
 pub(super) struct OpenList {
-    /// The neighbours of each operation. The last entry is both ends of the list.
-    links: Vec<[usize; 2]>,
+    /// The neighbours of each operation. The last entry is a sentinel, which closes the list into a ring.
+    links: Vec<Link>,
+}
+
+#[derive(Clone, Copy)]
+struct Link {
+    previous: usize,
+    next: usize,
 }
 
 impl OpenList {
-    /// Returns the list of those among so many operations for which `is_listed` holds.
+    /// Returns the list of the indices below `count` for which `is_listed` holds.
     pub fn of(count: usize, is_listed: impl Fn(usize) -> bool) -> Self {
-        let (mut links, mut last) = (vec![[count; 2]; count + 1], count);
-        for index in (0..count).filter(|index| is_listed(*index)).chain([count]) {
-            (links[last][1], links[index][0]) = (index, last);
+        let sentinel = count;
+        let mut links = vec![Link { previous: sentinel, next: sentinel }; count + 1];
+        let mut last = sentinel;
+        for index in (0..count).filter(|index| is_listed(*index)).chain([sentinel]) {
+            links[last].next = index;
+            links[index].previous = last;
             last = index;
         }
         Self { links }
     }
 
     pub fn remove(&mut self, index: usize) {
-        let [before, after] = self.links[index];
-        (self.links[before][1], self.links[after][0]) = (after, before);
+        // The operation keeps its own links, which `put_back` needs.
+        let Link { previous, next } = self.links[index];
+        self.links[previous].next = next;
+        self.links[next].previous = previous;
     }
 
     pub fn put_back(&mut self, index: usize) {
-        let [before, after] = self.links[index];
-        (self.links[before][1], self.links[after][0]) = (index, index);
+        let Link { previous, next } = self.links[index];
+        self.links[previous].next = index;
+        self.links[next].previous = index;
     }
 
     /// Returns the operations that began before the end of this one.
@@ -44,6 +56,7 @@ impl OpenList {
         let mut all = self.all();
         let mut first = all.next()?;
         for index in all {
+            // This operation and all later ones begin too late to end first.
             if Some(operations[index].begun) >= operations[first].ended {
                 break;
             }
@@ -55,9 +68,9 @@ impl OpenList {
     }
 
     fn all(&self) -> impl Iterator<Item = usize> {
-        let end = self.links.len() - 1;
-        std::iter::successors(Some(self.links[end][1]), |index| Some(self.links[*index][1]))
-            .take_while(move |index| *index != end)
+        let sentinel = self.links.len() - 1;
+        let ring = std::iter::successors(Some(self.links[sentinel].next), |index| Some(self.links[*index].next));
+        ring.take_while(move |index| *index != sentinel)
     }
 }
 
@@ -73,29 +86,35 @@ pub(super) struct OpenUnknown {
 
 impl OpenUnknown {
     pub fn of(operations: &[Candidate<'_>], effects: &[Effect]) -> Self {
-        let (mut open, mut last) = (Self::default(), BTreeMap::new());
+        let mut open = Self::default();
+        let mut last_with_effect = BTreeMap::new();
         for index in (0..operations.len()).filter(|index| operations[*index].ended.is_none()) {
-            match last.insert(&effects[index], index) {
-                Some(earlier) => drop(open.next.insert(earlier, index)),
-                None => drop(open.offered.insert((needed(&effects[index]), index))),
+            let effect = &effects[index];
+            if let Some(earlier) = last_with_effect.insert(effect, index) {
+                open.next.insert(earlier, index);
+            } else {
+                open.offered.insert((expected_value(effect), index));
             }
         }
         open
     }
 
     pub fn remove(&mut self, index: usize, effect: &Effect) {
-        self.offered.remove(&(needed(effect), index));
-        self.offered.extend(self.next.get(&index).map(|next| (needed(effect), *next)));
+        self.offered.remove(&(expected_value(effect), index));
+        if let Some(next) = self.next.get(&index) {
+            self.offered.insert((expected_value(effect), *next));
+        }
     }
 
     pub fn put_back(&mut self, index: usize, effect: &Effect) {
         if let Some(next) = self.next.get(&index) {
-            self.offered.remove(&(needed(effect), *next));
+            self.offered.remove(&(expected_value(effect), *next));
         }
-        self.offered.insert((needed(effect), index));
+        self.offered.insert((expected_value(effect), index));
     }
 
-    /// Returns the operations that need this value, or none, and began before the end of another operation.
+    /// Returns the offered operations that began before the end of `other`: the compare-and-sets that expect `value`,
+    /// or all unconditional operations if that is `None`.
     pub fn before_end_of(
         &self,
         other: usize,
@@ -107,6 +126,7 @@ impl OpenUnknown {
     }
 }
 
-fn needed(effect: &Effect) -> Option<TextHash> {
+/// Returns the value that a compare-and-set expects.
+fn expected_value(effect: &Effect) -> Option<TextHash> {
     if let Effect::Replace(from, _) = effect { Some(*from) } else { None }
 }

@@ -1,4 +1,4 @@
-//! Judges histories with known verdicts, and random ones whose verdict is found by trying every order.
+//! Checks histories with known verdicts, and random ones whose verdict is found by trying every order.
 
 use std::collections::BTreeMap;
 
@@ -15,20 +15,20 @@ fn judged(text: &str) -> HistoryVerdict {
 }
 
 #[test]
-fn a_stale_read_is_told_with_what_was_possible() {
+fn stale_read_is_reported_with_valid_results() {
     let log = "jepsen.util - 0 :invoke :write 1\njepsen.util - 0 :ok :write 1\njepsen.util - 0 :invoke :write 2\n\
                jepsen.util - 0 :ok :write 2\njepsen.util - 1 :invoke :read nil\njepsen.util - 1 :ok :read 1\n";
-    let said = judged(log);
-    assert_eq!(said.verdict, Verdict::Failed);
+    let result = judged(log);
+    assert_eq!(result.verdict, Verdict::Failed);
     let expected = "checked 3 operations on 1 key\nthe history is not linearizable: no order of operations explains \
                     the result on line 6\n  1 to 2  process 0: write 1: ok\n  3 to 4  process 0: write 2: ok\n\
                     > 5 to 6  process 1: read: 1\n  valid results: 2";
-    assert_eq!(said.text, expected);
+    assert_eq!(result.text, expected);
     assert_eq!(judged(&log.replace(":ok :read 1", ":ok :read 2")).text, "3 operations on 1 key");
 }
 
 #[test]
-fn keys_texts_sets_and_counters_have_their_own_meaning() {
+fn each_model_applies_its_own_semantics() {
     let histories = [
         (":f :append, :key \"a\", :value \"x\"", ":f :get, :key \"a\", :value", "\"x\"", "\"xx\""),
         (":f :add, :value 3", ":f :read, :value", "[3]", "[3 4]"),
@@ -48,41 +48,41 @@ fn keys_texts_sets_and_counters_have_their_own_meaning() {
     }
 }
 
-/// Returns whether an order explains all answers, by trying every order. `done` has a bit for each operation that has
+/// Returns whether an order explains all responses, by trying every order. `done` has a bit for each operation that has
 /// taken effect.
 fn holds_by_trial(operations: &[CheckedOperation], done: u32, state: &ModelState, model: ModelName) -> bool {
-    let left = || (0..operations.len()).filter(|place| done & 1 << place == 0);
-    if left().all(|place| operations[place].ended.is_none()) {
+    let left = || (0..operations.len()).filter(|index| done & 1 << index == 0);
+    if left().all(|index| operations[index].ended.is_none()) {
         return true;
     }
-    left().any(|place| {
+    left().any(|index| {
         let comes_too_soon =
-            left().any(|other| operations[other].ended.is_some_and(|end| end < operations[place].begun));
-        let after = state.after(&Effect::of(&operations[place].action, model));
-        !comes_too_soon && after.is_some_and(|state| holds_by_trial(operations, done | 1 << place, &state, model))
+            left().any(|other| operations[other].ended.is_some_and(|end| end < operations[index].begun));
+        let after = state.after(&Effect::of(&operations[index].action, model));
+        !comes_too_soon && after.is_some_and(|state| holds_by_trial(operations, done | 1 << index, &state, model))
     })
 }
 
 /// Returns whether a history holds, by trying every order. Asserts that the verdict agrees, and that its order explains
-/// all answers.
+/// all responses.
 fn is_judged_as_by_trial(operations: &[CheckedOperation], model: ModelName) -> bool {
     let holds = holds_by_trial(operations, 0, &ModelState::first(model), model);
-    let said = judge_keys(operations, model, None, &Budget::until(&|| false));
-    assert_eq!(said.violated.is_empty() && said.undecided.is_empty(), holds, "{operations:?}");
+    let result = check_linearizable(operations, model, None, &Budget::until(&|| false));
+    assert_eq!(result.violated.is_empty() && result.undecided.is_empty(), holds, "{operations:?}");
     if !holds {
         assert_first_wrong_answer_is_named(operations, model);
     }
     let mut state = ModelState::first(model);
-    for (at, place) in said.order.iter().enumerate() {
-        let operation = &operations[*place];
+    for (at, index) in result.order.iter().enumerate() {
+        let operation = &operations[*index];
         state = state.after(&Effect::of(&operation.action, model)).expect("the order explains all answers");
         let is_before = |later: &usize| operations[*later].ended.is_some_and(|end| end < operation.begun);
-        assert!(!said.order[at..].iter().any(is_before), "{operations:?}: {:?}", said.order);
+        assert!(!result.order[at..].iter().any(is_before), "{operations:?}: {:?}", result.order);
     }
     holds
 }
 
-/// Asserts that the answer which is named is the first that no order explains, by trying every order.
+/// Asserts that the response which is named is the first that no order explains, by trying every order.
 fn assert_first_wrong_answer_is_named(operations: &[CheckedOperation], model: ModelName) {
     let holds_until = |line: u64| {
         let begun = operations.iter().filter(|operation| operation.begun <= line).cloned();
@@ -90,13 +90,13 @@ fn assert_first_wrong_answer_is_named(operations: &[CheckedOperation], model: Mo
         holds_by_trial(&part.collect::<Vec<_>>(), 0, &ModelState::first(model), model)
     };
     let (key, budget) = (NumberedKey::of(&operations.iter().collect::<Vec<_>>(), model), Budget::until(&|| false));
-    let first = (0..operations.len()).filter(|place| operations[*place].ended.is_some_and(|end| !holds_until(end)));
-    let first = first.min_by_key(|place| operations[*place].ended).expect("the whole has no order");
+    let first = (0..operations.len()).filter(|index| operations[*index].ended.is_some_and(|end| !holds_until(end)));
+    let first = first.min_by_key(|index| operations[*index].ended).expect("the whole has no order");
     let all = key.until(u64::MAX);
     let Found::NothingAt(index) = search(&all, &budget) else { panic!("there is no order: {operations:?}") };
-    assert_eq!(all.operations[index].place, first, "{operations:?}");
-    let KeyVerdict::NoneFor(named, _) = judge_key(&key, &budget) else { panic!("there is time: {operations:?}") };
-    // A read of what nobody had begun to write is named without a search for an earlier wrong answer.
+    assert_eq!(all.operations[index].index, first, "{operations:?}");
+    let KeyVerdict::NoneFor(named, _) = check_key(&key, &budget) else { panic!("there is time: {operations:?}") };
+    // A read of what nobody had begun to write is named without a search for an earlier wrong response.
     let is_unwritten = |found: &String| {
         let mut begun = operations.iter().filter(|other| Some(other.begun) < operations[named].ended);
         !begun.any(
@@ -179,7 +179,7 @@ const RIGHT_STORES: [(ModelName, DrawAction); 4] = [
 
 /// Histories that hold, and the same with one value changed, are close to the border between both verdicts.
 #[test]
-fn histories_with_one_changed_answer_are_judged_as_by_trial() {
+fn verdict_on_mutated_history_matches_brute_force() {
     let mut rng = Rng::new(Draw::of(6).named("changed"));
     for (model, draw) in RIGHT_STORES {
         let mut held = 0;
@@ -198,9 +198,10 @@ fn histories_with_one_changed_answer_are_judged_as_by_trial() {
     }
 }
 
-/// Only the last operations before a wrong answer are searched for other answers. The others must leave the right state.
+/// Only the last operations before a wrong response are searched for other answers. The others must leave the right
+/// state.
 #[test]
-fn a_long_history_names_what_was_possible() {
+fn violation_in_long_history_lists_valid_results() {
     let mut rng = Rng::new(Draw::of(7).named("long"));
     for (model, draw) in &RIGHT_STORES {
         let (mut actions, mut operations) = (Vec::new(), Vec::new());
@@ -212,17 +213,17 @@ fn a_long_history_names_what_was_possible() {
             operations.push(CheckedOperation { process, key: None, action, command: None, begun, ended });
         }
         let is_read = |action: &HistoryAction| matches!(action, HistoryAction::Read(_));
-        let last = (1..actions.len()).rfind(|place| is_read(&actions[*place]) && is_read(&actions[place - 1])).unwrap();
+        let last = (1..actions.len()).rfind(|index| is_read(&actions[*index]) && is_read(&actions[index - 1])).unwrap();
         let HistoryAction::Read(Some(right)) = &actions[last] else { panic!("something was written") };
         operations[last].action = HistoryAction::Read(Some("-9999".to_owned()));
         let budget = Budget { bytes: 200 * operations.len(), is_over: &|| false };
-        let said = judge_operations(&operations, *model, &Question::default(), &budget).text;
-        assert!(said.ends_with(&format!("\n  valid results: {right}")), "{said}");
+        let result = check_operations(&operations, *model, &Question::default(), &budget).text;
+        assert!(result.ends_with(&format!("\n  valid results: {right}")), "{result}");
     }
 }
 
 #[test]
-fn a_wrong_read_of_a_set_names_the_elements_that_make_it_wrong() {
+fn invalid_set_read_lists_offending_elements() {
     let operation = |f: &str, value: &str| {
         format!(
             "{{:process 0, :type :invoke, :f :{f}, :value {value}}}\n{{:process 0, :type :ok, :f :{f}, :value {value}}}\n"
@@ -236,13 +237,13 @@ fn a_wrong_read_of_a_set_names_the_elements_that_make_it_wrong() {
         (2..3, "5", "read: 100 elements\n  missing elements: 2\n  duplicate elements: 5"),
     ] {
         let found: String = (0..100).filter(|one| !without.contains(one)).map(|one| format!("{one} ")).collect();
-        let said = judged(&(adds.clone() + &operation("read", &format!("[{found}{more}]")))).text;
-        assert!(said.ends_with(expected), "{said}");
+        let result = judged(&(adds.clone() + &operation("read", &format!("[{found}{more}]")))).text;
+        assert!(result.ends_with(expected), "{result}");
     }
 }
 
 #[test]
-fn trying_every_order_finds_the_same() {
+fn linearizability_matches_brute_force() {
     let mut rng = Rng::new(Draw::of(1).named("histories"));
     for model in [ModelName::Register, ModelName::Text, ModelName::Set, ModelName::Counter] {
         let mut held = 0;
@@ -297,7 +298,7 @@ fn trying_every_order_finds_the_same() {
 
 /// A search that tries each operation of unknown outcome both ways doubles its work with each of them.
 #[test]
-fn many_operations_without_an_answer_cost_little() {
+fn many_unknown_outcomes_stay_within_budget() {
     let operation = |number: u64, action, ended| CheckedOperation {
         process: number.to_string(),
         key: None,
@@ -311,16 +312,16 @@ fn many_operations_without_an_answer_cost_little() {
         |number: u64, value: u64| operation(number, HistoryAction::Read(Some(value.to_string())), Some(number + 1));
     let mut operations: Vec<_> = (0..60).map(write).collect();
     operations.extend((0..30).map(|number| read(100 + 2 * number, number % 5)));
-    let said = |operations: &[CheckedOperation]| {
-        judge_operations(operations, ModelName::Register, &Question::default(), &Budget::until(&|| false)).verdict
+    let result = |operations: &[CheckedOperation]| {
+        check_operations(operations, ModelName::Register, &Question::default(), &Budget::until(&|| false)).verdict
     };
-    assert_eq!(said(&operations), Verdict::Passed);
+    assert_eq!(result(&operations), Verdict::Passed);
     operations.push(read(200, 9));
-    assert_eq!(said(&operations), Verdict::Failed);
+    assert_eq!(result(&operations), Verdict::Failed);
 }
 
 #[test]
-fn what_a_history_says_of_values_is_taken_as_it_is_meant() {
+fn history_values_keep_their_edn_semantics() {
     let log = |lines: &[&str]| {
         lines
             .iter()
@@ -357,7 +358,7 @@ fn what_a_history_says_of_values_is_taken_as_it_is_meant() {
     assert_eq!(judge(&write, &question, &Budget::until(&|| false)).unwrap().verdict, Verdict::Mistake);
 }
 
-/// Returns whether an order explains all answers and keeps that of each process, by trying every such order.
+/// Returns whether an order explains all responses and keeps that of each process, by trying every such order.
 fn has_an_order(left: &[Vec<CheckedOperation>], held: &BTreeMap<Option<String>, ModelState>) -> bool {
     let is_left = |process: &Vec<CheckedOperation>| process.iter().any(|operation| operation.ended.is_some());
     !left.iter().any(is_left)
@@ -376,7 +377,7 @@ fn has_an_order(left: &[Vec<CheckedOperation>], held: &BTreeMap<Option<String>, 
 }
 
 #[test]
-fn sequential_consistency_is_what_trying_every_order_finds() {
+fn sequential_consistency_matches_brute_force() {
     let mut rng = Rng::new(Draw::of(3).named("sequential"));
     let (mut held, mut linearizable) = (0, 0);
     for _ in 0..2_000 {
@@ -406,7 +407,7 @@ fn sequential_consistency_is_what_trying_every_order_finds() {
         let judged = |guarantee| {
             let question = Question { guarantee, ..Question::default() };
             let budget = Budget::until(&|| false);
-            judge_operations(&operations, ModelName::Register, &question, &budget).verdict == Verdict::Passed
+            check_operations(&operations, ModelName::Register, &question, &budget).verdict == Verdict::Passed
         };
         assert_eq!(judged(Guarantee::Sequential), expected, "{operations:?}");
         assert!(expected || !judged(Guarantee::Linearizable), "what is linearizable is sequential: {operations:?}");
@@ -419,7 +420,7 @@ fn sequential_consistency_is_what_trying_every_order_finds() {
 /// If each write has a value of its own, no order is tried. The verdict and the order must be right all the same.
 #[test]
 #[ignore = "slow"]
-fn registers_whose_writes_differ_are_judged_as_by_trial() {
+fn unique_write_registers_match_brute_force() {
     let mut rng = Rng::new(Draw::of(4).named("register"));
     let model = ModelName::Register;
     let mut held = 0;
@@ -442,7 +443,7 @@ fn registers_whose_writes_differ_are_judged_as_by_trial() {
 
 /// If reads show the order of all changes, no order is tried. The verdict and the order must be right all the same.
 #[test]
-fn texts_and_sets_that_show_their_order_are_judged_as_by_trial() {
+fn inferred_order_of_strings_and_sets_matches_brute_force() {
     let mut rng = Rng::new(Draw::of(5).named("ordered"));
     for model in [ModelName::Text, ModelName::Set] {
         let (mut held, count) = (0, 10_000 / test_series::one_of(10) as u32);

@@ -87,7 +87,7 @@ fn end(operation: &Operation, completion: &Completion, requests: Requests) -> (S
 }
 
 #[test]
-fn whole_lines_of_every_operation() {
+fn each_operation_is_logged_with_all_fields() {
     let mut bench = Bench::new();
     let stamp = Some(Stamp { clock: 1, server: SERVER, incarnation: splitbrain_core::base::Incarnation(0) });
     bench.invoke(CLIENT, &put());
@@ -110,7 +110,7 @@ fn whole_lines_of_every_operation() {
 /// Each case has an operation, the error that it ended with, how many requests were sent for it, and the expected
 /// `type`.
 #[test]
-fn a_fail_is_certain_and_everything_else_is_not() {
+fn only_definite_failures_are_logged_as_fail() {
     let cases = [
         (put(), ErrorCode::NO_SERVER, 0, "fail"),
         (put(), ErrorCode::TEMPORARILY_UNAVAILABLE, 0, "fail"),
@@ -133,7 +133,7 @@ fn a_fail_is_certain_and_everything_else_is_not() {
 }
 
 #[test]
-fn a_get_that_finds_no_value_is_ok() {
+fn get_of_missing_key_is_ok() {
     for completion in [ok(None), error(ErrorCode::KEY_DOES_NOT_EXIST)] {
         assert_eq!(end(&get(), &completion, asked(1)), ("ok".to_owned(), serde_json::Value::Null));
     }
@@ -141,7 +141,7 @@ fn a_get_that_finds_no_value_is_ok() {
 
 /// An operation of unknown outcome may take effect at any later time, so its process has no further operations.
 #[test]
-fn after_an_info_the_client_goes_on_as_another_process() {
+fn client_gets_new_process_after_info() {
     let mut bench = Bench::new();
     for (client, completion) in [
         (CLIENT, error(ErrorCode::TIMEOUT)),
@@ -159,7 +159,7 @@ fn after_an_info_the_client_goes_on_as_another_process() {
 
 /// Servers of splitbrain execute each request once. So an error that tells the state of the key answers all requests.
 #[test]
-fn a_cas_that_found_another_value_had_no_effect_however_often_a_server_of_ours_was_asked() {
+fn retried_cas_mismatch_is_definite_on_builtin_servers() {
     let ended = |(program, code)| {
         let mut bench = Bench::new();
         bench.observe(&Event::Node(
@@ -178,10 +178,10 @@ fn a_cas_that_found_another_value_had_no_effect_however_often_a_server_of_ours_w
     assert_eq!(cases.map(ended), ["fail", "info", "info"]);
 }
 
-/// A cas whose second request was refused has an unknown outcome too, but the refusal was its answer. So the late answer
-/// belongs to the put, which timed out.
+/// A cas whose second request was refused has an unknown outcome too, but the refusal was its response. So the late
+/// response belongs to the put, which timed out.
 #[test]
-fn a_late_answer_is_that_of_an_operation_without_an_answer() {
+fn late_response_is_matched_to_timed_out_operation() {
     let mut bench = Bench::new();
     bench.invoke(CLIENT, &cas());
     bench.complete(CLIENT, &error(ErrorCode::TEMPORARILY_UNAVAILABLE), asked(2));
@@ -193,7 +193,7 @@ fn a_late_answer_is_that_of_an_operation_without_an_answer() {
 }
 
 #[test]
-fn what_is_under_way_at_a_stop_has_its_end_once() {
+fn pending_calls_end_once_when_run_stops() {
     let mut bench = Bench::new();
     bench.invoke(OTHER, &put());
     bench.invoke(CLIENT, &get());

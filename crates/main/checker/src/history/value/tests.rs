@@ -115,7 +115,7 @@ fn read(text: &str) -> Json {
 }
 
 #[test]
-fn spellings_are_equal_exactly_within_their_row() {
+fn only_equivalent_spellings_are_equal() {
     let all: Vec<_> = VALUES.iter().flat_map(|row| row.iter().map(move |text| (row, text, read(text)))).collect();
     for (row, text, value) in &all {
         for (other_row, other_text, other) in &all {
@@ -140,7 +140,7 @@ fn random_values_are_equal_exactly_if_their_models_are() {
 }
 
 #[test]
-fn invalid_values_are_refused() {
+fn invalid_values_are_rejected() {
     let invalid = r#"1x 1.2.3 017 1_000 1/0 0x 1e 1.5N .5 -.5 ##inf #'a ::a : 'a' “a” @a \foo "\q" "\ud83d" "\u12" "a
         #inst"today" #1[] ... {:a} {1,2,1N,3} #{1,+1} (] [1 1) # #_ 1,2"#;
     for text in invalid.split_whitespace() {
@@ -151,7 +151,7 @@ fn invalid_values_are_refused() {
 }
 
 #[test]
-fn any_text_is_read_or_refused() {
+fn arbitrary_input_never_panics() {
     let pieces: Vec<_> =
         "{|}|[|]|(|)|#|#_|\"|\\|:f| 1|nil|;|\n|,|é|#x |0|e|M|-|/|u|#inst \"|2024|:".split('|').collect();
     let mut rng = Rng::new(Draw::of(1).named("edn"));

@@ -52,7 +52,7 @@ fn check(history: &str) -> WorkloadReport {
 }
 
 #[test]
-fn each_anomaly_is_shown_with_its_write_however_old() {
+fn anomaly_report_includes_old_writes() {
     let cases = [
         ("write 1 ok", "read 1", "final nothing", "write 1: ok"),
         ("write 1 ok, write 2 ok", "read 2", "read 1", "write 2: ok"),

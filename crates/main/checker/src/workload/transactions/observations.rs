@@ -7,8 +7,9 @@ use splitbrain_core::trace::Problem;
 
 use crate::history::{Call, CallOutcome};
 use crate::workload::Term;
-use crate::workload::isolation::{Dependencies, IsolationLevel, Relation, real_time_order};
+use crate::workload::isolation::IsolationLevel;
 use crate::workload::transactions::Values;
+use crate::workload::transactions::dependencies::{Dependencies, Relation, real_time_order};
 use crate::workload::transactions::version_order::{OpenKey, Writer};
 
 /// The transactions of a run. Transactions, keys and values are named by their indices.
@@ -17,18 +18,19 @@ pub(super) struct Observations<'o> {
     level: IsolationLevel,
     transactions: Vec<Transaction<'o>>,
     keys: Vec<String>,
+    /// The distinct values of all keys.
     found: Vec<Value<'o>>,
 }
 
 struct Transaction<'o> {
     steps: Vec<Step>,
-    fate: Fate,
+    outcome: Outcome,
     call: &'o Call,
     text: &'o Json,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Fate {
+enum Outcome {
     /// The transaction took effect, and its reads are known.
     Committed,
     /// The transaction had no effect.
@@ -60,13 +62,13 @@ struct Write {
 }
 
 /// What a transaction read of other transactions. Its own writes before that are left out.
-struct ForeignRead {
+struct ExternalRead {
     reader: usize,
     key: usize,
     values: Vec<usize>,
 }
 
-impl ForeignRead {
+impl ExternalRead {
     /// Returns the version that was read, which has the name of the value that was written last.
     fn version(&self) -> Version {
         self.values.last().copied()
@@ -76,8 +78,44 @@ impl ForeignRead {
 /// The version of a key, named by the value that was written last; `None` for the initial version.
 type Version = Option<usize>;
 
-/// Two versions of a key, of which the first one came earlier.
-type Succession = (usize, Version, usize);
+/// Two versions of a key whose order is known.
+struct Succession {
+    key: usize,
+    earlier: Version,
+    later: usize,
+}
+
+/// The transactions that read each version, by key and version.
+type Readers = BTreeMap<(usize, Version), Vec<usize>>;
+
+/// The index of a key, and those of its values.
+struct KeyIndices {
+    key: usize,
+    values: BTreeMap<Term, usize>,
+}
+
+/// The last value that a transaction wrote to a key.
+#[derive(Clone, Copy)]
+struct FinalWrite {
+    transaction: usize,
+    value: usize,
+}
+
+/// Collects the anomalies in the reads of one transaction, without duplicates.
+struct ReadAnomalies<'p> {
+    /// The event of the transaction.
+    event: u64,
+    reported: BTreeSet<String>,
+    problems: &'p mut Vec<Problem>,
+}
+
+impl ReadAnomalies<'_> {
+    fn report(&mut self, text: String, frozen: &str) {
+        if self.reported.insert(text.clone()) {
+            self.problems.push(Problem::of([self.event], text).identified_as(frozen));
+        }
+    }
+}
 
 /// What the steps of a transaction so far show about a key.
 #[derive(Clone, Default)]
@@ -100,45 +138,51 @@ impl<'o> Observations<'o> {
     pub fn of(values: Values, level: IsolationLevel, initial: &Json, operations: &'o [Call]) -> Self {
         let transactions = Vec::with_capacity(operations.len());
         let mut observations = Self { values, level, transactions, keys: Vec::new(), found: Vec::new() };
-        let mut names: BTreeMap<Term, (usize, BTreeMap<Term, usize>)> = BTreeMap::new();
+        let mut indices = BTreeMap::new();
         for operation in operations {
-            let fate = match &operation.outcome {
-                CallOutcome::Answered(_) if operation.answer().is_some() => Fate::Committed,
-                CallOutcome::Refused(_) => Fate::Aborted,
-                _ => Fate::Unknown,
+            let outcome = match &operation.outcome {
+                CallOutcome::Answered(_) if operation.answer().is_some() => Outcome::Committed,
+                CallOutcome::Refused(_) => Outcome::Aborted,
+                _ => Outcome::Unknown,
             };
             let txn = &operation.answer().unwrap_or(operation.body())["txn"];
             let steps = txn.as_array().into_iter().flatten();
-            let steps = steps.map(|step| {
-                let (key, known) = names.entry(Term::of(&step[1])).or_insert_with(|| {
-                    observations.keys.push(step[1].to_string());
-                    (observations.keys.len() - 1, BTreeMap::new())
-                });
-                let is_read = step[0] == "r";
-                let values = if is_read { values.after(initial, &step[2]) } else { std::slice::from_ref(&step[2]) };
-                let found = &mut observations.found;
-                let values = values.iter().map(|value| {
-                    *known.entry(Term::of(value)).or_insert_with(|| {
-                        found.push(Value { value, write: None });
-                        found.len() - 1
-                    })
-                });
-                Step { is_read, key: *key, values: values.collect() }
-            });
-            let transaction = Transaction { steps: steps.collect(), fate, call: operation, text: txn };
+            let steps = steps.map(|step| observations.intern_step(step, initial, &mut indices)).collect();
+            let transaction = Transaction { steps, outcome, call: operation, text: txn };
             observations.note_writes(&transaction);
             observations.transactions.push(transaction);
         }
         observations
     }
 
-    /// Notes where the values of the next transaction were written.
+    /// Converts a step `[function, key, value]`. A new key or value gets the next free index.
+    fn intern_step(&mut self, step: &'o Json, initial: &Json, indices: &mut BTreeMap<Term, KeyIndices>) -> Step {
+        let of_key = indices.entry(Term::of(&step[1])).or_insert_with(|| {
+            self.keys.push(step[1].to_string());
+            KeyIndices { key: self.keys.len() - 1, values: BTreeMap::new() }
+        });
+        let is_read = step[0] == "r";
+        let raw_values = if is_read { self.values.after(initial, &step[2]) } else { std::slice::from_ref(&step[2]) };
+        let mut values = Vec::with_capacity(raw_values.len());
+        for value in raw_values {
+            let index = *of_key.values.entry(Term::of(value)).or_insert_with(|| {
+                self.found.push(Value { value, write: None });
+                self.found.len() - 1
+            });
+            values.push(index);
+        }
+        Step { is_read, key: of_key.key, values }
+    }
+
+    /// Records where the values of the next transaction were written.
     fn note_writes(&mut self, transaction: &Transaction<'_>) {
         let writer = self.transactions.len();
         let mut keys = BTreeSet::new();
-        for (step, Step { key, values, .. }) in
-            transaction.steps.iter().enumerate().rev().filter(|(_, one)| !one.is_read)
-        {
+        // In reverse, the first write to each key is the final one.
+        for (step, Step { is_read, key, values }) in transaction.steps.iter().enumerate().rev() {
+            if *is_read {
+                continue;
+            }
             let is_final = keys.insert(*key);
             for value in values.iter() {
                 self.found[*value].write = Some(Write { writer, step, is_final });
@@ -154,6 +198,11 @@ impl<'o> Observations<'o> {
     /// Returns the name of a key.
     pub fn key(&self, key: usize) -> &str {
         &self.keys[key]
+    }
+
+    /// Returns the event of the trace in which a transaction began.
+    fn event(&self, transaction: usize) -> u64 {
+        self.transactions[transaction].call.event
     }
 
     /// Returns the transaction that wrote a value.
@@ -172,7 +221,7 @@ impl<'o> Observations<'o> {
     pub fn relate(&self, dependencies: &mut Dependencies, problems: &mut Vec<Problem>) -> Vec<OpenKey> {
         let mut reads = Vec::with_capacity(self.transactions.len());
         for index in 0..self.transactions.len() {
-            if self.transactions[index].fate == Fate::Committed {
+            if self.transactions[index].outcome == Outcome::Committed {
                 self.check_reads(index, &mut reads, problems);
             }
         }
@@ -180,7 +229,7 @@ impl<'o> Observations<'o> {
             self.check_dirty_updates(&reads, problems);
         }
         if self.level.forbids_lost_updates() {
-            self.check_updates(&reads, problems);
+            self.check_lost_updates(&reads, problems);
         }
         let has_effect = self.with_effect(&reads);
         // What an aborted transaction wrote was there for a while, but has no place among the versions.
@@ -188,8 +237,19 @@ impl<'o> Observations<'o> {
         for read in reads.iter_mut() {
             read.values.retain(is_there);
         }
-        let mut readers: BTreeMap<(usize, Version), Vec<usize>> = BTreeMap::new();
-        for read in &reads {
+        let readers = self.relate_reads(&reads, dependencies);
+        let (successions, open) = match self.values {
+            Values::Lists => self.order_of_lists(&reads, &has_effect, problems),
+            Values::Registers => self.order_of_registers(&reads, &has_effect, &readers),
+        };
+        self.relate_versions(&successions, &readers, dependencies);
+        open
+    }
+
+    /// Adds the write-read dependencies, and returns the readers of each version.
+    fn relate_reads(&self, reads: &[ExternalRead], dependencies: &mut Dependencies) -> Readers {
+        let mut readers = Readers::new();
+        for read in reads {
             let readers = readers.entry((read.key, read.version())).or_default();
             if readers.last() != Some(&read.reader) {
                 readers.push(read.reader);
@@ -198,11 +258,12 @@ impl<'o> Observations<'o> {
                 dependencies.add(writer, Relation::WriteRead, read.reader);
             }
         }
-        let (successions, open) = match self.values {
-            Values::Lists => self.order_of_lists(&reads, &has_effect, problems),
-            Values::Registers => self.order_of_registers(&reads, &has_effect, &readers),
-        };
-        for (key, earlier, later) in successions {
+        readers
+    }
+
+    /// Adds the write-write and read-write dependencies that follow from the order of versions.
+    fn relate_versions(&self, successions: &[Succession], readers: &Readers, dependencies: &mut Dependencies) {
+        for &Succession { key, earlier, later } in successions {
             // Whoever wrote the later version comes after the writer and all readers of the earlier one.
             let writer = self.writer(later).expect("a version was written");
             if let Some(before) = earlier.and_then(|earlier| self.writer(earlier)) {
@@ -212,27 +273,22 @@ impl<'o> Observations<'o> {
                 dependencies.add(*reader, Relation::ReadWrite, writer);
             }
         }
-        open
     }
 
     /// Adds what a transaction read of others. Reports reads that no order of the transactions can explain: of values
     /// that nobody wrote, of those of aborted transactions (G1a), of intermediate values (G1b), of what the transaction
     /// writes only later (G1c), and reads that contradict the transaction's own steps.
-    fn check_reads(&self, reader: usize, reads: &mut Vec<ForeignRead>, problems: &mut Vec<Problem>) {
+    fn check_reads(&self, reader: usize, reads: &mut Vec<ExternalRead>, problems: &mut Vec<Problem>) {
         let Transaction { steps, text, call, .. } = &self.transactions[reader];
-        let mut told = BTreeSet::new();
-        let mut tell = |problem: String, frozen: &str| {
-            if told.insert(problem.clone()) {
-                problems.push(Problem::of([call.event], problem).identified_as(frozen));
-            }
-        };
+        let mut anomalies = ReadAnomalies { event: call.event, reported: BTreeSet::new(), problems };
         let mut known: BTreeMap<usize, KnownValue> = BTreeMap::new();
         let mut written: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
-        for (place, Step { is_read, key, values }) in steps.iter().enumerate() {
+        for (step, Step { is_read, key, values }) in steps.iter().enumerate() {
             let name = &self.keys[*key];
-            let (known, written) = (known.entry(*key), written.entry(*key).or_default());
+            let known = known.entry(*key).or_default();
+            let written = written.entry(*key).or_default();
             if !is_read {
-                let known = known.or_default();
+                // A write replaces the value of a register, whereas an append extends a list.
                 if self.values == Values::Registers {
                     *known = KnownValue { is_whole: true, end: Vec::new() };
                     written.clear();
@@ -241,62 +297,75 @@ impl<'o> Observations<'o> {
                 written.extend(values);
                 continue;
             }
-            let known = known.or_insert_with(KnownValue::default);
-            if self.level.forbids_odd_views() && !known.allows(values) {
-                tell(format!("internal: {text} contradicts its own earlier read or write of key {name}"), "internal");
+            if self.level.requires_internal_consistency() && !known.allows(values) {
+                let problem = format!("internal: {text} contradicts its own earlier read or write of key {name}");
+                anomalies.report(problem, "internal");
             }
             *known = KnownValue { is_whole: true, end: values.clone() };
+            self.check_values_read(reader, step, &mut anomalies);
+
+            // Without the transaction's own writes at its end, the read shows the version that others left.
             let is_own = !written.is_empty() && values.ends_with(written);
-            let foreign = &values[..values.len() - if is_own { written.len() } else { 0 }];
-            let mut seen = BTreeSet::new();
-            for value in values {
-                let found = self.found[*value].value;
-                if !seen.insert(value) {
-                    tell(
-                        format!("duplicate elements: {text} reads {found} twice in key {name}"),
-                        &format!("{text} reads {found} of key {name} twice"),
-                    );
-                }
-                let Some(write) = self.found[*value].write else {
-                    tell(
-                        format!("{text} reads {found} from key {name}, but no transaction wrote that value"),
-                        &format!("{text} reads {found} of key {name}, which nobody wrote"),
-                    );
-                    continue;
-                };
-                if !self.level.forbids_dirty_reads() {
-                    continue;
-                }
-                if self.transactions[write.writer].fate == Fate::Aborted {
-                    tell(format!("G1a: {text} reads {found} from key {name}, but its writer aborted"), "G1a");
-                }
-                if write.writer == reader && write.step > place {
-                    tell(format!("G1c: {text} reads {found} from key {name} before writing it itself"), "G1c");
-                }
-            }
-            let version = foreign.last().and_then(|value| self.found[*value].write);
+            let external = if is_own { &values[..values.len() - written.len()] } else { values.as_slice() };
+            let version = external.last().and_then(|value| self.found[*value].write);
             let is_intermediate = version.is_some_and(|write| write.writer != reader && !write.is_final);
             if is_intermediate && self.level.forbids_dirty_reads() {
-                tell(format!("G1b: {text} reads another transaction's intermediate write to key {name}"), "G1b");
+                let problem = format!("G1b: {text} reads another transaction's intermediate write to key {name}");
+                anomalies.report(problem, "G1b");
             }
             // A register that the transaction wrote shows nothing of the others.
             if self.values == Values::Lists || !is_own {
-                reads.push(ForeignRead { reader, key: *key, values: foreign.to_vec() });
+                reads.push(ExternalRead { reader, key: *key, values: external.to_vec() });
             }
         }
     }
 
-    /// Reports dirty updates: writes that follow directly on one of an aborted transaction, and so build on a value that
-    /// never existed.
-    fn check_dirty_updates(&self, reads: &[ForeignRead], problems: &mut Vec<Problem>) {
-        let mut told = BTreeSet::new();
+    /// Reports the values in one read that are duplicated, never written, aborted (G1a), or from the future (G1c).
+    fn check_values_read(&self, reader: usize, step: usize, anomalies: &mut ReadAnomalies<'_>) {
+        let Transaction { steps, text, .. } = &self.transactions[reader];
+        let Step { key, values, .. } = &steps[step];
+        let name = &self.keys[*key];
+        let mut seen = BTreeSet::new();
+        for value in values {
+            let found = self.found[*value].value;
+            if !seen.insert(value) {
+                anomalies.report(
+                    format!("duplicate elements: {text} reads {found} twice in key {name}"),
+                    &format!("{text} reads {found} of key {name} twice"),
+                );
+            }
+            let Some(write) = self.found[*value].write else {
+                anomalies.report(
+                    format!("{text} reads {found} from key {name}, but no transaction wrote that value"),
+                    &format!("{text} reads {found} of key {name}, which nobody wrote"),
+                );
+                continue;
+            };
+            if !self.level.forbids_dirty_reads() {
+                continue;
+            }
+            if self.transactions[write.writer].outcome == Outcome::Aborted {
+                anomalies.report(format!("G1a: {text} reads {found} from key {name}, but its writer aborted"), "G1a");
+            }
+            if write.writer == reader && write.step > step {
+                anomalies.report(format!("G1c: {text} reads {found} from key {name} before writing it itself"), "G1c");
+            }
+        }
+    }
+
+    /// Reports dirty updates: writes that follow directly on one of an aborted transaction, and so build on a value
+    /// that never existed.
+    fn check_dirty_updates(&self, reads: &[ExternalRead], problems: &mut Vec<Problem>) {
+        let mut reported = BTreeSet::new();
         for read in reads {
             for pair in read.values.windows(2) {
                 let (Some(failed), Some(next)) = (self.writer(pair[0]), self.writer(pair[1])) else { continue };
-                let is_aborted = |index: usize| self.transactions[index].fate == Fate::Aborted;
-                if is_aborted(failed) && !is_aborted(next) && told.insert((read.key, failed)) {
-                    let events = [failed, next].map(|index| self.transactions[index].call.event);
-                    let (failed, next, key) = (self.text(failed), self.text(next), &self.keys[read.key]);
+                let is_aborted = |index: usize| self.transactions[index].outcome == Outcome::Aborted;
+                if is_aborted(failed) && !is_aborted(next) && reported.insert((read.key, failed)) {
+                    let events = [self.event(failed), self.event(next)];
+                    let failed = self.text(failed);
+                    let next = self.text(next);
+                    let key = &self.keys[read.key];
                     let text = format!("dirty update of key {key}: {next} builds on {failed}, which aborted");
                     let frozen = format!("dirty update of key {key}");
                     problems.push(Problem::of(events, text).identified_as(frozen));
@@ -307,7 +376,7 @@ impl<'o> Observations<'o> {
 
     /// Reports lost updates: transactions that read the same version and both replaced it. One of them did not see what
     /// the other wrote.
-    fn check_updates(&self, reads: &[ForeignRead], problems: &mut Vec<Problem>) {
+    fn check_lost_updates(&self, reads: &[ExternalRead], problems: &mut Vec<Problem>) {
         let mut updates: BTreeMap<(&str, Version), Vec<usize>> = BTreeMap::new();
         for read in reads {
             if self.last_writes(read.reader).contains_key(&read.key) {
@@ -317,94 +386,68 @@ impl<'o> Observations<'o> {
                 }
             }
         }
-        for ((key, _), updates) in updates.into_iter().filter(|(_, updates)| updates.len() > 1) {
-            let (one, other) = (self.text(updates[0]), self.text(updates[1]));
+        for ((key, _), updates) in updates {
+            let [one, other, ..] = updates[..] else { continue };
+            let events = [self.event(one), self.event(other)];
+            let one = self.text(one);
+            let other = self.text(other);
             let text = format!("lost update of key {key}: {one} and {other} both read the same version and then write");
             let frozen = format!("lost update of key {key}");
-            problems.push(
-                Problem::of(updates[..2].iter().map(|index| self.transactions[*index].call.event), text)
-                    .identified_as(frozen),
-            );
+            problems.push(Problem::of(events, text).identified_as(frozen));
         }
     }
 
-    /// Returns which transactions certainly took effect. A transaction of unknown outcome did if another one read what it
-    /// wrote, unless the isolation level allows reads of aborted transactions.
-    fn with_effect(&self, reads: &[ForeignRead]) -> Vec<bool> {
-        let mut has_effect: Vec<_> = self.transactions.iter().map(|one| one.fate == Fate::Committed).collect();
+    /// Returns which transactions certainly took effect. A transaction of unknown outcome did if another one read what
+    /// it wrote, unless the isolation level allows reads of aborted transactions.
+    fn with_effect(&self, reads: &[ExternalRead]) -> Vec<bool> {
+        let mut has_effect: Vec<_> = self.transactions.iter().map(|one| one.outcome == Outcome::Committed).collect();
         if self.level.forbids_dirty_reads() {
             let writers = reads.iter().flat_map(|read| &read.values).filter_map(|value| self.writer(*value));
             for writer in writers {
-                has_effect[writer] |= self.transactions[writer].fate == Fate::Unknown;
+                if self.transactions[writer].outcome == Outcome::Unknown {
+                    has_effect[writer] = true;
+                }
             }
         }
         has_effect
     }
 
-    /// Returns which version of a list follows on which. The longest read has all its elements in their order. An
+    /// Returns which version of a list follows which. The longest read has all its elements in their order. An
     /// element that was appended and is missing there came later, and nothing shows the order of several such elements.
     /// Reports reads that contradict the longest one.
     fn order_of_lists(
         &self,
-        reads: &[ForeignRead],
+        reads: &[ExternalRead],
         has_effect: &[bool],
         problems: &mut Vec<Problem>,
     ) -> (Vec<Succession>, Vec<OpenKey>) {
-        let mut longest: Vec<&[usize]> = vec![&[]; self.keys.len()];
-        for read in reads.iter().filter(|read| !read.values.is_empty()) {
-            if read.values.len() > longest[read.key].len() {
-                longest[read.key] = &read.values;
-            }
-        }
-        let mut told = BTreeSet::new();
-        for read in reads {
-            if !longest[read.key].starts_with(&read.values) && told.insert(read.key) {
-                let list =
-                    |values: &[usize]| json!(values.iter().map(|value| self.found[*value].value).collect::<Vec<_>>());
-                let (one, other, key) = (list(&read.values), list(longest[read.key]), &self.keys[read.key]);
-                let text = format!(
-                    "incompatible order: key {key} is read as {one} and as {other}; neither is a prefix of the other"
-                );
-                let frozen = format!("key {key} is read as {one} and as {other}, of which neither begins the other");
-                let is_longest = |other: &&ForeignRead| other.key == read.key && other.values == longest[read.key];
-                let readers = reads.iter().find(is_longest).into_iter().chain([read]);
-                problems.push(
-                    Problem::of(readers.map(|read| self.transactions[read.reader].call.event), text)
-                        .identified_as(frozen),
-                );
-            }
-        }
+        let longest = self.longest_reads(reads);
+        self.check_prefixes(reads, &longest, problems);
         let mut successions = Vec::new();
-        let mut places: Vec<Option<usize>> = vec![None; self.found.len()];
+        // The position of each value in the longest read of its key.
+        let mut positions: Vec<Option<usize>> = vec![None; self.found.len()];
         for (key, list) in longest.iter().enumerate() {
-            let mut before = None;
-            for (place, value) in list.iter().enumerate() {
-                places[*value] = Some(place);
-                successions.push((key, before, *value));
-                before = Some(*value);
+            let mut earlier = None;
+            for (position, &value) in list.iter().enumerate() {
+                positions[value] = Some(position);
+                successions.push(Succession { key, earlier, later: value });
+                earlier = Some(value);
             }
         }
         let mut open: Vec<BTreeSet<usize>> = vec![BTreeSet::new(); self.keys.len()];
         for (writer, transaction) in self.transactions.iter().enumerate().filter(|(index, _)| has_effect[*index]) {
-            let mut earlier: BTreeMap<usize, usize> = BTreeMap::new();
+            if self.level.requires_internal_consistency() {
+                self.check_append_order(transaction, &positions, problems);
+            }
             for Step { key, values, .. } in transaction.steps.iter().filter(|step| !step.is_read) {
-                let value = values[0];
-                let before = earlier.insert(*key, value);
-                if places[value].is_none() {
-                    successions.push((*key, longest[*key].last().copied(), value));
+                // An element that nobody read follows all that were read.
+                if positions[values[0]].is_none() {
+                    successions.push(Succession {
+                        key: *key,
+                        earlier: longest[*key].last().copied(),
+                        later: values[0],
+                    });
                     open[*key].insert(writer);
-                } else if let Some(before) =
-                    before.filter(|before| places[*before].is_none_or(|one| Some(one) > places[value]))
-                    && self.level.forbids_odd_views()
-                {
-                    let [before, value] = [before, value].map(|value| self.found[value].value);
-                    let (text, key) = (&transaction.text, &self.keys[*key]);
-                    let text = format!(
-                        "internal: {text} appends {before} and then {value} to key {key}, but a read shows {value} \
-                         without {before} before it"
-                    );
-                    let frozen = "internal";
-                    problems.push(Problem::of([transaction.call.event], text).identified_as(frozen));
                 }
             }
         }
@@ -415,14 +458,76 @@ impl<'o> Observations<'o> {
         (successions, open.collect())
     }
 
-    /// Returns which version of a register certainly follows on which. A transaction that reads a register and writes
-    /// there shows two versions in their order, and every version follows on the initial one. Nothing shows the order of
+    /// Returns the longest list that was read from each key.
+    fn longest_reads<'r>(&self, reads: &'r [ExternalRead]) -> Vec<&'r [usize]> {
+        let mut longest: Vec<&[usize]> = vec![&[]; self.keys.len()];
+        for read in reads {
+            if read.values.len() > longest[read.key].len() {
+                longest[read.key] = &read.values;
+            }
+        }
+        longest
+    }
+
+    /// Reports for each key the first read that is not a prefix of the longest one.
+    fn check_prefixes(&self, reads: &[ExternalRead], longest: &[&[usize]], problems: &mut Vec<Problem>) {
+        let list = |values: &[usize]| json!(values.iter().map(|value| self.found[*value].value).collect::<Vec<_>>());
+        let mut reported = BTreeSet::new();
+        for read in reads {
+            if longest[read.key].starts_with(&read.values) || reported.contains(&read.key) {
+                continue;
+            }
+            reported.insert(read.key);
+            let one = list(&read.values);
+            let other = list(longest[read.key]);
+            let key = &self.keys[read.key];
+            let text = format!(
+                "incompatible order: key {key} is read as {one} and as {other}; neither is a prefix of the other"
+            );
+            let frozen = format!("key {key} is read as {one} and as {other}, of which neither begins the other");
+            let is_longest = |other: &&ExternalRead| other.key == read.key && other.values == longest[read.key];
+            let readers = reads.iter().find(is_longest).into_iter().chain([read]);
+            let events = readers.map(|read| self.event(read.reader));
+            problems.push(Problem::of(events, text).identified_as(frozen));
+        }
+    }
+
+    /// Reports each append that was read without the transaction's previous append to that key before it. `positions`
+    /// has the position of each value that was read.
+    fn check_append_order(
+        &self,
+        transaction: &Transaction<'_>,
+        positions: &[Option<usize>],
+        problems: &mut Vec<Problem>,
+    ) {
+        let mut last_appended: BTreeMap<usize, usize> = BTreeMap::new();
+        for Step { key, values, .. } in transaction.steps.iter().filter(|step| !step.is_read) {
+            let value = values[0];
+            let Some(before) = last_appended.insert(*key, value) else { continue };
+            let Some(position) = positions[value] else { continue };
+            if positions[before].is_some_and(|earlier| earlier <= position) {
+                continue;
+            }
+            let before = self.found[before].value;
+            let value = self.found[value].value;
+            let text = &transaction.text;
+            let key = &self.keys[*key];
+            let text = format!(
+                "internal: {text} appends {before} and then {value} to key {key}, but a read shows {value} \
+                 without {before} before it"
+            );
+            problems.push(Problem::of([transaction.call.event], text).identified_as("internal"));
+        }
+    }
+
+    /// Returns which version of a register certainly follows which. A transaction that reads a register and writes
+    /// there shows two versions in their order, and every version follows the initial one. Nothing shows the order of
     /// all others.
     fn order_of_registers(
         &self,
-        reads: &[ForeignRead],
+        reads: &[ExternalRead],
         has_effect: &[bool],
-        readers: &BTreeMap<(usize, Version), Vec<usize>>,
+        readers: &Readers,
     ) -> (Vec<Succession>, Vec<OpenKey>) {
         // Where reads may be dirty, a read says nothing about the order of versions.
         if !self.level.forbids_dirty_reads() {
@@ -431,28 +536,32 @@ impl<'o> Observations<'o> {
         let mut successions = Vec::new();
         for read in reads {
             if let Some(last) = self.last_writes(read.reader).get(&read.key) {
-                successions.push((read.key, read.version(), *last));
+                successions.push(Succession { key: read.key, earlier: read.version(), later: *last });
             }
         }
-        let mut writers: Vec<Vec<(usize, usize)>> = vec![Vec::new(); self.keys.len()];
+        let mut writers: Vec<Vec<FinalWrite>> = vec![Vec::new(); self.keys.len()];
         for writer in (0..self.transactions.len()).filter(|index| has_effect[*index]) {
             for (key, last) in self.last_writes(writer) {
-                successions.push((key, None, last));
-                writers[key].push((writer, last));
+                successions.push(Succession { key, earlier: None, later: last });
+                writers[key].push(FinalWrite { transaction: writer, value: last });
             }
         }
         // Only strict serializability promises that versions are in the order of transactions that do not overlap.
         if self.level == IsolationLevel::StrictSerializable {
             for (key, writers) in writers.iter().enumerate() {
-                let calls: Vec<_> = writers.iter().map(|(writer, _)| self.transactions[*writer].call).collect();
+                let calls: Vec<_> = writers.iter().map(|write| self.transactions[write.transaction].call).collect();
                 real_time_order(&calls, |earlier, later| {
-                    successions.push((key, Some(writers[earlier].1), writers[later].1));
+                    successions.push(Succession {
+                        key,
+                        earlier: Some(writers[earlier].value),
+                        later: writers[later].value,
+                    });
                 });
             }
         }
         let open = writers.into_iter().enumerate().map(|(key, writers)| {
-            let writers = writers.into_iter().map(|(transaction, last)| {
-                let readers = readers.get(&(key, Some(last))).cloned().unwrap_or_default();
+            let writers = writers.into_iter().map(|FinalWrite { transaction, value }| {
+                let readers = readers.get(&(key, Some(value))).cloned().unwrap_or_default();
                 Writer { transaction, readers }
             });
             OpenKey { key, writers: writers.collect() }

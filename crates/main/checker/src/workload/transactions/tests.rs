@@ -151,7 +151,7 @@ fn each_anomaly_is_forbidden_from_its_level_on() {
 }
 
 #[test]
-fn an_append_that_nobody_read_may_be_later_or_have_failed() {
+fn unread_append_may_be_ordered_later_or_aborted() {
     let append = |value: u64| json!([["append", "x", value]]);
     let history = [(append(1), 1, 0), (append(2), 2, 9), (json!([["r", "x", []]]), 3, 4), (append(3), 5, 6)];
     assert_eq!(problems(IsolationLevel::StrictSerializable, &history), "");
@@ -172,7 +172,7 @@ fn a_register_does_not_go_back_in_real_time() {
 }
 
 #[test]
-fn a_serial_history_is_right() {
+fn serial_history_is_valid() {
     let history = [
         (json!([["append", 1, 1], ["r", 1, [1]]]), 1, 2),
         (json!([["r", 1, [1]], ["append", 1, 2], ["r", 1, [1, 2]], ["r", 2, null]]), 3, 4),

@@ -98,8 +98,8 @@ fn reads_from(state: &State, values: Values, transaction: &Transaction) -> bool 
     })
 }
 
-/// Returns whether the transactions may commit in this order. Under snapshot isolation each one may read from an earlier
-/// state, if no other has written the keys that it writes since.
+/// Returns whether the transactions may commit in this order. Under snapshot isolation each one may read from an
+/// earlier state, if no other has written the keys that it writes since.
 fn may_commit(order: &[&Transaction], values: Values, level: IsolationLevel) -> bool {
     let mut states = vec![State::default()];
     for (place, transaction) in order.iter().enumerate() {
@@ -125,8 +125,8 @@ fn may_commit(order: &[&Transaction], values: Values, level: IsolationLevel) -> 
     true
 }
 
-/// Returns whether the versions of the keys may be in these orders: no cycle of writes, and from `ReadCommitted` on none
-/// of writes and reads, and no read of anything but the last write of a committed transaction.
+/// Returns whether the versions of the keys may be in these orders: no cycle of writes, and from `ReadCommitted` on
+/// none of writes and reads, and no read of anything but the last write of a committed transaction.
 fn obeys_adya(
     history: &[Transaction],
     has_effect: &[bool],
@@ -290,7 +290,7 @@ fn history(rng: &mut Rng, values: Values, level: IsolationLevel) -> Vec<Transact
 }
 
 #[test]
-fn verdicts_on_transactions_are_those_of_trying_every_order() {
+fn transaction_verdicts_match_brute_force() {
     for values in [Values::Lists, Values::Registers] {
         for ConsistencyModel { name, above: level, .. } in
             ConsistencyModel::ALL.into_iter().filter(ConsistencyModel::is_level)

@@ -1,16 +1,16 @@
 //! Looks for an order of the versions of all keys that explains what transactions read.
 //!
-//! If no transaction saw two writes to a key, either may have come first. Each order adds dependencies, and an isolation
-//! level forbids some cycles of them. The search keeps all transactions in one order that agrees with every dependency
-//! so far. The versions of a key follow that order, and only where a read contradicts them is a pair of writes decided:
-//! one comes first, with all readers of its version. Sources: for the order that grows with its dependencies Pearce,
-//! Kelly 2007, "A Dynamic Topological Sort Algorithm for Directed Acyclic Graphs"; for the way back from a decision
-//! Ginsberg 1993, "Dynamic Backtracking".
+//! If no transaction saw two writes to a key, either may have come first. Each order adds dependencies, and an
+//! isolation level forbids some cycles of them. The search keeps all transactions in one order that agrees with every
+//! dependency so far. The versions of a key follow that order, and only where a read contradicts them is a pair of
+//! writes decided: one comes first, with all readers of its version. Decisions are undone as in Ginsberg 1993, "Dynamic
+//! Backtracking".
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::workload::isolation::{Cycle, Dependencies, IsolationLevel, Relation};
+use crate::workload::isolation::IsolationLevel;
+use crate::workload::transactions::dependencies::{Cycle, Dependencies, Relation};
+use crate::workload::transactions::graph::{Edge, Graph};
 
 /// A key whose writes are in an order that is not known, or only in part.
 pub(super) struct OpenKey {
@@ -65,11 +65,11 @@ impl Conflict {
     }
 }
 
-/// How many dependencies the search may visit. A right history of a hundred thousand transactions stays below that.
+/// How many dependencies the search may visit. A valid history of a hundred thousand transactions stays below that.
 const MAX_STEPS: u64 = 1_000_000_000;
-/// After sorting the writers of a key, the search decides up to `1 + writers / WRITERS_FOR_A_DECISION` pairs. Unit tests
+/// After sorting the writers of a key, the search decides up to `1 + writers / WRITERS_PER_DECISION` pairs. Unit tests
 /// use a small value, so that their short histories have several decisions after one sort.
-const WRITERS_FOR_A_DECISION: usize = if cfg!(test) { 2 } else { 32 };
+const WRITERS_PER_DECISION: usize = if cfg!(test) { 2 } else { 32 };
 
 /// Looks for an order of the versions that the isolation level allows. The dependencies have no cycle that it forbids.
 pub(super) fn find_order(dependencies: &Dependencies, level: IsolationLevel, keys: &[OpenKey]) -> Result<(), NoOrder> {
@@ -86,10 +86,17 @@ struct Pair {
     key: usize,
     /// The transactions.
     writers: [usize; 2],
-    /// Which of them comes first, and the number of this decision.
-    decided: Option<(usize, u64)>,
+    decided: Option<Decision>,
     /// For each of them why it cannot come first, as far as that is known.
     refuted: [Option<Refutation>; 2],
+}
+
+#[derive(Clone, Copy)]
+struct Decision {
+    /// The index in [`Pair::writers`] of the writer that comes first.
+    first: usize,
+    /// A later decision has a greater number.
+    number: u64,
 }
 
 /// Why a writer cannot come first.
@@ -117,41 +124,23 @@ impl Decisions<'_> {
     /// Decides pairs until the versions of all keys can follow the order of the transactions.
     fn make_all(&mut self) -> Result<(), NoOrder> {
         let keys = self.keys;
-        // The keys for which the place of each transaction matters.
-        let mut keys_of: Vec<Vec<usize>> = vec![Vec::new(); self.graph.places.len() / self.graph.nodes_each];
-        for (key, writer) in
-            keys.iter().enumerate().flat_map(|(key, open)| open.writers.iter().map(move |one| (key, one)))
-        {
-            let transactions = std::iter::once(&writer.transaction).chain(&writer.readers);
-            for transaction in transactions {
-                keys_of[*transaction].push(key);
-            }
-        }
-        // The writers of each key with their places. A decision moves few of them, so the next sort is cheap.
+        let keys_of = self.keys_by_transaction();
+        // The writers of each key with their positions. A decision moves few of them, so the next sort is cheap.
         let mut orders: Vec<Vec<_>> =
             keys.iter().map(|open| open.writers.iter().map(|one| (0, one)).collect()).collect();
         let mut unchecked: BTreeSet<usize> = (0..keys.len()).collect();
         while let Some(key) = unchecked.pop_first() {
             let order = &mut orders[key];
-            for (place, writer) in order.iter_mut() {
-                *place = self.graph.place(writer.transaction);
+            for (position, writer) in order.iter_mut() {
+                *position = self.graph.position(writer.transaction);
             }
-            order.sort_by_key(|(place, _)| *place);
+            order.sort_by_key(|(position, _)| *position);
             self.graph.steps += order.len() as u64;
-            // A sort for each decision would take quadratic time for a key with many writers.
-            let mut decisions_left = 1 + order.len() / WRITERS_FOR_A_DECISION;
-            // With each version before the next one, all are in order.
-            for pair in order.windows(2) {
-                let (earlier, later) = (pair[0].1, pair[1].1);
-                if self.is_undecided_conflict(earlier, later) {
-                    self.decide(key, [earlier.transaction, later.transaction])?;
-                    unchecked.insert(key);
-                    decisions_left -= 1;
-                    if decisions_left == 0 {
-                        break;
-                    }
-                }
+            let has_decided = self.decide_conflicts(key, order)?;
+            if has_decided {
+                unchecked.insert(key);
             }
+            // A transaction that has moved may now conflict on any of its keys.
             for node in std::mem::take(&mut self.graph.moved) {
                 unchecked.extend(&keys_of[self.graph.transaction(node)]);
             }
@@ -159,11 +148,52 @@ impl Decisions<'_> {
         Ok(())
     }
 
+    /// Returns the indices of the open keys that each transaction writes or reads.
+    fn keys_by_transaction(&self) -> Vec<Vec<usize>> {
+        let mut keys_of = vec![Vec::new(); self.graph.transaction_count()];
+        for (key, open) in self.keys.iter().enumerate() {
+            for writer in &open.writers {
+                keys_of[writer.transaction].push(key);
+                for reader in &writer.readers {
+                    keys_of[*reader].push(key);
+                }
+            }
+        }
+        keys_of
+    }
+
+    /// Decides the first conflicts among the sorted writers of a key. Returns whether there was any.
+    fn decide_conflicts(&mut self, key: usize, order: &[(usize, &Writer)]) -> Result<bool, NoOrder> {
+        // A sort for each decision would take quadratic time for a key with many writers.
+        let max_decisions = 1 + order.len() / WRITERS_PER_DECISION;
+        let mut decisions = 0;
+        // With each version before the next one, all are in order.
+        for pair in order.windows(2) {
+            let (_, earlier) = pair[0];
+            let (_, later) = pair[1];
+            if self.is_undecided_conflict(earlier, later) {
+                self.decide(key, [earlier.transaction, later.transaction])?;
+                decisions += 1;
+                if decisions == max_decisions {
+                    break;
+                }
+            }
+        }
+        Ok(decisions > 0)
+    }
+
+    /// Returns the edges that follow if the version of one writer comes before that of another.
+    fn implied_edges(&self, earlier: &Writer, later: usize) -> impl Iterator<Item = (usize, Relation, usize)> {
+        let readers = earlier.readers.iter().filter(move |reader| **reader != later);
+        let reads = readers.flat_map(move |reader| self.graph.edges(*reader, Relation::ReadWrite, later));
+        self.graph.edges(earlier.transaction, Relation::WriteWrite, later).chain(reads)
+    }
+
     /// Returns whether the order has `earlier` before `later`, and a reader of the earlier version after `later`.
     fn is_undecided_conflict(&self, earlier: &Writer, later: &Writer) -> bool {
         let graph = &self.graph;
-        graph.place(earlier.transaction) < graph.place(later.transaction)
-            && graph.needs(earlier, later.transaction).any(|(from, _, to)| !graph.has_in_order(from, to))
+        graph.position(earlier.transaction) < graph.position(later.transaction)
+            && self.implied_edges(earlier, later.transaction).any(|(from, _, to)| !graph.has_in_order(from, to))
     }
 
     /// Decides which of two writers of a key comes first. Where neither can, an earlier decision is reversed instead.
@@ -179,32 +209,38 @@ impl Decisions<'_> {
                 return Err(NoOrder::TooLong);
             }
             let pair = &self.pairs[index];
-            let likely = usize::from(self.graph.place(pair.writers[0]) > self.graph.place(pair.writers[1]));
-            match [likely, 1 - likely].into_iter().find(|first| pair.refuted[*first].is_none()) {
-                Some(first) => match self.put_first(index, first) {
-                    Ok(()) => {
-                        self.made += 1;
-                        self.pairs[index].decided = Some((first, self.made));
-                        return Ok(());
-                    }
-                    Err(refutation) => self.refute(index, first, refutation),
-                },
-                None => index = self.reverse_reason(index)?,
+            // The order that the writers already have is tried first.
+            let is_reversed = self.graph.position(pair.writers[0]) > self.graph.position(pair.writers[1]);
+            let candidates = if is_reversed { [1, 0] } else { [0, 1] };
+            let Some(first) = candidates.into_iter().find(|first: &usize| pair.refuted[*first].is_none()) else {
+                index = self.backjump(index)?;
+                continue;
+            };
+            match self.put_first(index, first) {
+                Ok(()) => {
+                    self.made += 1;
+                    self.pairs[index].decided = Some(Decision { first, number: self.made });
+                    return Ok(());
+                }
+                Err(refutation) => self.refute(index, first, refutation),
             }
         }
     }
 
-    /// Takes back the last decision because of which no order of a pair is possible, and returns its pair.
-    fn reverse_reason(&mut self, index: usize) -> Result<usize, NoOrder> {
+    /// Undoes the latest of the decisions that rule out both orders of a pair, and returns the pair of that decision.
+    fn backjump(&mut self, index: usize) -> Result<usize, NoOrder> {
         let refuted = self.pairs[index].refuted.iter().flatten();
         let mut because_of: BTreeSet<usize> = refuted.flat_map(|one| one.because_of.iter().copied()).collect();
-        let last =
-            because_of.iter().copied().max_by_key(|reason| self.pairs[*reason].decided.map(|(_, number)| number));
-        let last = last.ok_or_else(|| NoOrder::Contradiction(self.conflict(index)))?;
+        let decided_at = |pair: &usize| self.pairs[*pair].decided.map(|decision| decision.number);
+        let Some(last) = because_of.iter().copied().max_by_key(decided_at) else {
+            // Both orders are impossible whatever else is decided.
+            return Err(NoOrder::Contradiction(self.conflict(index)));
+        };
         because_of.remove(&last);
         let conflict = Some(self.conflict(index).pruned(NESTED_CONFLICTS - 1));
-        let (first, _) = self.pairs[last].decided.take().expect("a reason is a decision that holds");
+        let Decision { first, .. } = self.pairs[last].decided.take().expect("a reason is a decision that holds");
         self.graph.remove(last);
+        // Refutations that relied on the undone decision no longer hold.
         for pair in self.refuted_by.remove(&last).unwrap_or_default() {
             self.graph.steps += 1;
             for refuted in &mut self.pairs[pair].refuted {
@@ -225,7 +261,7 @@ impl Decisions<'_> {
         Conflict { key: self.keys[*key].key, cases: Box::new([0, 1].map(case)) }
     }
 
-    /// Notes why a writer of a pair cannot come first.
+    /// Records why a writer of a pair cannot come first.
     fn refute(&mut self, index: usize, first: usize, refutation: Refutation) {
         for reason in &refutation.because_of {
             self.refuted_by.entry(*reason).or_default().push(index);
@@ -236,13 +272,15 @@ impl Decisions<'_> {
     /// Adds the dependencies that follow if one writer of a pair comes first.
     fn put_first(&mut self, index: usize, first: usize) -> Result<(), Refutation> {
         let Pair { key, writers, .. } = self.pairs[index];
-        let (earlier, later) = (writers[first], writers[1 - first]);
+        let earlier = writers[first];
+        let later = writers[1 - first];
         let of_key = &self.keys[key].writers;
         let earlier = of_key.binary_search_by_key(&earlier, |writer| writer.transaction).expect("it writes the key");
-        let needs: Vec<_> = self.graph.needs(&of_key[earlier], later).collect();
-        for (from, relation, to) in needs {
+        let edges: Vec<_> = self.implied_edges(&of_key[earlier], later).collect();
+        for (from, relation, to) in edges {
             if let Err(path) = self.graph.add(from, Edge { to, relation, pair: Some(index) }) {
                 self.graph.remove(index);
+                // The other decisions on the cycle are to blame, except those that have no alternative.
                 let reasons = path.iter().filter_map(|(_, edge)| edge.pair).filter(|pair| *pair != index);
                 let because_of = reasons.filter(|pair| !self.is_certain(*pair)).collect();
                 let cycle = path.iter().map(|(from, edge)| (self.graph.transaction(*from), edge.relation)).collect();
@@ -255,188 +293,8 @@ impl Decisions<'_> {
     /// Returns whether a pair is in the only order that is possible at all.
     fn is_certain(&self, index: usize) -> bool {
         let Pair { decided, refuted, .. } = &self.pairs[index];
-        let other = decided.and_then(|(first, _)| refuted[1 - first].as_ref());
-        other.is_some_and(|refutation| refutation.because_of.is_empty())
-    }
-}
-
-/// A dependency in the graph.
-#[derive(Clone, Copy)]
-struct Edge {
-    to: usize,
-    relation: Relation,
-    /// The pair from whose decision the dependency follows; `None` if it is certain.
-    pair: Option<usize>,
-}
-
-/// The dependencies between transactions, with an order of all nodes that agrees with them.
-///
-/// Each transaction is a node. Snapshot isolation allows cycles with two read-write dependencies in a row. There each
-/// transaction has two nodes, and the second one is entered by other dependencies and left by read-write ones only: so
-/// just the forbidden cycles are cycles of the graph.
-#[derive(Default)]
-struct Graph {
-    nodes_each: usize,
-    /// The place of each node in the order.
-    places: Vec<usize>,
-    after: Vec<Vec<Edge>>,
-    /// The nodes before each node, with the pairs of their dependencies.
-    before: Vec<Vec<(usize, Option<usize>)>>,
-    /// The dependencies of each pair that was decided.
-    of_pairs: BTreeMap<usize, Vec<(usize, usize)>>,
-    /// The nodes whose places have changed since this was last emptied.
-    moved: Vec<usize>,
-    /// How many dependencies were visited so far.
-    steps: u64,
-}
-
-impl Graph {
-    fn new(dependencies: &Dependencies, level: IsolationLevel) -> Self {
-        let nodes_each = if level == IsolationLevel::SnapshotIsolation { 2 } else { 1 };
-        let count = dependencies.count() * nodes_each;
-        let mut graph = Self {
-            nodes_each,
-            places: vec![0; count],
-            after: vec![Vec::new(); count],
-            before: vec![Vec::new(); count],
-            ..Self::default()
-        };
-        for (from, relation, to) in dependencies.all(level) {
-            for (from, relation, to) in graph.edges(from, relation, to) {
-                graph.after[from].push(Edge { to, relation, pair: None });
-                graph.before[to].push((from, None));
-            }
-        }
-        graph.sort();
-        graph
-    }
-
-    /// Puts all nodes in order. Of those that may be next the transaction that began first is taken, because most
-    /// versions are in that order.
-    fn sort(&mut self) {
-        let mut waits_for: Vec<_> = self.before.iter().map(Vec::len).collect();
-        let free = waits_for.iter().enumerate().filter(|(_, count)| **count == 0);
-        let mut free: BinaryHeap<_> = free.map(|(node, _)| Reverse(node)).collect();
-        let mut place = 0;
-        while let Some(Reverse(node)) = free.pop() {
-            self.places[node] = place;
-            place += 1;
-            for edge in &self.after[node] {
-                waits_for[edge.to] -= 1;
-                if waits_for[edge.to] == 0 {
-                    free.push(Reverse(edge.to));
-                }
-            }
-        }
-        assert_eq!(place, self.places.len(), "the certain dependencies have no forbidden cycle");
-    }
-
-    /// Returns the transaction of a node.
-    fn transaction(&self, node: usize) -> usize {
-        node / self.nodes_each
-    }
-
-    /// Returns the place of a transaction in the order.
-    fn place(&self, transaction: usize) -> usize {
-        self.places[transaction * self.nodes_each]
-    }
-
-    fn has_in_order(&self, from: usize, to: usize) -> bool {
-        self.places[from] < self.places[to]
-    }
-
-    /// Returns the edges of a dependency between two transactions.
-    fn edges(
-        &self,
-        from: usize,
-        relation: Relation,
-        to: usize,
-    ) -> impl Iterator<Item = (usize, Relation, usize)> + use<> {
-        let (from, to, second) = (from * self.nodes_each, to * self.nodes_each, self.nodes_each - 1);
-        let (from, last) = if relation == Relation::ReadWrite { (from + second, to) } else { (from, to + second) };
-        (to..=last).map(move |to| (from, relation, to))
-    }
-
-    /// Returns the edges that follow if the version of one writer comes before that of another.
-    fn needs(&self, earlier: &Writer, later: usize) -> impl Iterator<Item = (usize, Relation, usize)> {
-        let readers = earlier.readers.iter().filter(move |reader| **reader != later);
-        let reads = readers.flat_map(move |reader| self.edges(*reader, Relation::ReadWrite, later));
-        self.edges(earlier.transaction, Relation::WriteWrite, later).chain(reads)
-    }
-
-    /// Adds an edge, and changes the order so that it agrees. If that is impossible, returns the cycle that the edge
-    /// would close, which begins with it.
-    fn add(&mut self, from: usize, edge: Edge) -> Result<(), Vec<(usize, Edge)>> {
-        if !self.has_in_order(from, edge.to) {
-            let later = self.nodes_after(from, edge)?;
-            let earlier = self.nodes_before(from, self.places[edge.to]);
-            // The nodes before the edge take the first of all their places, and those after it the others.
-            let mut nodes = Vec::new();
-            for mut part in [earlier, later] {
-                part.sort_unstable_by_key(|node| self.places[*node]);
-                nodes.extend(part);
-            }
-            let mut places: Vec<_> = nodes.iter().map(|node| self.places[*node]).collect();
-            places.sort_unstable();
-            for (node, place) in nodes.iter().zip(places) {
-                self.places[*node] = place;
-            }
-            self.moved.extend(nodes);
-        }
-        self.after[from].push(edge);
-        self.before[edge.to].push((from, edge.pair));
-        if let Some(pair) = edge.pair {
-            self.of_pairs.entry(pair).or_default().push((from, edge.to));
-        }
-        Ok(())
-    }
-
-    /// Returns the nodes that come after a new edge, and have a place up to that of its beginning. If the beginning is
-    /// one of them, returns the shortest cycle.
-    fn nodes_after(&mut self, from: usize, edge: Edge) -> Result<Vec<usize>, Vec<(usize, Edge)>> {
-        let last = self.places[from];
-        let mut reached_by: BTreeMap<usize, (usize, Edge)> = BTreeMap::from([(edge.to, (from, edge))]);
-        let mut open = VecDeque::from([edge.to]);
-        while let Some(node) = open.pop_front() {
-            if node == from {
-                let mut cycle = vec![reached_by[&node]];
-                while cycle[cycle.len() - 1].0 != from {
-                    cycle.push(reached_by[&cycle[cycle.len() - 1].0]);
-                }
-                cycle.reverse();
-                return Err(cycle);
-            }
-            self.steps += self.after[node].len() as u64;
-            for next in &self.after[node] {
-                if self.places[next.to] <= last && !reached_by.contains_key(&next.to) {
-                    reached_by.insert(next.to, (node, *next));
-                    open.push_back(next.to);
-                }
-            }
-        }
-        Ok(reached_by.into_keys().collect())
-    }
-
-    /// Returns a node and those before it, down to a place.
-    fn nodes_before(&mut self, node: usize, first: usize) -> Vec<usize> {
-        let mut seen = BTreeSet::from([node]);
-        let mut open = vec![node];
-        while let Some(node) = open.pop() {
-            self.steps += self.before[node].len() as u64;
-            for (before, _) in &self.before[node] {
-                if self.places[*before] >= first && seen.insert(*before) {
-                    open.push(*before);
-                }
-            }
-        }
-        seen.into_iter().collect()
-    }
-
-    /// Removes the edges that follow from the decision of a pair. The order still agrees with all others.
-    fn remove(&mut self, pair: usize) {
-        for (from, to) in self.of_pairs.remove(&pair).unwrap_or_default() {
-            self.after[from].retain(|edge| edge.pair != Some(pair));
-            self.before[to].retain(|(_, of)| *of != Some(pair));
-        }
+        let Some(Decision { first, .. }) = decided else { return false };
+        let Some(opposite) = &refuted[1 - first] else { return false };
+        opposite.because_of.is_empty()
     }
 }

@@ -22,7 +22,12 @@ impl TextHash {
 
     /// Returns the hash of a string.
     pub fn of(text: &str) -> Self {
-        text.bytes().fold(Self::EMPTY, |word, byte| word.then(Self { hashes: [u64::from(byte) + 1; 2], powers: BASES }))
+        let mut hash = Self::EMPTY;
+        for byte in text.bytes() {
+            // Without the 1, leading zero bytes would not change the hashes.
+            hash = hash.concat(Self { hashes: [u64::from(byte) + 1; 2], powers: BASES });
+        }
+        hash
     }
 
     /// Returns both hashes as one number.
@@ -31,16 +36,17 @@ impl TextHash {
     }
 
     /// Returns the hash of this text with another one after it.
-    pub fn then(self, other: Self) -> Self {
-        let part = |place: usize| {
-            let moved = product(self.hashes[place], other.powers[place]);
-            ((moved + other.hashes[place]) % MODULUS, product(self.powers[place], other.powers[place]))
-        };
-        let (one, two) = (part(0), part(1));
-        Self { hashes: [one.0, two.0], powers: [one.1, two.1] }
+    pub fn concat(self, suffix: Self) -> Self {
+        let hashes = std::array::from_fn(|base| {
+            let shifted = product(self.hashes[base], suffix.powers[base]);
+            (shifted + suffix.hashes[base]) % MODULUS
+        });
+        let powers = std::array::from_fn(|base| product(self.powers[base], suffix.powers[base]));
+        Self { hashes, powers }
     }
 }
 
+/// Multiplies modulo [`MODULUS`].
 fn product(one: u64, other: u64) -> u64 {
     // 2^61 is 1 under this modulus, so the high bits are added to the low ones. That spares a division of 128 bits.
     let product = u128::from(one) * u128::from(other);
@@ -52,9 +58,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_behind_each_other_are_one_text() {
-        assert_eq!(TextHash::of("ab").then(TextHash::of("c")), TextHash::of("abc"));
-        assert_eq!(TextHash::of("abc").then(TextHash::EMPTY), TextHash::EMPTY.then(TextHash::of("abc")));
+    fn concatenated_hashes_equal_hash_of_concatenation() {
+        assert_eq!(TextHash::of("ab").concat(TextHash::of("c")), TextHash::of("abc"));
+        assert_eq!(TextHash::of("abc").concat(TextHash::EMPTY), TextHash::EMPTY.concat(TextHash::of("abc")));
         let texts = ["", "a", "b", "aa", "ab", "ba", "\0", "\0\0"];
         for one in texts {
             assert_eq!(texts.iter().filter(|other| TextHash::of(other) == TextHash::of(one)).count(), 1, "{one:?}");
