@@ -4,7 +4,7 @@ use std::io;
 
 use nix::sys::ptrace;
 
-use crate::abi::{Address, Plain as _};
+use crate::abi::Address;
 use crate::arch::{BREAKPOINT, BREAKPOINT_ADVANCE, BREAKPOINT_SI_CODE, BreakpointCode};
 use crate::ids::Tid;
 use crate::process::Process;
@@ -16,7 +16,7 @@ impl Process {
     /// Returns the code that a breakpoint at this address replaces, if there can be one.
     fn replaced_code(&self, address: Address) -> Option<BreakpointCode> {
         let of_stall = self.breakpoints.sites.get(&address).map(|site| site.replaced);
-        of_stall.or_else(|| Some(BreakpointCode::decode(&self.spin.counting.breakpoints.get(&address)?.code)))
+        of_stall.or_else(|| self.spin.replaced_code(address))
     }
 }
 
@@ -24,7 +24,7 @@ impl Supervisor {
     /// Returns whether a thread has got its `SIGTRAP` from a breakpoint of ours.
     pub fn is_at_breakpoint(&self, tid: Tid) -> io::Result<bool> {
         let process = self.tasks.process_of(tid);
-        Ok(!(process.breakpoints.sites.is_empty() && process.spin.counting.breakpoints.is_empty())
+        Ok((!process.breakpoints.sites.is_empty() || process.spin.has_breakpoints())
             && ptrace::getsiginfo(tid.as_pid())?.si_code == BREAKPOINT_SI_CODE
             && process.replaced_code(before_breakpoint(tid)?.pc()).is_some())
     }
@@ -33,7 +33,7 @@ impl Supervisor {
     pub fn on_breakpoint(&mut self, tid: Tid) -> io::Result<Sequel> {
         // A debug register at the same address has been hit already.
         let (process, registers) = (self.tasks.process_of(tid), before_breakpoint(tid)?.past_debug_registers());
-        let is_of_loop = process.spin.counting.breakpoints.get(&registers.pc()).is_some_and(|it| it.is_set);
+        let is_of_loop = process.spin.is_breakpoint_set(registers.pc());
         if is_of_loop || !process.breakpoints.sites.contains_key(&registers.pc()) {
             self.on_loop_breakpoint(tid, registers)
         } else {

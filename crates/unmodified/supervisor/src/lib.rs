@@ -20,7 +20,7 @@
 //! | `lockstep.rs` | speaks the node protocol on behalf of the program |
 //! | `state.rs`, `tasks.rs`, `process.rs`, `thread.rs`, `ids.rs`, `id_map.rs` | the `Supervisor`, its processes and threads |
 //! | `scheduler.rs`, `run_queue.rs`, `go_runtime.rs` | decide which thread runs next, and when time advances |
-//! | `stops.rs`, `resumption.rs`, `action.rs` | resume a thread, dispatch its ptrace stops, and apply a handler's decision |
+//! | `stops.rs`, `running.rs`, `resumption.rs`, `action.rs` | resume a thread, dispatch its ptrace stops, and apply a handler's decision |
 //! | `syscalls/`, `arguments.rs`, `seccomp.rs` | the syscall table, its handlers, their typed arguments, and the filter |
 //! | `syscall_buffer/` | answers reads and writes on TCP sockets without a stop |
 //! | `wait.rs`, `poller.rs`, `readiness.rs`, `epolls.rs`, `kernel_signals.rs` | why a thread is blocked, and what wakes it |
@@ -96,6 +96,7 @@ mod readiness;
 mod registers;
 mod resumption;
 mod run_queue;
+mod running;
 mod sanitizers;
 mod scheduler;
 mod seccomp;

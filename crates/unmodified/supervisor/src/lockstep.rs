@@ -72,7 +72,7 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
             output.send()?;
             continue;
         };
-        supervisor.spin.step = step;
+        supervisor.spin.begin_step(step);
         if let Some(log) = &mut supervisor.syscall_log {
             log.step = step;
         }
@@ -99,8 +99,7 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         }
         let calls = supervisor.disk.iter_mut().flat_map(|disk| disk.unreported_calls.drain(..));
         output.events(calls.map(SupervisorEvent::DiskCall));
-        let loops = supervisor.spin.unreported_loops.drain(..).map(Observation::SpinLoop);
-        let loops = supervisor.spin.found_loops.drain(..).map(Observation::FoundLoop).chain(loops);
+        let loops = supervisor.spin.take_observations();
         let stalls = supervisor.stalls.iter_mut().flat_map(|it| it.unreported.drain(..));
         let gaps = supervisor.disk.iter_mut().flat_map(|disk| disk.unreported_gaps.drain(..)).map(Observation::Gap);
         let gaps = gaps.chain(supervisor.sanitizers.unreported.drain(..).map(Observation::Gap));
@@ -198,7 +197,7 @@ fn start(config: &SupervisorConfig, argv: &[String], rng_seed: Draw) -> io::Resu
     let shown_name = config.network.as_ref().map_or_else(|| name.to_string(), |it| it.services.name_of(name));
     supervisor.assertions.node_name.clone_from(&shown_name);
     supervisor.options = config.options.clone();
-    (supervisor.spin.known_loops, supervisor.spin.step) = (config.loops.clone(), 1);
+    supervisor.spin.start(config.loops.clone());
     supervisor.buffering.is_enabled = config.may_patch;
     supervisor.clock.set_initial_date(date);
     supervisor.clock.advance_to(now.0 * MICROSECOND);

@@ -123,7 +123,7 @@ impl Process {
         self.entered_directory.clone_from(&parent.entered_directory);
         self.breakpoints = parent.breakpoints.forked();
         self.patches = parent.patches.clone();
-        self.spin.counting = parent.spin.counting.clone();
+        self.spin.inherit(&parent.spin);
     }
 
     /// Returns whether it runs the user's program, and no longer the one in `launcher.rs`.
@@ -146,7 +146,7 @@ impl Process {
 
     /// Stores its `vdso_clock`, with the read at which `spin/calibration.rs` takes the next sample.
     pub fn schedule_sample(&mut self) {
-        let reads = self.spin.calibration.reads_per_sample(self.is_go);
+        let reads = self.spin.reads_per_sample(self.is_go);
         self.vdso_clock.next_sample = self.vdso_clock.reads.saturating_add(reads);
         self.store_vdso_clock();
     }

@@ -124,7 +124,6 @@ impl Supervisor {
     fn note_progress(&mut self, tid: Tid) {
         self.tasks.waiters.notify_others(&Channel::Anything, tid);
         self.kernel_signals.note_progress();
-        self.wake_syscall_loops_after(tid);
         self.wake_spinners_after(tid);
     }
 

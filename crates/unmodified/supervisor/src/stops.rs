@@ -12,7 +12,7 @@ use crate::go_runtime::mark_netpoll;
 use crate::ids::Tid;
 use crate::registers::{AfterHandler, Registers, failure};
 use crate::run_queue::{FILE_STOP_COST, MAX_COST_PER_TURN, STOP_COST};
-use crate::spin::running::ThreadStop;
+use crate::running::ThreadStop;
 use crate::state::{ExitReason, Supervisor};
 use crate::syscalls::{Class, class_of, cost_of, handle};
 use crate::time::Nanoseconds;

@@ -39,6 +39,14 @@ pub struct Trigger {
     pub not_before: Duration,
 }
 
+impl Trigger {
+    /// Returns the user CPU time at which to interrupt a thread that has run since `start`.
+    fn due_at(self, start: Duration) -> Duration {
+        let backoff_end = self.not_before.min(start + MAX_INTERRUPT_DELAY);
+        backoff_end.max(start + self.after)
+    }
+}
+
 /// The state that the supervisor shares with the watchdog's thread.
 #[derive(Default)]
 pub(crate) struct Watchdog(Mutex<Watched>);
@@ -80,7 +88,8 @@ impl Watchdog {
 
     pub fn on_resume(&self, pid: Pid, tid: Tid) {
         let mut watched = self.lock();
-        (watched.running, watched.is_over_limit) = (Some((pid, tid)), false);
+        watched.running = Some((pid, tid));
+        watched.is_over_limit = false;
         watched.resumes += 1;
     }
 
@@ -132,12 +141,14 @@ impl Watchdog {
     }
 
     fn monitor(&self, limit: Duration) {
-        let (mut last_resumes, mut interval) = (0, POLL_INTERVAL);
+        let mut last_resumes = 0;
+        let mut interval = POLL_INTERVAL;
         let cpu_limit_ms = cpu_limit_ms();
         loop {
             thread::sleep(interval);
             let mut watched = self.lock();
-            let has_resumed = std::mem::replace(&mut last_resumes, watched.resumes) != watched.resumes;
+            let has_resumed = watched.resumes != last_resumes;
+            last_resumes = watched.resumes;
             interval = if watched.running.is_none() { MAX_POLL_INTERVAL.min(interval * 2) } else { POLL_INTERVAL };
             match watched.running {
                 Some(_) if watched.is_paused && !has_resumed => {}
@@ -151,7 +162,7 @@ impl Watchdog {
 impl Watched {
     /// Stops a tracee that has run since the last poll, if there is a reason.
     fn check(&mut self, pid: Pid, tid: Tid, limit: Duration, cpu_limit_ms: Option<u64>) {
-        let user_time = user_cpu_time(pid).unwrap_or_default();
+        let user_time = user_time_of(pid);
         let run = self.long_run.get_or_insert_with(|| LongRun {
             start: Instant::now(),
             first_cpu_ms: None,
@@ -160,16 +171,18 @@ impl Watched {
             debugger_stops: 0,
         });
         // Reading `/proc` would cost a program that computes several percent, and such a program does not sleep.
-        let has_computed = std::mem::replace(&mut run.last_user_time, user_time) != user_time;
+        let has_computed = user_time != run.last_user_time;
+        run.last_user_time = user_time;
         let status = if !has_computed || cpu_limit_ms.is_some() { status_of(tid) } else { None };
-        let used_ms = status.map(|it| it.processor_ms.saturating_sub(*run.first_cpu_ms.get_or_insert(it.processor_ms)));
+        let used_ms = status.map(|status| {
+            let first_cpu_ms = *run.first_cpu_ms.get_or_insert(status.processor_ms);
+            status.processor_ms.saturating_sub(first_cpu_ms)
+        });
         self.is_over_limit = run.start.elapsed() > limit || cpu_limit_ms.is_some_and(|max_ms| used_ms >= Some(max_ms));
         let is_urgent = self.is_over_limit
             || self.is_urgent.load(Ordering::Relaxed)
             || run.debugger_stops >= DEBUGGER_STOPS_PER_INTERRUPT;
-        let latest = run.user_time + MAX_INTERRUPT_DELAY;
-        let is_due =
-            |it: &mut Trigger| is_urgent || user_time >= it.not_before.min(latest).max(run.user_time + it.after);
+        let is_due = |trigger: &mut Trigger| is_urgent || user_time >= trigger.due_at(run.user_time);
         // Sending fails only if the thread has exited.
         if status.is_some_and(|status| status.state == 'S') {
             log::debug!(target: SCHEDULER, "host tid {tid} is stopped, because it sleeps in the kernel");
@@ -189,6 +202,23 @@ pub fn cpu_limit_ms() -> Option<u64> {
     parse_decimal(&std::env::var(TURN_SECONDS).ok()?, 3).filter(|limit| *limit > 0)
 }
 
+/// Returns the user CPU time of a process. It is zero if the process is gone, which its next stop shows anyway.
+pub fn user_time_of(pid: Pid) -> Duration {
+    user_cpu_time(pid).unwrap_or_default()
+}
+
 fn status_of(tid: Tid) -> Option<ThreadStatus> {
     ThreadStatus::parse(&proc_text(&format!("/proc/{tid}/task/{tid}/stat"))?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn backoff_delays_an_interrupt_up_to_a_bound() {
+        let ms = Duration::from_millis;
+        let due_at = |not_before| Trigger { after: ms(40), not_before: ms(not_before) }.due_at(ms(100));
+        assert_eq!([0, 150, 9_000].map(due_at), [140, 150, 180].map(ms));
+    }
 }

@@ -8,7 +8,8 @@ use std::collections::btree_map::Entry;
 
 use crate::abi::Address;
 use crate::spin::cycle::{Cycle, MAX_LAP_STEPS};
-use crate::spin::probe::{CpuState, Probe, ProbeEnd};
+use crate::spin::probe::{CpuState, Probe};
+use crate::spin::tracer::ProbeEnd;
 
 /// The most hits that the search for an anchor may take, once there is a cycle.
 const MAX_SEARCH_HITS: usize = 20_000;
@@ -27,8 +28,8 @@ impl Probe<'_> {
     /// Proves that an interrupted thread is in a cycle, and leads it to the least state at the anchor. Its registers
     /// must recur within `max_hits`.
     pub fn prove(&mut self, max_hits: usize) -> Result<Cycle, ProbeEnd> {
-        self.supervisor.leave_atomic(self.tid)?;
-        let address = self.state()?.general[0];
+        self.tracer.leave_atomic(self.tid)?;
+        let address = self.state()?.pc();
         let cycle = self.find_cycle_on(&[address], max_hits)?;
         let start = Landmark { count: cycle.states.len(), address };
         self.hits_left = MAX_SEARCH_HITS;
@@ -45,8 +46,9 @@ impl Probe<'_> {
     /// Finds a cycle at the last of the rarest instructions that a thread has passed.
     pub fn find_cycle_on(&mut self, path: &[Address], max_hits: usize) -> Result<Cycle, ProbeEnd> {
         self.hits_left = max_hits;
+        let rarest = first_rarest(path.iter().rev(), &landmarks(path));
         // The first hit may come before the thread has executed anything.
-        self.run_to(first_rarest(path.iter().rev(), &landmarks(path)).address)?;
+        self.run_to(rarest.address)?;
         // Most threads that compute fail here, before any memory is copied.
         self.await_recurrence()?;
         self.hits_left = 4 * max_hits;
@@ -69,6 +71,7 @@ impl Probe<'_> {
         Ok(None)
     }
 
+    /// Steps through a lap, and returns the best anchor among the instructions that every lap executes.
     fn choose_anchor(&mut self, start: Landmark, cycle: &Cycle) -> Result<Address, ProbeEnd> {
         let path = self.step_through_lap(start)?;
         let candidates = landmarks(&path);
@@ -90,13 +93,16 @@ impl Probe<'_> {
     /// Returns the addresses of the instructions of a lap.
     fn step_through_lap(&mut self, start: Landmark) -> Result<Vec<Address>, ProbeEnd> {
         self.set_breakpoints(&[]);
-        let (mut path, mut passes) = (Vec::new(), 0);
+        let mut path = Vec::new();
+        let mut passes = 0;
         while passes < start.count {
             if path.len() == MAX_LAP_STEPS {
                 return Err(ProbeEnd::NoCycle);
             }
             let address = self.step()?;
-            passes += usize::from(address == start.address);
+            if address == start.address {
+                passes += 1;
+            }
             path.push(address);
         }
         Ok(path)
@@ -122,11 +128,16 @@ impl Probe<'_> {
 
     /// Runs one lap from a hit of `start`, and returns the states at `watched`. Both must have breakpoints.
     fn lap(&mut self, start: Landmark, watched: Address) -> Result<Vec<CpuState>, ProbeEnd> {
-        let (mut states, mut passes) = (Vec::new(), 0);
+        let mut states = Vec::new();
+        let mut passes = 0;
         while passes < start.count {
             let state = self.next_hit()?;
-            passes += usize::from(state.general[0] == start.address);
-            states.extend((state.general[0] == watched).then_some(state));
+            if state.pc() == start.address {
+                passes += 1;
+            }
+            if state.pc() == watched {
+                states.push(state);
+            }
         }
         Ok(states)
     }
@@ -137,6 +148,7 @@ impl Probe<'_> {
     }
 }
 
+/// Returns the first instruction of a path that is as rare as the best of its sorted `landmarks`.
 fn first_rarest<'a>(path: impl Iterator<Item = &'a Address>, landmarks: &[Landmark]) -> Landmark {
     let mut as_rarest = path.map(|address| Landmark { address: *address, ..landmarks[0] });
     as_rarest.find(|it| landmarks.binary_search(it).is_ok()).expect("a path has a step")

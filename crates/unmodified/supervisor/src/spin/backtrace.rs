@@ -21,7 +21,7 @@ use crate::code::symbols::{function_at, loaded_function};
 use crate::ids::Tid;
 use crate::memory::AddressSpace;
 use crate::registers::Registers;
-use crate::state::Supervisor;
+use crate::spin::context::SpinContext;
 use crate::tracing::{WaitStatus, wait_for};
 use crate::watchdog::Trigger;
 
@@ -38,29 +38,28 @@ enum StackDump {
     Python(Address),
 }
 
-impl Supervisor {
+impl SpinContext<'_> {
     /// Returns where a stopped thread is, as in `at loop.py:12 in handle` or `in wait_for_flag of node`.
-    pub(super) fn place_of_loop(&self, tid: Tid) -> io::Result<Option<String>> {
-        let (pid, registers) = (self.tasks[tid].pid, Registers::of(tid)?);
+    pub(super) fn describe_location(&self, tid: Tid) -> io::Result<Option<String>> {
+        let pid = self.tasks[tid].pid;
+        let registers = Registers::of(tid)?;
         let dump = match self.tasks[pid].is_go {
             true => Some(StackDump::Go),
             false => loaded_function(pid, "python", "Py_FatalError").map(StackDump::Python),
         };
-        let mut line = None;
         if let Some(dump) = dump
             && let Some(copy) = self.fork_thread(tid, registers)?
         {
             self.watchdog.on_resume(copy.as_pid(), copy);
             // An error only means that the line stays unknown.
-            line = self.running_line(copy, registers, dump).ok().flatten();
+            let line = self.running_line(copy, registers, dump).ok().flatten();
             self.watchdog.on_stop();
-            // Both fail only if the copy is gone.
-            let _ = kill(copy.as_pid(), SIGKILL);
-            while wait_for(Some(copy)).is_ok_and(|it| !matches!(it, WaitStatus::Exited(..) | WaitStatus::Signaled(..)))
-            {
+            kill_and_reap(copy);
+            if let Some(line) = line {
+                return Ok(Some(format!("at {line}")));
             }
         }
-        Ok(line.map(|line| format!("at {line}")).or_else(|| function_at(pid, registers.pc())))
+        Ok(function_at(pid, registers.pc()))
     }
 
     /// Makes a thread fork, and leaves it as it was. Returns the child, which is stopped. The child has no exit signal,
@@ -77,7 +76,9 @@ impl Supervisor {
         let mask = sigmask(tid.as_pid())?;
         set_sigmask(tid.as_pid(), u64::MAX)?;
         registers.with_args([0; 6]).about_to_call(libc::SYS_clone, instruction).store(tid)?;
-        let (mut child, mut syscall_stops) = (None, 0);
+        let mut child = None;
+        // One at the entry of `clone`, and one at its exit.
+        let mut syscall_stops = 0;
         while syscall_stops < 2 {
             ptrace::syscall(tid.as_pid(), None)?;
             match wait_for(Some(tid))? {
@@ -100,9 +101,11 @@ impl Supervisor {
         Ok(child)
     }
 
+    /// Makes the forked copy of a thread print its stack, and returns the line at which it was.
     fn running_line(&self, copy: Tid, mut registers: Registers, dump: StackDump) -> io::Result<Option<String>> {
         let memory = AddressSpace::open(copy.as_pid())?;
         if let StackDump::Python(function) = dump {
+            // The argument goes below the red zone, and keeps the stack aligned for the call.
             let message = (registers.sp() - RED_ZONE) / 16 * 16 - 16;
             memory.poke_bytes(message, b"spinning\0");
             registers = registers.returning(0).with_arg(0, message).calling(function, message);
@@ -116,7 +119,8 @@ impl Supervisor {
     fn capture_backtrace(&self, tid: Tid, memory: &AddressSpace) -> io::Result<Option<String>> {
         let mut text = Vec::new();
         for _ in 0..MAX_BACKTRACE_STOPS {
-            match self.watchdog.allowing_interrupt(Some(BACKTRACE_LIMIT), || wait_for(Some(tid))).0? {
+            let (status, _) = self.watchdog.allowing_interrupt(Some(BACKTRACE_LIMIT), || wait_for(Some(tid)));
+            match status? {
                 WaitStatus::PtraceSyscall(_) | WaitStatus::PtraceEvent(..) => {}
                 WaitStatus::Stopped(..) | WaitStatus::Exited(..) | WaitStatus::Signaled(..) => break,
             }
@@ -141,5 +145,15 @@ impl Supervisor {
             ptrace::syscall(tid.as_pid(), None)?;
         }
         Ok(None)
+    }
+}
+
+fn kill_and_reap(copy: Tid) {
+    // Killing and waiting fail only if the copy is gone.
+    let _ = kill(copy.as_pid(), SIGKILL);
+    while let Ok(status) = wait_for(Some(copy)) {
+        if matches!(status, WaitStatus::Exited(..) | WaitStatus::Signaled(..)) {
+            break;
+        }
     }
 }

@@ -6,19 +6,14 @@
 //!
 //! Deliberately missing: amounts on the heap, as in Python, and factors that are no whole numbers.
 
-use std::io;
-
 use nix::libc;
 
 use crate::abi::Address;
-use crate::ids::Tid;
+use crate::process::Process;
 use crate::registers::Registers;
-use crate::spin::state::{GrowingWork, WorkSamples};
-use crate::state::Supervisor;
+use crate::spin::state::{GrowingWork, ProcessSpin, WorkSamples};
 use crate::time::{MILLISECOND, Nanoseconds};
-use crate::tracing::Sequel;
 use crate::vdso::interrupted_function;
-use crate::wait::Stop;
 
 const SAMPLED_STACK_BYTES: usize = 512;
 /// Programs mostly calibrate at their start, so the first samples of a process are closer together.
@@ -38,13 +33,13 @@ const MAX_GROWTHS: u32 = 5;
 const READS_AFTER_GROWTH: u32 = 64;
 const MAX_STACK_DISTANCE: u64 = 256;
 
-impl WorkSamples {
-    /// Returns after how many reads the next sample is taken.
+impl ProcessSpin {
+    /// Returns after how many reads of the clock the next sample is taken.
     pub fn reads_per_sample(&self, is_go: bool) -> u64 {
-        match self.work {
+        match self.calibration.work {
             Some(_) => 1,
-            None if self.has_given_up() => u64::MAX,
-            None if self.samples < EARLY_SAMPLES => READS_PER_EARLY_SAMPLE,
+            None if self.has_stopped_sampling() => u64::MAX,
+            None if self.calibration.samples < EARLY_SAMPLES => READS_PER_EARLY_SAMPLE,
             // Its scheduler reads the clock so often that samples would cost a tenth of a run.
             None if is_go => u64::MAX,
             None => READS_PER_SAMPLE,
@@ -52,10 +47,12 @@ impl WorkSamples {
     }
 
     /// Returns whether there are no more samples until the next syscall.
-    pub fn has_given_up(&self) -> bool {
-        self.samples_in_a_row >= MAX_SAMPLES_IN_A_ROW
+    pub fn has_stopped_sampling(&self) -> bool {
+        self.calibration.samples_in_a_row >= MAX_SAMPLES_IN_A_ROW
     }
+}
 
+impl WorkSamples {
     /// Adds a sample. Returns how long the thread pauses, if so.
     fn add(&mut self, stack: Address, sample: Vec<u32>) -> Option<Nanoseconds> {
         self.samples += 1;
@@ -84,6 +81,7 @@ impl WorkSamples {
 }
 
 impl GrowingWork {
+    /// Follows the amount of work in a sample with this stack pointer. Returns how long the thread pauses, if so.
     fn pause_at(&mut self, stack: Address, sample: &[u32]) -> Option<Nanoseconds> {
         self.reads_left -= 1;
         if stack.abs_diff(self.stack) > MAX_STACK_DISTANCE {
@@ -91,19 +89,22 @@ impl GrowingWork {
         }
         if stack == self.stack {
             let amount = *sample.get(self.index)?;
-            // A long pause covers one round. What the thread does after the loop must not get any.
-            (self.growths, self.has_just_grown) =
-                match amount / 2 >= std::mem::replace(&mut self.amount, amount).max(MIN_WORK) {
-                    true => ((self.growths + u32::from(self.is_excessive)).min(MAX_GROWTHS), true),
-                    false if self.has_just_grown => (self.growths, false),
-                    false => (0, false),
-                };
+            let has_grown = amount / 2 >= self.amount.max(MIN_WORK);
+            if has_grown && self.is_excessive {
+                self.growths = (self.growths + 1).min(MAX_GROWTHS);
+            } else if !has_grown && !self.has_just_grown {
+                // A long pause covers one round. What the thread does after the loop must not get any.
+                self.growths = 0;
+            }
+            self.amount = amount;
+            self.has_just_grown = has_grown;
             self.is_excessive |= self.has_just_grown && amount > MAX_FREE_WORK;
         }
         self.is_excessive.then_some(MILLISECOND << (2 * self.growths))
     }
 }
 
+/// Returns whether three amounts grow by the same whole factor, to more than a backoff would.
 fn is_growing([first, second, third]: [u32; 3]) -> bool {
     let factor = second.checked_div(first).unwrap_or(0);
     first > 1
@@ -113,62 +114,52 @@ fn is_growing([first, second, third]: [u32; 3]) -> bool {
         && second.checked_mul(factor) == Some(third)
 }
 
-impl Supervisor {
-    /// Returns whether the vDSO makes this syscall only for a sample, and if so, the registers that repeat the read.
-    pub fn sampled_read(&mut self, tid: Tid, syscall: &Registers) -> Option<Registers> {
-        let process = self.tasks.process_of_mut(tid);
-        let repeated = interrupted_function(&process.memory, syscall)?;
+/// Returns the registers that repeat a read of the clock, if the vDSO makes this syscall only for a sample.
+pub(super) fn sampled_read(process: &mut Process, syscall: &Registers) -> Option<Registers> {
+    let repeated = interrupted_function(&process.memory, syscall)?;
+    process.load_vdso_reads();
+    let has_reads_left = process.vdso_clock.reads < process.vdso_clock.max_reads;
+    has_reads_left.then_some(repeated)
+}
+
+/// Counts a read of a clock without the vDSO. Returns how long the thread pauses, if so.
+pub(super) fn count_read(process: &mut Process, syscall: &Registers) -> Option<Nanoseconds> {
+    process.spin.calibration.reads_by_syscall += 1;
+    let interval = process.spin.reads_per_sample(process.is_go);
+    if !process.spin.calibration.reads_by_syscall.is_multiple_of(interval) {
+        return None;
+    }
+    sample_work(process, syscall)
+}
+
+/// Samples the registers and the top of the stack. Returns how long the thread pauses, if so.
+pub(super) fn sample_work(process: &mut Process, registers: &Registers) -> Option<Nanoseconds> {
+    let stack = if process.is_go { registers.goroutine_sp() } else { registers.sp() };
+    let top = process.memory.peek_bytes(stack, SAMPLED_STACK_BYTES);
+    let mut sample: Vec<_> = registers.callee_saved().into_iter().map(|value| value as u32).collect();
+    sample.extend(top.as_chunks().0.iter().map(|word| u32::from_le_bytes(*word)));
+    process.spin.calibration.add(stack, sample)
+}
+
+/// Starts the samples again at any syscall but a read of a clock.
+pub(super) fn note_syscall(process: &mut Process, number: i64) {
+    if [libc::SYS_clock_gettime, libc::SYS_gettimeofday, libc::SYS_getrusage].contains(&number) {
+        return;
+    }
+    let had_stopped = process.spin.has_stopped_sampling();
+    // Threads that poll the clock pass the GIL around.
+    if had_stopped && number == libc::SYS_futex {
+        return;
+    }
+    let calibration = &mut process.spin.calibration;
+    calibration.samples_in_a_row = 0;
+    calibration.reads_by_syscall = 0;
+    calibration.last_samples = Default::default();
+    // Pauses continue, because a JIT compiler may run between two calibrations.
+    calibration.work.take_if(|work| !work.is_excessive);
+    if had_stopped {
         process.load_vdso_reads();
-        (process.vdso_clock.reads < process.vdso_clock.max_reads).then_some(repeated)
-    }
-
-    pub(super) fn on_sampled_read(&mut self, tid: Tid, repeated: Registers) -> io::Result<Sequel> {
-        let pause = self.sample_work(tid, &repeated);
-        self.tasks.process_of_mut(tid).schedule_sample();
-        match pause {
-            Some(until) => self.throttle(tid, repeated, Stop::SyscallExit, until, repeated.result()),
-            None => repeated.store(tid)?,
-        }
-        Ok(if pause.is_some() { Sequel::EndTurn } else { Sequel::Resume })
-    }
-
-    /// Counts a read of a clock without the vDSO. Returns the end of a pause, if the thread has to make one.
-    pub fn pace_calibration(&mut self, tid: Tid, syscall: &Registers) -> Option<Nanoseconds> {
-        let process = self.tasks.process_of_mut(tid);
-        let calibration = &mut process.spin.calibration;
-        calibration.reads_by_syscall += 1;
-        let is_due = calibration.reads_by_syscall.is_multiple_of(calibration.reads_per_sample(process.is_go));
-        if is_due { self.sample_work(tid, syscall) } else { None }
-    }
-
-    fn sample_work(&mut self, tid: Tid, registers: &Registers) -> Option<Nanoseconds> {
-        let process = self.tasks.process_of_mut(tid);
-        let stack = if process.is_go { registers.goroutine_sp() } else { registers.sp() };
-        let top = process.memory.peek_bytes(stack, SAMPLED_STACK_BYTES);
-        let mut sample: Vec<_> = registers.callee_saved().into_iter().map(|value| value as u32).collect();
-        sample.extend(top.as_chunks().0.iter().map(|word| u32::from_le_bytes(*word)));
-        process.spin.calibration.add(stack, sample).map(|pause| self.clock.deadline_in(pause))
-    }
-
-    /// Notes a syscall. Any but a read of a clock makes the samples start anew. Pauses continue, because a
-    /// JIT compiler may run between two calibrations.
-    pub(super) fn end_calibration(&mut self, tid: Tid, number: i64) {
-        let process = self.tasks.process_of_mut(tid);
-        let calibration = &mut process.spin.calibration;
-        if [libc::SYS_clock_gettime, libc::SYS_gettimeofday, libc::SYS_getrusage].contains(&number) {
-            return;
-        }
-        let had_given_up = calibration.has_given_up();
-        // Threads that poll the clock pass the GIL around.
-        if had_given_up && number == libc::SYS_futex {
-            return;
-        }
-        (calibration.samples_in_a_row, calibration.reads_by_syscall, calibration.last_samples) = Default::default();
-        calibration.work.take_if(|work| !work.is_excessive);
-        if had_given_up {
-            process.load_vdso_reads();
-            process.schedule_sample();
-        }
+        process.schedule_sample();
     }
 }
 

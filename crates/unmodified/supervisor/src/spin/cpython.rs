@@ -27,7 +27,9 @@ pub fn without_bookkeeping(words: &[Difference], read: &impl Fn(Address, usize) 
     // The counter itself, and the caches that remember a version, keep step with the dictionary.
     let follows = |word: &Difference, version: &Difference| {
         let growth = version.new - version.old;
-        word.new.wrapping_sub(word.old) == growth && word.new.abs_diff(version.new) <= growth.min(version.old / 16)
+        let grows_alike = word.new.wrapping_sub(word.old) == growth;
+        let is_close = word.new.abs_diff(version.new) <= growth.min(version.old / 16);
+        grows_alike && is_close
     };
     let is_version = |word: &Difference| versions.iter().any(|version| follows(word, version));
     let is_counter = |address| is_tick_counter(address, read) || is_in_bytecode(address, read);
@@ -62,26 +64,48 @@ fn is_dict_version(address: Address, read: &impl Fn(Address, usize) -> Vec<u8>) 
 
 /// Returns whether an aligned word is in the bytecode of a code object.
 fn is_in_bytecode(address: Address, read: &impl Fn(Address, usize) -> Vec<u8>) -> bool {
-    let words_at = |start, bytes: u64| -> Vec<u64> {
-        read(start, bytes as usize).as_chunks().0.iter().map(|word| u64::from_le_bytes(*word)).collect()
-    };
-    let covers = |object: Address, ob_type: Address, ob_size: u64| {
-        let [name, basic_size, CODE_UNIT_BYTES] = words_at(ob_type + TP_NAME, 3 * WORD_BYTES)[..] else { return false };
-        let start = object + basic_size.min(MAX_HEADER_BYTES);
-        (start..start + ob_size * CODE_UNIT_BYTES).contains(&address) && read(name, 5) == b"code\0"
-    };
+    // Nothing points from bytecode to its object, so the memory before it is searched for the object's head.
     let last_page = address / MIN_PAGE_BYTES;
-    (last_page.saturating_sub(MAX_CODE_PAGES)..=last_page).rev().map(|page| page * MIN_PAGE_BYTES).any(|page| {
-        // An object begins with `ob_refcnt`, `ob_type` and `ob_size`.
-        let words = words_at(page, (address - page).min(MIN_PAGE_BYTES + 2 * WORD_BYTES));
-        words.windows(3).enumerate().rev().any(|(index, head)| {
-            let (object, ob_type, ob_size) = (page + index as u64 * WORD_BYTES, head[1], head[2]);
-            let is_plausible = (1..1 << 24).contains(&ob_size)
-                && (MIN_PAGE_BYTES..1 << 56).contains(&ob_type)
-                && object + MAX_HEADER_BYTES + ob_size * CODE_UNIT_BYTES > address;
-            is_plausible && covers(object, ob_type, ob_size)
-        })
-    })
+    let first_page = last_page.saturating_sub(MAX_CODE_PAGES);
+    for page in (first_page..=last_page).rev() {
+        let start = page * MIN_PAGE_BYTES;
+        // An object begins with `ob_refcnt`, `ob_type` and `ob_size`, which may reach into the next page.
+        let length = (address - start).min(MIN_PAGE_BYTES + 2 * WORD_BYTES);
+        for (index, head) in words_at(start, length, read).windows(3).enumerate().rev() {
+            let object = ObjectHead { address: start + index as u64 * WORD_BYTES, ob_type: head[1], ob_size: head[2] };
+            if object.may_reach(address) && object.has_bytecode_at(address, read) {
+                return true;
+            }
+        }
+    }
+    false
+}
+
+/// Words that may be the head of a `PyVarObject`.
+struct ObjectHead {
+    address: Address,
+    ob_type: Address,
+    ob_size: u64,
+}
+
+impl ObjectHead {
+    /// Rules out most candidates without another read of memory.
+    fn may_reach(&self, address: Address) -> bool {
+        let is_plausible = (1..1 << 24).contains(&self.ob_size) && (MIN_PAGE_BYTES..1 << 56).contains(&self.ob_type);
+        is_plausible && self.address + MAX_HEADER_BYTES + self.ob_size * CODE_UNIT_BYTES > address
+    }
+
+    fn has_bytecode_at(&self, address: Address, read: &impl Fn(Address, usize) -> Vec<u8>) -> bool {
+        let type_fields = words_at(self.ob_type + TP_NAME, 3 * WORD_BYTES, read);
+        let [name, basic_size, item_size] = type_fields[..] else { return false };
+        let start = self.address + basic_size.min(MAX_HEADER_BYTES);
+        let bytecode = start..start + self.ob_size * CODE_UNIT_BYTES;
+        item_size == CODE_UNIT_BYTES && bytecode.contains(&address) && read(name, 5) == b"code\0"
+    }
+}
+
+fn words_at(start: Address, length: u64, read: &impl Fn(Address, usize) -> Vec<u8>) -> Vec<u64> {
+    read(start, length as usize).as_chunks().0.iter().map(|word| u64::from_le_bytes(*word)).collect()
 }
 
 #[cfg(test)]

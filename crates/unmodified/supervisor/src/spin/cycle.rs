@@ -6,11 +6,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::abi::{Address, MIN_PAGE_BYTES};
-use crate::spin::probe::{CpuState, Probe, ProbeEnd};
-use crate::spin::snapshot::MemorySnapshot;
+use crate::abi::Address;
+use crate::spin::probe::{CpuState, Probe, visible_changes};
+use crate::spin::snapshot::{MemorySnapshot, page_of};
 use crate::spin::state::LoopRuntime;
 use crate::spin::stepping::Stepper;
+use crate::spin::tracer::ProbeEnd;
 
 /// How often memory is compared before a probe gives up.
 const MAX_COMPARISONS: usize = 4;
@@ -43,56 +44,69 @@ impl Probe<'_> {
 
     /// Runs a thread that has just hit the only breakpoint until all its state has recurred.
     pub fn find_cycle(&mut self) -> Result<Cycle, ProbeEnd> {
-        let (mut words, mut before) = (BTreeSet::new(), self.snapshot());
-        for _ in 0..MAX_COMPARISONS + if self.touched_pages.is_some() { MAX_PAGE_SEARCHES } else { 0 } {
+        let mut words = BTreeSet::new();
+        let mut before = self.snapshot();
+        let page_searches = if self.touched_pages.is_some() { MAX_PAGE_SEARCHES } else { 0 };
+        for _ in 0..MAX_COMPARISONS + page_searches {
             let lap = self.follow(&words)?;
             let memory = self.snapshot();
-            if let Some(states) = lap {
-                let changes = self.supervisor.visible_changes(self.tid, &before, &memory, states[0].general[1]);
-                let changes = changes.ok_or(ProbeEnd::NoCycle)?;
-                if changes.words.is_empty() {
-                    if self.finds_new_pages(states.len())? {
-                        before = self.snapshot();
-                        continue;
-                    }
-                    let (has_bookkeeping, touched_pages) = (changes.has_bookkeeping, self.touched_pages.clone());
-                    return Ok(Cycle { states, memory, words, has_bookkeeping, touched_pages });
-                }
+            let Some(states) = lap else {
+                // The thread has only now entered its cycle.
+                before = memory;
+                continue;
+            };
+            let changes = visible_changes(self.process(), &before, &memory, states[0].sp()).ok_or(ProbeEnd::NoCycle)?;
+            if !changes.words.is_empty() {
+                // These words may recur in a longer lap.
                 words.extend(changes.words.iter().map(|word| word.address));
+                before = memory;
+            } else if self.finds_new_pages(states.len())? {
+                before = self.snapshot();
+            } else {
+                let touched_pages = self.touched_pages.clone();
+                return Ok(Cycle { states, memory, words, has_bookkeeping: changes.has_bookkeeping, touched_pages });
             }
-            before = memory;
         }
         Err(ProbeEnd::NoCycle)
     }
 
-    /// In a large process, steps through a lap of so many hits. Returns whether it touches pages that were not compared.
+    /// In a large process, steps through a lap of so many hits. Returns whether it touches pages that were not
+    /// compared.
     fn finds_new_pages(&mut self, mut hits: usize) -> Result<bool, ProbeEnd> {
         let Some(mut pages) = self.touched_pages.clone() else { return Ok(false) };
-        let (tid, known) = (self.tid, pages.len());
-        self.without_breakpoint(|supervisor, site| {
+        let tid = self.tid;
+        let known_pages = pages.len();
+        self.without_breakpoint(|tracer, site| {
             let mut stepper = Stepper::new(tid, site, LoopRuntime::Other)?;
             let start = stepper.next_address();
             for _ in 0..MAX_LAP_STEPS {
-                let instruction = stepper.step(supervisor)?;
+                let instruction = stepper.step(tracer)?;
                 for address in instruction.accessed.into_iter().flatten().chain([instruction.position.stack]) {
-                    pages.extend(
-                        [address, address.wrapping_add(MAX_OPERAND_BYTES - 1)].map(|it| it & !(MIN_PAGE_BYTES - 1)),
-                    );
+                    // An operand may reach into the next page.
+                    let last_byte = address.wrapping_add(MAX_OPERAND_BYTES - 1);
+                    pages.insert(page_of(address));
+                    pages.insert(page_of(last_byte));
                 }
-                hits -= usize::from(stepper.next_address() == start);
+                if stepper.next_address() == start {
+                    hits -= 1;
+                }
                 if hits == 0 {
                     return Ok(());
                 }
             }
             Err(ProbeEnd::NoCycle)
         })?;
-        Ok(self.touched_pages.insert(pages).len() > known)
+        let has_new_pages = pages.len() > known_pages;
+        self.touched_pages = Some(pages);
+        Ok(has_new_pages)
     }
 
     /// Runs until the registers and `words` are as at an earlier hit. Returns the states on the way, if that is the hit
     /// at which the thread was.
     fn follow(&mut self, words: &BTreeSet<Address>) -> Result<Option<Vec<CpuState>>, ProbeEnd> {
-        let (mut states, mut seen, mut state) = (Vec::new(), BTreeMap::new(), self.state()?);
+        let mut states = Vec::new();
+        let mut seen = BTreeMap::new();
+        let mut state = self.state()?;
         loop {
             let values: Vec<_> = words.iter().map(|word| self.word_at(*word)).collect();
             if let Some(earlier) = seen.insert((values, state.clone()), states.len()) {
@@ -109,22 +123,29 @@ impl Probe<'_> {
         let candidates: Vec<_> = (0..cycle.states.len()).filter(|index| cycle.states[*index] == least).collect();
         // The thread is in the cycle permanently, so these hits are not wasted.
         self.hits_left += 2 * cycle.states.len();
-        let (mut position, mut best) = (0, candidates[0]);
+        let mut position = 0;
+        let mut best = candidates[0];
         for candidate in candidates {
             self.advance(&cycle, &mut position, candidate)?;
             if candidate == 0 {
+                // The cycle has the memory of this state already.
                 continue;
             }
             let memory = self.snapshot();
-            let changes = || self.supervisor.visible_changes(self.tid, &cycle.memory, &memory, least.general[1]);
-            if candidate == best || changes().ok_or(ProbeEnd::NoCycle)?.words.first().is_some_and(|it| it.new < it.old)
-            {
-                (best, cycle.memory) = (candidate, memory);
+            if candidate == best || self.is_less(&memory, &cycle.memory, least.sp())? {
+                best = candidate;
+                cycle.memory = memory;
             }
         }
         self.advance(&cycle, &mut position, best)?;
         cycle.states.rotate_left(best);
         Ok(cycle)
+    }
+
+    /// Orders two snapshots by the first word in which they visibly differ.
+    fn is_less(&self, memory: &MemorySnapshot, other: &MemorySnapshot, stack: Address) -> Result<bool, ProbeEnd> {
+        let changes = visible_changes(self.process(), other, memory, stack).ok_or(ProbeEnd::NoCycle)?;
+        Ok(changes.words.first().is_some_and(|word| word.new < word.old))
     }
 
     /// Runs from one state of a cycle to another.

@@ -3,7 +3,6 @@
 //! Loops also call `epoll_wait` with a zero timeout between pieces of work. So the pauses begin only near a deadline,
 //! and add up to at most two milliseconds.
 
-use crate::spin::state::EventLoop;
 use crate::time::{MICROSECOND, MILLISECOND, Nanoseconds};
 
 /// So many empty polls in a row take no time: at first, and once the loop is known to round down.
@@ -12,16 +11,32 @@ const FREE_POLLS_WHEN_ROUNDING: u64 = 16;
 /// The default timer slack of Linux.
 const PAUSE: Nanoseconds = 50 * MICROSECOND;
 
+/// How a thread uses `epoll_wait`.
+#[derive(Debug, Default)]
+pub(super) struct EventLoop {
+    /// How often in a row it has found nothing with a zero timeout, and how often it has paused for that.
+    empty_polls: u64,
+    pauses: u64,
+    last_poll: Nanoseconds,
+    polls_at_that_time: u64,
+    /// The deadline of its last wait with a timeout.
+    last_deadline: Option<Nanoseconds>,
+    /// Whether it has once polled until a timer was due.
+    rounds_down: bool,
+}
+
 impl EventLoop {
     /// Returns the deadline of an `epoll_wait` that has found nothing.
     pub fn pace(&mut self, now: Nanoseconds, deadline: Option<Nanoseconds>) -> Option<Nanoseconds> {
-        if deadline != Some(now) {
+        let has_zero_timeout = deadline == Some(now);
+        if !has_zero_timeout {
             self.end_polling(now);
             self.last_deadline = deadline;
             return deadline;
         }
         self.empty_polls += 1;
-        (self.polls_at_that_time, self.last_poll) = (self.polls_at(now) + 1, now);
+        self.polls_at_that_time = self.polls_at(now) + 1;
+        self.last_poll = now;
         let is_near_deadline = self.last_deadline.is_some_and(|last| last.abs_diff(now) <= MILLISECOND);
         let is_due = match self.rounds_down {
             true => self.empty_polls > FREE_POLLS_WHEN_ROUNDING,
@@ -38,7 +53,8 @@ impl EventLoop {
     pub fn end_polling(&mut self, now: Nanoseconds) {
         // A loop that ends as soon as time has passed was waiting for that.
         self.rounds_down |= self.empty_polls > FREE_POLLS && self.polls_at(now) <= 1;
-        (self.empty_polls, self.pauses) = (0, 0);
+        self.empty_polls = 0;
+        self.pauses = 0;
     }
 
     fn polls_at(&self, now: Nanoseconds) -> u64 {

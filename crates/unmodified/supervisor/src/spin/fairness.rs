@@ -4,27 +4,29 @@
 //! unlock, but has taken the lock again before the waiter runs. The GIL of Python 2 is such a lock.
 
 use crate::abi::Address;
-use crate::action::SyscallAction::{self, Return, Throttle};
 use crate::ids::Tid;
-use crate::spin::state::LockWaits;
-use crate::state::Supervisor;
+use crate::spin::state::{LockWaits, ThreadSpin};
+use crate::tasks::Tasks;
 
-impl Supervisor {
-    /// Notes that a thread blocks on a futex without a timeout.
-    pub fn count_lock_wait(&mut self, tid: Tid, address: Address) {
-        let waits = &mut self.tasks[tid].spin.lock_waits;
-        *waits = LockWaits { address, count: if waits.address == address { waits.count.saturating_add(1) } else { 1 } };
+impl ThreadSpin {
+    /// Notes that the thread blocks on a futex without a timeout.
+    pub(super) fn count_lock_wait(&mut self, address: Address) {
+        if self.lock_waits.address != address {
+            self.lock_waits = LockWaits { address, count: 0 };
+        }
+        self.lock_waits.count = self.lock_waits.count.saturating_add(1);
     }
 
-    /// Returns how a `FUTEX_WAKE` ends that has woken so many threads.
-    pub fn after_futex_wake(&mut self, tid: Tid, address: Address, woken: i64) -> SyscallAction {
-        let is_starving = |other: Tid| {
-            let waits = self.tasks[other].spin.lock_waits;
-            waits.address == address && waits.count > 1
-        };
-        let must_yield =
-            woken > 0 && self.tasks[tid].spin.idle.is_some() && self.run_queue.last().is_some_and(is_starving);
-        self.tasks[tid].spin.lock_waits = LockWaits::default();
-        if must_yield { Throttle { until: self.clock.now(), result: woken } } else { Return(woken) }
+    /// Returns whether the thread has been woken from this futex before, only to wait on it again.
+    fn is_starving_on(&self, address: Address) -> bool {
+        self.lock_waits.address == address && self.lock_waits.count > 1
     }
+}
+
+/// Notes a `FUTEX_WAKE`. Returns whether the waker must yield to the thread that it has woken.
+pub(super) fn note_futex_wake(tasks: &mut Tasks, waker: Tid, address: Address, woken: Option<Tid>) -> bool {
+    let is_spinning = tasks[waker].spin.idle.is_some();
+    let must_yield = is_spinning && woken.is_some_and(|woken| tasks[woken].spin.is_starving_on(address));
+    tasks[waker].spin.lock_waits = LockWaits::default();
+    must_yield
 }

@@ -15,17 +15,34 @@
 //!
 //! A loop that also counts has no cycle, and the rounds that it has made cannot be undone.
 //!
-//! 1. An *examination* steps through it, sees that it only waits, and reports its *place*.
-//! 2. The master starts the run again. A breakpoint at the place now counts from the first round on.
+//! 1. An *examination* steps through it, sees that it only waits, and reports its *location*.
+//! 2. The master starts the run again. A breakpoint there now counts from the first round on.
 //! 3. The thread *pauses* after a fixed number of hits and steps, if these show the same.
 //!
 //! A thread in any other loop is preempted at the step limit, and the master warns of that.
+//!
+//! # Hooks
+//! The fields of `NodeSpin`, `ProcessSpin` and `ThreadSpin` are private to this directory. Only `hooks.rs` sees the
+//! `Supervisor`. The other files return decisions: a `LoopVerdict`, a `Suspension`, a `Wakeup`, or a pause.
+//!
+//! | when | hooks |
+//! |---|---|
+//! | a step begins or ends | `NodeSpin::begin_step`, `wake_syscall_loops`, `NodeSpin::take_observations` |
+//! | a turn begins or ends | `allot_clock_reads`, `wake_spinners_after` |
+//! | a thread is resumed | `NodeSpin::begin_counting`, `ProcessSpin::trigger` |
+//! | it is interrupted, or traps | `inspect_computation`, `on_site`, `on_loop_breakpoint` |
+//! | it reads the clock | `pace_polling`, `pace_counter_polling`, `pace_calibration`, `on_sampled_read` |
+//! | it makes any syscall | `note_syscall_of_spinner`, `pace_syscall_loop`, `note_block_in_loop` |
+//! | it uses a futex | `count_lock_wait`, `after_futex_wake` |
+//! | it calls `fork` or `execve` | `ProcessSpin::inherit`, `with_runtime_option` |
 //!
 //! # Files, in reading order
 //! | file | job |
 //! |---|---|
 //! | `state.rs` | what is remembered about threads and processes |
-//! | `running.rs` | runs a thread, and hides interrupts and breakpoints from the rest of the supervisor |
+//! | `hooks.rs` | lends the supervisor's fields, and applies decisions |
+//! | `tracer.rs`, `context.rs` | what is lent to follow a thread, and to park it |
+//! | `inspection.rs` | decides when a thread is interrupted, probed, examined or preempted |
 //! | `parking.rs` | parks and preempts threads |
 //! | `idling.rs` | wakes them, and paces the threads that poll the clock or wait for the GIL |
 //! | `fairness.rs` | keeps a loop that takes a lock from starving other threads |
@@ -45,20 +62,25 @@
 mod anchor;
 mod backtrace;
 mod calibration;
+mod context;
 mod counting;
 mod cpython;
 mod cycle;
 mod discovery;
 mod event_loops;
 mod fairness;
+mod hooks;
 mod idling;
+pub mod inspection;
 mod pacing;
 mod parking;
-pub mod probe;
-pub mod running;
+mod probe;
 mod runtimes;
 mod snapshot;
 pub mod state;
 mod stepping;
 mod syscall_loops;
+#[cfg(test)]
+mod tests;
+mod tracer;
 mod waiting;

@@ -12,7 +12,8 @@ pub const QUICK_PROBE_AFTER: Duration = Duration::from_millis(1);
 /// Returns how long a process may compute after a failed probe that has cost the supervisor this much CPU time.
 pub fn probe_backoff(cost: Duration, known_states: usize) -> Duration {
     // The tracee pays about as much again for its stops, so probes get about 2 % of a program that only computes.
-    cost * if known_states == 0 { 128 } else { 8 }
+    let factor = if known_states == 0 { 128 } else { 8 };
+    cost * factor
 }
 
 /// Returns how many hits a probe waits for registers to recur, after so many have failed without a syscall in between.
@@ -34,7 +35,8 @@ impl CheckSchedule {
     }
 
     pub fn count_full_check(&mut self) {
-        (self.full_checks, self.partial_checks_since) = (self.full_checks.saturating_add(1), 0);
+        self.full_checks = self.full_checks.saturating_add(1);
+        self.partial_checks_since = 0;
     }
 
     /// Counts a park that has compared only the hot pages. Returns how long it may last without a full check.
@@ -43,6 +45,7 @@ impl CheckSchedule {
         (5 * MILLISECOND) << self.level()
     }
 
+    /// Returns how often the interval between full checks has doubled.
     fn level(&self) -> u32 {
         (self.full_checks / 2).min(8)
     }
@@ -57,10 +60,12 @@ pub fn pauses_of_a_poller(known_states: usize) -> u64 {
 /// How often a poller may read the clock between two pauses.
 pub const READS_OF_A_POLLER: u64 = 100;
 
-/// Returns how often a thread may read the CPU's counter before a pause, if it has been idle for so long. It may be timing its
-/// work, so a read costs at most the 100 µs that it does in the longest busy step.
+/// Returns how often a thread may read the CPU's counter before a pause, if it has been idle for so long. It may be
+/// timing its work, so a read costs at most the 100 µs that it does in the longest busy step.
 pub fn counter_reads_per_pause(idle_for: Option<Nanoseconds>) -> u64 {
-    idle_for.map_or(1_000, |time| READS_OF_A_POLLER.max(polling_pause(time) / (100 * MICROSECOND)))
+    let Some(idle_for) = idle_for else { return 1_000 };
+    let reads = polling_pause(idle_for) / (100 * MICROSECOND);
+    reads.max(READS_OF_A_POLLER)
 }
 
 /// Returns the pause of a thread that may be waiting for a time, and has been idle for so long. This bounds how late it

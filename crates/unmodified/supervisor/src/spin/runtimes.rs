@@ -7,15 +7,13 @@
 //! Only programs under `network=localhost` get it. It changes the order of threads, and with that the
 //! golden files that users have of other runs.
 
-use nix::libc;
-
 use crate::abi::{Address, NULL, Plain as _, encode_all};
 use crate::code::file::CodeFiles;
 use crate::ids::Tid;
 use crate::maps::code_mappings;
-use crate::registers::Registers;
+use crate::memory::UserMemory;
 use crate::spin::state::LoopRuntime;
-use crate::state::Supervisor;
+use crate::tasks::Tasks;
 
 /// So many pointers fit into the scratch area, with the option.
 const MAX_ARGUMENTS: usize = 500;
@@ -40,35 +38,48 @@ fn go_runtime(tid: Tid) -> Option<LoopRuntime> {
 }
 
 fn python_runtime(tid: Tid) -> Option<LoopRuntime> {
+    // This fails only if the process is gone or hidden, and it is then treated like any other program.
     let executable = std::fs::read_link(format!("/proc/{tid}/exe")).ok()?;
     executable.file_name()?.as_encoded_bytes().starts_with(b"python").then_some(LoopRuntime::Cpython)
 }
 
-impl Supervisor {
-    pub(super) fn runtime_of(&self, tid: Tid) -> &LoopRuntime {
-        let process = self.tasks.process_of(tid);
-        let recognize = if process.is_go { go_runtime } else { python_runtime };
-        process.spin.runtime.get_or_init(|| recognize(tid).unwrap_or(LoopRuntime::Other))
-    }
+/// Returns the runtime of a thread's process, which is recognized at the first call.
+pub(super) fn runtime_of(tasks: &Tasks, tid: Tid) -> &LoopRuntime {
+    let process = tasks.process_of(tid);
+    let recognize = if process.is_go { go_runtime } else { python_runtime };
+    process.spin.runtime.get_or_init(|| recognize(tid).unwrap_or(LoopRuntime::Other))
+}
 
-    /// Returns an `execve` of the program at `path` with the option as its first argument, if that needs one.
-    pub fn with_runtime_option(&self, tid: Tid, syscall: &Registers, path: &[u8]) -> Option<Registers> {
-        if !self.is_on_localhost() || syscall.number() != libc::SYS_execve {
+/// The arguments of an `execve` that lack the option of their runtime.
+pub(super) struct MissingOption {
+    option: &'static str,
+    /// With the final null pointer.
+    argv: Vec<Address>,
+}
+
+impl MissingOption {
+    /// Returns `None` if the program at `path` needs no option, has it already, or has too many arguments.
+    pub fn find(memory: UserMemory<'_>, path: &[u8], argv: Address) -> Option<Self> {
+        let option = option_for(path)?;
+        let pointers = memory.read_prefix(argv, MAX_ARGUMENTS * POINTER_BYTES);
+        let mut argv: Vec<_> = pointers.chunks_exact(POINTER_BYTES).map(Address::decode).collect();
+        let argc = argv.iter().position(|pointer| *pointer == NULL)?;
+        if argc == 0 {
             return None;
         }
-        let (option, memory) = (option_for(path)?, self.memory(tid));
-        let pointers = memory.read_prefix(syscall.args()[1], MAX_ARGUMENTS * POINTER_BYTES);
-        let mut argv: Vec<_> = pointers.chunks_exact(POINTER_BYTES).map(Address::decode).collect();
-        argv.truncate(argv.iter().position(|pointer| *pointer == NULL).filter(|count| *count > 0)? + 1);
+        argv.truncate(argc + 1);
         // A wrapper script may have the name of the runtime, and pass its arguments on.
         if memory.read_string(argv[1], option.len() + 1).is_ok_and(|first| first == option.as_bytes()) {
             return None;
         }
-        let start = self.scratch(tid);
-        argv.insert(1, start + ((argv.len() + 1) * POINTER_BYTES) as u64);
-        let bytes = [&encode_all(&argv), option.as_bytes(), &[0]].concat();
-        memory.write_bytes(start, &bytes).ok()?;
-        Some(syscall.with_arg(1, start))
+        Some(Self { option, argv })
+    }
+
+    /// Returns the bytes to write at `start`: an `argv` with the option as its first argument, and then the option.
+    pub fn encode_at(mut self, start: Address) -> Vec<u8> {
+        let argv_bytes = (self.argv.len() + 1) * POINTER_BYTES;
+        self.argv.insert(1, start + argv_bytes as u64);
+        [&encode_all(&self.argv), self.option.as_bytes(), &[0]].concat()
     }
 }
 

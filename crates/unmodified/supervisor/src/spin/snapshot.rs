@@ -63,6 +63,7 @@ impl MemorySnapshot {
         self.0.iter().flat_map(|(start, bytes)| (*start..).step_by(PAGE).zip(bytes.chunks_exact(PAGE)))
     }
 
+    /// Merges both snapshots by address. Returns the address, old content and new content of each page that differs.
     fn unequal_pages<'a>(&'a self, later: &'a Self) -> impl Iterator<Item = (Address, &'a [u8], &'a [u8])> {
         let mut sides = [self.pages().peekable(), later.pages().peekable()];
         let pairs = std::iter::from_fn(move || {
@@ -72,6 +73,11 @@ impl MemorySnapshot {
         });
         pairs.filter(|(_, old, new)| old != new)
     }
+}
+
+/// Returns the start of the page that contains an address.
+pub fn page_of(address: Address) -> Address {
+    address & !(MIN_PAGE_BYTES - 1)
 }
 
 /// Returns the pages that the process of a thread may have written; `None` if there are too many, or `/proc` does not
@@ -87,16 +93,22 @@ pub fn written_pages(tid: Tid) -> Option<Vec<Address>> {
     if !(1..=MAX_MAPPED_BYTES).contains(&mapped_bytes) {
         return None;
     }
-    let (pagemap, page_bytes) = (File::open(format!("/proc/{tid}/pagemap")).ok()?, page_bytes());
-    let (mut pages, mut buffer) = (Vec::new(), vec![0; ENTRIES_PER_READ as usize * WORD]);
+    // Without the page map the process counts as large, which is only slower.
+    let pagemap = File::open(format!("/proc/{tid}/pagemap")).ok()?;
+    let page_bytes = page_bytes();
+    let mut pages = Vec::new();
+    let mut buffer = vec![0; ENTRIES_PER_READ as usize * WORD];
     for mapping in mappings {
-        let (is_shared, range) = (mapping.is_shared(), mapping.addresses);
+        let is_shared = mapping.is_shared();
+        let range = mapping.addresses;
         for start in range.clone().step_by((ENTRIES_PER_READ * page_bytes) as usize) {
             let count = ENTRIES_PER_READ.min((range.end - start) / page_bytes) as usize;
             pagemap.read_exact_at(&mut buffer[..count * WORD], start / page_bytes * WORD as u64).ok()?;
             for index in 0..count {
                 let flags = buffer[index * WORD + WORD - 1];
-                if flags & PRESENT_OR_SWAPPED != 0 && (is_shared || flags & FILE_OR_SHARED == 0) {
+                // A private page that is still backed by its file has never been written.
+                let may_be_written = is_shared || flags & FILE_OR_SHARED == 0;
+                if flags & PRESENT_OR_SWAPPED != 0 && may_be_written {
                     let page = start + index as u64 * page_bytes;
                     pages.extend((page..page + page_bytes).step_by(PAGE));
                 }

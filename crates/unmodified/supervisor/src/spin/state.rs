@@ -9,12 +9,13 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use splitbrain_core::wire::loops::{FoundLoop, KnownLoop};
-use splitbrain_core::wire::supervisor::SpinLoop;
+use splitbrain_core::wire::supervisor::{Observation, SpinLoop};
 
-use crate::abi::Address;
-use crate::arch::GeneralRegisters;
+use crate::abi::{Address, Plain as _};
+use crate::arch::{BreakpointCode, GeneralRegisters};
 use crate::ids::Tid;
 use crate::run_queue::Ticket;
+use crate::spin::event_loops::EventLoop;
 use crate::spin::pacing::CheckSchedule;
 use crate::spin::snapshot::MemorySnapshot;
 use crate::spin::waiting::WaitLoop;
@@ -23,52 +24,122 @@ use crate::time::Nanoseconds;
 #[derive(Default)]
 pub struct NodeSpin {
     /// The threads that have been sent an interrupt, and have not stopped for it yet. Depends on real time.
-    pub interrupted: BTreeSet<Tid>,
+    pub(super) interrupted: BTreeSet<Tid>,
     /// When a thread last did more than idle.
-    pub last_activity: Nanoseconds,
+    pub(super) last_activity: Nanoseconds,
     /// When a thread was last parked with memory that other parked threads had not seen.
-    pub last_change: Nanoseconds,
-    /// The waits that have been prolonged, with the deadlines that the program has asked for.
-    pub prolonged: BTreeMap<Tid, (Ticket, Nanoseconds)>,
+    pub(super) last_change: Nanoseconds,
+    /// The futex waits of idle threads whose deadlines have been postponed.
+    pub(super) prolonged: BTreeMap<Tid, ProlongedWait>,
     /// Whether a preemption has been reported.
-    pub has_preempted: bool,
+    pub(super) has_preempted: bool,
     /// How many loops have been described, and those of which the master has not been told.
-    pub described_loops: usize,
-    pub unreported_loops: Vec<SpinLoop>,
+    pub(super) described_loops: usize,
+    pub(super) unreported_loops: Vec<SpinLoop>,
     /// The loops without a cycle, and those of which the master has not been told.
-    pub known_loops: Vec<KnownLoop>,
-    pub found_loops: Vec<FoundLoop>,
+    pub(super) known_loops: Vec<KnownLoop>,
+    pub(super) found_loops: Vec<FoundLoop>,
     /// The number of the current step.
-    pub step: u64,
+    pub(super) step: u64,
+}
+
+impl NodeSpin {
+    /// Begins the first step, with the loops that earlier attempts of the run have found.
+    pub fn start(&mut self, known_loops: Vec<KnownLoop>) {
+        self.known_loops = known_loops;
+        self.step = 1;
+    }
+
+    pub fn begin_step(&mut self, step: u64) {
+        self.step = step;
+    }
+
+    /// Returns whether any loop without a cycle is known, so that code may get its breakpoint.
+    pub fn has_known_loops(&self) -> bool {
+        !self.known_loops.is_empty()
+    }
+
+    /// Removes and returns what the master has not been told yet.
+    pub fn take_observations(&mut self) -> impl Iterator<Item = Observation> {
+        let found = self.found_loops.drain(..).map(Observation::FoundLoop);
+        let described = self.unreported_loops.drain(..).map(Observation::SpinLoop);
+        found.chain(described)
+    }
+
+    /// Notes that the watchdog has sent an interrupt to a thread.
+    pub fn expect_interrupt(&mut self, tid: Tid) {
+        self.interrupted.insert(tid);
+    }
+
+    pub fn has_pending_interrupt(&self, tid: Tid) -> bool {
+        self.interrupted.contains(&tid)
+    }
+
+    /// Forgets the pending interrupt of a thread. Returns whether there was one.
+    pub fn take_interrupt(&mut self, tid: Tid) -> bool {
+        self.interrupted.remove(&tid)
+    }
+}
+
+pub(super) struct ProlongedWait {
+    /// Tells this wait from later ones of the same thread.
+    pub ticket: Ticket,
+    pub requested_deadline: Nanoseconds,
 }
 
 #[derive(Default)]
 pub struct ProcessSpin {
     /// The registers with which its threads have been parked, the latest first.
-    pub known_states: VecDeque<GeneralRegisters>,
+    pub(super) known_states: VecDeque<GeneralRegisters>,
     /// All its memory at the last park that has compared all.
-    pub memory: MemorySnapshot,
+    pub(super) memory: MemorySnapshot,
     /// Whether it has been parked with too much memory to compare all.
-    pub is_large: bool,
+    pub(super) is_large: bool,
     /// The pages that have changed between such parks, or that the loops of a large process touch, and their content at
     /// the last park.
-    pub hot_pages: BTreeSet<Address>,
-    pub hot_memory: MemorySnapshot,
-    pub checks: CheckSchedule,
-    pub has_poller: bool,
+    pub(super) hot_pages: BTreeSet<Address>,
+    pub(super) hot_memory: MemorySnapshot,
+    pub(super) checks: CheckSchedule,
+    pub(super) has_poller: bool,
     /// The user CPU time before which it is not probed, and not examined again. Both depend on real time.
-    pub next_probe: Duration,
-    pub next_examination: Duration,
+    pub(super) next_probe: Duration,
+    pub(super) next_examination: Duration,
     /// Whether one of its threads has been preempted in real time, so that the run may not repeat anyway.
-    pub was_preempted: bool,
-    pub counting: LoopCounting,
-    pub calibration: WorkSamples,
-    pub runtime: OnceCell<LoopRuntime>,
+    pub(super) was_preempted: bool,
+    pub(super) counting: LoopCounting,
+    pub(super) calibration: WorkSamples,
+    pub(super) runtime: OnceCell<LoopRuntime>,
+}
+
+impl ProcessSpin {
+    /// A forked child has its parent's code, and so the breakpoints in it.
+    pub fn inherit(&mut self, parent: &Self) {
+        self.counting = parent.counting.clone();
+    }
+
+    /// Returns whether real time has stopped one of its threads at an arbitrary instruction.
+    pub fn was_preempted(&self) -> bool {
+        self.was_preempted
+    }
+
+    pub fn has_breakpoints(&self) -> bool {
+        !self.counting.breakpoints.is_empty()
+    }
+
+    pub fn is_breakpoint_set(&self, address: Address) -> bool {
+        self.counting.breakpoints.get(&address).is_some_and(|breakpoint| breakpoint.is_set)
+    }
+
+    /// Returns the code that a loop's breakpoint replaces, if there can be one at this address.
+    pub fn replaced_code(&self, address: Address) -> Option<BreakpointCode> {
+        let breakpoint = self.counting.breakpoints.get(&address)?;
+        Some(BreakpointCode::decode(&breakpoint.code))
+    }
 }
 
 /// A runtime that does something in each round which says nothing about the program's loop.
 #[derive(Clone, PartialEq, Eq)]
-pub enum LoopRuntime {
+pub(super) enum LoopRuntime {
     Cpython,
     /// `select` shuffles its cases in this code, so no window has all its paths.
     Go {
@@ -79,7 +150,7 @@ pub enum LoopRuntime {
 
 /// The known loops in an address space.
 #[derive(Clone, Default)]
-pub struct LoopCounting {
+pub(super) struct LoopCounting {
     pub breakpoints: BTreeMap<Address, LoopBreakpoint>,
     /// The indices of the known loops that have been looked up in its mappings, and whether there are new mappings.
     pub searched: BTreeSet<usize>,
@@ -89,13 +160,13 @@ pub struct LoopCounting {
 }
 
 #[derive(Clone, Copy)]
-pub struct LoopBreakpoint {
+pub(super) struct LoopBreakpoint {
     /// The original code from there on.
     pub code: [u8; 16],
     pub is_set: bool,
 }
 
-pub struct CountedLoop {
+pub(super) struct CountedLoop {
     pub wait: WaitLoop,
     /// The hits that a thread takes before it pauses; 0 if it takes single steps instead.
     pub min_hits: u64,
@@ -103,7 +174,7 @@ pub struct CountedLoop {
 
 /// Where a thread is with respect to the known loops.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub enum LoopPhase {
+pub(super) enum LoopPhase {
     #[default]
     Unknown,
     /// It pauses at its next hit.
@@ -115,7 +186,7 @@ pub enum LoopPhase {
 
 /// The samples of a process that reads the clock. A syscall resets all but their total and the work.
 #[derive(Default)]
-pub struct WorkSamples {
+pub(super) struct WorkSamples {
     pub samples: u64,
     pub samples_in_a_row: u64,
     pub reads_by_syscall: u64,
@@ -124,7 +195,7 @@ pub struct WorkSamples {
 }
 
 /// The number in a sample that says how much work a round does.
-pub struct GrowingWork {
+pub(super) struct GrowingWork {
     pub index: usize,
     pub amount: u32,
     /// The stack pointer at the loop's reads of the clock.
@@ -139,40 +210,40 @@ pub struct GrowingWork {
 
 #[derive(Default)]
 pub struct ThreadSpin {
-    pub site: Option<Site>,
+    pub(super) site: Option<Site>,
     /// Set while it has only used futexes and the clock since it was parked, preempted or throttled.
-    pub idle: Option<Idle>,
-    pub lock_waits: LockWaits,
-    pub syscall_loop: SyscallLoop,
-    pub event_loop: EventLoop,
+    pub(super) idle: Option<Idle>,
+    pub(super) lock_waits: LockWaits,
+    pub(super) syscall_loop: SyscallLoop,
+    pub(super) event_loop: EventLoop,
     /// Its hits of known loops since its last stop.
-    pub hits: u64,
-    pub phase: LoopPhase,
+    pub(super) hits: u64,
+    pub(super) phase: LoopPhase,
     /// When it was last stepped through a whole lap of one, unless it has been seen elsewhere since.
-    pub last_whole_lap: Option<Nanoseconds>,
+    pub(super) last_whole_lap: Option<Nanoseconds>,
     /// Whether it has once polled the clock for long.
-    pub is_poller: bool,
+    pub(super) is_poller: bool,
     /// How often it has read the CPU's counter since its last intercepted syscall or pause.
-    pub counter_reads: u64,
+    pub(super) counter_reads: u64,
     /// Whether it has once been paused for that.
-    pub polls_counter: bool,
+    pub(super) polls_counter: bool,
     /// When all memory has to be compared, if its last park has compared only the hot pages.
-    pub check_at: Option<Nanoseconds>,
-    pub last_full_check: Nanoseconds,
+    pub(super) check_at: Option<Nanoseconds>,
+    pub(super) last_full_check: Nanoseconds,
     /// Whether the master has been told that it is preempted.
-    pub is_reported: bool,
+    pub(super) is_reported: bool,
 }
 
 /// The futex on which a thread has waited without a timeout, and how often in a row.
 #[derive(Clone, Copy, Default)]
-pub struct LockWaits {
+pub(super) struct LockWaits {
     pub address: Address,
     pub count: u32,
 }
 
 /// What a thread has done since it last made progress.
 #[derive(Debug, Default)]
-pub struct SyscallLoop {
+pub(super) struct SyscallLoop {
     pub failures: u64,
     pub pauses: u64,
     pub first_pause: Option<Nanoseconds>,
@@ -181,30 +252,16 @@ pub struct SyscallLoop {
     pub last_path: Option<Vec<u8>>,
 }
 
-/// How a thread uses `epoll_wait`.
-#[derive(Debug, Default)]
-pub struct EventLoop {
-    /// How often in a row it has found nothing with a zero timeout, and how often it has paused for that.
-    pub empty_polls: u64,
-    pub pauses: u64,
-    pub last_poll: Nanoseconds,
-    pub polls_at_that_time: u64,
-    /// The deadline of its last wait with a timeout.
-    pub last_deadline: Option<Nanoseconds>,
-    /// Whether it has once polled until a timer was due.
-    pub rounds_down: bool,
-}
-
 /// The breakpoint that stays in a thread's last cycle.
 #[derive(Clone, Copy)]
-pub struct Site {
+pub(super) struct Site {
     pub address: Address,
     /// How many more hits it may have without a park, before it is removed.
     pub hits_left: usize,
 }
 
 #[derive(Clone, Copy)]
-pub struct Idle {
+pub(super) struct Idle {
     pub since: Nanoseconds,
     /// How often it has been parked, preempted or throttled, and when last.
     pub pauses: u64,

@@ -5,17 +5,18 @@
 use std::ops::Range;
 
 use crate::abi::Address;
-use crate::arch::{ComparedAs, Operands, StepObserver, is_amid_atomic};
+use crate::arch::{ComparedAs, Operands, StepObserver};
 use crate::ids::Tid;
-use crate::registers::Registers;
-use crate::spin::probe::ProbeEnd;
+use crate::spin::runtimes::runtime_of;
 use crate::spin::state::LoopRuntime;
-use crate::spin::waiting::{CodePosition, ExecutedInstruction, Margin};
-use crate::state::Supervisor;
-use crate::tracing::{Signal, TraceEvent, Until, WaitStatus};
+use crate::spin::tracer::{ProbeEnd, Tracer};
+use crate::spin::waiting::{
+    CodePosition, ExecutedInstruction, LoopKind, MAX_WINDOW, MIN_WINDOW, Margin, WaitLoop, classify,
+};
+use crate::tasks::Tasks;
 
 /// A stopped thread that is being stepped.
-pub struct Stepper {
+pub(super) struct Stepper {
     tid: Tid,
     observer: StepObserver,
     /// The address of a debug register whose hits are counted. The steps end before it.
@@ -31,19 +32,25 @@ impl Stepper {
         Ok(Self { tid, observer, site, ignored })
     }
 
+    /// Returns a stepper that knows the thread's site and the runtime of its process.
+    pub fn for_thread(tasks: &Tasks, tid: Tid) -> nix::Result<Self> {
+        let site = tasks[tid].spin.site.map(|site| site.address);
+        Self::new(tid, site, runtime_of(tasks, tid).clone())
+    }
+
     pub fn next_address(&self) -> Address {
         self.observer.registers.pc()
     }
 
     /// Executes one instruction.
-    pub fn step(&mut self, supervisor: &mut Supervisor) -> Result<ExecutedInstruction, ProbeEnd> {
+    pub fn step(&mut self, tracer: &mut dyn Tracer) -> Result<ExecutedInstruction, ProbeEnd> {
         let position = CodePosition { address: self.next_address(), stack: self.observer.registers.sp() };
         if self.site == Some(position.address) {
             return Err(ProbeEnd::NoCycle);
         }
-        let step = self.observer.before_step(&supervisor.tasks.process_of(self.tid).memory).ok_or(ProbeEnd::NoCycle)?;
-        supervisor.execute_instruction(self.tid)?;
-        let effects = self.observer.after_step(&step, &supervisor.tasks.process_of(self.tid).memory)?;
+        let step = self.observer.before_step(&tracer.tasks().process_of(self.tid).memory).ok_or(ProbeEnd::NoCycle)?;
+        tracer.execute_instruction(self.tid)?;
+        let effects = self.observer.after_step(&step, &tracer.tasks().process_of(self.tid).memory)?;
         if self.ignored.contains(&position.address) {
             return Ok(ExecutedInstruction::default());
         }
@@ -57,6 +64,33 @@ impl Stepper {
     }
 }
 
+/// Steps through an ever longer window, until it shows that a thread waits. Returns the window too.
+pub(super) fn observe_wait(
+    tracer: &mut dyn Tracer,
+    tid: Tid,
+    mut max_window: usize,
+    is_long_enough: impl Fn(&[ExecutedInstruction]) -> bool,
+) -> Result<(WaitLoop, Vec<ExecutedInstruction>), ProbeEnd> {
+    let mut stepper = Stepper::for_thread(tracer.tasks(), tid)?;
+    let mut window = Vec::new();
+    while window.len() < max_window {
+        // The window doubles, so all classifications together cost at most twice the last.
+        for _ in 0..window.len().max(MIN_WINDOW) {
+            window.push(stepper.step(tracer)?);
+        }
+        match classify(&window) {
+            LoopKind::Waits(wait) if is_long_enough(&window) => return Ok((wait, window)),
+            LoopKind::Waits(_) | LoopKind::HasLongLaps => {
+                max_window = max_window.max(2 * window.len()).min(MAX_WINDOW);
+            }
+            LoopKind::Unclear => {}
+            LoopKind::Computes => break,
+        }
+    }
+    Err(ProbeEnd::NoCycle)
+}
+
+/// Returns the difference of two operands, read with the width and the sign of their comparison.
 fn margin_of(Operands { left, right, bits }: Operands, compared_as: ComparedAs) -> Margin {
     let unused = u64::BITS - bits;
     let unsigned = |value: u64| i128::from(value << unused >> unused);
@@ -67,33 +101,6 @@ fn margin_of(Operands { left, right, bits }: Operands, compared_as: ComparedAs) 
         ComparedAs::Signed => (signed(left) - signed(right), None),
     };
     Margin { difference, modulus }
-}
-
-impl Supervisor {
-    /// Takes one step. Real time has no effect on the result.
-    pub(super) fn execute_instruction(&mut self, tid: Tid) -> Result<(), ProbeEnd> {
-        loop {
-            match self.await_event(tid, Until::Instruction.into(), None)? {
-                TraceEvent::Stop(WaitStatus::Stopped(_, Signal::SIGTRAP)) => return Ok(()),
-                // It was sent just before the thread's last stop.
-                TraceEvent::Interrupt => {}
-                event @ TraceEvent::Stop(_) => return Err(ProbeEnd::Event(event)),
-            }
-        }
-    }
-
-    /// Steps an interrupted thread out of an atomic sequence. With a breakpoint in there, the sequence would fail again and
-    /// again, and look like a cycle.
-    pub(super) fn leave_atomic(&mut self, tid: Tid) -> Result<(), ProbeEnd> {
-        const MAX_STEPS: usize = 32;
-        for _ in 0..MAX_STEPS {
-            if !is_amid_atomic(&self.tasks.process_of(tid).memory, Registers::of(tid)?.pc()) {
-                return Ok(());
-            }
-            self.execute_instruction(tid)?;
-        }
-        Err(ProbeEnd::NoCycle)
-    }
 }
 
 #[cfg(test)]

@@ -6,19 +6,19 @@
 
 use nix::libc;
 
-use crate::action::SyscallAction::{self, Block, Execute, PassAs, PassThrough, Return, Throttle};
+use crate::action::SyscallAction::{self, Block, PassAs, PassThrough, Return, Throttle};
 use crate::arch;
 use crate::ids::Tid;
 use crate::registers::Registers;
 use crate::spin::pacing::{MAX_SHORT_TIMEOUT, polling_pause};
 use crate::spin::state::SyscallLoop;
-use crate::state::Supervisor;
+use crate::tasks::Tasks;
 use crate::time::Nanoseconds;
-use crate::wait::{Channel, WaitReason};
+use crate::wait::WaitReason;
 
 /// So many syscalls in a row may be futile without a pause, as when a server closes many connections.
 const FREE_FAILURES: u64 = 1_000;
-/// The pauses of `clock.rs` take about 0.2 s until there are so many. Shorter busy-waits stay precise.
+/// The short pauses before backoff begins, about 0.2 s in total. Shorter busy-waits stay precise.
 const SHORT_PAUSES: u64 = 192;
 /// The paths of so many lookups in a row are not compared, which costs a read of the program's memory.
 const FREE_LOOKUPS: u64 = 100;
@@ -28,136 +28,131 @@ pub const IDLE_SYSCALLS: [i64; 3] = [libc::SYS_futex, libc::SYS_clock_gettime, l
 const FILE_WORK: [i64; 4] = [arch::SYS_open, libc::SYS_openat, libc::SYS_read, libc::SYS_readv];
 
 impl SyscallLoop {
-    fn is_paced(&self) -> bool {
+    /// Returns whether the thread has been futile for so long that its pauses grow.
+    pub fn is_paced(&self) -> bool {
         self.failures > FREE_FAILURES || self.pauses > SHORT_PAUSES
+    }
+
+    /// Counts a syscall as futile or as progress. Returns how long the thread pauses after it, if so.
+    fn count(
+        &mut self,
+        number: i64,
+        action: &SyscallAction,
+        repeats_lookup: bool,
+        now: Nanoseconds,
+    ) -> Option<Nanoseconds> {
+        match action {
+            Return(_) | PassThrough | PassAs(..) if repeats_lookup => self.failures += 1,
+            Return(result) => match has_progressed(number, *result) {
+                Some(false) => self.failures += 1,
+                Some(true) => *self = Self::default(),
+                None => return None,
+            },
+            Block(WaitReason::Sleep, Some(deadline)) if *deadline <= now && number != libc::SYS_sched_yield => {
+                self.failures += 1;
+            }
+            Throttle { .. } => self.pauses += 1,
+            // A thread that polls between two pieces of work with files is not waiting.
+            _ if FILE_WORK.contains(&number) => *self = Self::default(),
+            _ => return None,
+        }
+        if !self.is_paced() {
+            return None;
+        }
+        let first_pause = *self.first_pause.get_or_insert(now);
+        Some(polling_pause(now - first_pause))
+    }
+
+    /// Notes that the thread blocks. That ends its loop, unless it waits for the GIL or for the next refusal.
+    pub fn note_block(&mut self, number: i64, reason: &WaitReason, deadline: Option<Nanoseconds>, now: Nanoseconds) {
+        let is_part_of_loop = match reason {
+            WaitReason::Throttled { .. } => true,
+            WaitReason::Futex { .. } => deadline.is_some_and(|deadline| deadline <= now + MAX_SHORT_TIMEOUT),
+            _ => number == libc::SYS_connect,
+        };
+        if !is_part_of_loop {
+            *self = Self::default();
+        }
     }
 }
 
-/// Returns whether a syscall on an IP socket has got anywhere, or `None` for other syscalls.
+/// Returns whether a syscall on an IP socket has got anywhere, or `None` for other syscalls and for one that would
+/// block.
 fn has_progressed(number: i64, result: i64) -> Option<bool> {
     use libc::{SYS_accept, SYS_accept4, SYS_connect, SYS_read, SYS_readv, SYS_recvfrom, SYS_recvmmsg, SYS_recvmsg};
     use libc::{SYS_sendmmsg, SYS_sendmsg, SYS_sendto, SYS_write, SYS_writev};
     const READS: [i64; 5] = [SYS_read, SYS_readv, SYS_recvfrom, SYS_recvmsg, SYS_recvmmsg];
     const WRITES: [i64; 5] = [SYS_write, SYS_writev, SYS_sendto, SYS_sendmsg, SYS_sendmmsg];
-    match number {
-        _ if [libc::EAGAIN, libc::EINPROGRESS].map(|errno| -i64::from(errno)).contains(&result) => None,
-        _ if READS.contains(&number) || WRITES.contains(&number) => Some(result > 0),
-        _ if [SYS_connect, SYS_accept, SYS_accept4].contains(&number) => Some(result >= 0),
-        _ => None,
+    const CONNECTS: [i64; 3] = [SYS_connect, SYS_accept, SYS_accept4];
+    let would_block = result == -i64::from(libc::EAGAIN) || result == -i64::from(libc::EINPROGRESS);
+    if would_block {
+        return None;
+    }
+    if READS.contains(&number) || WRITES.contains(&number) {
+        Some(result > 0)
+    } else if CONNECTS.contains(&number) {
+        Some(result >= 0)
+    } else {
+        None
     }
 }
 
-impl Supervisor {
-    /// Returns what becomes of a syscall, given the decision of its handler.
-    pub fn pace_syscall_loop(&mut self, tid: Tid, syscall: &Registers, action: SyscallAction) -> SyscallAction {
-        if self.tasks.thread(tid).is_none() || IDLE_SYSCALLS.contains(&syscall.number()) {
-            return action;
-        }
-        let action = self.pace_event_loop(tid, syscall, action);
-        let repeats_lookup = self.repeats_lookup(tid, syscall);
-        let (now, state) = (self.clock.now(), &mut self.tasks[tid].spin.syscall_loop);
-        match &action {
-            Return(_) | PassThrough | PassAs(..) if repeats_lookup => state.failures += 1,
-            Return(result) => match has_progressed(syscall.number(), *result) {
-                Some(false) => state.failures += 1,
-                Some(true) => *state = SyscallLoop::default(),
-                None => return action,
-            },
-            Block(WaitReason::Sleep, Some(deadline))
-                if *deadline <= now && syscall.number() != libc::SYS_sched_yield =>
-            {
-                state.failures += 1;
-            }
-            Throttle { .. } => state.pauses += 1,
-            // A thread that polls between two pieces of work with files is not waiting.
-            _ if FILE_WORK.contains(&syscall.number()) => *state = SyscallLoop::default(),
-            _ => return action,
-        }
-        if !state.is_paced() {
-            return action;
-        }
-        let pause = polling_pause(now - *state.first_pause.get_or_insert(now));
-        let until = self.clock.deadline_in(pause);
-        match action {
-            Return(result) | Throttle { result, .. } => Throttle { until, result },
-            PassThrough => Execute(*syscall, Box::new(move |_, result| Ok(Throttle { until, result }))),
-            PassAs(rewritten, after) => Execute(
-                rewritten,
-                Box::new(move |supervisor, result| {
-                    after(supervisor, result);
-                    Ok(Throttle { until, result })
-                }),
-            ),
-            _ => Throttle { until, result: 0 },
-        }
+/// Returns how long a thread pauses after a syscall, if so, given the decision of the handler. The pause of an event
+/// loop becomes the deadline in `action` instead.
+pub(super) fn pace(
+    tasks: &mut Tasks,
+    tid: Tid,
+    syscall: &Registers,
+    action: &mut SyscallAction,
+    now: Nanoseconds,
+) -> Option<Nanoseconds> {
+    let number = syscall.number();
+    if tasks.thread(tid).is_none() || IDLE_SYSCALLS.contains(&number) {
+        return None;
     }
+    pace_event_loop(tasks, tid, number, action, now);
+    let repeats_lookup = repeats_lookup(tasks, tid, syscall);
+    tasks[tid].spin.syscall_loop.count(number, action, repeats_lookup, now)
+}
 
-    fn pace_event_loop(&mut self, tid: Tid, syscall: &Registers, action: SyscallAction) -> SyscallAction {
-        let is_epoll = [arch::SYS_epoll_wait, libc::SYS_epoll_pwait].contains(&syscall.number());
-        let is_event_loop = is_epoll && !self.tasks.process_of(tid).is_go;
-        let thread = &mut self.tasks[tid];
-        match action {
-            // How often a wait is retried depends on the kernel.
-            Block(..) if thread.interrupted.is_some() => action,
-            Block(reason, deadline) if is_event_loop => {
-                Block(reason, thread.spin.event_loop.pace(self.clock.now(), deadline))
-            }
-            _ => {
-                thread.spin.event_loop.end_polling(self.clock.now());
-                action
-            }
-        }
+fn pace_event_loop(tasks: &mut Tasks, tid: Tid, number: i64, action: &mut SyscallAction, now: Nanoseconds) {
+    let is_epoll = [arch::SYS_epoll_wait, libc::SYS_epoll_pwait].contains(&number);
+    let is_event_loop = is_epoll && !tasks.process_of(tid).is_go;
+    let thread = &mut tasks[tid];
+    match action {
+        // How often a wait is retried depends on the kernel.
+        Block(..) if thread.interrupted.is_some() => {}
+        Block(_, deadline) if is_event_loop => *deadline = thread.spin.event_loop.pace(now, *deadline),
+        _ => thread.spin.event_loop.end_polling(now),
     }
+}
 
-    /// Returns whether a syscall asks about the same path as the ones before it.
-    fn repeats_lookup(&mut self, tid: Tid, syscall: &Registers) -> bool {
-        let address = match syscall.number() {
-            arch::SYS_access | arch::SYS_stat | arch::SYS_lstat => syscall.args()[0],
-            libc::SYS_faccessat | libc::SYS_faccessat2 | libc::SYS_newfstatat | libc::SYS_statx => syscall.args()[1],
-            _ => {
-                self.tasks[tid].spin.syscall_loop.lookups = 0;
-                return false;
-            }
-        };
-        self.tasks[tid].spin.syscall_loop.lookups += 1;
-        if self.tasks[tid].spin.syscall_loop.lookups <= FREE_LOOKUPS {
+/// Returns whether a syscall asks about the same path as the ones before it.
+fn repeats_lookup(tasks: &mut Tasks, tid: Tid, syscall: &Registers) -> bool {
+    let address = match syscall.number() {
+        arch::SYS_access | arch::SYS_stat | arch::SYS_lstat => syscall.args()[0],
+        libc::SYS_faccessat | libc::SYS_faccessat2 | libc::SYS_newfstatat | libc::SYS_statx => syscall.args()[1],
+        _ => {
+            tasks[tid].spin.syscall_loop.lookups = 0;
             return false;
         }
-        let path = self.memory(tid).read_string(address, libc::PATH_MAX as usize).ok();
-        let state = &mut self.tasks[tid].spin.syscall_loop;
-        let is_repeated = path.is_some() && state.last_path == path;
-        if !is_repeated {
-            *state = SyscallLoop { lookups: state.lookups, last_path: path, ..SyscallLoop::default() };
-        }
-        is_repeated
+    };
+    tasks[tid].spin.syscall_loop.lookups += 1;
+    if tasks[tid].spin.syscall_loop.lookups <= FREE_LOOKUPS {
+        return false;
     }
+    // The syscall itself reports an unreadable path.
+    let path = tasks.process_of(tid).memory.as_user(tid).read_string(address, libc::PATH_MAX as usize).ok();
+    let state = &mut tasks[tid].spin.syscall_loop;
+    let is_repeated = path.is_some() && state.last_path == path;
+    if !is_repeated {
+        *state = SyscallLoop { lookups: state.lookups, last_path: path, ..SyscallLoop::default() };
+    }
+    is_repeated
+}
 
-    /// Notes that a thread blocks. That ends its loop, unless it waits for the GIL or for the next refusal.
-    pub fn note_block_in_loop(&mut self, tid: Tid, number: i64, reason: &WaitReason, deadline: Option<Nanoseconds>) {
-        let is_short = deadline.is_some_and(|deadline| deadline <= self.clock.now() + MAX_SHORT_TIMEOUT);
-        let is_part_of_loop = match reason {
-            WaitReason::Throttled { .. } => true,
-            WaitReason::Futex { .. } => is_short,
-            _ => number == libc::SYS_connect,
-        };
-        if !is_part_of_loop {
-            self.tasks[tid].spin.syscall_loop = SyscallLoop::default();
-        }
-    }
-
-    /// Ends the long pauses after the turn of a thread, unless that only spins too.
-    pub fn wake_syscall_loops_after(&mut self, tid: Tid) {
-        let thread = self.tasks.thread(tid);
-        if thread.is_none_or(|thread| !thread.spin.syscall_loop.is_paced() && thread.spin.idle.is_none()) {
-            self.wake_syscall_loops();
-        }
-    }
-
-    pub fn wake_syscall_loops(&mut self) {
-        for tid in self.tasks.blocked_on(&Channel::Pause) {
-            if self.tasks[tid].spin.syscall_loop.is_paced() {
-                self.time_out(tid);
-            }
-        }
-    }
+/// Returns whether the turn of a thread may have changed what the syscalls of others return: it has not only spun.
+pub(super) fn has_worked(tasks: &Tasks, tid: Tid) -> bool {
+    let Some(thread) = tasks.thread(tid) else { return true };
+    !thread.spin.syscall_loop.is_paced() && thread.spin.idle.is_none()
 }

@@ -109,16 +109,34 @@ struct Trend {
     age: Option<i128>,
 }
 
+/// A value that does not recur, and the step at which it first occurs.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Sample {
+    step: usize,
+    value: i128,
+}
+
+/// One execution of an instruction that drops the low bits of its input.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Reduction {
+    step: usize,
+    input: u64,
+    result: u64,
+}
+
+/// Decides whether the instructions of a window wait. Each of their values must recur, or be a counter far from its
+/// bound.
 pub fn classify(window: &[ExecutedInstruction]) -> LoopKind {
     if hides_counter(window) {
         return LoopKind::Computes;
     }
-    let (mut found, mut changing) = (WaitLoop::default(), BTreeMap::<_, Vec<_>>::new());
+    let mut found = WaitLoop::default();
+    let mut changing = BTreeMap::<_, Vec<_>>::new();
     for ((source, value), seen) in occurrences(window, ExecutedInstruction::values) {
         if seen.recurs_in(window) {
             found.recurring.insert((source, value));
         } else {
-            changing.entry(source).or_default().push((seen.first, value));
+            changing.entry(source).or_default().push(Sample { step: seen.first, value });
         }
     }
     let mut is_unclear = false;
@@ -144,8 +162,11 @@ pub fn classify(window: &[ExecutedInstruction]) -> LoopKind {
     let positions = occurrences(window, |it| [it.position]);
     found.lap_steps = positions.values().map(|it| it.longest_gap).max().unwrap_or(0);
     found.bytecode = window.iter().filter_map(|it| it.bytecode).collect();
-    match positions.values().map(|it| it.count).min() {
-        _ if !is_unclear => LoopKind::Waits(found),
+    if !is_unclear {
+        return LoopKind::Waits(found);
+    }
+    let laps = positions.values().map(|it| it.count).min();
+    match laps {
         Some(2..=MIN_COUNTER_VALUES) => LoopKind::HasLongLaps,
         _ => LoopKind::Unclear,
     }
@@ -156,13 +177,14 @@ fn hides_counter(window: &[ExecutedInstruction]) -> bool {
     let mut inputs = BTreeMap::<_, Vec<_>>::new();
     for ((position, [input, result]), seen) in occurrences(window, |it| Some((it.position, it.reduction?))) {
         if !seen.recurs_in(window) {
-            inputs.entry(position).or_default().push((seen.first, input, result));
+            inputs.entry(position).or_default().push(Reduction { step: seen.first, input, result });
         }
     }
     inputs.into_values().any(|mut uses| {
         uses.sort_unstable();
-        let is_monotonic = uses.is_sorted_by_key(|it| it.1) || uses.iter().rev().is_sorted_by_key(|it| it.1);
-        uses.len() >= MIN_COUNTER_VALUES && is_monotonic && uses.iter().all(|it| it.2 == uses[0].2)
+        let is_monotonic = uses.is_sorted_by_key(|it| it.input) || uses.iter().rev().is_sorted_by_key(|it| it.input);
+        let is_result_constant = uses.iter().all(|it| it.result == uses[0].result);
+        uses.len() >= MIN_COUNTER_VALUES && is_monotonic && is_result_constant
     })
 }
 
@@ -172,6 +194,7 @@ impl Occurrences {
     }
 }
 
+/// Returns where in a window each value occurs that `values_of` finds in its instructions.
 fn occurrences<T: Ord, I: IntoIterator<Item = T>>(
     window: &[ExecutedInstruction],
     values_of: impl Fn(&ExecutedInstruction) -> I,
@@ -181,36 +204,45 @@ fn occurrences<T: Ord, I: IntoIterator<Item = T>>(
         for value in values_of(instruction) {
             let seen = all.entry(value).or_insert(Occurrences { first: step, last: step, count: 0, longest_gap: 0 });
             seen.count += 1;
-            (seen.longest_gap, seen.last) = (seen.longest_gap.max(step - seen.last), step);
+            seen.longest_gap = seen.longest_gap.max(step - seen.last);
+            seen.last = step;
         }
     }
     all
 }
 
-/// Splits values, each with the step at which it first occurs, into those of counters.
-fn trends_of(kind: ValueKind, values: &[(usize, i128)]) -> Option<Vec<Trend>> {
+/// Explains the values of one instruction as the fewest counters that it compares in turn. Returns their trends.
+fn trends_of(kind: ValueKind, values: &[Sample]) -> Option<Vec<Trend>> {
     let ValueKind::Margin { modulus } = kind else { return None };
     // An inner loop has started again within the window.
-    let restarts = |pair: &[(usize, i128)]| pair[0].1.abs() <= 1 && pair[1].1.abs() > MIN_COUNTER_VALUES as i128;
+    let restarts = |pair: &[Sample]| pair[0].value.abs() <= 1 && pair[1].value.abs() > MIN_COUNTER_VALUES as i128;
     if values.windows(2).any(restarts) {
         return Some(vec![Trend { remaining: Some(0), age: None }]);
     }
-    (1..=MAX_COUNTERS.min(values.len() / MIN_COUNTER_VALUES)).find_map(|counters| {
+    let max_counters = MAX_COUNTERS.min(values.len() / MIN_COUNTER_VALUES);
+    (1..=max_counters).find_map(|counters| {
         let of_counter = |index| values[index..].iter().copied().step_by(counters).collect::<Vec<_>>();
         (0..counters).map(|index| trend_of(&of_counter(index), modulus)).collect()
     })
 }
 
-fn trend_of(values: &[(usize, i128)], modulus: Option<i128>) -> Option<Trend> {
-    let [(first_step, first), (_, second), .., (last_step, last)] = *values else { return None };
-    let changes = || values.windows(2).map(|pair| pair[1].1 - pair[0].1);
-    let steps_for = |distance: i128| distance * (last_step - first_step) as i128 / (last - first).abs();
-    if changes().all(|change| change.signum() == last.signum()) {
-        let remaining = modulus.map(|modulus| steps_for(modulus - last.abs()));
-        return Some(Trend { remaining, age: Some(steps_for(last.abs())) });
+/// Extrapolates the differences between a counter and its bound. Returns `None` if they are not those of a counter.
+fn trend_of(values: &[Sample], modulus: Option<i128>) -> Option<Trend> {
+    let [first, second, .., last] = *values else { return None };
+    let changes = || values.windows(2).map(|pair| pair[1].value - pair[0].value);
+    let steps_for = |distance: i128| distance * (last.step - first.step) as i128 / (last.value - first.value).abs();
+    let distance = last.value.abs();
+    let moves_away = changes().all(|change| change.signum() == last.value.signum());
+    if moves_away {
+        // It can meet its bound only by wrapping around.
+        let remaining = modulus.map(|modulus| steps_for(modulus - distance));
+        return Some(Trend { remaining, age: Some(steps_for(distance)) });
     }
-    let is_linear = changes().all(|change| change == second - first);
-    is_linear.then(|| Trend { remaining: Some(steps_for(last.abs())), age: None })
+    let is_linear = changes().all(|change| change == second.value - first.value);
+    if !is_linear {
+        return None;
+    }
+    Some(Trend { remaining: Some(steps_for(distance)), age: None })
 }
 
 impl WaitLoop {
@@ -224,10 +256,11 @@ impl WaitLoop {
 
     /// Returns whether a later window shows the same loop. One that compares `i / 1000` has moved on.
     pub fn is_continued_by(&self, later: &Self) -> bool {
-        let sources = |values: BTreeSet<&(ValueSource, i128)>| values.iter().map(|it| it.0).collect::<BTreeSet<_>>();
         // A rare value may be missing from either window, but none may have replaced another.
-        sources(self.recurring.difference(&later.recurring).collect())
-            .is_disjoint(&sources(later.recurring.difference(&self.recurring).collect()))
+        let with_lost_value: BTreeSet<_> =
+            self.recurring.difference(&later.recurring).map(|(source, _)| source).collect();
+        let mut new_values = later.recurring.difference(&self.recurring);
+        new_values.all(|(source, _)| !with_lost_value.contains(source))
     }
 }
 
@@ -242,10 +275,13 @@ pub fn anchor_of(window: &[ExecutedInstruction]) -> Option<Address> {
         *counts.entry(instruction.position.address).or_default() += 1;
     }
     let most = *counts.values().max()?;
-    let is_long_enough = most >= MIN_ANCHOR_HITS && rarest.count > MIN_COUNTER_VALUES || window.len() == MAX_WINDOW;
+    let has_enough_laps = most >= MIN_ANCHOR_HITS && rarest.count > MIN_COUNTER_VALUES;
+    if !has_enough_laps && window.len() != MAX_WINDOW {
+        return None;
+    }
     // A rare round may take another path.
     let tolerance = most / 16;
-    counts.into_iter().find(|(_, count)| is_long_enough && count + tolerance >= most).map(|(address, _)| address)
+    counts.into_iter().find(|(_, count)| count + tolerance >= most).map(|(address, _)| address)
 }
 
 #[cfg(test)]

@@ -65,7 +65,7 @@ impl Supervisor {
 
     fn patch(&mut self, tid: Tid, site: Address) -> Option<()> {
         // A thread that was taken out of a loop may be in the middle of the replaced instructions.
-        if self.tasks.process_of(tid).spin.was_preempted || !self.spin.known_loops.is_empty() {
+        if self.tasks.process_of(tid).spin.was_preempted() || self.spin.has_known_loops() {
             return None;
         }
         let mappings = mappings_in(tid.as_pid(), &(0..Address::MAX));

@@ -77,8 +77,7 @@ impl Supervisor {
         let calls = MAX_CALLS as u64;
         let is_within_limits =
             self.run_queue.cost + calls * STOP_COST < MAX_COST_PER_TURN && self.clock.has_free_polls(calls);
-        let is_counted =
-            !self.spin.known_loops.is_empty() || self.tasks.process_of(tid).spin.calibration.has_given_up();
+        let is_counted = self.spin.has_known_loops() || self.tasks.process_of(tid).spin.has_stopped_sampling();
         // The next stop would close sockets, fire timers, or continue a syscall.
         let has_work_due = self.has_closed_fds
             || self.network().stack.has_timer_due(self.clock.now())

@@ -1,0 +1,291 @@
+//! Lends the supervisor's fields to the rest of `spin/`, and applies its decisions.
+
+use std::io;
+
+use nix::libc;
+
+use crate::abi::Address;
+use crate::action::SyscallAction::{self, Execute, PassAs, PassThrough, Return, Throttle};
+use crate::ids::Tid;
+use crate::registers::Registers;
+use crate::run_queue::STOP_COST;
+use crate::spin::context::SpinContext;
+use crate::spin::counting::LoopHit;
+use crate::spin::idling::{self, Wakeup};
+use crate::spin::inspection::{self, Computation};
+use crate::spin::parking::{LoopVerdict, Suspension};
+use crate::spin::runtimes::MissingOption;
+use crate::spin::state::ThreadSpin;
+use crate::spin::tracer::{ProbeEnd, Tracer};
+use crate::spin::{calibration, discovery, fairness, syscall_loops};
+use crate::state::{ExitReason, Supervisor};
+use crate::tasks::Tasks;
+use crate::time::Nanoseconds;
+use crate::tracing::{Sequel, TraceEvent, Until, WaitStatus};
+use crate::wait::{Channel, Stop, Wait, WaitReason};
+use crate::watchdog::Trigger;
+
+/// Threads that keep waking each other must let time pass, so a park counts towards the end of a step.
+const PARK_COST: u64 = 25 * STOP_COST;
+
+/// Loops without a syscall.
+impl Supervisor {
+    /// Looks for a loop in a thread that the watchdog has interrupted.
+    pub fn inspect_computation(
+        &mut self,
+        tid: Tid,
+        registers: &Registers,
+        computation: &mut Computation,
+    ) -> io::Result<Sequel> {
+        let pid = self.tasks[tid].pid;
+        let (inspection, verdict) = computation.inspect(self, tid, registers);
+        let sequel = self.apply_loop_verdict(tid, verdict)?;
+        if matches!(sequel, Sequel::Resume) && inspection.must_preempt(self, pid, tid)? {
+            let suspension = self.spin_context().preempt(tid)?;
+            return self.suspend_spinner(tid, suspension);
+        }
+        Ok(sequel)
+    }
+
+    /// Returns whether a thread is at the breakpoint that its last park has left.
+    pub fn is_at_site(&self, tid: Tid) -> io::Result<bool> {
+        let Some(site) = self.tasks[tid].spin.site else { return Ok(false) };
+        Ok(Registers::of(tid)?.pc() == site.address)
+    }
+
+    /// Parks a thread that has hit its site, if it is in a cycle again.
+    pub fn on_site(&mut self, tid: Tid) -> io::Result<Sequel> {
+        let scope = inspection::scope_at_site(&self.tasks, &self.clock, tid);
+        let verdict = inspection::probe_site(self, tid, scope);
+        self.apply_loop_verdict(tid, verdict)
+    }
+
+    /// Handles the hit of a known loop's breakpoint. `registers` are those before it.
+    pub fn on_loop_breakpoint(&mut self, tid: Tid, registers: Registers) -> io::Result<Sequel> {
+        registers.store(tid)?;
+        let hit = LoopHit::new(&self.spin, tid, registers.pc(), self.clock.now());
+        let verdict = hit.count(self);
+        self.apply_loop_verdict(tid, verdict)
+    }
+
+    fn apply_loop_verdict(&mut self, tid: Tid, verdict: Result<LoopVerdict, ProbeEnd>) -> io::Result<Sequel> {
+        let suspension = match verdict {
+            Ok(LoopVerdict::InCycle(cycle, scope)) => self.spin_context().park(tid, cycle, scope)?,
+            Ok(LoopVerdict::InKnownLoop { has_worked }) => self.spin_context().pause(tid, has_worked),
+            Ok(LoopVerdict::InNewLoop { anchor }) => {
+                let read_code = |length| self.read_without_breakpoints(tid, anchor, length);
+                let location = discovery::location_of(&self.tasks, tid, anchor, read_code);
+                self.spin_context().add_found_loop(tid, location)?
+            }
+            Ok(LoopVerdict::Undecided) | Err(ProbeEnd::NoCycle) => return Ok(Sequel::Resume),
+            // Without the probe there would have been no such stop.
+            Err(ProbeEnd::Event(TraceEvent::Stop(WaitStatus::PtraceSyscall(_)))) if !self.must_see_netpoll(tid) => {
+                return Ok(Sequel::Resume);
+            }
+            Err(ProbeEnd::Event(event)) => return Ok(Sequel::Handle(event)),
+            Err(ProbeEnd::Error(error)) => return Err(error),
+        };
+        self.suspend_spinner(tid, suspension)
+    }
+
+    fn suspend_spinner(&mut self, tid: Tid, suspension: Suspension) -> io::Result<Sequel> {
+        match suspension {
+            Suspension::Park { has_changed_memory, deadline } => {
+                self.block_spinning(tid, has_changed_memory, deadline)?;
+            }
+            Suspension::Pause { has_worked, deadline } => {
+                self.block_spinning(tid, has_worked, Some(deadline))?;
+                // It may have changed memory, but must not wake threads that would wake it in turn.
+                idling::wake_parked(&mut self.tasks);
+            }
+            Suspension::GiveUp(reason) => {
+                self.save_last_stacks(tid);
+                self.end = Some(ExitReason::Spinning(reason));
+            }
+        }
+        Ok(Sequel::EndTurn)
+    }
+
+    fn block_spinning(&mut self, tid: Tid, has_changed_memory: bool, deadline: Option<Nanoseconds>) -> io::Result<()> {
+        self.count_stop(tid, PARK_COST);
+        let reason = WaitReason::Spinning { since: self.clock.now(), has_changed_memory };
+        let syscall = Registers::of(tid)?.returning(0);
+        let ticket = self.run_queue.next_ticket();
+        self.tasks.block(tid, Wait { syscall, reason, deadline, ticket, stop: Stop::SyscallExit, transferred: 0 });
+        Ok(())
+    }
+
+    fn spin_context(&mut self) -> SpinContext<'_> {
+        SpinContext {
+            spin: &mut self.spin,
+            tasks: &mut self.tasks,
+            clock: &self.clock,
+            watchdog: &self.watchdog,
+            timers: &self.timers,
+            has_cpu_timers: !self.cpu_timers.is_empty(),
+            has_network: self.network.is_some(),
+        }
+    }
+}
+
+/// The beginning and the end of a turn.
+impl Supervisor {
+    /// Sets how often a thread may read the clock in the turn that it begins, if its process is known to spin.
+    pub fn allot_clock_reads(&mut self, tid: Tid) {
+        if self.tasks.process_of(tid).spin.is_known_to_spin() {
+            self.refresh_vdso_clock(tid);
+            let is_polling = self.tasks[tid].spin.is_polling();
+            idling::allot_clock_reads(self.tasks.process_of_mut(tid), &self.clock, is_polling);
+        }
+    }
+
+    /// Wakes the threads whose loops the turn of a thread may have ended.
+    pub fn wake_spinners_after(&mut self, tid: Tid) {
+        if syscall_loops::has_worked(&self.tasks, tid) {
+            self.wake_syscall_loops();
+        }
+        match self.spin.end_turn(&mut self.tasks, tid, self.clock.now()) {
+            Wakeup::Nobody => {}
+            Wakeup::Parked => idling::wake_parked(&mut self.tasks),
+            Wakeup::All => {
+                self.tasks.waiters.notify_others(&Channel::Memory, tid);
+                self.end_pauses(ThreadSpin::is_polling);
+            }
+        }
+    }
+
+    /// Ends the long pauses of the threads that repeat a futile syscall, because its result may have changed.
+    pub fn wake_syscall_loops(&mut self) {
+        self.end_pauses(|thread| thread.syscall_loop.is_paced());
+    }
+
+    fn end_pauses(&mut self, matches: impl Fn(&ThreadSpin) -> bool) {
+        for tid in self.tasks.blocked_on(&Channel::Pause) {
+            if matches(&self.tasks[tid].spin) {
+                self.time_out(tid);
+            }
+        }
+    }
+}
+
+/// Reads of the clock.
+impl Supervisor {
+    /// Returns the end of the pause of a thread that the clock would throttle until `until`.
+    pub fn pace_polling(&mut self, tid: Tid, until: Nanoseconds) -> Nanoseconds {
+        idling::pace_polling(&mut self.tasks, &self.clock, tid, until)
+    }
+
+    /// Counts a read of the CPU's counter. Returns the end of a pause, if the thread has to make one.
+    pub fn pace_counter_polling(&mut self, tid: Tid) -> Option<Nanoseconds> {
+        self.tasks[tid].spin.count_counter_read(&self.clock, self.run_queue.is_at_longest_pause())
+    }
+
+    /// Counts a read of a clock without the vDSO. Returns the end of a pause, if the thread has to make one.
+    pub fn pace_calibration(&mut self, tid: Tid, syscall: &Registers) -> Option<Nanoseconds> {
+        let pause = calibration::count_read(self.tasks.process_of_mut(tid), syscall)?;
+        Some(self.clock.deadline_in(pause))
+    }
+
+    /// Returns the registers that repeat a read of the clock, if the vDSO makes this syscall only for a sample.
+    pub fn sampled_read(&mut self, tid: Tid, syscall: &Registers) -> Option<Registers> {
+        calibration::sampled_read(self.tasks.process_of_mut(tid), syscall)
+    }
+
+    /// Takes the sample, and lets the thread repeat its read, at once or after a pause.
+    pub fn on_sampled_read(&mut self, tid: Tid, repeated: Registers) -> io::Result<Sequel> {
+        let process = self.tasks.process_of_mut(tid);
+        let pause = calibration::sample_work(process, &repeated);
+        process.schedule_sample();
+        let Some(pause) = pause else {
+            repeated.store(tid)?;
+            return Ok(Sequel::Resume);
+        };
+        self.throttle(tid, repeated, Stop::SyscallExit, self.clock.deadline_in(pause), repeated.result());
+        Ok(Sequel::EndTurn)
+    }
+}
+
+/// Syscalls.
+impl Supervisor {
+    /// Notes that a thread has stopped at a syscall.
+    pub fn note_syscall_of_spinner(&mut self, tid: Tid, number: i64) {
+        self.tasks[tid].spin.note_syscall(number);
+        calibration::note_syscall(self.tasks.process_of_mut(tid), number);
+    }
+
+    /// Adds a pause to the decision of a syscall's handler, if the thread keeps repeating futile syscalls.
+    pub fn pace_syscall_loop(&mut self, tid: Tid, syscall: &Registers, mut action: SyscallAction) -> SyscallAction {
+        let pause = syscall_loops::pace(&mut self.tasks, tid, syscall, &mut action, self.clock.now());
+        let Some(pause) = pause else { return action };
+        let until = self.clock.deadline_in(pause);
+        match action {
+            Return(result) | Throttle { result, .. } => Throttle { until, result },
+            PassThrough => Execute(*syscall, Box::new(move |_, result| Ok(Throttle { until, result }))),
+            PassAs(rewritten, after) => Execute(
+                rewritten,
+                Box::new(move |supervisor, result| {
+                    after(supervisor, result);
+                    Ok(Throttle { until, result })
+                }),
+            ),
+            // A sleep with a zero timeout.
+            _ => Throttle { until, result: 0 },
+        }
+    }
+
+    /// Notes that a thread blocks in a syscall.
+    pub fn note_block_in_loop(&mut self, tid: Tid, number: i64, reason: &WaitReason, deadline: Option<Nanoseconds>) {
+        self.tasks[tid].spin.syscall_loop.note_block(number, reason, deadline, self.clock.now());
+    }
+
+    /// Notes that a thread blocks on a futex without a timeout.
+    pub fn count_lock_wait(&mut self, tid: Tid, address: Address) {
+        self.tasks[tid].spin.count_lock_wait(address);
+    }
+
+    /// Returns how a `FUTEX_WAKE` ends that has woken so many threads.
+    pub fn after_futex_wake(&mut self, tid: Tid, address: Address, woken: i64) -> SyscallAction {
+        let last_woken = if woken > 0 { self.run_queue.last() } else { None };
+        let must_yield = fairness::note_futex_wake(&mut self.tasks, tid, address, last_woken);
+        if must_yield { Throttle { until: self.clock.now(), result: woken } } else { Return(woken) }
+    }
+
+    /// Returns an `execve` of the program at `path` with the option that makes its loops cycles, if it needs one.
+    pub fn with_runtime_option(&self, tid: Tid, syscall: &Registers, path: &[u8]) -> Option<Registers> {
+        if !self.is_on_localhost() || syscall.number() != libc::SYS_execve {
+            return None;
+        }
+        let [_, argv, ..] = syscall.args();
+        let missing = MissingOption::find(self.memory(tid), path, argv)?;
+        let new_argv = self.scratch(tid);
+        // If this fails, the program starts without the option.
+        self.memory(tid).write_bytes(new_argv, &missing.encode_at(new_argv)).ok()?;
+        Some(syscall.with_arg(1, new_argv))
+    }
+}
+
+impl Tracer for Supervisor {
+    fn tasks(&self) -> &Tasks {
+        &self.tasks
+    }
+
+    fn tasks_mut(&mut self) -> &mut Tasks {
+        &mut self.tasks
+    }
+
+    fn run(&mut self, tid: Tid, until: Until, trigger: Option<Trigger>) -> io::Result<TraceEvent> {
+        self.await_event(tid, until.into(), trigger)
+    }
+
+    fn has_hit_breakpoint_instruction(&self, tid: Tid) -> io::Result<bool> {
+        self.is_at_breakpoint(tid)
+    }
+
+    fn is_over_limit(&self) -> bool {
+        self.watchdog.is_over_limit()
+    }
+
+    fn has_timers(&self) -> bool {
+        self.timers.next().is_some() || !self.cpu_timers.is_empty()
+    }
+}
