@@ -4,6 +4,7 @@ use std::io;
 
 use nix::libc;
 
+use crate::arguments::EpollWaitArgs;
 use crate::ids::Tid;
 use crate::registers::Registers;
 use crate::state::Supervisor;
@@ -14,7 +15,7 @@ pub const NETPOLL_EVENTS: i32 = 128;
 
 /// Returns whether a syscall looks like the runtime's network poller.
 pub fn is_netpoll(syscall: &Registers) -> bool {
-    syscall.number() == libc::SYS_epoll_pwait && syscall.args()[2] as i32 == NETPOLL_EVENTS
+    syscall.number() == libc::SYS_epoll_pwait && syscall.decode::<EpollWaitArgs>().room == NETPOLL_EVENTS
 }
 
 /// Makes the filter stop the syscall that a thread is entering, if that is the network poller.

@@ -81,6 +81,10 @@ pub struct Fd(pub i32);
 impl Fd {
     pub const CWD: Self = Self(nix::libc::AT_FDCWD);
 
+    pub const fn to_arg(self) -> u64 {
+        self.0.cast_unsigned() as u64
+    }
+
     /// Reads an fd from a syscall argument. The kernel ignores the upper half of the register.
     pub const fn from_arg(arg: u64) -> Self {
         Self(arg as i32)

@@ -8,7 +8,7 @@ use std::io;
 use nix::libc;
 
 use crate::descriptors::fd_link;
-use crate::ids::Tid;
+use crate::ids::{Fd, Tid};
 use crate::machine::virtual_files::Content;
 use crate::registers::Registers;
 use crate::state::Supervisor;
@@ -43,8 +43,9 @@ impl Supervisor {
 
 /// Standard streams are left out: a tool such as `jq` would write colors to the file.
 fn is_isatty(syscall: &Registers) -> bool {
-    let request = syscall.args()[1] as u32 as libc::Ioctl;
+    let (fd, request): (Fd, u32) = syscall.decode();
+    let request = request as libc::Ioctl;
     syscall.number() == libc::SYS_ioctl
-        && !(0..=libc::STDERR_FILENO).contains(&syscall.fd().0)
+        && !(0..=libc::STDERR_FILENO).contains(&fd.0)
         && [libc::TCGETS, libc::TCGETS2, libc::TIOCGWINSZ].contains(&request)
 }

@@ -10,9 +10,8 @@ use nix::libc;
 use crate::action::SyscallAction::PassThrough;
 use crate::action::{Handled, on_success};
 use crate::arch::RANDOM_DEVICE_CODE;
+use crate::arguments::{MmapArgs, Syscall};
 use crate::code::symbols::offset_of_function;
-use crate::ids::{Fd, Tid};
-use crate::registers::Registers;
 use crate::state::Supervisor;
 
 const LIBRARY: &str = "/libstdc++.so.";
@@ -20,20 +19,19 @@ const LIBRARY: &str = "/libstdc++.so.";
 const FUNCTION: &str = "_ZNSt13random_device9_M_getvalEv";
 
 /// `mmap` with `PROT_EXEC`.
-pub fn map_code(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [.., flags, fd, mapped_offset] = syscall.args();
+pub fn map_code(supervisor: &mut Supervisor, call: &Syscall, args: MmapArgs) -> Handled {
+    let tid = call.tid;
     let Some(replacement) = RANDOM_DEVICE_CODE else { return Ok(PassThrough) };
-    if flags & libc::MAP_ANONYMOUS as u64 != 0 {
+    if args.flags & libc::MAP_ANONYMOUS != 0 {
         return Ok(PassThrough);
     }
-    let path =
-        fs::read_link(format!("/proc/{}/fd/{}", supervisor.tasks[tid].pid, Fd::from_arg(fd))).unwrap_or_default();
+    let path = fs::read_link(format!("/proc/{}/fd/{}", supervisor.tasks[tid].pid, args.fd)).unwrap_or_default();
     let path = path.to_string_lossy();
     let function = if path.contains(LIBRARY) { offset_of_function(&path, FUNCTION) } else { None };
-    let Some(offset) = function.and_then(|function| function.checked_sub(mapped_offset)) else {
+    let Some(offset) = function.and_then(|function| function.checked_sub(args.offset)) else {
         return Ok(PassThrough);
     };
-    on_success(*syscall, move |supervisor, mapping| {
+    on_success(call.registers, move |supervisor, mapping| {
         supervisor.tasks.process_of(tid).memory.poke_bytes(mapping.cast_unsigned() + offset, replacement);
         Ok(mapping)
     })

@@ -16,6 +16,7 @@ use nix::libc;
 use splitbrain_disk::HostInode;
 
 use crate::arch::Stat;
+use crate::arguments::FcntlArgs;
 use crate::descriptors::{Descriptor, FileKind, fd_link};
 use crate::ids::{Fd, Tid};
 use crate::namespaces::path_map::{LastLink, PathMap};
@@ -37,9 +38,9 @@ impl Supervisor {
 
     /// Returns other registers for a syscall that would clear `O_APPEND` on the log.
     pub fn with_append_kept(&self, tid: Tid, syscall: &Registers) -> Option<Registers> {
-        let [_, command, flags, ..] = syscall.args();
+        let FcntlArgs { command, arg: flags, .. } = syscall.decode();
         let append = libc::O_APPEND as u64;
-        if syscall.number() != libc::SYS_fcntl || command as i32 != libc::F_SETFL || flags & append != 0 {
+        if syscall.number() != libc::SYS_fcntl || command != libc::F_SETFL || flags & append != 0 {
             return None;
         }
         let is_log =

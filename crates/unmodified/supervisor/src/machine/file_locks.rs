@@ -12,6 +12,7 @@ use nix::libc;
 use splitbrain_disk::HostInode;
 
 use crate::abi::Flock;
+use crate::arguments::FcntlArgs;
 use crate::descriptors::{fd_link, open_fds};
 use crate::ids::{Fd, Pid, Tid};
 use crate::machine::paths::HostPath;
@@ -39,73 +40,78 @@ struct LockRequest {
     bytes: RangeInclusive<i64>,
 }
 
-impl Supervisor {
-    /// Returns the content of `/proc/locks`.
-    pub fn lock_table(&mut self) -> String {
-        let (mut table, mut listed) = (String::new(), BTreeSet::new());
-        for tid in self.tasks.live_processes().into_iter().map(Tid::leader_of) {
-            // A lock shows in each duplicate of its fd.
-            for row in locks_of(tid).iter().filter_map(|lock| self.lock_row(tid, lock)) {
-                if listed.insert(row.clone()) {
-                    table += &format!("{}: {row}\n", listed.len());
-                }
+/// Returns the content of `/proc/locks`.
+pub fn lock_table(supervisor: &mut Supervisor) -> String {
+    let mut table = String::new();
+    let mut listed = BTreeSet::new();
+    for tid in supervisor.tasks.live_processes().into_iter().map(Tid::leader_of) {
+        // A lock shows in each duplicate of its fd.
+        for row in locks_of(tid).iter().filter_map(|lock| lock_row(supervisor, tid, lock)) {
+            if listed.insert(row.clone()) {
+                table += &format!("{}: {row}\n", listed.len());
             }
         }
-        table
     }
+    table
+}
 
-    fn lock_row(&mut self, tid: Tid, HeldLock { fd, class, is_exclusive, owner, bytes }: &HeldLock) -> Option<String> {
-        let path = HostPath::of_fd(tid, *fd);
-        let file = path.metadata().ok()?;
-        let [major, minor] = self.inodes.mount_of(HostInode::of(&file)).device;
-        let file = format!("{major:02x}:{minor:02x}:{}", self.number_of(&file, || path.file_name()));
-        let access = if *is_exclusive { "WRITE" } else { "READ" };
-        let owner = if owner == "-1" { owner.clone() } else { self.translate_pid(owner) };
-        let end = if *bytes.end() == i64::MAX { "EOF".to_owned() } else { bytes.end().to_string() };
-        Some(format!("{class:6} ADVISORY  {access} {owner} {file} {} {end}", bytes.start()))
+/// Returns whether an `F_SETLKW` would wait for a process that waits, maybe through others, for the caller.
+pub fn would_deadlock(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> bool {
+    // Only a new wait closes a cycle.
+    if supervisor.tasks[tid].interrupted.is_some() {
+        return false;
     }
-
-    /// Returns whether an `F_SETLKW` would wait for a process that waits, maybe through others, for the caller.
-    pub fn would_deadlock(&self, tid: Tid, syscall: &Registers) -> bool {
-        // Only a new wait closes a cycle.
-        if self.tasks[tid].interrupted.is_some() {
-            return false;
+    let waiters = supervisor.tasks.waiters.on(&Channel::FileSystem);
+    let mut waiting: Vec<_> =
+        waiters.filter_map(|it| lock_request(supervisor, it, &supervisor.tasks.wait(it)?.syscall)).collect();
+    let own = if !waiting.is_empty() { lock_request(supervisor, tid, syscall) } else { None };
+    let mut reached = Vec::from_iter(own);
+    while let Some(request) = reached.pop() {
+        if request.conflicts_with(supervisor.tasks[tid].pid) {
+            return true;
         }
-        let waiters = self.tasks.waiters.on(&Channel::FileSystem);
-        let mut waiting: Vec<_> =
-            waiters.filter_map(|it| self.lock_request(it, &self.tasks.wait(it)?.syscall)).collect();
-        let own = if !waiting.is_empty() { self.lock_request(tid, syscall) } else { None };
-        let mut reached = Vec::from_iter(own);
-        while let Some(request) = reached.pop() {
-            if request.conflicts_with(self.tasks[tid].pid) {
-                return true;
-            }
-            reached.extend(waiting.extract_if(.., |other| request.conflicts_with(other.pid)));
-        }
-        false
+        reached.extend(waiting.extract_if(.., |other| request.conflicts_with(other.pid)));
     }
+    false
+}
 
-    /// Returns `None` for another syscall, for an unlock, and for bad arguments.
-    fn lock_request(&self, tid: Tid, syscall: &Registers) -> Option<LockRequest> {
-        let [_, command, arg, ..] = syscall.args();
-        let arg = (syscall.number() == libc::SYS_fcntl && command as i32 == libc::F_SETLKW).then_some(arg)?;
-        let Flock { l_type, l_whence, l_start, l_len, .. } = self.memory(tid).read(arg).ok()?;
-        let file = fs::metadata(fd_link(tid, syscall.fd())).ok()?;
-        let start = l_start.checked_add(match i32::from(l_whence) {
-            libc::SEEK_SET => 0,
-            libc::SEEK_CUR => fdinfo_field(tid.as_pid(), syscall.fd(), "pos:")?.parse().ok()?,
-            libc::SEEK_END => file.size().cast_signed(),
-            _ => return None,
-        })?;
-        let bytes = match l_len {
-            0 => start..=i64::MAX,
-            1.. => start..=start.checked_add(l_len - 1)?,
-            _ => start.checked_add(l_len)?..=start - 1,
-        };
-        let is_exclusive = i32::from(l_type) == libc::F_WRLCK;
-        let request = LockRequest { pid: self.tasks[tid].pid, file: HostInode::of(&file), is_exclusive, bytes };
-        (is_exclusive || i32::from(l_type) == libc::F_RDLCK).then_some(request)
+fn lock_row(
+    supervisor: &mut Supervisor,
+    tid: Tid,
+    HeldLock { fd, class, is_exclusive, owner, bytes }: &HeldLock,
+) -> Option<String> {
+    let path = HostPath::of_fd(tid, *fd);
+    let file = path.metadata().ok()?;
+    let [major, minor] = supervisor.inodes.mount_of(HostInode::of(&file)).device;
+    let file = format!("{major:02x}:{minor:02x}:{}", supervisor.number_of(&file, || path.file_name()));
+    let access = if *is_exclusive { "WRITE" } else { "READ" };
+    let owner = if owner == "-1" { owner.clone() } else { supervisor.translate_pid(owner) };
+    let end = if *bytes.end() == i64::MAX { "EOF".to_owned() } else { bytes.end().to_string() };
+    Some(format!("{class:6} ADVISORY  {access} {owner} {file} {} {end}", bytes.start()))
+}
+
+/// Returns `None` for another syscall, for an unlock, and for bad arguments.
+fn lock_request(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> Option<LockRequest> {
+    let FcntlArgs { fd, command, arg } = syscall.decode();
+    if syscall.number() != libc::SYS_fcntl || command != libc::F_SETLKW {
+        return None;
     }
+    let Flock { l_type, l_whence, l_start, l_len, .. } = supervisor.memory(tid).read(arg).ok()?;
+    let file = fs::metadata(fd_link(tid, fd)).ok()?;
+    let start = l_start.checked_add(match i32::from(l_whence) {
+        libc::SEEK_SET => 0,
+        libc::SEEK_CUR => fdinfo_field(tid.as_pid(), fd, "pos:")?.parse().ok()?,
+        libc::SEEK_END => file.size().cast_signed(),
+        _ => return None,
+    })?;
+    let bytes = match l_len {
+        0 => start..=i64::MAX,
+        1.. => start..=start.checked_add(l_len - 1)?,
+        _ => start.checked_add(l_len)?..=start - 1,
+    };
+    let is_exclusive = i32::from(l_type) == libc::F_WRLCK;
+    let request = LockRequest { pid: supervisor.tasks[tid].pid, file: HostInode::of(&file), is_exclusive, bytes };
+    (is_exclusive || i32::from(l_type) == libc::F_RDLCK).then_some(request)
 }
 
 impl LockRequest {

@@ -26,37 +26,13 @@ impl Supervisor {
     /// Returns the times of a file for a program that asks.
     pub fn read_file_times(&mut self, file: &Metadata) -> FileTimes {
         self.inodes.record(HostInode::of(file)).was_read = true;
-        let times = self.file_times(file);
+        let times = file_times(self, file);
         if file.is_file() && self.inodes.record(HostInode::of(file)).times.is_none() {
             let last_access = Timespec { tv_sec: file.atime(), tv_nsec: file.atime_nsec() };
             let last_modification = Timespec { tv_sec: file.mtime(), tv_nsec: file.mtime_nsec() };
             self.inodes.hidden_times.insert(times.modify, Timestamps { last_access, last_modification });
         }
         times
-    }
-
-    fn file_times(&mut self, file: &Metadata) -> FileTimes {
-        self.inodes.forget_predecessor(file);
-        let is_stored = file.is_file() && self.inodes.mount_of(HostInode::of(file)).is_persistent();
-        let real = file.mtime().saturating_mul(SECOND.cast_signed()).saturating_add(file.mtime_nsec());
-        let boot = self.boot_date().cast_signed();
-        let record = self.inodes.record(HostInode::of(file));
-        record.times.unwrap_or(FileTimes::all(match is_stored {
-            false => boot,
-            true if record.needs_real_date || real < FIRST_HIDDEN_DATE.min(boot) => real,
-            true => boot + file.mtime().saturating_sub(FIRST_ORDERED_SECOND).clamp(0, SECOND.cast_signed() - 1),
-        }))
-    }
-
-    /// Returns the date of a change to a file. If a program has seen this very date on the file, the
-    /// change takes a microsecond. Otherwise a cache that compares times would miss it.
-    fn date_of_change(&mut self, key: HostInode) -> i64 {
-        let date = self.clock.read(ClockId::REALTIME).cast_signed();
-        let record = self.inodes.record(key);
-        if std::mem::take(&mut record.was_read) && record.times.is_some_and(|times| times.change == date) {
-            self.clock.advance_to(self.clock.now() + MICROSECOND);
-        }
-        self.clock.read(ClockId::REALTIME).cast_signed()
     }
 
     pub fn note_created(&mut self, key: HostInode) {
@@ -72,15 +48,16 @@ impl Supervisor {
 
     /// Notes a change of the content of a file, or of the entries of a directory.
     pub fn note_modified(&mut self, key: HostInode) {
-        let date = self.date_of_change(key);
+        let date = date_of_change(self, key);
         let times = self.inodes.changed_record(key).times.get_or_insert(FileTimes::all(date));
         (times.modify, times.change) = (date, date);
     }
 
     /// Notes a change of the inode. `file` is its state before, and `edit` gets the date of the change.
     pub fn note_changed(&mut self, file: &Metadata, edit: impl FnOnce(&mut FileTimes, i64)) {
-        let (mut times, key) = (self.file_times(file), HostInode::of(file));
-        times.change = self.date_of_change(key);
+        let mut times = file_times(self, file);
+        let key = HostInode::of(file);
+        times.change = date_of_change(self, key);
         let date = times.change;
         edit(&mut times, date);
         self.inodes.changed_record(key).times = Some(times);
@@ -96,9 +73,33 @@ impl Supervisor {
     /// Fixes the times of a file that was opened for writing. A write through a mapping changes the real
     /// ones without a syscall.
     pub fn note_opened_for_writing(&mut self, file: &Metadata) {
-        let times = self.file_times(file);
+        let times = file_times(self, file);
         if self.inodes.record(HostInode::of(file)).times.is_none() {
             self.inodes.changed_record(HostInode::of(file)).times = Some(times);
         }
     }
+}
+
+fn file_times(supervisor: &mut Supervisor, file: &Metadata) -> FileTimes {
+    supervisor.inodes.forget_predecessor(file);
+    let is_stored = file.is_file() && supervisor.inodes.mount_of(HostInode::of(file)).is_persistent();
+    let real = file.mtime().saturating_mul(SECOND.cast_signed()).saturating_add(file.mtime_nsec());
+    let boot = supervisor.boot_date().cast_signed();
+    let record = supervisor.inodes.record(HostInode::of(file));
+    record.times.unwrap_or(FileTimes::all(match is_stored {
+        false => boot,
+        true if record.needs_real_date || real < FIRST_HIDDEN_DATE.min(boot) => real,
+        true => boot + file.mtime().saturating_sub(FIRST_ORDERED_SECOND).clamp(0, SECOND.cast_signed() - 1),
+    }))
+}
+
+/// Returns the date of a change to a file. If a program has seen this very date on the file, the
+/// change takes a microsecond. Otherwise a cache that compares times would miss it.
+fn date_of_change(supervisor: &mut Supervisor, key: HostInode) -> i64 {
+    let date = supervisor.clock.read(ClockId::REALTIME).cast_signed();
+    let record = supervisor.inodes.record(key);
+    if std::mem::take(&mut record.was_read) && record.times.is_some_and(|times| times.change == date) {
+        supervisor.clock.advance_to(supervisor.clock.now() + MICROSECOND);
+    }
+    supervisor.clock.read(ClockId::REALTIME).cast_signed()
 }

@@ -8,7 +8,7 @@
 //! | `host_entries/` | the host's entries in the private directories and in the copy of the project |
 //! | `sparse_files.rs` | the space that a file takes |
 //! | `file_locks.rs` | who holds which lock: `/proc/locks`, and deadlocks |
-//! | `ipc_ids.rs` | the ids of System V objects |
+//! | `ipc_ids.rs`, `ipc_table.rs` | the ids of System V objects, and `/proc/sysvipc` |
 //! | `user.rs` | the user, if the script names one |
 //! | `paths.rs` | decides whether a path leads to a file of the host or to a virtual one |
 //! | `system_files.rs`, `process_files.rs` | the virtual files in `/proc`, `/sys`, `/dev` and `/etc` |
@@ -16,18 +16,19 @@
 //!
 //! Deliberately missing: a virtual CPU model, and copies of the host's other files.
 
-mod file_locks;
+pub mod file_locks;
 mod file_times;
 pub mod host_entries;
 pub mod inodes;
 pub mod ipc_ids;
+pub mod ipc_table;
 mod journal;
 pub mod limits;
 pub mod mounts;
 pub mod paths;
 mod process_files;
 pub mod sparse_files;
-mod substitutes;
+pub mod substitutes;
 mod system_files;
 pub mod user;
 pub mod virtual_files;

@@ -18,6 +18,7 @@ use crate::machine::mounts::{mountinfo, mounts};
 use crate::machine::virtual_files::{Content, VirtualEntry};
 use crate::maps::{Mapping, mappings_in};
 use crate::state::Supervisor;
+use crate::tasks::Tasks;
 use crate::time::{CLOCK_TICK, SECOND, UPTIME_SECONDS};
 use crate::wait::WaitReason;
 
@@ -48,7 +49,7 @@ type Compute = fn(&Supervisor, Task, &str) -> String;
 
 const FILES: [(&str, Compute); 17] = [
     ("cgroup", |_, _, _| CGROUP.to_owned()),
-    ("children", |it, task, _| it.children_line(task)),
+    ("children", |it, task, _| children_line(&it.tasks, task)),
     ("cpuset", |_, _, _| "/\n".to_owned()),
     ("gid_map", |_, _, _| ID_MAP.to_owned()),
     ("io", |_, _, _| IO.to_owned()),
@@ -60,9 +61,9 @@ const FILES: [(&str, Compute); 17] = [
     ("schedstat", |_, _, _| "0 0 0\n".to_owned()),
     ("smaps", |it, task, _| mappings(it, task).map(|(line, kib)| line + &usage(kib, 0)).collect()),
     ("smaps_rollup", |_, _, _| format!("0-0 ---p 00000000 00:00 0 [rollup]\n{}", usage(0, RESIDENT_BYTES / 1_024))),
-    ("stat", |it, task, real| it.stat_line(task, &read(real, "stat")).unwrap_or_default()),
+    ("stat", |it, task, real| stat_line(it, task, &read(real, "stat")).unwrap_or_default()),
     ("statm", |_, _, _| format!("{} {1} 0 0 0 {1} 0\n", VIRTUAL_BYTES / page_bytes(), RESIDENT_BYTES / page_bytes())),
-    ("status", |it, task, real| read(real, "status").lines().filter_map(|line| it.status_line(task, line)).collect()),
+    ("status", |it, task, real| read(real, "status").lines().filter_map(|line| status_line(it, task, line)).collect()),
     ("uid_map", |_, _, _| ID_MAP.to_owned()),
 ];
 
@@ -79,162 +80,12 @@ struct Task {
 }
 
 impl Supervisor {
-    /// Looks up `path` in the directory `/proc/ID`. A directory has its entries only if `is_listed`.
-    pub fn process_entry(&mut self, id: &str, path: &[&str], is_listed: bool) -> Option<VirtualEntry> {
-        if let Some((pid, name)) = ANCESTORS.into_iter().find(|(pid, _)| pid.to_string() == id) {
-            return ancestor_entry(pid, name, path).map(VirtualEntry::Virtual);
-        }
-        let task = self.task_named(id)?;
-        match path {
-            ["task", thread, rest @ ..] if rest.first() != Some(&"task") => {
-                let thread = self.task_named(thread).filter(|thread| thread.pid == task.pid)?;
-                self.task_entry(thread, rest, is_listed)
-            }
-            _ => self.task_entry(task, path, is_listed),
-        }
-    }
-
-    fn task_named(&self, id: &str) -> Option<Task> {
-        let tid = Tid::leader_of(self.tasks.real_pid(VirtualPid(id.parse().ok()?))?);
-        Some(Task { pid: self.tasks.thread(tid).map_or(tid.as_pid(), |thread| thread.pid), tid })
-    }
-
-    fn task_entry(&mut self, task: Task, path: &[&str], is_listed: bool) -> Option<VirtualEntry> {
-        let real = format!("/proc/{}/task/{}", task.pid, task.tid);
-        let content = match path {
-            [] | ["fd" | "fdinfo" | "task"] if !is_listed => Content::Directory(Vec::new()),
-            [] => {
-                let mut names: Vec<_> =
-                    FILES.iter().map(|(name, _)| name).chain(&OF_KERNEL).chain(&DIRECTORIES).collect();
-                names.sort_unstable();
-                Content::Directory(names.into_iter().map(|name| (*name).to_owned()).collect())
-            }
-            ["fd" | "fdinfo"] => Content::Directory(open_fds(task.tid).iter().map(ToString::to_string).collect()),
-            ["task"] => {
-                let ids = self.tasks[task.pid].threads.iter().map(|tid| self.tasks[*tid].virtual_tid.to_string());
-                Content::Directory(ids.collect())
-            }
-            ["net", ..] if self.network.is_none() => return Some(VirtualEntry::Host(format!("{real}/net"))),
-            ["net", rest @ ..] => self.network_file(rest)?,
-            ["ns", rest @ ..] => namespace_entry(rest)?,
-            ["cwd"] if self.tasks[task.pid].virtual_cwd.is_some() => {
-                Content::Link(self.tasks[task.pid].virtual_cwd.clone()?)
-            }
-            ["fd", fd] => return Some(VirtualEntry::Host(format!("{real}/fd/{fd}"))),
-            ["fdinfo", fd] => {
-                Content::Text(self.fdinfo(&fs::read_to_string(format!("{real}/fdinfo/{fd}")).ok()?).into())
-            }
-            ["auxv"] if !HIDDEN_FEATURES.is_empty() => {
-                Content::Text(without_hidden_features(&fs::read(format!("{real}/auxv")).ok()?))
-            }
-            // `coredump_filter` exists only for a process.
-            [name] if OF_KERNEL.contains(name) => {
-                return Some(VirtualEntry::Host(format!("/proc/{}/{name}", task.tid)));
-            }
-            [name] => Content::Text(FILES.iter().find(|(known, _)| known == name)?.1(self, task, &real).into()),
-            _ => return None,
-        };
-        Some(VirtualEntry::Virtual(content))
-    }
-
     /// Returns the parent as `getppid` reports it.
     pub fn virtual_parent(&self, pid: Pid) -> VirtualPid {
         if self.program.pid == Some(pid) {
             return VirtualPid::SUPERVISOR;
         }
         self.tasks[pid].parent.map_or(VirtualPid::INIT, |parent| self.tasks.virtual_pid(parent))
-    }
-
-    fn children_line(&self, task: Task) -> String {
-        let is_child = |parent| parent == Some(task.tid.as_pid());
-        let children = self.tasks.processes_where(|process| is_child(process.parent));
-        children.iter().map(|child| format!("{} ", self.tasks[*child].virtual_pid)).collect()
-    }
-
-    /// The kernel has every thread in a tracing stop.
-    fn state_of(&self, task: Task) -> &'static str {
-        match self.tasks.wait(task.tid).map(|wait| &wait.reason) {
-            None if self.tasks.thread(task.tid).is_none() => "Z (zombie)",
-            None | Some(WaitReason::Throttled { .. } | WaitReason::Spinning { .. } | WaitReason::Stall) => {
-                "R (running)"
-            }
-            Some(WaitReason::GroupStop) => "T (stopped)",
-            Some(WaitReason::Disk { .. }) => "D (disk sleep)",
-            Some(_) => "S (sleeping)",
-        }
-    }
-
-    fn stat_line(&self, task: Task, real: &str) -> Option<String> {
-        // The name, in parentheses, may contain anything.
-        let (start, rest) = real.rsplit_once(") ")?;
-        let (_, name) = start.split_once(' ')?;
-        let (process, nice) = (&self.tasks[task.pid], self.tasks.thread(task.tid).map_or(0, |thread| thread.nice));
-        let has_host_terminal = self.is_in_host_session(task.pid);
-        // The fields have the numbers of proc_pid_stat(5).
-        let fields = rest.split_ascii_whitespace().zip(3..).map(|(field, number)| match number {
-            3 => self.state_of(task)[..1].to_owned(),
-            4 => self.virtual_parent(task.pid).to_string(),
-            7 if has_host_terminal => "0".to_owned(),
-            8 if has_host_terminal || field == "-1" => "-1".to_owned(),
-            // The process group, the session, and the terminal's foreground group.
-            5 | 6 | 8 => self.translate_pid(field),
-            14 => (process.cpu_time / CLOCK_TICK).to_string(),
-            16 => (process.children_cpu_time / CLOCK_TICK).to_string(),
-            18 => (20 + nice).to_string(),
-            19 => nice.to_string(),
-            22 => ((UPTIME_SECONDS * SECOND + process.started_at) / CLOCK_TICK).to_string(),
-            23 => VIRTUAL_BYTES.to_string(),
-            24 => (RESIDENT_BYTES / page_bytes()).to_string(),
-            25 => process.limits.0[libc::RLIMIT_RSS as usize][0].to_string(),
-            28 => moved_stack_start(field.parse().unwrap_or(0)).to_string(),
-            // The terminal, the number of threads, the addresses of segments, and signals. The addresses of
-            // the arguments and of the environment would show the size of that.
-            7 | 20 | 26 | 27 | 31..=34 | 38 | 45..=47 => field.to_owned(),
-            _ => "0".to_owned(),
-        });
-        Some(format!(
-            "{} {name}) {}\n",
-            self.tasks.virtual_pid(task.tid.as_pid()),
-            fields.collect::<Vec<_>>().join(" ")
-        ))
-    }
-
-    /// Returns `None` for a line that only some kernels have.
-    fn status_line(&self, task: Task, line: &str) -> Option<String> {
-        let (name, value) = line.split_once(":\t")?;
-        let kib = |bytes: u64| format!("{:>8} kB", bytes / 1_024);
-        let (emulated_id, server_capabilities) = (self.emulated_id(), SERVER_CAPABILITIES.bits());
-        let value = match name {
-            "Uid" | "Gid" if emulated_id.is_some() => format!("{0}\t{0}\t{0}\t{0}", emulated_id?),
-            "CapBnd" if self.namespaces.is_some() => format!("{server_capabilities:016x}"),
-            "CapPrm" | "CapEff" if emulated_id == Some(0) => format!("{server_capabilities:016x}"),
-            "Groups" if self.user().is_some() => " ".to_owned(),
-            "Name" | "Umask" | "Uid" | "Gid" | "FDSize" | "Groups" | "Threads" | "NoNewPrivs" => value.to_owned(),
-            "SigPnd" | "ShdPnd" | "SigBlk" | "SigIgn" | "SigCgt" => value.to_owned(),
-            "CapInh" | "CapPrm" | "CapEff" | "CapBnd" | "CapAmb" | "Seccomp" => value.to_owned(),
-            "State" => self.state_of(task).to_owned(),
-            "PPid" => self.virtual_parent(task.pid).to_string(),
-            "Tgid" | "Pid" | "NStgid" | "NSpid" | "NSpgid" | "NSsid" => self.translate_pid(value.rsplit('\t').next()?),
-            "VmPeak" | "VmSize" => kib(VIRTUAL_BYTES),
-            "VmHWM" | "VmRSS" | "RssAnon" | "VmData" => kib(RESIDENT_BYTES),
-            "VmLck" | "RssFile" | "RssShmem" | "VmStk" | "VmExe" | "VmLib" | "VmPTE" | "VmSwap" => kib(0),
-            "Cpus_allowed" => "1".to_owned(),
-            "TracerPid" | "Cpus_allowed_list" | "voluntary_ctxt_switches" | "nonvoluntary_ctxt_switches" => {
-                "0".to_owned()
-            }
-            _ => return None,
-        };
-        Some(format!("{name}:\t{value}\n"))
-    }
-
-    fn fdinfo(&self, real: &str) -> String {
-        let lines = real.lines().filter_map(|line| match line.split_once(":\t")? {
-            ("pos" | "flags" | "sigmask", _) | ("Pid", "-1") => Some(format!("{line}\n")),
-            ("mnt_id", _) => Some("mnt_id:\t1\n".to_owned()),
-            ("Pid", pid) => Some(format!("Pid:\t{}\n", self.translate_pid(pid))),
-            _ => None,
-        });
-        lines.collect()
     }
 
     pub fn translate_pid(&self, field: &str) -> String {
@@ -245,6 +96,155 @@ impl Supervisor {
     pub fn is_in_host_session(&self, pid: Pid) -> bool {
         nix::unistd::getsid(Some(pid)) == nix::unistd::getsid(None)
     }
+}
+
+/// Looks up `path` in the directory `/proc/ID`. A directory has its entries only if `is_listed`.
+pub fn process_entry(supervisor: &mut Supervisor, id: &str, path: &[&str], is_listed: bool) -> Option<VirtualEntry> {
+    if let Some((pid, name)) = ANCESTORS.into_iter().find(|(pid, _)| pid.to_string() == id) {
+        return ancestor_entry(pid, name, path).map(VirtualEntry::Virtual);
+    }
+    let task = task_named(&supervisor.tasks, id)?;
+    match path {
+        ["task", thread, rest @ ..] if rest.first() != Some(&"task") => {
+            let thread = task_named(&supervisor.tasks, thread).filter(|thread| thread.pid == task.pid)?;
+            task_entry(supervisor, thread, rest, is_listed)
+        }
+        _ => task_entry(supervisor, task, path, is_listed),
+    }
+}
+
+fn task_named(tasks: &Tasks, id: &str) -> Option<Task> {
+    let tid = Tid::leader_of(tasks.real_pid(VirtualPid(id.parse().ok()?))?);
+    Some(Task { pid: tasks.thread(tid).map_or(tid.as_pid(), |thread| thread.pid), tid })
+}
+
+fn task_entry(supervisor: &mut Supervisor, task: Task, path: &[&str], is_listed: bool) -> Option<VirtualEntry> {
+    let real = format!("/proc/{}/task/{}", task.pid, task.tid);
+    let content = match path {
+        [] | ["fd" | "fdinfo" | "task"] if !is_listed => Content::Directory(Vec::new()),
+        [] => {
+            let mut names: Vec<_> = FILES.iter().map(|(name, _)| name).chain(&OF_KERNEL).chain(&DIRECTORIES).collect();
+            names.sort_unstable();
+            Content::Directory(names.into_iter().map(|name| (*name).to_owned()).collect())
+        }
+        ["fd" | "fdinfo"] => Content::Directory(open_fds(task.tid).iter().map(ToString::to_string).collect()),
+        ["task"] => {
+            let ids =
+                supervisor.tasks[task.pid].threads.iter().map(|tid| supervisor.tasks[*tid].virtual_tid.to_string());
+            Content::Directory(ids.collect())
+        }
+        ["net", ..] if supervisor.network.is_none() => return Some(VirtualEntry::Host(format!("{real}/net"))),
+        ["net", rest @ ..] => supervisor.network_file(rest)?,
+        ["ns", rest @ ..] => namespace_entry(rest)?,
+        ["cwd"] if supervisor.tasks[task.pid].virtual_cwd.is_some() => {
+            Content::Link(supervisor.tasks[task.pid].virtual_cwd.clone()?)
+        }
+        ["fd", fd] => return Some(VirtualEntry::Host(format!("{real}/fd/{fd}"))),
+        ["fdinfo", fd] => {
+            Content::Text(fdinfo(supervisor, &fs::read_to_string(format!("{real}/fdinfo/{fd}")).ok()?).into())
+        }
+        ["auxv"] if !HIDDEN_FEATURES.is_empty() => {
+            Content::Text(without_hidden_features(&fs::read(format!("{real}/auxv")).ok()?))
+        }
+        // `coredump_filter` exists only for a process.
+        [name] if OF_KERNEL.contains(name) => {
+            return Some(VirtualEntry::Host(format!("/proc/{}/{name}", task.tid)));
+        }
+        [name] => Content::Text(FILES.iter().find(|(known, _)| known == name)?.1(supervisor, task, &real).into()),
+        _ => return None,
+    };
+    Some(VirtualEntry::Virtual(content))
+}
+
+fn children_line(tasks: &Tasks, task: Task) -> String {
+    let is_child = |parent| parent == Some(task.tid.as_pid());
+    let children = tasks.processes_where(|process| is_child(process.parent));
+    children.iter().map(|child| format!("{} ", tasks[*child].virtual_pid)).collect()
+}
+
+/// The kernel has every thread in a tracing stop.
+fn state_of(tasks: &Tasks, task: Task) -> &'static str {
+    match tasks.wait(task.tid).map(|wait| &wait.reason) {
+        None if tasks.thread(task.tid).is_none() => "Z (zombie)",
+        None | Some(WaitReason::Throttled { .. } | WaitReason::Spinning { .. } | WaitReason::Stall) => "R (running)",
+        Some(WaitReason::GroupStop) => "T (stopped)",
+        Some(WaitReason::Disk { .. }) => "D (disk sleep)",
+        Some(_) => "S (sleeping)",
+    }
+}
+
+fn stat_line(supervisor: &Supervisor, task: Task, real: &str) -> Option<String> {
+    // The name, in parentheses, may contain anything.
+    let (start, rest) = real.rsplit_once(") ")?;
+    let (_, name) = start.split_once(' ')?;
+    let (process, nice) =
+        (&supervisor.tasks[task.pid], supervisor.tasks.thread(task.tid).map_or(0, |thread| thread.nice));
+    let has_host_terminal = supervisor.is_in_host_session(task.pid);
+    // The fields have the numbers of proc_pid_stat(5).
+    let fields = rest.split_ascii_whitespace().zip(3..).map(|(field, number)| match number {
+        3 => state_of(&supervisor.tasks, task)[..1].to_owned(),
+        4 => supervisor.virtual_parent(task.pid).to_string(),
+        7 if has_host_terminal => "0".to_owned(),
+        8 if has_host_terminal || field == "-1" => "-1".to_owned(),
+        // The process group, the session, and the terminal's foreground group.
+        5 | 6 | 8 => supervisor.translate_pid(field),
+        14 => (process.cpu_time / CLOCK_TICK).to_string(),
+        16 => (process.children_cpu_time / CLOCK_TICK).to_string(),
+        18 => (20 + nice).to_string(),
+        19 => nice.to_string(),
+        22 => ((UPTIME_SECONDS * SECOND + process.started_at) / CLOCK_TICK).to_string(),
+        23 => VIRTUAL_BYTES.to_string(),
+        24 => (RESIDENT_BYTES / page_bytes()).to_string(),
+        25 => process.limits.0[libc::RLIMIT_RSS as usize][0].to_string(),
+        28 => moved_stack_start(field.parse().unwrap_or(0)).to_string(),
+        // The terminal, the number of threads, the addresses of segments, and signals. The addresses of
+        // the arguments and of the environment would show the size of that.
+        7 | 20 | 26 | 27 | 31..=34 | 38 | 45..=47 => field.to_owned(),
+        _ => "0".to_owned(),
+    });
+    Some(format!(
+        "{} {name}) {}\n",
+        supervisor.tasks.virtual_pid(task.tid.as_pid()),
+        fields.collect::<Vec<_>>().join(" ")
+    ))
+}
+
+/// Returns `None` for a line that only some kernels have.
+fn status_line(supervisor: &Supervisor, task: Task, line: &str) -> Option<String> {
+    let (name, value) = line.split_once(":\t")?;
+    let kib = |bytes: u64| format!("{:>8} kB", bytes / 1_024);
+    let (emulated_id, server_capabilities) = (supervisor.emulated_id(), SERVER_CAPABILITIES.bits());
+    let value = match name {
+        "Uid" | "Gid" if emulated_id.is_some() => format!("{0}\t{0}\t{0}\t{0}", emulated_id?),
+        "CapBnd" if supervisor.namespaces.is_some() => format!("{server_capabilities:016x}"),
+        "CapPrm" | "CapEff" if emulated_id == Some(0) => format!("{server_capabilities:016x}"),
+        "Groups" if supervisor.user().is_some() => " ".to_owned(),
+        "Name" | "Umask" | "Uid" | "Gid" | "FDSize" | "Groups" | "Threads" | "NoNewPrivs" => value.to_owned(),
+        "SigPnd" | "ShdPnd" | "SigBlk" | "SigIgn" | "SigCgt" => value.to_owned(),
+        "CapInh" | "CapPrm" | "CapEff" | "CapBnd" | "CapAmb" | "Seccomp" => value.to_owned(),
+        "State" => state_of(&supervisor.tasks, task).to_owned(),
+        "PPid" => supervisor.virtual_parent(task.pid).to_string(),
+        "Tgid" | "Pid" | "NStgid" | "NSpid" | "NSpgid" | "NSsid" => {
+            supervisor.translate_pid(value.rsplit('\t').next()?)
+        }
+        "VmPeak" | "VmSize" => kib(VIRTUAL_BYTES),
+        "VmHWM" | "VmRSS" | "RssAnon" | "VmData" => kib(RESIDENT_BYTES),
+        "VmLck" | "RssFile" | "RssShmem" | "VmStk" | "VmExe" | "VmLib" | "VmPTE" | "VmSwap" => kib(0),
+        "Cpus_allowed" => "1".to_owned(),
+        "TracerPid" | "Cpus_allowed_list" | "voluntary_ctxt_switches" | "nonvoluntary_ctxt_switches" => "0".to_owned(),
+        _ => return None,
+    };
+    Some(format!("{name}:\t{value}\n"))
+}
+
+fn fdinfo(supervisor: &Supervisor, real: &str) -> String {
+    let lines = real.lines().filter_map(|line| match line.split_once(":\t")? {
+        ("pos" | "flags" | "sigmask", _) | ("Pid", "-1") => Some(format!("{line}\n")),
+        ("mnt_id", _) => Some("mnt_id:\t1\n".to_owned()),
+        ("Pid", pid) => Some(format!("Pid:\t{}\n", supervisor.translate_pid(pid))),
+        _ => None,
+    });
+    lines.collect()
 }
 
 /// Looks up a path in the directory of one of the [`ANCESTORS`], which sleeps and belongs to root.
@@ -301,7 +301,7 @@ fn mappings(supervisor: &Supervisor, task: Task) -> impl Iterator<Item = (String
         let path = supervisor.path_in_node(mapping.path.unwrap_or_default().into()).display().to_string();
         let name = path.rsplit('/').next().unwrap_or_default();
         // The inode number of a System V segment is its id, and that of the first one in a namespace is 0.
-        let segments = &supervisor.ipc_ids.0[IpcKind::SharedMemory as usize];
+        let segments = supervisor.ipc_ids.objects(IpcKind::SharedMemory);
         let is_zero = if supervisor.namespaces.is_some() && path.starts_with("/SYSV") {
             segments.first().is_some_and(|first| first.real_id as u64 == inode)
         } else {

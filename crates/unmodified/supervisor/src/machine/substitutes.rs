@@ -20,60 +20,61 @@ use crate::machine::virtual_files::{Content, Substitute, VirtualFile};
 use crate::registers::Registers;
 use crate::state::Supervisor;
 
-/// So many closed substitutes may pile up before the supervisor looks for them.
-const MAX_CLOSED: usize = 32;
 /// The size of the file that stands in for `/dev/urandom`. Reads are emulated and never run out. Other
 /// syscalls, such as `sendfile`, get these bytes.
 const RANDOM_FILE_BYTES: usize = 1 << 16;
 
-impl Supervisor {
-    /// Turns the `open` of a virtual file into the creation of its substitute.
-    pub fn open_substitute(&mut self, tid: Tid, syscall: &Registers, file: VirtualFile, flags: i32) -> Handled {
-        /// A sandbox denies `memfd_create`, to the supervisor as well as to its program.
-        static HAS_MEMFD: LazyLock<bool> = LazyLock::new(|| memfd_create("probe", MemfdFlags::CLOEXEC).is_ok());
-        let cloexec = flags & libc::O_CLOEXEC;
-        let create = if *HAS_MEMFD {
-            let flags = if cloexec == 0 { 0 } else { u64::from(libc::MFD_CLOEXEC) };
-            syscall.replaced_by(libc::SYS_memfd_create, [self.scratch_string(tid, "substitute"), flags, 0, 0, 0, 0])
-        } else {
-            let flags = (libc::O_TMPFILE | libc::O_RDWR | cloexec) as u64;
-            let path = self.scratch_string(tid, "/tmp");
-            syscall.replaced_by(libc::SYS_openat, [libc::AT_FDCWD as u64, path, flags, 0o600, 0, 0])
-        };
-        on_success(create, move |supervisor, fd| {
-            // After an error the program finds an empty file, and can report that itself.
-            let _ = supervisor.fill_substitute(tid, Fd(fd as i32), file);
-            Ok(fd)
-        })
-    }
+/// Turns the `open` of a virtual file into the creation of its substitute.
+pub fn open_substitute(
+    supervisor: &mut Supervisor,
+    tid: Tid,
+    syscall: &Registers,
+    file: VirtualFile,
+    flags: i32,
+) -> Handled {
+    /// A sandbox denies `memfd_create`, to the supervisor as well as to its program.
+    static HAS_MEMFD: LazyLock<bool> = LazyLock::new(|| memfd_create("probe", MemfdFlags::CLOEXEC).is_ok());
+    let cloexec = flags & libc::O_CLOEXEC;
+    let create = if *HAS_MEMFD {
+        let flags = if cloexec == 0 { 0 } else { u64::from(libc::MFD_CLOEXEC) };
+        syscall.replaced_by(libc::SYS_memfd_create, [supervisor.scratch_string(tid, "substitute"), flags, 0, 0, 0, 0])
+    } else {
+        let flags = (libc::O_TMPFILE | libc::O_RDWR | cloexec) as u64;
+        let path = supervisor.scratch_string(tid, "/tmp");
+        syscall.replaced_by(libc::SYS_openat, [libc::AT_FDCWD as u64, path, flags, 0o600, 0, 0])
+    };
+    on_success(create, move |supervisor, fd| {
+        // After an error the program finds an empty file, and can report that itself.
+        let _ = fill_substitute(supervisor, tid, Fd(fd as i32), file);
+        Ok(fd)
+    })
+}
 
-    fn fill_substitute(&mut self, tid: Tid, fd: Fd, file: VirtualFile) -> std::io::Result<()> {
-        // Opening the file again leaves the program's file offset at 0.
-        let backing = File::options().read(true).write(true).open(fd_link(tid, fd))?;
-        match &file.content {
-            Content::Text(text) => backing.write_all_at(text, 0)?,
-            Content::Random => backing.write_all_at(&self.random.bytes(RANDOM_FILE_BYTES), 0)?,
-            Content::Uuid => backing.write_all_at(uuid_line(&self.random.bytes(16)).as_bytes(), 0)?,
-            Content::Assertions | Content::Directory(_) | Content::Link(_) => {}
-        }
-        let key = HostInode::of(&backing.metadata()?);
-        let substitute = Rc::new(Substitute { file, backing });
-        if matches!(substitute.file.content, Content::Assertions) {
-            self.assertions.add(Rc::clone(&substitute));
-        }
-        self.substitutes.by_inode.insert(key, substitute);
-        if self.substitutes.by_inode.len() > 2 * self.substitutes.open_at_last_sweep + MAX_CLOSED {
-            self.drop_closed_substitutes();
-        }
-        Ok(())
+fn fill_substitute(supervisor: &mut Supervisor, tid: Tid, fd: Fd, file: VirtualFile) -> std::io::Result<()> {
+    // Opening the file again leaves the program's file offset at 0.
+    let backing = File::options().read(true).write(true).open(fd_link(tid, fd))?;
+    match &file.content {
+        Content::Text(text) => backing.write_all_at(text, 0)?,
+        Content::Random => backing.write_all_at(&supervisor.random.bytes(RANDOM_FILE_BYTES), 0)?,
+        Content::Uuid => backing.write_all_at(uuid_line(&supervisor.random.bytes(16)).as_bytes(), 0)?,
+        Content::Assertions | Content::Directory(_) | Content::Link(_) => {}
     }
+    let key = HostInode::of(&backing.metadata()?);
+    let substitute = Rc::new(Substitute { file, backing });
+    if matches!(substitute.file.content, Content::Assertions) {
+        supervisor.assertions.add(Rc::clone(&substitute));
+    }
+    supervisor.substitutes.insert(key, substitute);
+    if supervisor.substitutes.needs_sweep() {
+        drop_closed_substitutes(supervisor);
+    }
+    Ok(())
+}
 
-    fn drop_closed_substitutes(&mut self) {
-        let files = self.tasks.all_fds().flat_map(|(tid, fd)| fs::metadata(fd_link(tid, fd)));
-        let open: BTreeSet<_> = files.map(|file| HostInode::of(&file)).collect();
-        self.substitutes.by_inode.retain(|key, _| open.contains(key));
-        self.substitutes.open_at_last_sweep = self.substitutes.by_inode.len();
-    }
+fn drop_closed_substitutes(supervisor: &mut Supervisor) {
+    let files = supervisor.tasks.all_fds().flat_map(|(tid, fd)| fs::metadata(fd_link(tid, fd)));
+    let open: BTreeSet<_> = files.map(|file| HostInode::of(&file)).collect();
+    supervisor.substitutes.keep_only(&open);
 }
 
 /// Formats 16 bytes as a random UUID.

@@ -11,13 +11,16 @@ use splitbrain_core::wire::assertion::ASSERTIONS_FILE;
 
 use crate::arch;
 use crate::ids::Tid;
+use crate::machine::file_locks::lock_table;
 use crate::machine::ipc_ids::IpcKind;
+use crate::machine::ipc_table::ipc_table;
 use crate::machine::substitutes::uuid_line;
 use crate::machine::virtual_files::{Content, VirtualEntry};
 use crate::machine::{FREE_MEMORY_BYTES, KERNEL_RELEASE, KERNEL_VERSION, MEMORY_BYTES};
 use crate::network::interfaces::interface_entry;
 use crate::random::Random;
 use crate::state::Supervisor;
+use crate::tasks::Tasks;
 use crate::time::{CLOCK_TICK, ClockId, SECOND};
 
 /// Where the content of a file comes from.
@@ -63,7 +66,7 @@ const FILES: &[(&str, Source)] = &[
         Fixed("nodev\tsysfs\nnodev\ttmpfs\nnodev\tproc\nnodev\tcgroup2\nnodev\tdevtmpfs\nnodev\tdevpts\n\text4"),
     ),
     ("proc/loadavg", Fixed("0.00 0.00 0.00 1/1 1")),
-    ("proc/locks", Computed(Supervisor::lock_table)),
+    ("proc/locks", Computed(lock_table)),
     ("proc/meminfo", Computed(|_| meminfo())),
     ("proc/mounts", Link(|_, _| "self/mounts".to_owned())),
     ("proc/net", Link(|_, _| "self/net".to_owned())),
@@ -114,9 +117,9 @@ const FILES: &[(&str, Source)] = &[
     ("proc/sys/vm/max_map_count", Fixed("1048576")),
     ("proc/sys/vm/overcommit_memory", Fixed("1")),
     ("proc/sys/vm/swappiness", Fixed("0")),
-    ("proc/sysvipc/msg", Computed(|it| it.ipc_table(IpcKind::Messages))),
-    ("proc/sysvipc/sem", Computed(|it| it.ipc_table(IpcKind::Semaphores))),
-    ("proc/sysvipc/shm", Computed(|it| it.ipc_table(IpcKind::SharedMemory))),
+    ("proc/sysvipc/msg", Computed(|it| ipc_table(it, IpcKind::Messages))),
+    ("proc/sysvipc/sem", Computed(|it| ipc_table(it, IpcKind::Semaphores))),
+    ("proc/sysvipc/shm", Computed(|it| ipc_table(it, IpcKind::SharedMemory))),
     (
         "proc/thread-self",
         Link(|it, tid| format!("{}/task/{}", it.tasks.process_of(tid).virtual_pid, it.tasks[tid].virtual_tid)),
@@ -170,42 +173,40 @@ pub fn has_virtual_files(directory: &str) -> bool {
     ["dev", "etc"].contains(&directory)
 }
 
-impl Supervisor {
-    /// Looks up a path without its leading slash. A directory has its entries only if `is_listed`.
-    pub fn system_entry(&mut self, tid: Tid, path: &str, is_listed: bool) -> Option<VirtualEntry> {
-        if let Some(rest) = path.strip_prefix(INTERFACES).filter(|rest| rest.is_empty() || rest.starts_with('/')) {
-            return match &self.network {
-                Some(network) => interface_entry(&network.interfaces(), rest).map(VirtualEntry::Virtual),
-                None => Some(VirtualEntry::Host(format!("/{path}"))),
-            };
-        }
-        let content = match FILES.iter().find(|(known, _)| *known == path).map(|(_, source)| source) {
-            Some(Fixed(text)) => Content::Text(format!("{text}\n").into()),
-            Some(WithNetwork(_)) if self.network.is_none() => return None,
-            Some(Computed(text) | WithNetwork(text)) => Content::Text(text(self).into()),
-            Some(WithUser(text)) => Content::Text(text(self.user()?).into()),
-            Some(Link(target)) => Content::Link(target(self, tid)),
-            Some(RandomBytes) => Content::Random,
-            Some(Uuid) => Content::Uuid,
-            Some(Assertions) => Content::Assertions,
-            None => Content::Directory(self.system_directory(path, is_listed)?),
+/// Looks up a path without its leading slash. A directory has its entries only if `is_listed`.
+pub fn system_entry(supervisor: &mut Supervisor, tid: Tid, path: &str, is_listed: bool) -> Option<VirtualEntry> {
+    if let Some(rest) = path.strip_prefix(INTERFACES).filter(|rest| rest.is_empty() || rest.starts_with('/')) {
+        return match &supervisor.network {
+            Some(network) => interface_entry(&network.interfaces(), rest).map(VirtualEntry::Virtual),
+            None => Some(VirtualEntry::Host(format!("/{path}"))),
         };
-        Some(VirtualEntry::Virtual(content))
     }
+    let content = match FILES.iter().find(|(known, _)| *known == path).map(|(_, source)| source) {
+        Some(Fixed(text)) => Content::Text(format!("{text}\n").into()),
+        Some(WithNetwork(_)) if supervisor.network.is_none() => return None,
+        Some(Computed(text) | WithNetwork(text)) => Content::Text(text(supervisor).into()),
+        Some(WithUser(text)) => Content::Text(text(supervisor.user()?).into()),
+        Some(Link(target)) => Content::Link(target(supervisor, tid)),
+        Some(RandomBytes) => Content::Random,
+        Some(Uuid) => Content::Uuid,
+        Some(Assertions) => Content::Assertions,
+        None => Content::Directory(system_directory(&supervisor.tasks, path, is_listed)?),
+    };
+    Some(VirtualEntry::Virtual(content))
+}
 
-    fn system_directory(&self, path: &str, is_listed: bool) -> Option<Vec<String>> {
-        let paths = FILES.iter().map(|(path, _)| *path).chain([INTERFACES]);
-        let mut names = paths.filter_map(|known| known.strip_prefix(path)?.strip_prefix('/')?.split('/').next());
-        if !is_listed {
-            return names.next().map(|_| Vec::new());
-        }
-        let mut names: Vec<_> = names.collect::<BTreeSet<_>>().into_iter().map(str::to_owned).collect();
-        if path == "proc" {
-            let pids = self.tasks.processes_where(|_| true);
-            names.extend(pids.into_iter().map(|pid| self.tasks[pid].virtual_pid.to_string()));
-        }
-        (!names.is_empty()).then_some(names)
+fn system_directory(tasks: &Tasks, path: &str, is_listed: bool) -> Option<Vec<String>> {
+    let paths = FILES.iter().map(|(path, _)| *path).chain([INTERFACES]);
+    let mut names = paths.filter_map(|known| known.strip_prefix(path)?.strip_prefix('/')?.split('/').next());
+    if !is_listed {
+        return names.next().map(|_| Vec::new());
     }
+    let mut names: Vec<_> = names.collect::<BTreeSet<_>>().into_iter().map(str::to_owned).collect();
+    if path == "proc" {
+        let pids = tasks.processes_where(|_| true);
+        names.extend(pids.into_iter().map(|pid| tasks[pid].virtual_pid.to_string()));
+    }
+    (!names.is_empty()).then_some(names)
 }
 
 fn hostname(supervisor: &mut Supervisor) -> String {

@@ -1,10 +1,13 @@
 //! Files that exist only in the supervisor, and the table of those that are open.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, Metadata};
 use std::rc::Rc;
 
 use splitbrain_disk::HostInode;
+
+/// So many closed substitutes may pile up before the supervisor looks for them.
+const MAX_CLOSED: usize = 32;
 
 /// A file that exists only in the supervisor.
 #[derive(Clone, Debug)]
@@ -44,12 +47,26 @@ pub struct Substitute {
 /// The substitutes of a node.
 #[derive(Default)]
 pub struct Substitutes {
-    pub(super) by_inode: BTreeMap<HostInode, Rc<Substitute>>,
-    pub(super) open_at_last_sweep: usize,
+    by_inode: BTreeMap<HostInode, Rc<Substitute>>,
+    open_at_last_sweep: usize,
 }
 
 impl Substitutes {
     pub fn find(&self, file: &Metadata) -> Option<Rc<Substitute>> {
         self.by_inode.get(&HostInode::of(file)).cloned()
+    }
+
+    pub fn insert(&mut self, inode: HostInode, substitute: Rc<Substitute>) {
+        self.by_inode.insert(inode, substitute);
+    }
+
+    /// A sweep looks at every fd of the node, so it waits until the table has doubled.
+    pub fn needs_sweep(&self) -> bool {
+        self.by_inode.len() > 2 * self.open_at_last_sweep + MAX_CLOSED
+    }
+
+    pub fn keep_only(&mut self, open: &BTreeSet<HostInode>) {
+        self.by_inode.retain(|inode, _| open.contains(inode));
+        self.open_at_last_sweep = self.by_inode.len();
     }
 }

@@ -10,6 +10,7 @@ use rustix::net::{SocketAddrUnix, SocketType, getsockname};
 
 use crate::abi::{Address, Mmsghdr, Msghdr, field_address};
 use crate::action::SyscallAction;
+use crate::arguments::{BindArgs, MmsgArgs};
 use crate::descriptors::FileKind;
 use crate::ids::Tid;
 use crate::namespaces::staging::KernelCall;
@@ -41,7 +42,7 @@ impl Supervisor {
 fn note_new_name(supervisor: &Supervisor, call: &mut KernelCall) {
     let number = call.registers.number();
     let may_bind = match number {
-        libc::SYS_bind => call.registers.args()[2] as u32 as usize == FAMILY.len(),
+        libc::SYS_bind => call.registers.decode::<BindArgs>().length as usize == FAMILY.len(),
         libc::SYS_connect
         | libc::SYS_write
         | libc::SYS_writev
@@ -78,7 +79,8 @@ fn show_aliases(supervisor: &Supervisor, call: &mut KernelCall) {
     if supervisor.network().autobound.is_empty() {
         return;
     }
-    let (tid, is_batch) = (call.tid, call.registers.number() == libc::SYS_recvmmsg);
+    let tid = call.tid;
+    let is_batch = call.registers.number() == libc::SYS_recvmmsg;
     let buffers: Vec<_> = if is_batch {
         let as_recvmsg = |header| call.registers.replaced_by(libc::SYS_recvmsg, [0, header, 0, 0, 0, 0]);
         headers_of(&call.registers).map(|header| AddressBuffer::of(supervisor, tid, &as_recvmsg(header))).collect()
@@ -90,7 +92,8 @@ fn show_aliases(supervisor: &Supervisor, call: &mut KernelCall) {
     }
     call.at_exit(move |supervisor, result| {
         let Ok(count) = usize::try_from(result) else { return };
-        let (memory, names) = (supervisor.memory(tid), &supervisor.network().autobound);
+        let memory = supervisor.memory(tid);
+        let names = &supervisor.network().autobound;
         for buffer in buffers.iter().take(if is_batch { count } else { 1 }).flatten() {
             if let Ok((address, ADDRESS_BYTES)) = buffer.read(memory)
                 && let Some(alias) = address.strip_prefix(&ABSTRACT).and_then(|real| names.alias_of(real))
@@ -109,8 +112,8 @@ fn pass_real_names(supervisor: &Supervisor, call: &mut KernelCall) -> Result<(),
         libc::SYS_sendmsg | libc::SYS_sendmmsg => return pass_real_names_in_headers(supervisor, call),
         _ => return Ok(()),
     };
-    let args = call.registers.args();
-    if let Some(real) = real_address(supervisor, call.tid, args[index], args[index + 1] as u32) {
+    let (address, length): (Address, u32) = call.registers.decode_at(index);
+    if let Some(real) = real_address(supervisor, call.tid, address, length) {
         let staged = call.stage(supervisor, &real)?;
         call.set_arg(index, staged);
     }
@@ -142,7 +145,7 @@ fn real_address(supervisor: &Supervisor, tid: Tid, address: Address, length: u32
 
 /// Returns where each `msghdr` of a `sendmsg`, `sendmmsg` or `recvmmsg` is.
 fn headers_of(syscall: &Registers) -> impl Iterator<Item = Address> + use<> {
-    let [_, first, count, ..] = syscall.args();
-    let count = if syscall.number() == libc::SYS_sendmsg { 1 } else { (count as u32).min(libc::UIO_MAXIOV as u32) };
-    (0..u64::from(count)).map(move |index| first.wrapping_add(index * size_of::<Mmsghdr>() as u64))
+    let MmsgArgs { headers, count, .. } = syscall.decode();
+    let count = if syscall.number() == libc::SYS_sendmsg { 1 } else { count.min(libc::UIO_MAXIOV as u32) };
+    (0..u64::from(count)).map(move |index| headers.wrapping_add(index * size_of::<Mmsghdr>() as u64))
 }

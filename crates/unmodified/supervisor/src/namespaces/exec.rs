@@ -29,13 +29,16 @@ const MAX_ARGUMENTS: u64 = 1 << 20;
 /// `execve` and `execveat`.
 pub fn execve(supervisor: &mut Supervisor, call: &mut KernelCall, paths: &[PathArgument]) -> Result<(), Errno> {
     let [PathArgument { index, given, resolved }] = paths else { return Ok(()) };
-    let (tid, dirfd) = (call.tid, if *index == 0 { Fd::CWD } else { call.registers.fd() });
+    let tid = call.tid;
+    let dirfd = if *index == 0 { Fd::CWD } else { call.registers.fd() };
     let name = match dirfd == Fd::CWD || given.starts_with(b"/") {
         true => given.clone(),
         false => [format!("/dev/fd/{dirfd}/").as_bytes(), given].concat(),
     };
     // For a script, these words replace the first argument.
-    let (mut words, mut program, mut is_redirected) = (vec![name.clone()], resolved.clone(), resolved.is_redirected);
+    let mut words = vec![name.clone()];
+    let mut program = resolved.clone();
+    let mut is_redirected = resolved.is_redirected;
     for depth in 0.. {
         let Some(line) = interpreter_line(&program.on_host) else { break };
         if depth == MAX_SCRIPTS {
@@ -51,7 +54,7 @@ pub fn execve(supervisor: &mut Supervisor, call: &mut KernelCall, paths: &[PathA
     if !is_redirected {
         return Ok(());
     }
-    let argv = call.registers.args()[index + 1];
+    let argv: Address = call.registers.decode_at(index + 1);
     if argv == supervisor.scratch(tid) {
         // The handler has put the pointers there, and after them the option that it has inserted.
         let option = read_pointers(supervisor.memory(tid), argv)?[1];
@@ -77,7 +80,7 @@ fn replace_first_argument(
     index: usize,
     words: &[Vec<u8>],
 ) -> Result<(), Errno> {
-    let given = read_pointers(supervisor.memory(call.tid), call.registers.args()[index])?;
+    let given = read_pointers(supervisor.memory(call.tid), call.registers.decode_at(index))?;
     let mut argv = words.iter().map(|word| call.stage_string(supervisor, word)).collect::<Result<Vec<_>, _>>()?;
     argv.extend(given.into_iter().skip(1).chain([NULL]));
     let address = call.stage(supervisor, &encode_all(&argv))?;

@@ -9,16 +9,17 @@ use nix::libc;
 use rustix::io::Errno;
 use splitbrain_container::EmulatedMounts;
 
+use crate::abi::{Address, Iovec};
 use crate::action::Handled;
 use crate::action::SyscallAction::{PassThrough, Return};
 use crate::arch;
+use crate::arguments::Syscall;
 use crate::descriptors::fd_link;
 use crate::ids::{Fd, Pid, Tid};
 use crate::machine::mounts::PRIVATE;
 use crate::namespaces::path_map::{LastLink, PathMap, ResolvedPath};
 use crate::namespaces::staging::KernelCall;
 use crate::namespaces::state::{EmulatedNamespaces, PathArgument};
-use crate::registers::Registers;
 use crate::state::Supervisor;
 
 impl Supervisor {
@@ -43,7 +44,9 @@ impl Supervisor {
     /// Returns the path by which the node knows a file for which the kernel has reported `path`.
     pub fn path_in_node(&self, path: PathBuf) -> PathBuf {
         match &self.namespaces {
-            Some(namespaces) => namespaces.ipc_path_in_node(&path).unwrap_or_else(|| namespaces.paths.in_node(&path)),
+            Some(namespaces) => {
+                namespaces.ipc_keys.path_in_node(&path).unwrap_or_else(|| namespaces.paths.in_node(&path))
+            }
             None => path,
         }
     }
@@ -51,25 +54,20 @@ impl Supervisor {
     /// Returns the path by which the supervisor reaches a path of the node, which may be relative to the master's
     /// working directory.
     pub fn path_on_host(&self, path: &Path, last_link: LastLink) -> PathBuf {
-        self.resolve_for_supervisor(path, last_link).map_or_else(|| path.to_owned(), |path| path.on_host)
+        resolve_for_supervisor(self, path, last_link).map_or_else(|| path.to_owned(), |path| path.on_host)
     }
 
     /// Notes by which path a process has entered its working directory, which may have several.
     pub fn note_entered_directory(&mut self, pid: Pid, path: &Path) {
-        let Some(resolved) = self.resolve_for_supervisor(path, LastLink::Follow) else { return };
+        let Some(resolved) = resolve_for_supervisor(self, path, LastLink::Follow) else { return };
         self.namespaces_mut().paths.prefer(&resolved.in_node);
         self.tasks[pid].entered_directory = Some(resolved.in_node);
     }
 
-    fn resolve_for_supervisor(&self, path: &Path, last_link: LastLink) -> Option<ResolvedPath> {
-        let paths = &self.namespaces.as_ref()?.paths;
-        let start = paths.in_node(&std::env::current_dir().unwrap_or_default());
-        Some(paths.resolve(Tid::leader_of(Pid::this()), start, path.as_os_str().as_bytes(), last_link))
-    }
-
     /// Walks a path of a thread through the emulated mounts. Returns `None` if they do not apply to it.
     pub fn resolve_mounts(&self, tid: Tid, dirfd: Fd, given: &[u8], last_link: LastLink) -> Option<ResolvedPath> {
-        let (paths, process) = (&self.namespaces.as_ref()?.paths, self.tasks.process_of(tid));
+        let paths = &self.namespaces.as_ref()?.paths;
+        let process = self.tasks.process_of(tid);
         let is_in_chroot =
             process.has_own_view && fs::read_link(format!("/proc/{tid}/root")).is_ok_and(|root| root != Path::new("/"));
         if is_in_chroot || given.is_empty() || given.len() >= libc::PATH_MAX as usize {
@@ -92,12 +90,19 @@ impl Supervisor {
     }
 }
 
+fn resolve_for_supervisor(supervisor: &Supervisor, path: &Path, last_link: LastLink) -> Option<ResolvedPath> {
+    let paths = &supervisor.namespaces.as_ref()?.paths;
+    let start = paths.in_node(&std::env::current_dir().unwrap_or_default());
+    Some(paths.resolve(Tid::leader_of(Pid::this()), start, path.as_os_str().as_bytes(), last_link))
+}
+
 /// Replaces the paths among the arguments of a syscall.
 pub fn redirect(supervisor: &mut Supervisor, call: &mut KernelCall, paths: &[PathArgument]) -> Result<(), Errno> {
     check_mount_points(&supervisor.namespaces_mut().paths, call.registers.number(), paths)?;
     for PathArgument { index, resolved, .. } in paths {
         if call.registers.number() == libc::SYS_chdir {
-            let (pid, directory) = (supervisor.tasks[call.tid].pid, resolved.in_node.clone());
+            let pid = supervisor.tasks[call.tid].pid;
+            let directory = resolved.in_node.clone();
             call.at_exit(move |supervisor, result| {
                 if result == 0 {
                     supervisor.note_entered_directory(pid, &directory);
@@ -141,30 +146,29 @@ fn crosses_mounts(map: &PathMap, old: &ResolvedPath, new: &ResolvedPath, is_link
     [old, new].iter().all(|path| path.on_host.parent().is_some_and(Path::is_dir))
 }
 
-pub fn getcwd(supervisor: &Supervisor, call: &mut KernelCall) -> Result<(), Errno> {
-    let [buffer, room, ..] = call.registers.args();
+pub fn getcwd(supervisor: &Supervisor, call: &mut KernelCall, buffer: Iovec) -> Result<(), Errno> {
     let is_removed = !fs::metadata(fd_link(call.tid, Fd::CWD)).is_ok_and(|directory| directory.nlink() > 0);
     let path = match supervisor.resolve_mounts(call.tid, Fd::CWD, b".", LastLink::Keep) {
         Some(path) if !is_removed => [path.in_node.into_os_string().into_vec(), vec![0]].concat(),
         _ => return Ok(()),
     };
-    if path.len() as u64 > room {
+    if path.len() as u64 > buffer.iov_len {
         return Err(Errno::RANGE);
     }
-    supervisor.memory(call.tid).write_bytes(buffer, &path)?;
+    supervisor.memory(call.tid).write_bytes(buffer.iov_base, &path)?;
     call.skip(path.len() as i64);
     Ok(())
 }
 
-pub fn inotify_add_watch(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [fd, path, mask, ..] = syscall.args();
-    let last_link = if mask as u32 & libc::IN_DONT_FOLLOW == 0 { LastLink::Follow } else { LastLink::Keep };
+pub fn inotify_add_watch(supervisor: &mut Supervisor, call: &Syscall, fd: Fd, path: Address, mask: u32) -> Handled {
+    let tid = call.tid;
+    let last_link = if mask & libc::IN_DONT_FOLLOW == 0 { LastLink::Follow } else { LastLink::Keep };
     let given = supervisor.memory(tid).read_string(path, libc::PATH_MAX as usize)?;
     match supervisor.resolve_mounts(tid, Fd::CWD, &given, last_link).filter(|path| path.is_redirected) {
         Some(path) if path.host_bytes().len() >= libc::PATH_MAX as usize => Err(Errno::NAMETOOLONG),
         Some(path) => {
-            let args = [fd, supervisor.scratch_string(tid, path.host_bytes()), mask];
-            Ok(Return(supervisor.inject(tid)?.syscall(syscall.number(), &args)?.cast_signed()))
+            let args = [fd.to_arg(), supervisor.scratch_string(tid, path.host_bytes()), mask.into()];
+            Ok(Return(supervisor.inject(tid)?.syscall(call.number(), &args)?.cast_signed()))
         }
         None => Ok(PassThrough),
     }

@@ -10,7 +10,7 @@
 //! | `path_map.rs` | translates paths, as bind mounts would |
 //! | `files.rs`, `exec.rs`, `sockets.rs` | the syscalls that take or return a path |
 //! | `user.rs` | the ids of the user that the script has named |
-//! | `ipc.rs` | the keys of System V objects, and the names of POSIX message queues |
+//! | `ipc.rs`, `ipc_keys.rs` | the keys of System V objects, and the names of POSIX message queues |
 //! | `autobind.rs` | the random names of Unix sockets, on every host |
 //! | `staging.rs` | puts translated arguments into the tracee |
 //!
@@ -21,6 +21,7 @@ mod autobind;
 mod exec;
 pub mod files;
 pub mod ipc;
+mod ipc_keys;
 pub mod path_map;
 mod sockets;
 mod staging;
@@ -43,14 +44,15 @@ impl Supervisor {
         let Some(namespaces) = &mut self.namespaces else { return action };
         let paths = std::mem::take(&mut namespaces.path_arguments);
         let Some(mut call) = KernelCall::of(tid, syscall, &action) else { return action };
-        let result = match call.registers.number() {
+        let registers = call.registers;
+        let result = match registers.number() {
             SYS_execve | SYS_execveat => exec::execve(self, &mut call, &paths),
-            SYS_getcwd => files::getcwd(self, &mut call),
+            SYS_getcwd => files::getcwd(self, &mut call, registers.decode()),
             SYS_chown | SYS_lchown | SYS_fchown | SYS_fchownat => {
                 user::chown(self, &mut call).and_then(|()| files::redirect(self, &mut call, &paths))
             }
             SYS_setuid | SYS_setreuid | SYS_setresuid | SYS_setfsuid => user::setuid(self, &mut call),
-            SYS_shmget | SYS_semget | SYS_msgget => ipc::get(self, &mut call),
+            SYS_shmget | SYS_semget | SYS_msgget => ipc::get(&mut namespaces.ipc_keys, &mut call, registers.decode()),
             SYS_bind | SYS_connect | SYS_sendto | SYS_sendmsg => sockets::redirect_address(self, &mut call),
             SYS_getsockname | SYS_getpeername | SYS_accept | SYS_accept4 | SYS_recvfrom | SYS_recvmsg => {
                 sockets::restore_address(self, &mut call);

@@ -6,6 +6,7 @@ use nix::libc;
 use rustix::io::Errno;
 
 use crate::abi::{Msghdr, NULL, Plain as _};
+use crate::arguments::MsgArgs;
 use crate::ids::Fd;
 use crate::namespaces::path_map::{LastLink, ResolvedPath};
 use crate::namespaces::staging::KernelCall;
@@ -14,10 +15,18 @@ use crate::syscalls::unix_sockets::{AddressBuffer, FAMILY, MAX_ADDRESS_BYTES};
 
 /// `bind`, `connect`, `sendto` and `sendmsg`.
 pub fn redirect_address(supervisor: &mut Supervisor, call: &mut KernelCall) -> Result<(), Errno> {
-    let (number, args, memory) = (call.registers.number(), call.registers.args(), supervisor.memory(call.tid));
-    let header = if number == libc::SYS_sendmsg { memory.read::<Msghdr>(args[1]).ok() } else { None };
+    let number = call.registers.number();
+    let memory = supervisor.memory(call.tid);
+    let header = if number == libc::SYS_sendmsg {
+        memory.read::<Msghdr>(call.registers.decode::<MsgArgs>().header).ok()
+    } else {
+        None
+    };
     let index = if number == libc::SYS_sendto { 4 } else { 1 };
-    let (address, length) = header.map_or((args[index], args[index + 1] as u32), |it| (it.msg_name, it.msg_namelen));
+    let (address, length) = match header {
+        Some(header) => (header.msg_name, header.msg_namelen),
+        None => call.registers.decode_at(index),
+    };
     if address == NULL || length as usize > MAX_ADDRESS_BYTES {
         return Ok(());
     }
@@ -35,7 +44,8 @@ pub fn redirect_address(supervisor: &mut Supervisor, call: &mut KernelCall) -> R
     {
         path.insert(0, b'/');
     }
-    let (msg_name, msg_namelen) = (call.stage(supervisor, &address_of(&path))?, address_of(&path).len() as u32);
+    let msg_name = call.stage(supervisor, &address_of(&path))?;
+    let msg_namelen = address_of(&path).len() as u32;
     if let Some(header) = header {
         let copy = call.stage(supervisor, &Msghdr { msg_name, msg_namelen, ..header }.to_bytes())?;
         call.set_arg(index, copy);

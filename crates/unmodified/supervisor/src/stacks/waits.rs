@@ -11,6 +11,7 @@ use splitbrain_core::addresses::node_at;
 use splitbrain_tcpip::{SocketId, SocketProtocol};
 
 use crate::action::Resume;
+use crate::arguments::FutexArgs;
 use crate::descriptors::{Descriptor, FileKind};
 use crate::ids::{Tid, VirtualPid};
 use crate::registers::Registers;
@@ -116,7 +117,7 @@ impl Supervisor {
 
     fn blocker_of(&self, tid: Tid) -> Option<Blocker> {
         let wait = self.tasks.wait(tid).filter(|wait| matches!(wait.reason, WaitReason::Futex { .. }))?;
-        let (address, process) = (wait.syscall.args()[0], self.tasks.process_of(tid));
+        let (address, process) = (wait.syscall.decode::<FutexArgs>().uaddr, self.tasks.process_of(tid));
         if let Some(joined) = process.threads.iter().find(|other| self.tasks[**other].clear_child_tid == address) {
             return Some(Blocker::Joined(self.tasks.log_id(*joined)));
         }

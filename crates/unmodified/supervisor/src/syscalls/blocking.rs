@@ -12,20 +12,31 @@ use crate::abi::{Address, NULL, Plain as _, Rusage, SiginfoHead, Timeval};
 use crate::action::SyscallAction::{self, Block, PassThrough, Return, Throttle};
 use crate::action::{Handled, execute};
 use crate::arch;
+use crate::arguments::Syscall;
 use crate::descriptors::FileKind;
-use crate::ids::{Pid, Tid, VirtualPid};
+use crate::ids::{Fd, Pid, Tid, VirtualPid};
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
+use crate::syscalls::aio::{complete_aio, take_aio_events};
+use crate::syscalls::poll::time_out_select;
+use crate::tasks::Tasks;
 use crate::time::Nanoseconds;
 use crate::wait::{Channel, Wait, WaitReason};
 
 const WNOHANG: u64 = libc::WNOHANG as u64;
 
 /// `rt_sigtimedwait`, on which `sigwait` and `sigwaitinfo` are built.
-pub fn sigtimedwait(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [_, info, timeout, ..] = syscall.args();
-    let (deadline, channel) = (supervisor.read_deadline(tid, timeout)?, Channel::Signals(supervisor.tasks[tid].pid));
-    execute(syscall.with_arg(2, supervisor.zero_timeout(tid)), move |supervisor, result| match result {
+pub fn sigtimedwait(
+    supervisor: &mut Supervisor,
+    call: &Syscall,
+    _set: Address,
+    info: Address,
+    timeout: Address,
+) -> Handled {
+    let tid = call.tid;
+    let deadline = supervisor.read_deadline(tid, timeout)?;
+    let channel = Channel::Signals(supervisor.tasks[tid].pid);
+    execute(call.with_arg(2, supervisor.zero_timeout(tid)), move |supervisor, result| match result {
         _ if result == failure(Errno::AGAIN) => {
             Ok(supervisor.wait_or_poll(|_| WaitReason::on(channel), deadline, result))
         }
@@ -34,11 +45,10 @@ pub fn sigtimedwait(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) 
     })
 }
 
-pub fn flock(_: &mut Supervisor, _: Tid, syscall: &Registers) -> Handled {
+pub fn flock(_: &mut Supervisor, call: &Syscall, _fd: Fd, operation: u64) -> Handled {
     const LOCK_NB: u64 = libc::LOCK_NB as u64;
-    let operation = syscall.args()[1];
     let waits = (operation & LOCK_NB == 0).then_some(Errno::AGAIN);
-    attempt(syscall.with_arg(1, operation | LOCK_NB), Channel::FileSystem, waits, None)
+    attempt(call.with_arg(1, operation | LOCK_NB), Channel::FileSystem, waits, None)
 }
 
 /// Lets the kernel execute `nonblocking`. With the error `would_block` the thread waits on `channel`.
@@ -58,42 +68,57 @@ pub fn attempt(
     })
 }
 
-pub fn wait4(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [pid, _, options, rusage, ..] = syscall.args();
-    let translated = match VirtualPid::from_arg(pid) {
-        VirtualPid(-1 | 0) => *syscall,
-        id => syscall.with_pid(0, supervisor.tasks.real_pid_or_group(id).ok_or(Errno::CHILD)?),
+pub fn wait4(
+    supervisor: &mut Supervisor,
+    call: &Syscall,
+    pid: VirtualPid,
+    _status: Address,
+    options: u64,
+    rusage: Address,
+) -> Handled {
+    let tid = call.tid;
+    let translated = match pid {
+        VirtualPid(-1 | 0) => call.registers,
+        id => call.with_pid(0, supervisor.tasks.real_pid_or_group(id).ok_or(Errno::CHILD)?),
     };
     execute(translated.with_arg(2, options | WNOHANG).with_arg(3, NULL), move |supervisor, result| match result {
-        0 => Ok(supervisor.wait_for_child(tid, options)),
+        0 => Ok(wait_for_child(supervisor, tid, options)),
         1.. => {
             let child = Pid::from_raw(result as i32);
-            supervisor.account_child(tid, child, options, rusage)?;
+            account_child(supervisor, tid, child, options, rusage)?;
             Ok(Return(supervisor.tasks.virtual_pid(child).into()))
         }
-        _ => Ok(supervisor.after_failed_wait(tid)),
+        _ => Ok(after_failed_wait(&mut supervisor.tasks, tid)),
     })
 }
 
-pub fn waitid(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [idtype, id, infop, options, rusage, _] = syscall.args();
-    let real = match (idtype as u32, VirtualPid::from_arg(id)) {
+pub fn waitid(
+    supervisor: &mut Supervisor,
+    call: &Syscall,
+    idtype: u32,
+    id: VirtualPid,
+    infop: Address,
+    options: u64,
+    rusage: Address,
+) -> Handled {
+    let tid = call.tid;
+    let real = match (idtype, id) {
         (libc::P_PID, id @ VirtualPid(1..)) => Some(supervisor.tasks.real_pid(id).ok_or(Errno::CHILD)?),
         (libc::P_PGID, id @ VirtualPid(1..)) => Some(supervisor.tasks.real_group(id).ok_or(Errno::CHILD)?),
         _ => None,
     };
     // Only the `siginfo` tells whether a child was found.
     let info = if infop == NULL { supervisor.write_scratch(tid, &[]) } else { infop };
-    let nonblocking = real.map_or(*syscall, |real| syscall.with_pid(1, real)).with_arg(2, info);
+    let nonblocking = real.map_or(call.registers, |real| call.with_pid(1, real)).with_arg(2, info);
     execute(nonblocking.with_arg(3, options | WNOHANG).with_arg(4, NULL), move |supervisor, result| {
         if result < 0 {
-            return Ok(supervisor.after_failed_wait(tid));
+            return Ok(after_failed_wait(&mut supervisor.tasks, tid));
         }
         if supervisor.memory(tid).read::<SiginfoHead>(info)?.si_pid == 0 {
-            return Ok(supervisor.wait_for_child(tid, options));
+            return Ok(wait_for_child(supervisor, tid, options));
         }
         let child = supervisor.translate_si_pid(tid, info)?;
-        supervisor.account_child(tid, child, options, rusage).map(|()| PassThrough)
+        account_child(supervisor, tid, child, options, rusage).map(|()| PassThrough)
     })
 }
 
@@ -116,7 +141,7 @@ impl Supervisor {
     pub fn time_out(&mut self, tid: Tid) {
         let Some(Wait { syscall, reason, transferred, .. }) = self.tasks.wait(tid).cloned() else { return };
         for request in std::mem::take(&mut self.tasks[tid].delayed_aio) {
-            self.complete_aio(tid, request);
+            complete_aio(&mut self.tasks, tid, request);
         }
         let result = match (reason, syscall.number()) {
             (WaitReason::Throttled { result, .. } | WaitReason::Disk { result }, _) => Ok(result),
@@ -124,8 +149,8 @@ impl Supervisor {
             (WaitReason::Sleep | WaitReason::Linger(_) | WaitReason::Spinning { .. } | WaitReason::Stall, _) => Ok(0),
             (WaitReason::Event(watch), libc::SYS_connect) if !watch.files.is_empty() => Err(Errno::INPROGRESS),
             (_, arch::SYS_poll | libc::SYS_ppoll | arch::SYS_epoll_wait | libc::SYS_epoll_pwait) => Ok(0),
-            (_, arch::SYS_select | libc::SYS_pselect6) => self.time_out_select(tid, &syscall),
-            (_, libc::SYS_io_getevents) => self.take_aio_events(tid, &syscall),
+            (_, arch::SYS_select | libc::SYS_pselect6) => time_out_select(self, tid, &syscall),
+            (_, libc::SYS_io_getevents) => take_aio_events(self, tid, syscall.decode()),
             (_, libc::SYS_futex | libc::SYS_mq_timedsend | libc::SYS_mq_timedreceive) => Err(Errno::TIMEDOUT),
             (WaitReason::Event(watch), _) if watch.files.iter().any(|file| matches!(file.kind, FileKind::Device)) => {
                 Ok(0)
@@ -134,30 +159,37 @@ impl Supervisor {
         };
         self.wake(tid, result.unwrap_or_else(failure));
     }
+}
 
-    fn wait_for_child(&mut self, tid: Tid, options: u64) -> SyscallAction {
-        let (deadline, pid) = ((options & WNOHANG != 0).then_some(self.clock.now()), self.tasks[tid].pid);
-        self.wait_or_poll(|_| WaitReason::on(Channel::Signals(pid)), deadline, 0)
+fn wait_for_child(supervisor: &mut Supervisor, tid: Tid, options: u64) -> SyscallAction {
+    let deadline = (options & WNOHANG != 0).then_some(supervisor.clock.now());
+    let pid = supervisor.tasks[tid].pid;
+    supervisor.wait_or_poll(|_| WaitReason::on(Channel::Signals(pid)), deadline, 0)
+}
+
+/// Reaps a child that a wait has reported, and reports its CPU time.
+fn account_child(
+    supervisor: &mut Supervisor,
+    tid: Tid,
+    child: Pid,
+    options: u64,
+    rusage: Address,
+) -> Result<(), Errno> {
+    let cpu_time = supervisor.tasks.process(child).map_or(0, |child| child.cpu_time + child.children_cpu_time);
+    if options & libc::WNOWAIT as u64 == 0 && supervisor.tasks.reap(child).is_some() {
+        supervisor.tasks.process_of_mut(tid).children_cpu_time += cpu_time;
     }
+    let usage = Rusage { ru_utime: Timeval::from_nanoseconds(cpu_time), ..Rusage::zeroed() };
+    supervisor.memory(tid).write_optional(rusage, &usage)
+}
 
-    /// Reaps a child that a wait has reported, and reports its CPU time.
-    fn account_child(&mut self, tid: Tid, child: Pid, options: u64, rusage: Address) -> Result<(), Errno> {
-        let cpu_time = self.tasks.process(child).map_or(0, |child| child.cpu_time + child.children_cpu_time);
-        if options & libc::WNOWAIT as u64 == 0 && self.tasks.reap(child).is_some() {
-            self.tasks.process_of_mut(tid).children_cpu_time += cpu_time;
+/// A wait that fails with `EFAULT` has reaped a child without saying which: find it.
+fn after_failed_wait(tasks: &mut Tasks, tid: Tid) -> SyscallAction {
+    let parent = Some(tasks[tid].pid);
+    for zombie in tasks.processes_where(|process| process.parent == parent && process.is_zombie) {
+        if kill(zombie, None) == Err(nix::Error::ESRCH) {
+            tasks.reap(zombie);
         }
-        let usage = Rusage { ru_utime: Timeval::from_nanoseconds(cpu_time), ..Rusage::zeroed() };
-        self.memory(tid).write_optional(rusage, &usage)
     }
-
-    /// A wait that fails with `EFAULT` has reaped a child without saying which: find it.
-    fn after_failed_wait(&mut self, tid: Tid) -> SyscallAction {
-        let parent = Some(self.tasks[tid].pid);
-        for zombie in self.tasks.processes_where(|process| process.parent == parent && process.is_zombie) {
-            if kill(zombie, None) == Err(nix::Error::ESRCH) {
-                self.tasks.reap(zombie);
-            }
-        }
-        PassThrough
-    }
+    PassThrough
 }

@@ -11,48 +11,45 @@ use splitbrain_core::base::NodeDate;
 use crate::abi::{Address, Plain as _, Timespec, Timeval, Timex, Timezone};
 use crate::action::Handled;
 use crate::action::SyscallAction::Return;
+use crate::arguments::{ClockNanosleepArgs, FutexArgs, Syscall};
 use crate::clock::ClockJump;
 use crate::ids::Tid;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::time::{ClockId, MICROSECOND, Nanoseconds, SECOND};
 
-pub fn clock_settime(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [clock, time, ..] = syscall.args();
-    let clock = ClockId::from_arg(clock);
+pub fn clock_settime(supervisor: &mut Supervisor, call: &Syscall, clock: ClockId, time: Address) -> Handled {
     if clock != ClockId::REALTIME && !is_cpu_clock_of_task(clock) {
         return Err(Errno::INVAL);
     }
-    let Timespec { tv_sec, tv_nsec } = supervisor.memory(tid).read(time)?;
+    let Timespec { tv_sec, tv_nsec } = supervisor.memory(call.tid).read(time)?;
     if clock != ClockId::REALTIME {
         return Err(Errno::PERM);
     }
-    supervisor.set_date(valid_date(nanoseconds_of(tv_sec, tv_nsec, 1)?)?)?;
+    set_date(supervisor, valid_date(nanoseconds_of(tv_sec, tv_nsec, 1)?)?)?;
     Ok(Return(0))
 }
 
-pub fn settimeofday(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+pub fn settimeofday(supervisor: &mut Supervisor, call: &Syscall, time: Address, zone: Address) -> Handled {
     const MAX_MINUTES_WEST: u32 = 15 * 60;
-    let [time, zone, ..] = syscall.args();
-    let memory = supervisor.memory(tid);
+    let memory = supervisor.memory(call.tid);
     let time: Option<Timeval> = memory.read_optional(time)?;
     let date = time.map(|time| valid_date(nanoseconds_of(time.tv_sec, time.tv_usec, MICROSECOND)?)).transpose()?;
     match memory.read_optional::<Timezone>(zone)? {
         None | Some(Timezone { tz_minuteswest: 0, tz_dsttime: 0 }) => {
-            date.map_or(Ok(()), |date| supervisor.set_date(date)).map(|()| Return(0))
+            date.map_or(Ok(()), |date| set_date(supervisor, date)).map(|()| Return(0))
         }
         Some(zone) if zone.tz_minuteswest.unsigned_abs() > MAX_MINUTES_WEST => Err(Errno::INVAL),
         Some(_) => Err(Errno::PERM),
     }
 }
 
-pub fn adjtimex(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    adjust(supervisor, tid, ClockId::REALTIME, syscall.args()[0])
+pub fn adjtimex(supervisor: &mut Supervisor, call: &Syscall, timex: Address) -> Handled {
+    adjust(supervisor, call.tid, ClockId::REALTIME, timex)
 }
 
-pub fn clock_adjtime(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [clock, timex, ..] = syscall.args();
-    adjust(supervisor, tid, ClockId::from_arg(clock), timex)
+pub fn clock_adjtime(supervisor: &mut Supervisor, call: &Syscall, clock: ClockId, timex: Address) -> Handled {
+    adjust(supervisor, call.tid, clock, timex)
 }
 
 /// Steps the clock if the `timex` at `address` asks for that, and reports a synchronized clock.
@@ -70,7 +67,7 @@ fn adjust(supervisor: &mut Supervisor, tid: Tid, clock: ClockId, address: Addres
         modes if modes & !(libc::ADJ_NANO | libc::ADJ_MICRO) == libc::ADJ_SETOFFSET => {
             let unit = if modes & libc::ADJ_NANO == 0 { MICROSECOND } else { 1 };
             let offset = nanoseconds_of(request.time.tv_sec, request.time.tv_usec, unit)?;
-            supervisor.set_date(valid_date(i128::from(supervisor.clock.read(clock)) + offset)?)?;
+            set_date(supervisor, valid_date(i128::from(supervisor.clock.read(clock)) + offset)?)?;
         }
         modes if modes & libc::ADJ_TICK != 0 && !VALID_TICKS.contains(&request.tick) => return Err(Errno::INVAL),
         _ => return Err(Errno::PERM),
@@ -86,43 +83,45 @@ impl Supervisor {
     /// Follows the jumps of the script, before a step that begins at `time`.
     pub fn follow_date(&mut self, time: Nanoseconds, date: NodeDate) {
         if let Some(jump) = self.clock.take_master_jump(time, date) {
-            self.jump(jump);
+            apply_jump(self, jump);
         }
     }
+}
 
-    fn set_date(&mut self, date: Nanoseconds) -> Result<(), Errno> {
-        self.clock.jump_to(date).map(|jump| self.jump(jump))
+fn set_date(supervisor: &mut Supervisor, date: Nanoseconds) -> Result<(), Errno> {
+    supervisor.clock.jump_to(date).map(|jump| apply_jump(supervisor, jump))
+}
+
+/// Moves the date for all processes of the node. Absolute timers and timeouts keep their dates.
+fn apply_jump(supervisor: &mut Supervisor, jump: ClockJump) {
+    supervisor.clock.apply_jump(jump);
+    supervisor.timers.apply_jump(jump);
+    for tid in supervisor.tasks.tids() {
+        supervisor.tasks.change_wait(tid, |wait| {
+            if let Some(deadline) = &mut wait.deadline
+                && ends_at_date(&wait.syscall)
+            {
+                jump.shift(deadline);
+            }
+        });
     }
-
-    /// Moves the date for all processes of the node. Absolute timers and timeouts keep their dates.
-    fn jump(&mut self, jump: ClockJump) {
-        self.clock.apply_jump(jump);
-        self.timers.apply_jump(jump);
-        for tid in self.tasks.tids() {
-            self.tasks.change_wait(tid, |wait| {
-                if let Some(deadline) = &mut wait.deadline
-                    && ends_at_date(&wait.syscall)
-                {
-                    jump.shift(deadline);
-                }
-            });
-        }
-        let date_origin = self.clock.for_vdso().date_origin;
-        for process in self.tasks.processes_mut() {
-            process.load_vdso_reads();
-            process.vdso_clock.date_origin = date_origin;
-            process.store_vdso_clock();
-        }
+    let date_origin = supervisor.clock.for_vdso().date_origin;
+    for process in supervisor.tasks.processes_mut() {
+        process.load_vdso_reads();
+        process.vdso_clock.date_origin = date_origin;
+        process.store_vdso_clock();
     }
 }
 
 /// Returns whether the timeout of a syscall is an absolute date.
 pub fn ends_at_date(syscall: &Registers) -> bool {
-    let [first, second, ..] = syscall.args();
     match syscall.number() {
-        libc::SYS_clock_nanosleep => ClockId::from_arg(first).is_realtime() && second & libc::TIMER_ABSTIME as u64 != 0,
+        libc::SYS_clock_nanosleep => {
+            let ClockNanosleepArgs { clock, flags, .. } = syscall.decode();
+            clock.is_realtime() && flags & libc::TIMER_ABSTIME != 0
+        }
         libc::SYS_futex => {
-            let operation = second as i32 & !libc::FUTEX_PRIVATE_FLAG;
+            let operation = syscall.decode::<FutexArgs>().op & !libc::FUTEX_PRIVATE_FLAG;
             let with_flag = [libc::FUTEX_WAIT_BITSET, libc::FUTEX_LOCK_PI2].map(|op| op | libc::FUTEX_CLOCK_REALTIME);
             operation == libc::FUTEX_LOCK_PI || with_flag.contains(&operation)
         }

@@ -14,9 +14,10 @@ use rustix::io::Errno;
 use splitbrain_container::{EmulatedMounts, FOLDER_OF_NODES, PROJECT_FOLDER, leads_to_machine};
 use splitbrain_disk::HostInode;
 
-use crate::abi::Plain as _;
+use crate::abi::{Address, Plain as _};
 use crate::action::SyscallAction::{PassThrough, Return};
 use crate::action::{Handled, on_success};
+use crate::arguments::Syscall;
 use crate::descriptors::{Descriptor, DirectoryEntry, FileKind, Listing, fd_link};
 use crate::ids::{Fd, Tid};
 use crate::machine::mounts::{Mount, PRIVATE, RUN};
@@ -51,18 +52,18 @@ impl DirectoryEntry {
 }
 
 /// The file offset counts the entries returned so far, so `rewinddir` and `seekdir` need no emulation.
-pub fn getdents64(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [fd, buffer, room, ..] = syscall.args();
-    let file = supervisor.descriptor(tid, syscall.fd())?;
+pub fn getdents64(supervisor: &mut Supervisor, call: &Syscall, fd: Fd, buffer: Address, room: u32) -> Handled {
+    let tid = call.tid;
+    let file = supervisor.descriptor(tid, fd)?;
     let dup = supervisor.tasks.process_of(tid).getfd(file.fd).ok();
     let from_proc = || fdinfo_field(tid.as_pid(), file.fd, "pos:")?.parse().ok();
     let Some(mut offset) = dup.as_ref().map_or_else(from_proc, |dup| tell(dup).ok()) else { return Ok(PassThrough) };
     let known = if offset > 0 { file.listing.borrow().clone() } else { None };
-    let Some(listing) = known.or_else(|| supervisor.list(tid, &file)) else { return Ok(PassThrough) };
+    let Some(listing) = known.or_else(|| list(supervisor, tid, &file)) else { return Ok(PassThrough) };
     file.listing.replace(Some(Rc::clone(&listing)));
     let mut bytes = Vec::new();
     while let Some(entry) = listing.get(offset as usize).map(|entry| entry.encode(offset + 1)) {
-        match bytes.len() + entry.len() <= room as u32 as usize {
+        match bytes.len() + entry.len() <= room as usize {
             true => bytes.extend(entry),
             false if bytes.is_empty() => return Err(Errno::INVAL),
             false => break,
@@ -75,34 +76,44 @@ pub fn getdents64(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) ->
     supervisor.memory(tid).write_bytes(buffer, &bytes)?;
     match dup {
         Some(dup) => seek(dup, SeekFrom::Start(offset))?,
-        None => supervisor.inject(tid)?.syscall(libc::SYS_lseek, &[fd, offset, libc::SEEK_SET as u64])?,
+        None => supervisor.inject(tid)?.syscall(libc::SYS_lseek, &[fd.to_arg(), offset, libc::SEEK_SET as u64])?,
     };
     Ok(Return(bytes.len() as i64))
 }
 
-pub fn getcwd(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [buffer, room, ..] = syscall.args();
-    let Some(path) = supervisor.virtual_directory(tid, Fd::CWD).map(|path| path + "\0") else { return Ok(PassThrough) };
+pub fn getcwd(supervisor: &mut Supervisor, call: &Syscall, buffer: Address, room: u64) -> Handled {
+    let Some(path) = supervisor.virtual_directory(call.tid, Fd::CWD).map(|path| path + "\0") else {
+        return Ok(PassThrough);
+    };
     if path.len() as u64 > room {
         return Err(Errno::RANGE);
     }
-    supervisor.memory(tid).write_bytes(buffer, path.as_bytes()).map(|()| Return(path.len() as i64))
+    supervisor.memory(call.tid).write_bytes(buffer, path.as_bytes()).map(|()| Return(path.len() as i64))
 }
 
-/// `chdir` and `fchdir`.
-pub fn chdir(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let (rewritten, virtual_cwd) = match syscall.number() {
-        libc::SYS_fchdir if syscall.fd() == Fd::CWD => (*syscall, None),
-        libc::SYS_fchdir => (*syscall, supervisor.virtual_directory(tid, syscall.fd())),
-        _ => match supervisor.locate(tid, syscall, PathArg::FIRST, LastLink::Follow)? {
-            PathTarget::Virtual(VirtualFile { path, content: Content::Directory(_) }) => (*syscall, Some(path)),
-            PathTarget::Virtual(_) => return Err(Errno::NOTDIR),
-            PathTarget::Host(path) => (supervisor.with_host_path(tid, syscall, PathArg::FIRST, &path)?, None),
-        },
-    };
+pub fn chdir(supervisor: &mut Supervisor, call: &Syscall) -> Handled {
+    match supervisor.locate(call.tid, call, PathArg::FIRST, LastLink::Follow)? {
+        PathTarget::Virtual(VirtualFile { path, content: Content::Directory(_) }) => {
+            enter(supervisor, call.tid, call, Some(path))
+        }
+        PathTarget::Virtual(_) => Err(Errno::NOTDIR),
+        PathTarget::Host(path) => {
+            let rewritten = supervisor.with_host_path(call.tid, call, PathArg::FIRST, &path)?;
+            enter(supervisor, call.tid, &rewritten, None)
+        }
+    }
+}
+
+pub fn fchdir(supervisor: &mut Supervisor, call: &Syscall, fd: Fd) -> Handled {
+    let virtual_cwd = if fd == Fd::CWD { None } else { supervisor.virtual_directory(call.tid, fd) };
+    enter(supervisor, call.tid, call, virtual_cwd)
+}
+
+/// Changes the working directory. In place of a virtual one, the kernel enters `/proc`.
+fn enter(supervisor: &Supervisor, tid: Tid, syscall: &Registers, virtual_cwd: Option<String>) -> Handled {
     let rewritten = match virtual_cwd {
         Some(_) => syscall.replaced_by(libc::SYS_chdir, [supervisor.scratch_string(tid, "/proc"), 0, 0, 0, 0, 0]),
-        None => rewritten,
+        None => *syscall,
     };
     on_success(rewritten, move |supervisor, result| {
         supervisor.tasks.process_of_mut(tid).virtual_cwd = virtual_cwd;
@@ -111,112 +122,6 @@ pub fn chdir(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
 }
 
 impl Supervisor {
-    /// Returns `None` if the kernel has to answer, most likely with an error.
-    fn list(&mut self, tid: Tid, file: &Descriptor) -> Option<Listing> {
-        match &file.kind {
-            FileKind::Directory => self.list_host_directory(Path::new(&fd_link(tid, file.fd))),
-            FileKind::Substitute(substitute) => self.list_virtual_directory(tid, &substitute.file.path),
-            _ => None,
-        }
-    }
-
-    fn list_host_directory(&mut self, directory: &Path) -> Option<Listing> {
-        let mut entries: Vec<_> =
-            fs::read_dir(directory).ok()?.flatten().map(|entry| (entry.file_name(), entry)).collect();
-        entries.retain(|(name, _)| name != BYTECODE_CACHE || !self.hides_cache(&directory.join(name)));
-        let own = fs::metadata(directory).ok()?;
-        if let Some((mount, path)) = self.private_root(&own) {
-            entries.retain(|(_, entry)| !self.is_from_host(mount, &path, entry));
-        }
-        if let Some(private) = self.host_entries.unfolded_from(directory) {
-            entries.retain(|(name, _)| private.join(name).symlink_metadata().is_ok());
-        }
-        entries.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
-        let mut listing = vec![self.describe_entry(".".into(), &own)];
-        let in_node = self.namespaces.as_ref().and_then(|it| Some(it.paths.in_node(&fs::read_link(directory).ok()?)));
-        if in_node.as_deref().and_then(Path::parent) == Some(Path::new(FOLDER_OF_NODES)) {
-            entries.retain(|(name, _)| name != EmulatedMounts::DIRECTORY);
-        }
-        let parent = self.through_mounts(in_node.as_deref().and_then(Path::parent)).unwrap_or(directory.join(".."));
-        listing.extend(fs::metadata(parent).map(|parent| self.describe_entry("..".into(), &parent)));
-        for (name, entry) in entries {
-            // Some runtimes list the same directories for each module that they load.
-            let is_file = entry.file_type().is_ok_and(|kind| kind.is_file());
-            listing.extend(match self.inodes.known_number(HostInode { device: own.dev(), inode: entry.ino() }) {
-                Some(number) if is_file => Some(DirectoryEntry { name: name.into_vec(), number, mode: libc::S_IFREG }),
-                _ => {
-                    let mounted = self.through_mounts(in_node.as_ref().map(|it| it.join(&name)).as_deref());
-                    let file = mounted.and_then(|path| path.symlink_metadata().ok()).or_else(|| entry.metadata().ok());
-                    let is_link = file.as_ref().is_some_and(Metadata::is_symlink);
-                    let original = if is_link { self.host_entry_at(&entry.path()) } else { None };
-                    original.map(|it| it.metadata).or(file).map(|file| self.describe_entry(name, &file))
-                }
-            });
-        }
-        Some(listing.into())
-    }
-
-    fn through_mounts(&self, in_node: Option<&Path>) -> Option<PathBuf> {
-        Some(self.namespaces.as_ref()?.paths.on_host(in_node?))
-    }
-
-    /// Returns the mount and its path without symlinks, if this is the top directory of `/tmp`, `/run` or `/dev/shm`.
-    fn private_root(&self, directory: &Metadata) -> Option<(&'static Mount, PathBuf)> {
-        let mount = Some(self.inodes.mount_of(HostInode::of(directory))).filter(|mount| PRIVATE.contains(mount))?;
-        let path = fs::canonicalize(self.path_on_host(mount.path.as_ref(), LastLink::Follow)).ok()?;
-        (fs::metadata(&path).ok()?.ino() == directory.ino()).then(|| (mount, self.path_in_node(path)))
-    }
-
-    /// Returns whether an entry of a private directory is there only because the host has it. It can be opened,
-    /// but is not listed: such entries come and go with other programs, and merely reading their names changes
-    /// when a runtime collects garbage.
-    fn is_from_host(&mut self, mount: &Mount, directory: &Path, entry: &DirEntry) -> bool {
-        if *mount != RUN {
-            let path = directory.join(entry.file_name());
-            return leads_to_machine(directory, entry) || self.through_mounts(Some(&path)) == Some(path);
-        }
-        // At each start, `/run` has only copies of the host's directories and links.
-        let is_copy = |file: &Metadata| file.is_dir() || file.is_symlink();
-        entry.metadata().is_ok_and(|file| is_copy(&file) && !self.inodes.was_changed(HostInode::of(&file)))
-    }
-
-    fn describe_entry(&mut self, name: OsString, file: &Metadata) -> DirectoryEntry {
-        let number = self.number_of(file, || name.to_string_lossy().into_owned());
-        DirectoryEntry { name: name.into_vec(), number, mode: file.mode() }
-    }
-
-    fn list_virtual_directory(&mut self, tid: Tid, path: &str) -> Option<Listing> {
-        let Ok(PathTarget::Virtual(VirtualFile { content, .. })) =
-            self.locate_path(tid, Fd::CWD, path.into(), LastLink::Follow)
-        else {
-            // Its process has exited.
-            return Some(Rc::new([]));
-        };
-        let Content::Directory(names) = content else { return None };
-        let entries = [".".to_owned(), "..".to_owned()].into_iter().chain(names).filter_map(|name| {
-            let status = match self.locate_path(tid, Fd::CWD, format!("{path}/{name}").into(), LastLink::Keep).ok()? {
-                PathTarget::Virtual(file) => self.status_of_virtual(&file),
-                PathTarget::Host(path) => self.status_of(&path.metadata().ok()?, || name.clone()),
-            };
-            Some(DirectoryEntry { name: name.into_bytes(), number: status.number, mode: status.mode })
-        });
-        Some(entries.collect())
-    }
-
-    /// Returns whether Python's cache in this directory is hidden. The cache of the user's modules exists
-    /// only where they have run before, and using it changes the addresses of objects.
-    pub fn hides_cache(&self, cache: &Path) -> bool {
-        let Ok(cache) = fs::canonicalize(cache) else { return false };
-        let is_installed =
-            |part: &OsStr| part.as_bytes().ends_with(b"-packages") || part.as_bytes().starts_with(b"python3");
-        let in_node = self.path_in_node(cache.clone());
-        let is_in_project = in_node
-            .strip_prefix(PROJECT_FOLDER)
-            .or(in_node.strip_prefix(&*PROJECT))
-            .is_ok_and(|below| !below.iter().any(is_installed));
-        is_in_project && !fs::metadata(&cache).is_ok_and(|cache| self.inodes.was_created(HostInode::of(&cache)))
-    }
-
     /// Numbers the working directory and its ancestors, whose names differ between checkouts.
     pub fn number_working_directories(&mut self) {
         for (depth, directory) in PROJECT.ancestors().enumerate().filter(|(_, directory)| directory.parent().is_some())
@@ -226,4 +131,109 @@ impl Supervisor {
             }
         }
     }
+}
+
+/// Returns `None` if the kernel has to answer, most likely with an error.
+fn list(supervisor: &mut Supervisor, tid: Tid, file: &Descriptor) -> Option<Listing> {
+    match &file.kind {
+        FileKind::Directory => list_host_directory(supervisor, Path::new(&fd_link(tid, file.fd))),
+        FileKind::Substitute(substitute) => list_virtual_directory(supervisor, tid, &substitute.file.path),
+        _ => None,
+    }
+}
+
+fn list_host_directory(supervisor: &mut Supervisor, directory: &Path) -> Option<Listing> {
+    let mut entries: Vec<_> = fs::read_dir(directory).ok()?.flatten().map(|entry| (entry.file_name(), entry)).collect();
+    entries.retain(|(name, _)| name != BYTECODE_CACHE || !hides_cache(supervisor, &directory.join(name)));
+    let own = fs::metadata(directory).ok()?;
+    if let Some((mount, path)) = private_root(supervisor, &own) {
+        entries.retain(|(_, entry)| !is_from_host(supervisor, mount, &path, entry));
+    }
+    if let Some(private) = supervisor.host_entries.unfolded_from(directory) {
+        entries.retain(|(name, _)| private.join(name).symlink_metadata().is_ok());
+    }
+    entries.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
+    let mut listing = vec![describe_entry(supervisor, ".".into(), &own)];
+    let in_node = supervisor.namespaces.as_ref().and_then(|it| Some(it.paths.in_node(&fs::read_link(directory).ok()?)));
+    if in_node.as_deref().and_then(Path::parent) == Some(Path::new(FOLDER_OF_NODES)) {
+        entries.retain(|(name, _)| name != EmulatedMounts::DIRECTORY);
+    }
+    let parent = through_mounts(supervisor, in_node.as_deref().and_then(Path::parent)).unwrap_or(directory.join(".."));
+    listing.extend(fs::metadata(parent).map(|parent| describe_entry(supervisor, "..".into(), &parent)));
+    for (name, entry) in entries {
+        // Some runtimes list the same directories for each module that they load.
+        let is_file = entry.file_type().is_ok_and(|kind| kind.is_file());
+        listing.extend(match supervisor.inodes.known_number(HostInode { device: own.dev(), inode: entry.ino() }) {
+            Some(number) if is_file => Some(DirectoryEntry { name: name.into_vec(), number, mode: libc::S_IFREG }),
+            _ => {
+                let mounted = through_mounts(supervisor, in_node.as_ref().map(|it| it.join(&name)).as_deref());
+                let file = mounted.and_then(|path| path.symlink_metadata().ok()).or_else(|| entry.metadata().ok());
+                let is_link = file.as_ref().is_some_and(Metadata::is_symlink);
+                let original = if is_link { supervisor.host_entry_at(&entry.path()) } else { None };
+                original.map(|it| it.metadata).or(file).map(|file| describe_entry(supervisor, name, &file))
+            }
+        });
+    }
+    Some(listing.into())
+}
+
+fn through_mounts(supervisor: &Supervisor, in_node: Option<&Path>) -> Option<PathBuf> {
+    Some(supervisor.namespaces.as_ref()?.paths.on_host(in_node?))
+}
+
+/// Returns the mount and its path without symlinks, if this is the top directory of `/tmp`, `/run` or `/dev/shm`.
+fn private_root(supervisor: &Supervisor, directory: &Metadata) -> Option<(&'static Mount, PathBuf)> {
+    let mount = Some(supervisor.inodes.mount_of(HostInode::of(directory))).filter(|mount| PRIVATE.contains(mount))?;
+    let path = fs::canonicalize(supervisor.path_on_host(mount.path.as_ref(), LastLink::Follow)).ok()?;
+    (fs::metadata(&path).ok()?.ino() == directory.ino()).then(|| (mount, supervisor.path_in_node(path)))
+}
+
+/// Returns whether an entry of a private directory is there only because the host has it. It can be opened,
+/// but is not listed: such entries come and go with other programs, and merely reading their names changes
+/// when a runtime collects garbage.
+fn is_from_host(supervisor: &mut Supervisor, mount: &Mount, directory: &Path, entry: &DirEntry) -> bool {
+    if *mount != RUN {
+        let path = directory.join(entry.file_name());
+        return leads_to_machine(directory, entry) || through_mounts(supervisor, Some(&path)) == Some(path);
+    }
+    // At each start, `/run` has only copies of the host's directories and links.
+    let is_copy = |file: &Metadata| file.is_dir() || file.is_symlink();
+    entry.metadata().is_ok_and(|file| is_copy(&file) && !supervisor.inodes.was_changed(HostInode::of(&file)))
+}
+
+fn describe_entry(supervisor: &mut Supervisor, name: OsString, file: &Metadata) -> DirectoryEntry {
+    let number = supervisor.number_of(file, || name.to_string_lossy().into_owned());
+    DirectoryEntry { name: name.into_vec(), number, mode: file.mode() }
+}
+
+fn list_virtual_directory(supervisor: &mut Supervisor, tid: Tid, path: &str) -> Option<Listing> {
+    let Ok(PathTarget::Virtual(VirtualFile { content, .. })) =
+        supervisor.locate_path(tid, Fd::CWD, path.into(), LastLink::Follow)
+    else {
+        // Its process has exited.
+        return Some(Rc::new([]));
+    };
+    let Content::Directory(names) = content else { return None };
+    let entries = [".".to_owned(), "..".to_owned()].into_iter().chain(names).filter_map(|name| {
+        let status = match supervisor.locate_path(tid, Fd::CWD, format!("{path}/{name}").into(), LastLink::Keep).ok()? {
+            PathTarget::Virtual(file) => supervisor.status_of_virtual(&file),
+            PathTarget::Host(path) => supervisor.status_of(&path.metadata().ok()?, || name.clone()),
+        };
+        Some(DirectoryEntry { name: name.into_bytes(), number: status.number, mode: status.mode })
+    });
+    Some(entries.collect())
+}
+
+/// Returns whether Python's cache in this directory is hidden. The cache of the user's modules exists
+/// only where they have run before, and using it changes the addresses of objects.
+pub fn hides_cache(supervisor: &Supervisor, cache: &Path) -> bool {
+    let Ok(cache) = fs::canonicalize(cache) else { return false };
+    let is_installed =
+        |part: &OsStr| part.as_bytes().ends_with(b"-packages") || part.as_bytes().starts_with(b"python3");
+    let in_node = supervisor.path_in_node(cache.clone());
+    let is_in_project = in_node
+        .strip_prefix(PROJECT_FOLDER)
+        .or(in_node.strip_prefix(&*PROJECT))
+        .is_ok_and(|below| !below.iter().any(is_installed));
+    is_in_project && !fs::metadata(&cache).is_ok_and(|cache| supervisor.inodes.was_created(HostInode::of(&cache)))
 }

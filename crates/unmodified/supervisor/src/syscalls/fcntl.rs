@@ -1,13 +1,17 @@
 //! The syscalls on an fd as such: closing it, file locks, the owner of `SIGIO`, and `ioctl`.
 
+use std::ops::RangeInclusive;
+
 use nix::libc;
 use rustix::io::Errno;
 
 use crate::abi::{Address, Flock, Plain as _, field_address};
 use crate::action::SyscallAction::{PassThrough, Return};
 use crate::action::{Handled, on_success, rewrite};
+use crate::arguments::{FcntlArgs, Syscall};
 use crate::descriptors::FileKind;
 use crate::ids::{Fd, Pid, Tid, VirtualPid};
+use crate::machine::file_locks::would_deadlock;
 use crate::network::tokens::Token;
 use crate::registers::Registers;
 use crate::state::Supervisor;
@@ -26,52 +30,65 @@ const SIOCSPGRP: libc::Ioctl = 0x8902;
 const FIOGETOWN: libc::Ioctl = 0x8903;
 const SIOCGPGRP: libc::Ioctl = 0x8904;
 
-/// `close`, `close_range`, and `dup2` and `dup3`, which close their second fd.
-pub fn close(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [first, second, ..] = syscall.args().map(|arg| Fd((arg as u32).min(i32::MAX as u32).cast_signed()));
-    let closed = match syscall.number() {
-        libc::SYS_close => first..=first,
-        libc::SYS_close_range => first..=second.max(first),
-        _ => second..=second,
-    };
-    let may_linger =
-        syscall.number() == libc::SYS_close && supervisor.network.as_ref().is_some_and(|it| it.has_used_linger);
+pub fn close(supervisor: &mut Supervisor, call: &Syscall, number: u32) -> Handled {
+    let fd = saturating_fd(number);
+    let may_linger = supervisor.network.as_ref().is_some_and(|it| it.has_used_linger);
     let socket =
-        if may_linger { supervisor.descriptor(tid, first).ok().and_then(|file| file.ip_socket()) } else { None };
+        if may_linger { supervisor.descriptor(call.tid, fd).ok().and_then(|file| file.ip_socket()) } else { None };
+    note_closed(supervisor, call.tid, fd..=fd);
+    socket.and_then(|socket| ip_sockets::lingering_close(supervisor, call, socket)).unwrap_or(Ok(PassThrough))
+}
+
+pub fn close_range(supervisor: &mut Supervisor, call: &Syscall, first: u32, last: u32) -> Handled {
+    note_closed(supervisor, call.tid, saturating_fd(first)..=saturating_fd(last.max(first)));
+    Ok(PassThrough)
+}
+
+/// `dup2` and `dup3`, which close their second fd.
+pub fn dup2(supervisor: &mut Supervisor, call: &Syscall, _old: Fd, new: u32) -> Handled {
+    close_range(supervisor, call, new, new)
+}
+
+/// These syscalls take unsigned fds, and programs pass the largest number for "all".
+fn saturating_fd(number: u32) -> Fd {
+    Fd(i32::try_from(number).unwrap_or(i32::MAX))
+}
+
+fn note_closed(supervisor: &mut Supervisor, tid: Tid, closed: RangeInclusive<Fd>) {
     supervisor.tasks.process_of(tid).descriptors.forget(closed);
     supervisor.has_closed_fds = supervisor.network.is_some();
     supervisor.tasks.waiters.notify(&Channel::FileSystem);
-    socket.and_then(|socket| ip_sockets::lingering_close(supervisor, syscall, socket)).unwrap_or(Ok(PassThrough))
 }
 
 /// The commands for which `table.rs` stops the program.
-pub fn fcntl(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [_, command, arg, ..] = syscall.args();
-    let lock = |command: i32, waits| attempt(syscall.with_arg(1, command as u64), Channel::FileSystem, waits, None);
-    match command as i32 {
-        libc::F_SETLKW if supervisor.would_deadlock(tid, syscall) => Err(Errno::DEADLK),
+pub fn fcntl(supervisor: &mut Supervisor, call: &Syscall, fd: Fd, command: i32, arg: u64) -> Handled {
+    let tid = call.tid;
+    let lock = |command: i32, waits| attempt(call.with_arg(1, command as u64), Channel::FileSystem, waits, None);
+    match command {
+        libc::F_SETLKW if would_deadlock(supervisor, tid, call) => Err(Errno::DEADLK),
         libc::F_SETLKW => lock(libc::F_SETLK, Some(Errno::AGAIN)),
         libc::F_OFD_SETLKW => lock(libc::F_OFD_SETLK, Some(Errno::AGAIN)),
         command @ (libc::F_SETLK | libc::F_OFD_SETLK) => lock(command, None),
-        libc::F_GETLK | libc::F_OFD_GETLK => on_success(*syscall, move |supervisor, result| {
+        libc::F_GETLK | libc::F_OFD_GETLK => on_success(call.registers, move |supervisor, result| {
             let Flock { l_type, l_pid, .. } = supervisor.memory(tid).read(arg)?;
             let has_owner = i32::from(l_type) != libc::F_UNLCK && l_pid > 0;
-            if has_owner { supervisor.translate_id_at(tid, field_address!(arg, Flock, l_pid)) } else { Ok(()) }
-                .map(|()| result)
+            if has_owner {
+                translate_id_at(supervisor, tid, field_address!(arg, Flock, l_pid))?;
+            }
+            Ok(result)
         }),
         libc::F_SETFL => {
             if arg as i32 & libc::O_ASYNC != 0 {
-                supervisor.expect_sigio(tid, syscall.fd());
+                expect_sigio(supervisor, tid, fd);
             }
             // As in `open`. On a pipe the flag means something else.
-            let is_file = matches!(supervisor.descriptor(tid, syscall.fd())?.kind, FileKind::Regular);
-            let arg = supervisor.with_append_kept(tid, syscall).map_or(arg, |corrected| corrected.args()[2]);
-            rewrite(syscall.with_arg(2, if is_file { arg & !(libc::O_DIRECT as u64) } else { arg }))
+            let is_file = matches!(supervisor.descriptor(tid, fd)?.kind, FileKind::Regular);
+            let arg =
+                supervisor.with_append_kept(tid, call).map_or(arg, |corrected| corrected.decode::<FcntlArgs>().arg);
+            rewrite(call.with_arg(2, if is_file { arg & !(libc::O_DIRECT as u64) } else { arg }))
         }
-        libc::F_SETOWN => {
-            rewrite(syscall.with_pid(2, supervisor.real_owner(tid, syscall.fd(), VirtualPid::from_arg(arg))?))
-        }
-        libc::F_GETOWN => on_success(*syscall, |supervisor, owner| {
+        libc::F_SETOWN => rewrite(call.with_pid(2, real_owner(supervisor, tid, fd, VirtualPid::from_arg(arg))?)),
+        libc::F_GETOWN => on_success(call.registers, |supervisor, owner| {
             Ok(supervisor.tasks.virtual_pid(Pid::from_raw(owner as i32)).into())
         }),
         F_SETOWN_EX => match supervisor.memory(tid).read::<[i32; 2]>(arg)? {
@@ -79,11 +96,11 @@ pub fn fcntl(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
             [F_OWNER_TID, _] => Err(Errno::INVAL),
             [kind, id] => {
                 let owner = VirtualPid(if kind == F_OWNER_PGRP { id.saturating_neg() } else { id });
-                let real = supervisor.real_owner(tid, syscall.fd(), owner)?;
-                rewrite(syscall.with_arg(2, supervisor.write_scratch(tid, &[kind, real.as_raw().abs()].to_bytes())))
+                let real = real_owner(supervisor, tid, fd, owner)?;
+                rewrite(call.with_arg(2, supervisor.write_scratch(tid, &[kind, real.as_raw().abs()].to_bytes())))
             }
         },
-        F_GETOWN_EX => translate_output(*syscall, tid, arg.wrapping_add(size_of::<i32>() as u64)),
+        F_GETOWN_EX => translate_output(call.registers, tid, arg.wrapping_add(size_of::<i32>() as u64)),
         // A lease would make `open` wait in real time. Linux says this if leases are turned off.
         libc::F_SETLEASE => Err(Errno::INVAL),
         libc::F_NOTIFY => {
@@ -95,13 +112,14 @@ pub fn fcntl(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
 }
 
 /// The requests for which `table.rs` stops the program.
-pub fn ioctl(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [_, request, arg, ..] = syscall.args();
+pub fn ioctl(supervisor: &mut Supervisor, call: &Syscall, fd: Fd, request: u32, arg: Address) -> Handled {
+    let tid = call.tid;
     let with_id = |supervisor: &Supervisor, id: Pid| {
-        rewrite(syscall.with_arg(2, supervisor.write_scratch(tid, &id.as_raw().to_bytes())))
+        rewrite(call.with_arg(2, supervisor.write_scratch(tid, &id.as_raw().to_bytes())))
     };
-    let (request, file) = (request as u32 as libc::Ioctl, supervisor.descriptor(tid, syscall.fd())?);
-    if supervisor.is_isatty_of_assertions(tid, syscall) {
+    let request = request as libc::Ioctl;
+    let file = supervisor.descriptor(tid, fd)?;
+    if supervisor.is_isatty_of_assertions(tid, call) {
         return Ok(Return(0));
     }
     if TERMINAL_REQUESTS.contains(&request) {
@@ -110,7 +128,7 @@ pub fn ioctl(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
     }
     match (request, &file.kind) {
         (libc::TIOCSCTTY | libc::FIOASYNC, _) => {
-            supervisor.expect_sigio(tid, syscall.fd());
+            expect_sigio(supervisor, tid, fd);
             Ok(PassThrough)
         }
         (libc::TIOCSPGRP, _) => {
@@ -120,13 +138,13 @@ pub fn ioctl(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
             with_id(supervisor, group.unwrap_or(Pid::from_raw(i32::MAX)))
         }
         (FIOSETOWN | SIOCSPGRP, _) => {
-            let owner = supervisor.real_owner(tid, syscall.fd(), VirtualPid(supervisor.memory(tid).read(arg)?))?;
+            let owner = real_owner(supervisor, tid, fd, VirtualPid(supervisor.memory(tid).read(arg)?))?;
             with_id(supervisor, owner)
         }
-        (libc::TIOCGPGRP | libc::TIOCGSID | FIOGETOWN | SIOCGPGRP, _) => translate_output(*syscall, tid, arg),
+        (libc::TIOCGPGRP | libc::TIOCGSID | FIOGETOWN | SIOCGPGRP, _) => translate_output(call.registers, tid, arg),
         (_, FileKind::IpSocket(_)) => {
-            let call = supervisor.socket_call(tid, syscall).ok_or(Errno::BADF)?;
-            ip_sockets::ioctl(supervisor, &call)
+            let socket_call = supervisor.socket_call(tid, call).ok_or(Errno::BADF)?;
+            ip_sockets::ioctl(supervisor, &socket_call)
         }
         (SIOCATMARK | libc::FIONREAD | libc::TIOCOUTQ, _) | (_, FileKind::Device | FileKind::Unknown) => {
             Ok(PassThrough)
@@ -140,35 +158,34 @@ pub fn ioctl(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
 
 /// Lets the kernel store the id of a process or process group, and translates it.
 fn translate_output(syscall: Registers, tid: Tid, address: Address) -> Handled {
-    on_success(syscall, move |supervisor, result| supervisor.translate_id_at(tid, address).map(|()| result))
+    on_success(syscall, move |supervisor, result| translate_id_at(supervisor, tid, address).map(|()| result))
 }
 
-impl Supervisor {
-    /// Translates a real pid, or negated process group id, in a thread's memory.
-    pub fn translate_id_at(&self, tid: Tid, address: Address) -> Result<(), Errno> {
-        let id: i32 = self.memory(tid).read(address)?;
-        self.memory(tid).write(address, &(self.tasks.virtual_pid(Pid::from_raw(id.saturating_abs())).0 * id.signum()))
-    }
+/// Translates a real pid, or negated process group id, in a thread's memory.
+pub fn translate_id_at(supervisor: &Supervisor, tid: Tid, address: Address) -> Result<(), Errno> {
+    let id: i32 = supervisor.memory(tid).read(address)?;
+    let pid = supervisor.tasks.virtual_pid(Pid::from_raw(id.saturating_abs()));
+    supervisor.memory(tid).write(address, &(pid.0 * id.signum()))
+}
 
-    /// Translates the recipient of `SIGIO` and `SIGURG`. 0 means nobody.
-    fn real_owner(&mut self, tid: Tid, fd: Fd, owner: VirtualPid) -> Result<Pid, Errno> {
-        self.kernel_signals.expect();
-        let real = if owner.0 == 0 { None } else { Some(self.tasks.real_pid_or_group(owner).ok_or(Errno::SRCH)?) };
-        if let Some(token) = self.token_of(tid, fd) {
-            token.owner = real;
-        }
-        Ok(real.unwrap_or(Pid::from_raw(0)))
+/// Translates the recipient of `SIGIO` and `SIGURG`. 0 means nobody.
+fn real_owner(supervisor: &mut Supervisor, tid: Tid, fd: Fd, owner: VirtualPid) -> Result<Pid, Errno> {
+    supervisor.kernel_signals.expect();
+    let real = if owner.0 == 0 { None } else { Some(supervisor.tasks.real_pid_or_group(owner).ok_or(Errno::SRCH)?) };
+    if let Some(token) = token_of(supervisor, tid, fd) {
+        token.owner = real;
     }
+    Ok(real.unwrap_or(Pid::from_raw(0)))
+}
 
-    fn expect_sigio(&mut self, tid: Tid, fd: Fd) {
-        self.kernel_signals.expect();
-        if let Some(token) = self.token_of(tid, fd) {
-            token.is_async = true;
-        }
+fn expect_sigio(supervisor: &mut Supervisor, tid: Tid, fd: Fd) {
+    supervisor.kernel_signals.expect();
+    if let Some(token) = token_of(supervisor, tid, fd) {
+        token.is_async = true;
     }
+}
 
-    fn token_of(&mut self, tid: Tid, fd: Fd) -> Option<&mut Token> {
-        let socket = self.descriptor(tid, fd).ok()?.ip_socket()?;
-        self.network_mut().tokens.get_mut(socket)
-    }
+fn token_of(supervisor: &mut Supervisor, tid: Tid, fd: Fd) -> Option<&mut Token> {
+    let socket = supervisor.descriptor(tid, fd).ok()?.ip_socket()?;
+    supervisor.network_mut().tokens.get_mut(socket)
 }

@@ -8,12 +8,13 @@ use rustix::io::Errno;
 use crate::abi::{Address, NULL, RobustListHead, Timespec};
 use crate::action::Handled;
 use crate::action::SyscallAction::{Block, PassThrough, Return, Unsupported};
+use crate::arguments::{FutexArgs, Syscall};
 use crate::ids::{Pid, Tid};
 use crate::maps::{Mapping, shared_mapping_at};
 use crate::memory::access_ok;
-use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::syscalls::date::ends_at_date;
+use crate::tasks::Tasks;
 use crate::time::{ClockId, Nanoseconds};
 use crate::wait::{Channel, FutexKey, Wait, WaitReason};
 
@@ -21,17 +22,18 @@ use crate::wait::{Channel, FutexKey, Wait, WaitReason};
 pub const MATCH_ANY: u32 = u32::MAX;
 const OPTION_FLAGS: i32 = libc::FUTEX_PRIVATE_FLAG | libc::FUTEX_CLOCK_REALTIME;
 
-pub fn set_robust_list(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    supervisor.tasks[tid].robust_list = syscall.args()[0];
+pub fn set_robust_list(supervisor: &mut Supervisor, call: &Syscall, head: Address) -> Handled {
+    supervisor.tasks[call.tid].robust_list = head;
     Ok(PassThrough)
 }
 
-/// The arguments have the names of futex(2).
-pub fn futex(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [uaddr, op, val, val2, uaddr2, val3] = syscall.args();
-    let (op, val, val2, val3) = (op as i32, val as u32, val2 as u32, val3 as u32);
+pub fn futex(supervisor: &mut Supervisor, call: &Syscall, args: FutexArgs) -> Handled {
+    let tid = call.tid;
+    let FutexArgs { uaddr, op, val, timeout, uaddr2, val3 } = args;
+    // The commands without a timeout take a second count in its place.
+    let val2 = timeout as u32;
     let command = op & !OPTION_FLAGS;
-    let deadline = read_deadline(supervisor, tid, syscall, command)?;
+    let deadline = read_deadline(supervisor, call, command, timeout)?;
     let key = futex_key(supervisor, tid, uaddr, op)?;
     let memory = supervisor.memory(tid);
     match command {
@@ -55,7 +57,7 @@ pub fn futex(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
             if command == libc::FUTEX_CMP_REQUEUE && memory.read::<u32>(uaddr)? != val3 {
                 return Err(Errno::AGAIN);
             }
-            Ok(Return(supervisor.wake_futex(&key, MATCH_ANY, val) + supervisor.requeue(&key, &key2, val2)))
+            Ok(Return(supervisor.wake_futex(&key, MATCH_ANY, val) + requeue(&mut supervisor.tasks, &key, &key2, val2)))
         }
         libc::FUTEX_WAKE_OP => {
             let key2 = futex_key(supervisor, tid, uaddr2, op)?;
@@ -64,17 +66,20 @@ pub fn futex(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
             let woken = supervisor.wake_futex(&key, MATCH_ANY, val);
             Ok(Return(woken + if wakes_second { supervisor.wake_futex(&key2, MATCH_ANY, val2) } else { 0 }))
         }
-        libc::FUTEX_LOCK_PI | libc::FUTEX_LOCK_PI2 | libc::FUTEX_TRYLOCK_PI => match supervisor.try_lock_pi(tid, uaddr)
-        {
-            Err(Errno::AGAIN) if command != libc::FUTEX_TRYLOCK_PI => {
-                Ok(Block(WaitReason::Futex { key, bitset: MATCH_ANY }, deadline))
+        libc::FUTEX_LOCK_PI | libc::FUTEX_LOCK_PI2 | libc::FUTEX_TRYLOCK_PI => {
+            match try_lock_pi(supervisor, tid, uaddr) {
+                Err(Errno::AGAIN) if command != libc::FUTEX_TRYLOCK_PI => {
+                    Ok(Block(WaitReason::Futex { key, bitset: MATCH_ANY }, deadline))
+                }
+                result => result.map(|()| Return(0)),
             }
-            result => result.map(|()| Return(0)),
-        },
-        libc::FUTEX_UNLOCK_PI if memory.read::<u32>(uaddr)? & libc::FUTEX_TID_MASK != supervisor.owner_word(tid) => {
+        }
+        libc::FUTEX_UNLOCK_PI
+            if memory.read::<u32>(uaddr)? & libc::FUTEX_TID_MASK != owner_word(&supervisor.tasks, tid) =>
+        {
             Err(Errno::PERM)
         }
-        libc::FUTEX_UNLOCK_PI => supervisor.unlock_pi(tid, uaddr, &key, 0).map(|()| Return(0)),
+        libc::FUTEX_UNLOCK_PI => unlock_pi(supervisor, tid, uaddr, &key, 0).map(|()| Return(0)),
         _ => Ok(Unsupported("a condition variable with priority inheritance")),
     }
 }
@@ -82,16 +87,15 @@ pub fn futex(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
 /// Reads the timeout of the commands that have one. Only that of `FUTEX_WAIT` is relative.
 fn read_deadline(
     supervisor: &Supervisor,
-    tid: Tid,
-    syscall: &Registers,
+    call: &Syscall,
     command: i32,
+    timeout: Address,
 ) -> Result<Option<Nanoseconds>, Errno> {
-    let timeout = syscall.args()[3];
     match command {
-        libc::FUTEX_WAIT => supervisor.read_deadline(tid, timeout),
+        libc::FUTEX_WAIT => supervisor.read_deadline(call.tid, timeout),
         libc::FUTEX_WAIT_BITSET | libc::FUTEX_LOCK_PI | libc::FUTEX_LOCK_PI2 => {
-            let clock = if ends_at_date(syscall) { ClockId::REALTIME } else { ClockId::MONOTONIC };
-            let time = supervisor.memory(tid).read_optional::<Timespec>(timeout)?;
+            let clock = if ends_at_date(call) { ClockId::REALTIME } else { ClockId::MONOTONIC };
+            let time = supervisor.memory(call.tid).read_optional::<Timespec>(timeout)?;
             Ok(time.map(|time| supervisor.clock.deadline_at(clock, time)))
         }
         _ => Ok(None),
@@ -115,7 +119,8 @@ fn futex_key(supervisor: &Supervisor, tid: Tid, address: Address, op: i32) -> Re
 /// the old one satisfies the encoded comparison. Source: futex(2).
 fn apply_wake_op(encoded: u32, word: u32) -> (u32, bool) {
     // Both arguments have 12 bits and a sign.
-    let (oparg, cmparg) = (((encoded << 8).cast_signed() >> 20).cast_unsigned(), (encoded << 20).cast_signed() >> 20);
+    let oparg = ((encoded << 8).cast_signed() >> 20).cast_unsigned();
+    let cmparg = (encoded << 20).cast_signed() >> 20;
     let oparg = if encoded >> 31 == 1 { 1 << (oparg & 31) } else { oparg };
     let new_word = match (encoded >> 28 & 7).cast_signed() {
         libc::FUTEX_OP_SET => oparg,
@@ -157,52 +162,6 @@ impl Supervisor {
         waiters.len() as i64
     }
 
-    fn waiters_of(&self, futex: &FutexKey) -> Vec<Tid> {
-        self.tasks.blocked_on(&Channel::Futex(futex.clone()))
-    }
-
-    /// Moves up to `max` waiters from one futex to another. Returns how many.
-    fn requeue(&mut self, from: &FutexKey, to: &FutexKey, max: u32) -> i64 {
-        let mut waiters = self.waiters_of(from);
-        waiters.truncate(max as usize);
-        for tid in &waiters {
-            self.tasks.change_wait(*tid, |wait| {
-                if let WaitReason::Futex { key, .. } = &mut wait.reason {
-                    *key = to.clone();
-                }
-            });
-        }
-        waiters.len() as i64
-    }
-
-    /// Returns the value that marks a thread as the owner of a PI or robust futex.
-    fn owner_word(&self, tid: Tid) -> u32 {
-        self.tasks[tid].virtual_tid.0.cast_unsigned()
-    }
-
-    /// Takes a PI futex. If another thread owns it, sets `FUTEX_WAITERS` and fails with `EAGAIN`.
-    fn try_lock_pi(&self, tid: Tid, address: Address) -> Result<(), Errno> {
-        let memory = self.memory(tid);
-        let word: u32 = memory.read(address)?;
-        match word & libc::FUTEX_TID_MASK {
-            0 => memory.write(address, &(word | self.owner_word(tid))),
-            owner if owner == self.owner_word(tid) => Err(Errno::DEADLK),
-            _ => memory.write(address, &(word | libc::FUTEX_WAITERS)).and(Err(Errno::AGAIN)),
-        }
-    }
-
-    /// Hands a PI futex to its longest waiter, and sets `flags` in its word.
-    fn unlock_pi(&mut self, tid: Tid, address: Address, key: &FutexKey, flags: u32) -> Result<(), Errno> {
-        let waiters = self.waiters_of(key);
-        let owner = waiters.first().map_or(0, |next| self.owner_word(*next));
-        let contended = if waiters.len() > 1 { libc::FUTEX_WAITERS } else { 0 };
-        self.memory(tid).write(address, &(owner | contended | flags))?;
-        if let Some(next) = waiters.first() {
-            self.wake(*next, 0);
-        }
-        Ok(())
-    }
-
     /// Releases the robust futexes of a process that is about to exit.
     pub fn release_robust_futexes_of(&mut self, pid: Pid) {
         for tid in self.tasks.threads_of(pid) {
@@ -217,7 +176,8 @@ impl Supervisor {
         const ROBUST_LIST_LIMIT: usize = 2_048;
         /// The lowest bit of a pointer to an entry marks a PI futex.
         const IS_PI: Address = 1;
-        let (memory, list) = (self.memory(tid), self.tasks[tid].robust_list);
+        let memory = self.memory(tid);
+        let list = self.tasks[tid].robust_list;
         let Ok(Some(head)) = memory.read_optional::<RobustListHead>(list) else { return };
         let unless_end = |entry: Address| (entry != NULL && entry & !IS_PI != list).then_some(entry);
         let next = |entry: &Address| unless_end(memory.read(entry & !IS_PI).ok()?);
@@ -226,17 +186,63 @@ impl Supervisor {
         for entry in entries {
             let address = (entry & !IS_PI).wrapping_add_signed(head.futex_offset);
             let Ok(word) = self.memory(tid).read::<u32>(address) else { continue };
-            if word & libc::FUTEX_TID_MASK != self.owner_word(tid) {
+            if word & libc::FUTEX_TID_MASK != owner_word(&self.tasks, tid) {
                 continue;
             }
             // A fault cannot be reported to a thread that exits. The futex then stays locked.
             let key = self.shared_futex_key(tid, address);
             if entry & IS_PI != 0 {
-                let _ = self.unlock_pi(tid, address, &key, libc::FUTEX_OWNER_DIED);
+                let _ = unlock_pi(self, tid, address, &key, libc::FUTEX_OWNER_DIED);
             } else if self.memory(tid).write(address, &(word & libc::FUTEX_WAITERS | libc::FUTEX_OWNER_DIED)).is_ok() {
                 // Wake all waiters: the first one may be exiting too.
                 self.wake_futex(&key, MATCH_ANY, u32::MAX);
             }
         }
     }
+}
+
+fn waiters_of(tasks: &Tasks, futex: &FutexKey) -> Vec<Tid> {
+    tasks.blocked_on(&Channel::Futex(futex.clone()))
+}
+
+/// Moves up to `max` waiters from one futex to another. Returns how many.
+fn requeue(tasks: &mut Tasks, from: &FutexKey, to: &FutexKey, max: u32) -> i64 {
+    let mut waiters = waiters_of(tasks, from);
+    waiters.truncate(max as usize);
+    for tid in &waiters {
+        tasks.change_wait(*tid, |wait| {
+            if let WaitReason::Futex { key, .. } = &mut wait.reason {
+                *key = to.clone();
+            }
+        });
+    }
+    waiters.len() as i64
+}
+
+/// Returns the value that marks a thread as the owner of a PI or robust futex.
+fn owner_word(tasks: &Tasks, tid: Tid) -> u32 {
+    tasks[tid].virtual_tid.0.cast_unsigned()
+}
+
+/// Takes a PI futex. If another thread owns it, sets `FUTEX_WAITERS` and fails with `EAGAIN`.
+fn try_lock_pi(supervisor: &Supervisor, tid: Tid, address: Address) -> Result<(), Errno> {
+    let memory = supervisor.memory(tid);
+    let word: u32 = memory.read(address)?;
+    match word & libc::FUTEX_TID_MASK {
+        0 => memory.write(address, &(word | owner_word(&supervisor.tasks, tid))),
+        owner if owner == owner_word(&supervisor.tasks, tid) => Err(Errno::DEADLK),
+        _ => memory.write(address, &(word | libc::FUTEX_WAITERS)).and(Err(Errno::AGAIN)),
+    }
+}
+
+/// Hands a PI futex to its longest waiter, and sets `flags` in its word.
+fn unlock_pi(supervisor: &mut Supervisor, tid: Tid, address: Address, key: &FutexKey, flags: u32) -> Result<(), Errno> {
+    let waiters = waiters_of(&supervisor.tasks, key);
+    let owner = waiters.first().map_or(0, |next| owner_word(&supervisor.tasks, *next));
+    let contended = if waiters.len() > 1 { libc::FUTEX_WAITERS } else { 0 };
+    supervisor.memory(tid).write(address, &(owner | contended | flags))?;
+    if let Some(next) = waiters.first() {
+        supervisor.wake(*next, 0);
+    }
+    Ok(())
 }

@@ -11,50 +11,59 @@ use rustix::fs::{Mode, OFlags};
 use rustix::io::Errno;
 use splitbrain_disk::{FileChange, HostInode};
 
+use crate::abi::Address;
 use crate::action::SyscallAction::{Block, PassThrough, Throttle};
 use crate::action::{Handled, execute, on_success, rewrite};
 use crate::arch;
+use crate::arguments::Syscall;
 use crate::descriptors::fd_link;
 use crate::ids::{Fd, Tid};
 use crate::machine::paths::{HostPath, LastLink, PathArg, PathTarget};
+use crate::machine::substitutes::open_substitute;
 use crate::machine::virtual_files::{Content, VirtualFile};
 use crate::namespaces::path_map::MAX_SYMLINKS;
 use crate::readiness::is_readable;
 use crate::registers::Registers;
 use crate::sanitizers::OWN_ENVIRONMENT;
 use crate::state::Supervisor;
-use crate::syscalls::directories::BYTECODE_CACHE;
+use crate::syscalls::directories::{BYTECODE_CACHE, hides_cache};
 use crate::terminal::CONTROLLING_TERMINAL;
 use crate::wait::{Channel, EventWait, Wait, WaitReason};
 
 /// The JVM names a file here after its pid, which JVMs of concurrent runs would share.
 const JVM_PERF_DATA: &[u8] = b"/tmp/hsperfdata_";
 
+pub fn open(supervisor: &mut Supervisor, call: &Syscall, _path: Address, flags: u32) -> Handled {
+    open_path(supervisor, call, PathArg::FIRST, flags)
+}
+
+pub fn openat(supervisor: &mut Supervisor, call: &Syscall, _dirfd: Fd, _path: Address, flags: u32) -> Handled {
+    open_path(supervisor, call, PathArg::FIRST_AT, flags)
+}
+
+pub fn creat(supervisor: &mut Supervisor, call: &Syscall, path: Address, mode: u64) -> Handled {
+    let flags = (libc::O_CREAT | libc::O_WRONLY | libc::O_TRUNC).cast_unsigned();
+    let registers = call.replaced_by(arch::SYS_open, [path, flags.into(), mode, 0, 0, 0]);
+    open(supervisor, &Syscall { registers, ..*call }, path, flags)
+}
+
 /// `open`, `openat` and `creat`.
-pub fn open(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [path, mode, ..] = syscall.args();
-    let (syscall, arg) = match syscall.number() {
-        arch::SYS_creat => {
-            let flags = (libc::O_CREAT | libc::O_WRONLY | libc::O_TRUNC) as u64;
-            (syscall.replaced_by(arch::SYS_open, [path, flags, mode, 0, 0, 0]), PathArg::FIRST)
-        }
-        arch::SYS_open => (*syscall, PathArg::FIRST),
-        _ => (*syscall, PathArg::FIRST_AT),
-    };
-    let flags = OFlags::from_bits_retain(syscall.args()[arg.path + 1] as u32);
+fn open_path(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg, flags: u32) -> Handled {
+    let tid = call.tid;
+    let flags = OFlags::from_bits_retain(flags);
     let keeps_link = flags.contains(OFlags::NOFOLLOW) || flags.contains(OFlags::CREATE | OFlags::EXCL);
-    match supervisor.locate(tid, &syscall, arg, if keeps_link { LastLink::Keep } else { LastLink::Follow })? {
+    match supervisor.locate(tid, call, arg, if keeps_link { LastLink::Keep } else { LastLink::Follow })? {
         PathTarget::Virtual(file) => {
             check_virtual_open(&file, flags)?;
-            supervisor.open_substitute(tid, &syscall, file, flags.bits().cast_signed())
+            open_substitute(supervisor, tid, call, file, flags.bits().cast_signed())
         }
         PathTarget::Host(path) if path.given.is_empty() => Ok(PassThrough),
         PathTarget::Host(path) if path.given.starts_with(JVM_PERF_DATA) => Err(Errno::ACCESS),
         PathTarget::Host(path) => {
             if path.given == OWN_ENVIRONMENT.as_bytes()
-                && let Some(file) = supervisor.sanitizers.environment_without_leak_check(tid, &syscall)
+                && let Some(file) = supervisor.sanitizers.environment_without_leak_check(tid, call)
             {
-                return supervisor.open_substitute(tid, &syscall, file, flags.bits().cast_signed());
+                return open_substitute(supervisor, tid, call, file, flags.bits().cast_signed());
             }
             supervisor.note_lookup_on_disk(&path.for_supervisor);
             // Whether `O_DIRECT` works depends on the file system, and it makes no difference to a node.
@@ -63,7 +72,7 @@ pub fn open(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
                 allowed = (allowed - OFlags::TRUNC) | OFlags::APPEND;
             }
             let is_rewritten = path.is_translated || allowed != flags;
-            let with_flags = syscall.with_arg(arg.path + 1, allowed.bits().into());
+            let with_flags = call.with_arg(arg.path + 1, allowed.bits().into());
             let rewritten = supervisor.with_host_path(tid, &with_flags, arg, &path)?;
             open_host_file(supervisor, tid, rewritten, path, allowed)
                 .unwrap_or_else(|| if is_rewritten { rewrite(rewritten) } else { Ok(PassThrough) })
@@ -119,7 +128,7 @@ fn open_host_file(
         return Some(rewrite(open));
     }
     let is_cache =
-        || path.for_supervisor.parent().is_some_and(|it| it.ends_with(BYTECODE_CACHE) && supervisor.hides_cache(it));
+        || path.for_supervisor.parent().is_some_and(|it| it.ends_with(BYTECODE_CACHE) && hides_cache(supervisor, it));
     if !is_for_writing(flags) && is_cache() {
         return Some(Err(Errno::NOENT));
     }
@@ -218,8 +227,8 @@ fn has_had_writer(reader: &OwnedFd) -> bool {
     is_readable(reader) || rustix::io::read(reader, &mut [0]) == Err(Errno::AGAIN)
 }
 
-pub fn memfd_create(_: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    note_anonymous_file(*syscall, tid, None)
+pub fn memfd_create(_: &mut Supervisor, call: &Syscall) -> Handled {
+    note_anonymous_file(call.registers, call.tid, None)
 }
 
 fn note_anonymous_file(create: Registers, tid: Tid, directory: Option<Metadata>) -> Handled {
@@ -237,16 +246,16 @@ fn note_anonymous_file(create: Registers, tid: Tid, directory: Option<Metadata>)
 }
 
 /// `execve` and `execveat`.
-pub fn execve(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let arg = if syscall.number() == libc::SYS_execve { PathArg::FIRST } else { PathArg::FIRST_AT };
-    match supervisor.locate(tid, syscall, arg, LastLink::Follow)? {
+pub fn execve(supervisor: &mut Supervisor, call: &Syscall) -> Handled {
+    let arg = if call.number() == libc::SYS_execve { PathArg::FIRST } else { PathArg::FIRST_AT };
+    match supervisor.locate(call.tid, call, arg, LastLink::Follow)? {
         PathTarget::Virtual(_) => Err(Errno::ACCESS),
         // The kernel resolves `self` alike, and the new program can see the path.
         PathTarget::Host(path)
             if !path.is_translated || path.given.starts_with(b"/proc/self/") || path.given.starts_with(b"/dev/") =>
         {
-            supervisor.with_runtime_option(tid, syscall, &path.given).map_or(Ok(PassThrough), rewrite)
+            supervisor.with_runtime_option(call.tid, call, &path.given).map_or(Ok(PassThrough), rewrite)
         }
-        PathTarget::Host(path) => rewrite(supervisor.with_host_path(tid, syscall, arg, &path)?),
+        PathTarget::Host(path) => rewrite(supervisor.with_host_path(call.tid, call, arg, &path)?),
     }
 }

@@ -3,10 +3,11 @@
 use nix::libc;
 use rustix::io::Errno;
 
-use crate::abi::{CapHeader, field_address};
+use crate::abi::{Address, CapHeader, field_address};
 use crate::action::SyscallAction::{PassThrough, Return};
 use crate::action::{Handled, execute, on_success, rewrite};
-use crate::ids::{Pid, Tid, VirtualPid};
+use crate::arguments::Syscall;
+use crate::ids::{Pid, VirtualPid};
 use crate::registers::Registers;
 use crate::state::Supervisor;
 
@@ -23,62 +24,63 @@ pub const FORBIDDEN_CLONE_FLAGS: i32 = libc::CLONE_NEWNS
 /// As an argument, 0 means the caller.
 const CALLER: VirtualPid = VirtualPid(0);
 
-pub fn getpid(supervisor: &mut Supervisor, tid: Tid, _: &Registers) -> Handled {
-    Ok(Return(supervisor.tasks.process_of(tid).virtual_pid.into()))
+pub fn getpid(supervisor: &mut Supervisor, call: &Syscall) -> Handled {
+    Ok(Return(supervisor.tasks.process_of(call.tid).virtual_pid.into()))
 }
 
-pub fn getppid(supervisor: &mut Supervisor, tid: Tid, _: &Registers) -> Handled {
-    Ok(Return(supervisor.virtual_parent(supervisor.tasks[tid].pid).into()))
+pub fn getppid(supervisor: &mut Supervisor, call: &Syscall) -> Handled {
+    Ok(Return(supervisor.virtual_parent(supervisor.tasks[call.tid].pid).into()))
 }
 
-pub fn gettid(supervisor: &mut Supervisor, tid: Tid, _: &Registers) -> Handled {
-    Ok(Return(supervisor.tasks[tid].virtual_tid.into()))
+pub fn gettid(supervisor: &mut Supervisor, call: &Syscall) -> Handled {
+    Ok(Return(supervisor.tasks[call.tid].virtual_tid.into()))
 }
 
-pub fn set_tid_address(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    supervisor.tasks[tid].clear_child_tid = syscall.args()[0];
-    gettid(supervisor, tid, syscall)
+pub fn set_tid_address(supervisor: &mut Supervisor, call: &Syscall, address: Address) -> Handled {
+    supervisor.tasks[call.tid].clear_child_tid = address;
+    gettid(supervisor, call)
 }
 
 /// For the syscalls whose first argument is a pid or tid.
-pub fn translate_argument(supervisor: &mut Supervisor, _: Tid, syscall: &Registers) -> Handled {
-    match VirtualPid::from_arg(syscall.args()[0]) {
+pub fn translate_argument(supervisor: &mut Supervisor, call: &Syscall, pid: VirtualPid) -> Handled {
+    match pid {
         VirtualPid(..=0) => Ok(PassThrough),
         // The parent of a node's first processes exists, but is out of reach.
         VirtualPid::SUPERVISOR => Err(Errno::PERM),
-        _ => rewrite(with_real_pid(supervisor, *syscall)?),
+        _ => rewrite(with_real_pid(supervisor, call.registers, pid)?),
     }
 }
 
-pub fn setpgid(supervisor: &mut Supervisor, _: Tid, syscall: &Registers) -> Handled {
-    let rewritten = with_real_pid(supervisor, *syscall)?;
-    match VirtualPid::from_arg(syscall.args()[1]) {
+pub fn setpgid(supervisor: &mut Supervisor, call: &Syscall, pid: VirtualPid, group: VirtualPid) -> Handled {
+    let rewritten = with_real_pid(supervisor, call.registers, pid)?;
+    match group {
         VirtualPid(..=0) => rewrite(rewritten),
         group => rewrite(rewritten.with_pid(1, supervisor.tasks.real_group(group).ok_or(Errno::PERM)?)),
     }
 }
 
 /// `getpgid` and `getsid`.
-pub fn translate_argument_and_result(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let rewritten = with_real_pid(supervisor, *syscall)?;
-    translate_result(supervisor, tid, &rewritten)
+pub fn translate_argument_and_result(supervisor: &mut Supervisor, call: &Syscall, pid: VirtualPid) -> Handled {
+    let rewritten = with_real_pid(supervisor, call.registers, pid)?;
+    translate_result(supervisor, &Syscall { registers: rewritten, ..*call })
 }
 
 /// `getpgrp` and `setsid`.
-pub fn translate_result(_: &mut Supervisor, _: Tid, syscall: &Registers) -> Handled {
-    on_success(*syscall, |supervisor, pid| Ok(supervisor.tasks.virtual_pid(Pid::from_raw(pid as i32)).into()))
+pub fn translate_result(_: &mut Supervisor, call: &Syscall) -> Handled {
+    on_success(call.registers, |supervisor, pid| Ok(supervisor.tasks.virtual_pid(Pid::from_raw(pid as i32)).into()))
 }
 
-fn with_real_pid(supervisor: &Supervisor, syscall: Registers) -> Result<Registers, Errno> {
-    match VirtualPid::from_arg(syscall.args()[0]) {
+fn with_real_pid(supervisor: &Supervisor, syscall: Registers, pid: VirtualPid) -> Result<Registers, Errno> {
+    match pid {
         CALLER => Ok(syscall),
         pid => Ok(syscall.with_pid(0, supervisor.tasks.real_pid(pid).ok_or(Errno::SRCH)?)),
     }
 }
 
 /// `capget` and `capset`, whose pid is in a struct.
-pub fn translate_cap_header(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let address = field_address!(syscall.args()[0], CapHeader, pid);
+pub fn translate_cap_header(supervisor: &mut Supervisor, call: &Syscall, header: Address) -> Handled {
+    let tid = call.tid;
+    let address = field_address!(header, CapHeader, pid);
     // A fault is left to the kernel, which does not read the pid if the version is wrong.
     let virtual_pid = supervisor.memory(tid).read(address).map_or(CALLER, VirtualPid);
     if virtual_pid == CALLER {
@@ -87,7 +89,7 @@ pub fn translate_cap_header(supervisor: &mut Supervisor, tid: Tid, syscall: &Reg
     let pid = supervisor.tasks.real_pid(virtual_pid).ok_or(Errno::SRCH)?;
     // The header may be read-only.
     supervisor.tasks.process_of(tid).memory.poke(address, &pid.as_raw());
-    execute(*syscall, move |supervisor, _| {
+    execute(call.registers, move |supervisor, _| {
         supervisor.tasks.process_of(tid).memory.poke(address, &virtual_pid.0);
         Ok(PassThrough)
     })

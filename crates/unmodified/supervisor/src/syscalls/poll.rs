@@ -8,10 +8,12 @@ use crate::abi::{Address, MIN_PAGE_BYTES, NULL, Pollfd, Timespec, Timeval, encod
 use crate::action::Handled;
 use crate::action::SyscallAction::Return;
 use crate::arch;
+use crate::arguments::{PpollArgs, SelectArgs, Syscall};
 use crate::ids::{Fd, Tid};
 use crate::memory::UserMemory;
 use crate::registers::Registers;
 use crate::state::Supervisor;
+use crate::syscalls::signals::check_temporary_sigmask;
 use crate::time::Nanoseconds;
 
 /// For each set of `select`: the events that it asks for, and those that count as ready.
@@ -21,21 +23,33 @@ const SELECT_EVENTS: [(PollFlags, PollFlags); 3] = [
     (PollFlags::PRI, PollFlags::PRI),
 ];
 
+pub fn poll(supervisor: &mut Supervisor, call: &Syscall, pollfds: Address, count: u32, timeout_ms: i32) -> Handled {
+    let deadline = supervisor.clock.deadline_after_ms(timeout_ms);
+    poll_until(supervisor, call, pollfds, count, deadline)
+}
+
+pub fn ppoll(supervisor: &mut Supervisor, call: &Syscall, args: PpollArgs) -> Handled {
+    let deadline = supervisor.read_deadline(call.tid, args.timeout)?;
+    poll_until(supervisor, call, args.pollfds, args.count, deadline)
+}
+
 /// `poll` and `ppoll`.
-pub fn poll(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [address, count, timeout, ..] = syscall.args();
-    let deadline = match syscall.number() {
-        arch::SYS_poll => supervisor.clock.deadline_after_ms(timeout as i32),
-        _ => supervisor.read_deadline(tid, timeout)?,
-    };
-    let mask = supervisor.check_temporary_sigmask(tid, syscall)?;
-    if u64::from(count as u32) > supervisor.tasks.process_of(tid).limits.0[libc::RLIMIT_NOFILE as usize][0] {
+fn poll_until(
+    supervisor: &mut Supervisor,
+    call: &Syscall,
+    address: Address,
+    count: u32,
+    deadline: Option<Nanoseconds>,
+) -> Handled {
+    let tid = call.tid;
+    let mask = check_temporary_sigmask(supervisor.memory(tid), call)?;
+    if u64::from(count) > supervisor.tasks.process_of(tid).limits.0[libc::RLIMIT_NOFILE as usize][0] {
         return Err(Errno::INVAL);
     }
-    let mut pollfds: Vec<Pollfd> = supervisor.memory(tid).read_array(address, count as u32 as usize)?;
+    let mut pollfds: Vec<Pollfd> = supervisor.memory(tid).read_array(address, count as usize)?;
     // Writing what is there already would only show that the array is writable, as the top of the stack is.
     let is_cleared = pollfds.iter().all(|pollfd| pollfd.revents == 0)
-        && address.wrapping_sub(syscall.sp()).saturating_add(size_of_val(&pollfds[..]) as u64) <= MIN_PAGE_BYTES;
+        && address.wrapping_sub(call.sp()).saturating_add(size_of_val(&pollfds[..]) as u64) <= MIN_PAGE_BYTES;
     let mut interests = Vec::with_capacity(pollfds.len());
     for pollfd in &mut pollfds {
         pollfd.revents = 0;
@@ -47,7 +61,7 @@ pub fn poll(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
             None => {}
         }
     }
-    supervisor.with_events(tid, syscall, interests, mask, move |supervisor, interests, events| {
+    supervisor.with_events(tid, call, interests, mask, move |supervisor, interests, events| {
         let open = pollfds.iter_mut().filter(|pollfd| pollfd.fd >= 0 && pollfd.revents != libc::POLLNVAL);
         for (pollfd, events) in open.zip(events) {
             pollfd.revents = events.bits().cast_signed();
@@ -75,19 +89,20 @@ fn write_revents(memory: UserMemory<'_>, address: Address, pollfds: &[Pollfd]) -
 }
 
 /// `select`, whose timeout is a `timeval`, and `pselect6`, whose timeout is a `timespec`.
-pub fn select(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let deadline = supervisor.select_deadline(tid, syscall)?;
-    let mask = supervisor.check_temporary_sigmask(tid, syscall)?;
-    let sets = supervisor.read_fd_sets(tid, syscall)?;
+pub fn select(supervisor: &mut Supervisor, call: &Syscall, args: SelectArgs) -> Handled {
+    let tid = call.tid;
+    let deadline = select_deadline(supervisor, tid, call, args.timeout)?;
+    let mask = check_temporary_sigmask(supervisor.memory(tid), call)?;
+    let sets = read_fd_sets(supervisor, tid, args)?;
     let mut interests = Vec::new();
     for (fd, wanted) in sets.members() {
         interests.push((supervisor.descriptor(tid, fd)?, wanted));
     }
-    let select = *syscall;
-    supervisor.with_events(tid, syscall, interests, mask, move |supervisor, interests, events| {
+    let select = call.registers;
+    supervisor.with_events(tid, call, interests, mask, move |supervisor, interests, events| {
         let ready = sets.ready(interests.iter().map(|(file, _)| file.fd).zip(events));
         if ready.count() > 0 || supervisor.clock.has_passed(deadline) {
-            supervisor.update_select_timeout(tid, &select, deadline);
+            update_select_timeout(supervisor, tid, &select, deadline);
             ready.write(supervisor, tid)?;
         }
         match ready.count() {
@@ -137,51 +152,52 @@ impl FdSets {
     }
 }
 
-impl Supervisor {
-    fn select_deadline(&self, tid: Tid, syscall: &Registers) -> Result<Option<Nanoseconds>, Errno> {
-        let timeout = syscall.args()[4];
-        if syscall.number() == libc::SYS_pselect6 {
-            return self.read_deadline(tid, timeout);
-        }
-        match self.memory(tid).read_optional::<Timeval>(timeout)? {
-            Some(Timeval { tv_sec: ..0, .. } | Timeval { tv_usec: ..0, .. }) => Err(Errno::INVAL),
-            timeout => Ok(timeout.map(|timeout| self.clock.now().saturating_add(timeout.to_nanoseconds()))),
-        }
+fn select_deadline(
+    supervisor: &Supervisor,
+    tid: Tid,
+    syscall: &Registers,
+    timeout: Address,
+) -> Result<Option<Nanoseconds>, Errno> {
+    if syscall.number() == libc::SYS_pselect6 {
+        return supervisor.read_deadline(tid, timeout);
     }
+    match supervisor.memory(tid).read_optional::<Timeval>(timeout)? {
+        Some(Timeval { tv_sec: ..0, .. } | Timeval { tv_usec: ..0, .. }) => Err(Errno::INVAL),
+        timeout => Ok(timeout.map(|timeout| supervisor.clock.now().saturating_add(timeout.to_nanoseconds()))),
+    }
+}
 
-    fn read_fd_sets(&self, tid: Tid, syscall: &Registers) -> Result<FdSets, Errno> {
-        let [nfds, readfds, writefds, exceptfds, ..] = syscall.args();
-        let mut count = usize::try_from(nfds as i32).map_err(|_| Errno::INVAL)?;
-        if count > libc::FD_SETSIZE {
-            // Linux reads no further than the size of the process's fd table.
-            count = count.min(crate::process::fd_table_size(tid).unwrap_or(libc::FD_SETSIZE));
+fn read_fd_sets(supervisor: &Supervisor, tid: Tid, args: SelectArgs) -> Result<FdSets, Errno> {
+    let mut count = usize::try_from(args.count).map_err(|_| Errno::INVAL)?;
+    if count > libc::FD_SETSIZE {
+        // Linux reads no further than the size of the process's fd table.
+        count = count.min(crate::process::fd_table_size(tid).unwrap_or(libc::FD_SETSIZE));
+    }
+    let mut sets = FdSets([args.readfds, args.writefds, args.exceptfds].map(|address| (address, Vec::new())));
+    for (address, words) in sets.0.iter_mut().filter(|(address, _)| *address != NULL) {
+        *words = supervisor.memory(tid).read_array(*address, count.div_ceil(64))?;
+        if let (Some(last), bits @ 1..) = (words.last_mut(), count % 64) {
+            *last &= (1 << bits) - 1;
         }
-        let mut sets = FdSets([readfds, writefds, exceptfds].map(|address| (address, Vec::new())));
-        for (address, words) in sets.0.iter_mut().filter(|(address, _)| *address != NULL) {
-            *words = self.memory(tid).read_array(*address, count.div_ceil(64))?;
-            if let (Some(last), bits @ 1..) = (words.last_mut(), count % 64) {
-                *last &= (1 << bits) - 1;
-            }
-        }
-        Ok(sets)
     }
+    Ok(sets)
+}
 
-    /// Returns the result of a `select` whose deadline has come.
-    pub fn time_out_select(&self, tid: Tid, syscall: &Registers) -> Result<i64, Errno> {
-        self.update_select_timeout(tid, syscall, Some(self.clock.now()));
-        self.read_fd_sets(tid, syscall)?.ready(std::iter::empty()).write(self, tid).map(|()| 0)
-    }
+/// Returns the result of a `select` whose deadline has come.
+pub fn time_out_select(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> Result<i64, Errno> {
+    update_select_timeout(supervisor, tid, syscall, Some(supervisor.clock.now()));
+    read_fd_sets(supervisor, tid, syscall.decode())?.ready(std::iter::empty()).write(supervisor, tid).map(|()| 0)
+}
 
-    /// Writes the remaining time into the timeout of a `select`. Does nothing for other syscalls.
-    pub fn update_select_timeout(&self, tid: Tid, syscall: &Registers, deadline: Option<Nanoseconds>) {
-        let deadline = self.tasks[tid].interrupted.as_ref().and_then(|wait| wait.deadline).or(deadline);
-        let Some(remaining) = deadline.map(|deadline| self.clock.until(deadline)) else { return };
-        let timeout = syscall.args()[4];
-        // Linux ignores a fault here, so that the timeout may be in read-only memory.
-        let _ = match syscall.number() {
-            arch::SYS_select => self.memory(tid).write(timeout, &Timeval::from_nanoseconds(remaining)),
-            libc::SYS_pselect6 => self.memory(tid).write(timeout, &Timespec::from_nanoseconds(remaining)),
-            _ => Ok(()),
-        };
-    }
+/// Writes the remaining time into the timeout of a `select`. Does nothing for other syscalls.
+pub fn update_select_timeout(supervisor: &Supervisor, tid: Tid, syscall: &Registers, deadline: Option<Nanoseconds>) {
+    let deadline = supervisor.tasks[tid].interrupted.as_ref().and_then(|wait| wait.deadline).or(deadline);
+    let Some(remaining) = deadline.map(|deadline| supervisor.clock.until(deadline)) else { return };
+    let SelectArgs { timeout, .. } = syscall.decode();
+    // Linux ignores a fault here, so that the timeout may be in read-only memory.
+    let _ = match syscall.number() {
+        arch::SYS_select => supervisor.memory(tid).write(timeout, &Timeval::from_nanoseconds(remaining)),
+        libc::SYS_pselect6 => supervisor.memory(tid).write(timeout, &Timespec::from_nanoseconds(remaining)),
+        _ => Ok(()),
+    };
 }

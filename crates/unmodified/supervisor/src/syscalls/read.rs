@@ -13,13 +13,17 @@ use rustix::termios::{LocalModes, SpecialCodeIndex, tcgetattr};
 use crate::abi::{Address, Iovec, Msghdr, NULL, Pollfd, Timespec};
 use crate::action::SyscallAction::{Block, PassThrough, Restart};
 use crate::action::{Handled, execute};
+use crate::arguments::{MmsgArgs, Syscall, TransferArgs};
 use crate::descriptors::{Descriptor, FileKind};
-use crate::ids::Tid;
+use crate::ids::{Fd, Tid};
 use crate::machine::virtual_files::Content;
 use crate::memory::access_ok;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::syscalls::ip_transfer;
+use crate::syscalls::random::fill_with_random;
+use crate::syscalls::signals::read_signalfd;
+use crate::syscalls::timers::check_timerfd_cancelled;
 use crate::syscalls::transfer::message_flags;
 use crate::time::{MILLISECOND, Nanoseconds};
 
@@ -35,11 +39,12 @@ fn is_plain_read(syscall: &Registers) -> bool {
 }
 
 /// `read`, its vectored forms, `recvfrom`, `recvmsg`, `recvmmsg`, `accept` and `accept4`.
-pub fn read(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    if let Some(call) = supervisor.socket_call(tid, syscall) {
-        return ip_transfer::read(supervisor, &call);
+pub fn read(supervisor: &mut Supervisor, call: &Syscall, fd: Fd) -> Handled {
+    let tid = call.tid;
+    if let Some(socket_call) = supervisor.socket_call(tid, call) {
+        return ip_transfer::read(supervisor, &socket_call);
     }
-    let Ok(file) = supervisor.descriptor(tid, syscall.fd()) else { return Ok(PassThrough) };
+    let Ok(file) = supervisor.descriptor(tid, fd) else { return Ok(PassThrough) };
     if supervisor.tasks[tid].awaited_file().is_some_and(|awaited| awaited.inode != file.inode) {
         // Another thread has closed the fd meanwhile. The data of the next file with that number is not for this one.
         return Err(Errno::BADF);
@@ -48,36 +53,44 @@ pub fn read(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
         supervisor.line_reader = (!supervisor.streams.is_stdin_empty()).then_some(tid);
     }
     match &file.kind {
-        FileKind::Substitute(substitute) if is_plain_read(syscall) => match substitute.file.content {
-            Content::Random => supervisor.fill_with_random(tid, &supervisor.check_read_args(tid, syscall)?.buffers),
+        FileKind::Substitute(substitute) if is_plain_read(call) => match substitute.file.content {
+            Content::Random => fill_with_random(supervisor, tid, &supervisor.check_read_args(tid, call)?.buffers),
             Content::Directory(_) => Err(Errno::ISDIR),
             _ => Ok(PassThrough),
         },
-        FileKind::Regular if is_plain_read(syscall) => supervisor.check_disk_read(tid, &file).map(|()| PassThrough),
+        FileKind::Regular if is_plain_read(call) => supervisor.check_disk_read(tid, &file).map(|()| PassThrough),
         FileKind::Epoll => Ok(PassThrough),
-        FileKind::Socket { .. } if waits_for_all(tid, syscall, &file) => read_all(supervisor, tid, syscall, file),
-        FileKind::Socket { .. } | FileKind::Unknown => read_from_stream(supervisor, tid, syscall, file),
-        kind if kind.can_block() && is_plain_read(syscall) => read_from_stream(supervisor, tid, syscall, file),
+        FileKind::Socket { .. } if waits_for_all(tid, call, &file) => read_all(supervisor, tid, call, file),
+        FileKind::Socket { .. } | FileKind::Unknown => read_from_stream(supervisor, tid, call, file),
+        kind if kind.can_block() && is_plain_read(call) => read_from_stream(supervisor, tid, call, file),
         _ => Ok(PassThrough),
     }
 }
 
 /// `pread64` and `preadv`, which never block.
-pub fn pread(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let file = supervisor.descriptor(tid, syscall.fd()).ok().filter(|file| matches!(file.kind, FileKind::Regular));
-    file.map_or(Ok(()), |file| supervisor.check_disk_read(tid, &file)).map(|()| PassThrough)
+pub fn pread(supervisor: &mut Supervisor, call: &Syscall, fd: Fd) -> Handled {
+    let file = supervisor.descriptor(call.tid, fd).ok().filter(|file| matches!(file.kind, FileKind::Regular));
+    file.map_or(Ok(()), |file| supervisor.check_disk_read(call.tid, &file)).map(|()| PassThrough)
 }
 
-pub fn preadv2(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    if syscall.args()[3] as i32 == -1 { read(supervisor, tid, syscall) } else { pread(supervisor, tid, syscall) }
+/// An offset of -1 means the file position. Like the filter, this looks only at its lower half.
+pub fn preadv2(
+    supervisor: &mut Supervisor,
+    call: &Syscall,
+    fd: Fd,
+    _iovecs: Address,
+    _count: u64,
+    offset: i32,
+) -> Handled {
+    if offset == -1 { read(supervisor, call, fd) } else { pread(supervisor, call, fd) }
 }
 
 fn read_from_stream(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: Rc<Descriptor>) -> Handled {
     let is_known_ready = std::mem::take(&mut supervisor.tasks[tid].read_is_ready).then_some(true);
     match is_known_ready.or_else(|| supervisor.is_ready(tid, &file, PollFlags::IN)) {
-        Some(true) => supervisor.read_without_blocking(tid, syscall, &file),
+        Some(true) => read_without_blocking(supervisor, tid, syscall, &file),
         Some(false) => wait_for_data(supervisor, tid, syscall, Rc::clone(&file))
-            .unwrap_or_else(|| supervisor.read_without_blocking(tid, syscall, &file)),
+            .unwrap_or_else(|| read_without_blocking(supervisor, tid, syscall, &file)),
         None => {
             // Let the thread itself poll the fd first.
             let pollfd = Pollfd { fd: file.fd.0, events: libc::POLLIN, revents: 0 };
@@ -138,7 +151,8 @@ fn waits_for_all(tid: Tid, syscall: &Registers, file: &Descriptor) -> bool {
 /// A blocking read from a stream with `MSG_WAITALL`.
 fn read_all(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: Rc<Descriptor>) -> Handled {
     let buffers = supervisor.check_read_args(tid, syscall)?.buffers;
-    let (total, deadline) = (Iovec::total_length(&buffers), supervisor.socket_deadline(&file, Timeout::Recv));
+    let total = Iovec::total_length(&buffers);
+    let deadline = supervisor.socket_deadline(&file, Timeout::Recv);
     if message_flags(syscall) & libc::MSG_PEEK == 0 {
         let rest = supervisor.rest_of(tid, syscall, &buffers);
         let interests = vec![(file, PollFlags::IN)];
@@ -154,9 +168,10 @@ fn read_all(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: Rc
 impl Supervisor {
     /// Checks the pointers that Linux checks before it waits for data, or consumes any.
     pub fn check_read_args(&self, tid: Tid, syscall: &Registers) -> Result<ReadArgs, Errno> {
-        let (memory, [_, pointer, count, _, timeout, _]) = (self.memory(tid), syscall.args());
+        let memory = self.memory(tid);
+        let TransferArgs { pointer, count, .. } = syscall.decode();
         if syscall.number() == libc::SYS_recvmmsg {
-            memory.read_optional::<Timespec>(timeout)?;
+            memory.read_optional::<Timespec>(syscall.decode::<MmsgArgs>().timeout)?;
         }
         let (buffers, msg_name) = match syscall.number() {
             libc::SYS_read | libc::SYS_recvfrom => {
@@ -172,14 +187,14 @@ impl Supervisor {
         };
         Ok(ReadArgs { buffers, msg_name })
     }
+}
 
-    /// Lets a read or accept proceed that will not block. Some have results that must be translated.
-    fn read_without_blocking(&mut self, tid: Tid, syscall: &Registers, file: &Descriptor) -> Handled {
-        match file.kind {
-            FileKind::Socket { .. } => self.route_receive(tid, syscall, file),
-            FileKind::Signalfd => self.read_signalfd(tid, syscall),
-            FileKind::Notifier => self.check_timerfd_cancelled(tid, file).map(|()| PassThrough),
-            _ => Ok(PassThrough),
-        }
+/// Lets a read or accept proceed that will not block. Some have results that must be translated.
+fn read_without_blocking(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: &Descriptor) -> Handled {
+    match file.kind {
+        FileKind::Socket { .. } => supervisor.route_receive(tid, syscall, file),
+        FileKind::Signalfd => read_signalfd(supervisor, tid, syscall),
+        FileKind::Notifier => check_timerfd_cancelled(supervisor, tid, file).map(|()| PassThrough),
+        _ => Ok(PassThrough),
     }
 }

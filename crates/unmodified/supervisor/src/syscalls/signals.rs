@@ -16,13 +16,16 @@ use crate::abi::{Address, Iovec, NULL, Plain as _, Siginfo, SiginfoHead, Timespe
 use crate::action::SyscallAction::{AwaitExit, Block, PassThrough, Return};
 use crate::action::{Handled, Resume, execute, on_success, rewrite};
 use crate::arch::{self, RESTARTS_AFTER_SIGNAL_STOP};
-use crate::ids::{Pid, Tid, VirtualPid};
+use crate::arguments::{ClockNanosleepArgs, EpollWaitArgs, PpollArgs, SelectArgs, SigmaskArgs, Syscall};
+use crate::ids::{Fd, Pid, Tid, VirtualPid};
 use crate::memory::UserMemory;
 use crate::process::{fdinfo_field, has_handler, is_blocked};
 use crate::readiness::TemporaryMask;
 use crate::registers::{AfterHandler, Registers, failure};
 use crate::run_queue::STOP_COST;
 use crate::state::Supervisor;
+use crate::syscalls::poll::update_select_timeout;
+use crate::tasks::Tasks;
 use crate::tracing::{Signal, blocked_signals};
 use crate::wait::{Channel, Stop, Wait, WaitReason};
 
@@ -48,15 +51,22 @@ const NEVER_RESTARTED: [i64; 14] = [
     libc::SYS_rt_sigtimedwait,
 ];
 
-/// `kill` and `rt_sigqueueinfo`.
-pub fn kill(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [target, number, info, ..] = syscall.args();
-    if syscall.number() == libc::SYS_rt_sigqueueinfo {
-        supervisor.memory(tid).read::<Siginfo>(info)?;
-    }
-    let (tasks, signal) = (&supervisor.tasks, Signal(number as i32));
+pub fn rt_sigqueueinfo(
+    supervisor: &mut Supervisor,
+    call: &Syscall,
+    target: VirtualPid,
+    signal: Signal,
+    info: Address,
+) -> Handled {
+    supervisor.memory(call.tid).read::<Siginfo>(info)?;
+    kill(supervisor, call, target, signal)
+}
+
+pub fn kill(supervisor: &mut Supervisor, call: &Syscall, target: VirtualPid, signal: Signal) -> Handled {
+    let tid = call.tid;
+    let tasks = &supervisor.tasks;
     let group = |pgid: Pid| (tasks.process_group(pgid), Pid::from_raw(-pgid.as_raw()));
-    let (recipients, real_target) = match VirtualPid::from_arg(target) {
+    let (recipients, real_target) = match target {
         VirtualPid(0) => group(getpgid(Some(tasks[tid].pid)).map_err(|_| Errno::SRCH)?),
         VirtualPid(-1) => signal_all_but_first(supervisor, tid, signal)?,
         VirtualPid(id @ ..0) => group(tasks.real_group(VirtualPid(id.saturating_neg())).ok_or(Errno::SRCH)?),
@@ -74,16 +84,16 @@ pub fn kill(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
         // Signalling a zombie succeeds.
         return if recipients.is_empty() { Err(Errno::SRCH) } else { Ok(Return(0)) };
     }
-    let mut rewritten = syscall.with_pid(0, real_target);
+    let mut rewritten = call.with_pid(0, real_target);
     if let [pid] = recipients[..]
-        && syscall.number() == libc::SYS_kill
+        && call.number() == libc::SYS_kill
         && let Some(thread) = supervisor.recipient_thread(pid, signal)
     {
         // The kernel would pick the running thread, since all others are stopped.
-        rewritten = syscall.replaced_by(libc::SYS_tgkill, [0, 0, number, 0, 0, 0]);
+        rewritten = call.replaced_by(libc::SYS_tgkill, [0, 0, signal.0 as u64, 0, 0, 0]);
         rewritten = rewritten.with_pid(0, pid).with_pid(1, thread.as_pid());
     }
-    supervisor.send_signal(tid, rewritten, &recipients, signal)
+    send_signal(supervisor, tid, rewritten, &recipients, signal)
 }
 
 /// Emulates `kill(-1)`, which in the kernel would reach all processes of the user. Returns the
@@ -104,22 +114,40 @@ fn signal_all_but_first(supervisor: &Supervisor, tid: Tid, signal: Signal) -> Re
     Ok((others, first))
 }
 
-/// `tgkill` and `rt_tgsigqueueinfo`, and `tkill`, which lacks their first argument.
-pub fn tgkill(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let args = syscall.args();
-    if syscall.number() == libc::SYS_rt_tgsigqueueinfo {
-        supervisor.memory(tid).read::<Siginfo>(args[3])?;
-    }
-    let tid_index = usize::from(syscall.number() != libc::SYS_tkill);
-    let target = supervisor.tasks.real_tid(VirtualPid::from_arg(args[tid_index])).ok_or(Errno::SRCH)?;
-    let (pid, signal) = (supervisor.tasks[target].pid, Signal(args[tid_index + 1] as i32));
-    let rewritten = syscall.with_pid(0, pid).with_pid(tid_index, target.as_pid());
-    if signal == Signal::SIGKILL && pid != supervisor.tasks[tid].pid {
+pub fn rt_tgsigqueueinfo(
+    supervisor: &mut Supervisor,
+    call: &Syscall,
+    _process: VirtualPid,
+    thread: VirtualPid,
+    signal: Signal,
+    info: Address,
+) -> Handled {
+    supervisor.memory(call.tid).read::<Siginfo>(info)?;
+    tkill(supervisor, call, thread, signal)
+}
+
+pub fn tgkill(
+    supervisor: &mut Supervisor,
+    call: &Syscall,
+    _process: VirtualPid,
+    thread: VirtualPid,
+    signal: Signal,
+) -> Handled {
+    tkill(supervisor, call, thread, signal)
+}
+
+/// Also serves `tgkill` and `rt_tgsigqueueinfo`, which name the process before the thread.
+pub fn tkill(supervisor: &mut Supervisor, call: &Syscall, thread: VirtualPid, signal: Signal) -> Handled {
+    let tid_index = if call.number() == libc::SYS_tkill { 0 } else { 1 };
+    let target = supervisor.tasks.real_tid(thread).ok_or(Errno::SRCH)?;
+    let pid = supervisor.tasks[target].pid;
+    let rewritten = call.with_pid(0, pid).with_pid(tid_index, target.as_pid());
+    if signal == Signal::SIGKILL && pid != supervisor.tasks[call.tid].pid {
         supervisor.release_robust_futexes_of(pid);
         return send_and_await_killed(rewritten, vec![pid]);
     }
     if signal != Signal::NONE {
-        if !supervisor.temporary_sigmask(target).is_some_and(|mask| signal.is_in(mask)) {
+        if !temporary_sigmask(supervisor, target).is_some_and(|mask| signal.is_in(mask)) {
             supervisor.interrupt(target);
         }
         supervisor.tasks.waiters.notify(&Channel::Signals(pid));
@@ -137,71 +165,68 @@ fn has_real_pid(signal: i32, code: i32) -> bool {
     CODES_WITH_PID.contains(&code) || signal == libc::SIGCHLD
 }
 
-pub fn pidfd_send_signal(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [_, signal, info, ..] = syscall.args();
-    supervisor.memory(tid).read_optional::<Siginfo>(info)?;
-    let pid = fdinfo_field(tid.as_pid(), syscall.fd(), "Pid:").and_then(|pid| pid.parse().ok()).ok_or(Errno::BADF)?;
+pub fn pidfd_send_signal(
+    supervisor: &mut Supervisor,
+    call: &Syscall,
+    fd: Fd,
+    signal: Signal,
+    info: Address,
+) -> Handled {
+    supervisor.memory(call.tid).read_optional::<Siginfo>(info)?;
+    let pid = fdinfo_field(call.tid.as_pid(), fd, "Pid:").and_then(|pid| pid.parse().ok()).ok_or(Errno::BADF)?;
     let pid = Some(Pid::from_raw(pid)).filter(|pid| supervisor.tasks.process(*pid).is_some()).ok_or(Errno::SRCH)?;
-    supervisor.send_signal(tid, *syscall, &[pid], Signal(signal as i32))
+    send_signal(supervisor, call.tid, call.registers, &[pid], signal)
 }
 
 /// `signalfd` and `signalfd4`.
-pub fn signalfd(supervisor: &mut Supervisor, tid: Tid, _: &Registers) -> Handled {
-    supervisor.note_signalfd(tid);
+pub fn signalfd(supervisor: &mut Supervisor, call: &Syscall) -> Handled {
+    supervisor.note_signalfd(call.tid);
     Ok(PassThrough)
 }
 
 /// Notes `SA_RESTART`, which `/proc` does not show.
-pub fn sigaction(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [signal, action, _, mask_bytes, ..] = syscall.args();
-    if let (signal @ 1..=64, 8) = (signal as i32, mask_bytes)
-        && let Ok(Some([_handler, flags, _restorer, _mask])) = supervisor.memory(tid).read_optional::<[u64; 4]>(action)
+pub fn sigaction(
+    supervisor: &mut Supervisor,
+    call: &Syscall,
+    signal: i32,
+    action: Address,
+    _old_action: Address,
+    mask_bytes: u64,
+) -> Handled {
+    if (1..=64).contains(&signal)
+        && mask_bytes == 8
+        && let Ok(Some([_handler, flags, _restorer, _mask])) =
+            supervisor.memory(call.tid).read_optional::<[u64; 4]>(action)
     {
-        let (signals, bit) = (&mut supervisor.tasks.process_of_mut(tid).restarting_signals, 1 << (signal - 1));
+        let signals = &mut supervisor.tasks.process_of_mut(call.tid).restarting_signals;
+        let bit = 1 << (signal - 1);
         *signals = if flags & libc::SA_RESTART as u64 == 0 { *signals & !bit } else { *signals | bit };
     }
     Ok(PassThrough)
 }
 
-pub fn sigsuspend(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    supervisor.memory(tid).read::<u64>(syscall.args()[0])?;
-    let mask = supervisor.check_temporary_sigmask(tid, syscall)?;
-    mask.and_then(|mask| mask.interruption(tid, syscall)).unwrap_or(Ok(Block(WaitReason::Sleep, None)))
+pub fn sigsuspend(supervisor: &mut Supervisor, call: &Syscall, mask: Address) -> Handled {
+    supervisor.memory(call.tid).read::<u64>(mask)?;
+    let mask = check_temporary_sigmask(supervisor.memory(call.tid), call)?;
+    mask.and_then(|mask| mask.interruption(call.tid, call)).unwrap_or(Ok(Block(WaitReason::Sleep, None)))
 }
 
 /// Returns the address of the signal mask that a syscall sets while it waits, or null, and its size.
-fn sigmask_argument(memory: UserMemory<'_>, syscall: &Registers) -> Result<[u64; 2], Errno> {
-    let args = syscall.args();
+fn sigmask_argument(memory: UserMemory<'_>, syscall: &Registers) -> Result<SigmaskArgs, Errno> {
     Ok(match syscall.number() {
-        libc::SYS_rt_sigsuspend => [args[0], args[1]],
-        libc::SYS_ppoll => [args[3], args[4]],
-        libc::SYS_epoll_pwait => [args[4], args[5]],
-        libc::SYS_pselect6 => memory.read_optional(args[5])?.unwrap_or_default(),
-        _ => [NULL, 0],
+        libc::SYS_rt_sigsuspend => syscall.decode(),
+        libc::SYS_ppoll => syscall.decode::<PpollArgs>().sigmask,
+        libc::SYS_epoll_pwait => syscall.decode::<EpollWaitArgs>().sigmask,
+        libc::SYS_pselect6 => {
+            let SelectArgs { sigmask, .. } = syscall.decode();
+            let [address, size] = memory.read_optional::<[u64; 2]>(sigmask)?.unwrap_or_default();
+            SigmaskArgs { address, size }
+        }
+        _ => SigmaskArgs { address: NULL, size: 0 },
     })
 }
 
 impl Supervisor {
-    /// Lets the kernel execute `rewritten`, which signals `recipients`, and prepares them for it.
-    fn send_signal(&mut self, sender: Tid, rewritten: Registers, recipients: &[Pid], signal: Signal) -> Handled {
-        let sender = self.tasks[sender].pid;
-        self.note_termination_request(sender, recipients, signal);
-        let killed: Vec<_> =
-            recipients.iter().copied().filter(|pid| signal == Signal::SIGKILL && *pid != sender).collect();
-        for pid in &killed {
-            self.release_robust_futexes_of(*pid);
-        }
-        if killed.is_empty() && signal != Signal::NONE {
-            for pid in recipients {
-                self.interrupt_process(*pid, signal);
-            }
-            for pid in recipients {
-                self.end_group_stop(*pid, signal);
-            }
-        }
-        send_and_await_killed(rewritten, killed)
-    }
-
     /// Wakes the thread that will handle a signal to a process.
     pub fn interrupt_process(&mut self, pid: Pid, signal: Signal) {
         if let Some(tid) = self.recipient_thread(pid, signal) {
@@ -231,91 +256,19 @@ impl Supervisor {
 
     /// Returns the oldest thread of a process that does not block a signal.
     pub fn recipient_thread(&self, pid: Pid, signal: Signal) -> Option<Tid> {
-        let sigmask = |tid: Tid| self.temporary_sigmask(tid).unwrap_or_else(|| blocked_signals(tid));
+        let sigmask = |tid: Tid| temporary_sigmask(self, tid).unwrap_or_else(|| blocked_signals(tid));
         self.tasks.threads_of(pid).into_iter().find(|tid| !signal.is_in(sigmask(*tid)))
-    }
-
-    /// Returns the signal mask that is an argument of the syscall in which a thread is blocked.
-    fn temporary_sigmask(&self, tid: Tid) -> Option<u64> {
-        self.sigmask_of(tid, &self.tasks.wait(tid)?.syscall)
-    }
-
-    fn sigmask_of(&self, tid: Tid, syscall: &Registers) -> Option<u64> {
-        let [address, _] = sigmask_argument(self.memory(tid), syscall).ok()?;
-        self.memory(tid).read_optional(address).ok()?
-    }
-
-    /// Checks the signal mask that a syscall sets while it waits, and returns it if there is one.
-    pub fn check_temporary_sigmask(&self, tid: Tid, syscall: &Registers) -> Result<Option<TemporaryMask>, Errno> {
-        let [address, size] = sigmask_argument(self.memory(tid), syscall)?;
-        if address != NULL && size != size_of::<u64>() as u64 {
-            return Err(Errno::INVAL);
-        }
-        Ok(self.memory(tid).read_optional(address)?.map(|blocked| TemporaryMask { address, blocked }))
-    }
-
-    /// Lets the read of a signalfd proceed, and translates the pids in its `signalfd_siginfo`s.
-    pub fn read_signalfd(&self, tid: Tid, syscall: &Registers) -> Handled {
-        const INFO_BYTES: usize = size_of::<libc::signalfd_siginfo>();
-        let buffers = self.check_read_args(tid, syscall)?.buffers;
-        on_success(*syscall, move |supervisor, length| {
-            let filled: Vec<_> =
-                buffers.iter().map(|it| Iovec { iov_len: it.iov_len.min(length.cast_unsigned()), ..*it }).collect();
-            let mut bytes = supervisor.memory(tid).gather(&filled)?;
-            bytes.truncate(length as usize);
-            for info in bytes.chunks_exact_mut(INFO_BYTES) {
-                let [signal, _, code, pid] = <[i32; 4]>::decode(info);
-                let pid =
-                    if has_real_pid(signal, code) { supervisor.tasks.virtual_pid(Pid::from_raw(pid)).0 } else { pid };
-                if let Some(id) = supervisor.emulated_id()
-                    && pid != 0
-                {
-                    info[offset_of!(libc::signalfd_siginfo, ssi_uid)..][..size_of::<u32>()]
-                        .copy_from_slice(&id.to_le_bytes());
-                }
-                info[offset_of!(libc::signalfd_siginfo, ssi_pid)..][..size_of::<i32>()]
-                    .copy_from_slice(&pid.to_le_bytes());
-                // The real CPU times of a child.
-                info[offset_of!(libc::signalfd_siginfo, ssi_utime)..offset_of!(libc::signalfd_siginfo, ssi_addr)]
-                    .fill(0);
-            }
-            supervisor.memory(tid).scatter(&buffers, &bytes);
-            Ok(length)
-        })
-    }
-
-    /// Blocks a thread that has entered a group-stop, and makes its siblings follow.
-    fn on_group_stop(&mut self, tid: Tid) -> io::Result<()> {
-        // The thread may be about to restart a syscall, and has to remember its deadline.
-        let interrupted = self.tasks[tid].interrupted.take();
-        self.block(tid, Registers::of(tid)?, Stop::SyscallExit, WaitReason::GroupStop, None);
-        self.tasks[tid].interrupted = interrupted;
-        let pid = self.tasks[tid].pid;
-        let mut others = self.tasks.threads_of(pid);
-        others.retain(|tid| !self.is_in_group_stop(*tid));
-        // The kernel notifies the parent when the last thread has stopped.
-        if others.is_empty() {
-            self.notify_parent(pid);
-        }
-        for tid in others {
-            self.interrupt(tid);
-        }
-        Ok(())
     }
 
     /// Resumes the stopped threads of a process, if `signal` is `SIGCONT`.
     pub fn end_group_stop(&mut self, pid: Pid, signal: Signal) {
         if signal == Signal::SIGCONT {
             let mut stopped = self.tasks.threads_of(pid);
-            stopped.retain(|tid| self.is_in_group_stop(*tid));
+            stopped.retain(|tid| is_in_group_stop(&self.tasks, *tid));
             for tid in stopped {
                 self.make_runnable(tid, Resume::Continue);
             }
         }
-    }
-
-    fn is_in_group_stop(&self, tid: Tid) -> bool {
-        matches!(self.tasks.wait(tid), Some(Wait { reason: WaitReason::GroupStop, .. }))
     }
 
     /// Handles a signal-delivery-stop or a group-stop.
@@ -323,7 +276,7 @@ impl Supervisor {
         self.count_stop(tid, STOP_COST);
         // Only a group-stop has no `siginfo`: see ptrace(2).
         if signal.may_stop_process() && ptrace::getsiginfo(tid.as_pid()).is_err() {
-            return self.on_group_stop(tid).map(|()| None);
+            return on_group_stop(self, tid).map(|()| None);
         }
         if signal == Signal::SIGCONT {
             let pid = self.tasks[tid].pid;
@@ -333,7 +286,7 @@ impl Supervisor {
         }
         let timer_signal = if signal == Signal::SIGSTOP { self.take_timer_signal(tid)? } else { None };
         let signal = timer_signal.unwrap_or(signal);
-        self.mark_syscall_interrupted(tid, signal)?;
+        mark_syscall_interrupted(self, tid, signal)?;
         self.save_stacks_if_fatal(tid, signal);
         Ok(Some(match signal {
             Signal::SIGBUS | Signal::SIGFPE | Signal::SIGILL | Signal::SIGTRAP | Signal::SIGSEGV => {
@@ -341,70 +294,6 @@ impl Supervisor {
             }
             _ => Resume::IntoHandler(signal),
         }))
-    }
-
-    /// If a thread was about to restart a syscall, makes it look interrupted inside that. The kernel
-    /// then chooses between `EINTR` and a restart, as it would without the supervisor.
-    fn mark_syscall_interrupted(&mut self, tid: Tid, signal: Signal) -> io::Result<()> {
-        let Some(wait) = self.tasks[tid].interrupted.take() else { return Ok(()) };
-        let registers = Registers::of(tid)?;
-        if !registers.has_same_pc_and_sp(&wait.syscall.rewound()) {
-            // If the kernel has interrupted the syscall itself, it may restart it.
-            self.tasks[tid].interrupted = registers.was_interrupted().then_some(wait);
-            return Ok(());
-        }
-        if self.sigmask_of(tid, &wait.syscall).is_some_and(|mask| signal.is_in(mask)) {
-            // Another signal has woken the thread. This one must not end its syscall.
-            self.tasks[tid].interrupted = Some(wait);
-            return Ok(());
-        }
-        if wait.transferred > 0 {
-            // Only a handler ends a transfer early.
-            if has_handler(self.tasks[tid].pid, signal) {
-                return Ok(wait.syscall.returning(wait.transferred.cast_signed()).store(tid)?);
-            }
-            self.tasks[tid].interrupted = Some(wait);
-            return Ok(());
-        }
-        self.update_select_timeout(tid, &wait.syscall, wait.deadline);
-        // Without a handler the signal would not have ended the sleep.
-        if let Err(errno) = self.write_remaining_sleep(tid, &wait)
-            && has_handler(self.tasks[tid].pid, signal)
-        {
-            return Ok(wait.syscall.returning(failure(errno)).store(tid)?);
-        }
-        let may_restart = wait.deadline.is_none() && !NEVER_RESTARTED.contains(&wait.syscall.number());
-        let after_handler = if may_restart { AfterHandler::MayRestart } else { AfterHandler::Fails };
-        self.interrupted_by(tid, wait.syscall, signal, after_handler).store(tid)?;
-        self.tasks[tid].interrupted = Some(wait);
-        Ok(())
-    }
-
-    /// Returns the registers with which a syscall ends or is restarted as Linux would have it.
-    fn interrupted_by(&self, tid: Tid, syscall: Registers, signal: Signal, after_handler: AfterHandler) -> Registers {
-        if RESTARTS_AFTER_SIGNAL_STOP {
-            return syscall.interrupted(after_handler);
-        }
-        let pid = self.tasks[tid].pid;
-        let is_restarted =
-            matches!(after_handler, AfterHandler::MayRestart) && signal.is_in(self.tasks[pid].restarting_signals);
-        if is_restarted || !has_handler(pid, signal) || is_blocked(tid, signal) {
-            syscall.rewound()
-        } else {
-            syscall.returning(failure(Errno::INTR))
-        }
-    }
-
-    /// Writes the `rem` argument of an interrupted relative sleep.
-    fn write_remaining_sleep(&self, tid: Tid, wait: &Wait) -> Result<(), Errno> {
-        let args = wait.syscall.args();
-        let address = match wait.syscall.number() {
-            libc::SYS_nanosleep => args[1],
-            libc::SYS_clock_nanosleep if args[1] & libc::TIMER_ABSTIME as u64 == 0 => args[3],
-            _ => NULL,
-        };
-        let Some(deadline) = wait.deadline else { return Ok(()) };
-        self.memory(tid).write_optional(address, &Timespec::from_nanoseconds(self.clock.until(deadline)))
     }
 
     /// Handles the single step after a signal was delivered. If that has entered a handler,
@@ -441,4 +330,172 @@ impl Supervisor {
         }
         Ok(sender)
     }
+}
+
+/// Lets the kernel execute `rewritten`, which signals `recipients`, and prepares them for it.
+fn send_signal(
+    supervisor: &mut Supervisor,
+    sender: Tid,
+    rewritten: Registers,
+    recipients: &[Pid],
+    signal: Signal,
+) -> Handled {
+    let sender = supervisor.tasks[sender].pid;
+    supervisor.note_termination_request(sender, recipients, signal);
+    let killed: Vec<_> = recipients.iter().copied().filter(|pid| signal == Signal::SIGKILL && *pid != sender).collect();
+    for pid in &killed {
+        supervisor.release_robust_futexes_of(*pid);
+    }
+    if killed.is_empty() && signal != Signal::NONE {
+        for pid in recipients {
+            supervisor.interrupt_process(*pid, signal);
+        }
+        for pid in recipients {
+            supervisor.end_group_stop(*pid, signal);
+        }
+    }
+    send_and_await_killed(rewritten, killed)
+}
+
+/// Returns the signal mask that is an argument of the syscall in which a thread is blocked.
+fn temporary_sigmask(supervisor: &Supervisor, tid: Tid) -> Option<u64> {
+    sigmask_of(supervisor.memory(tid), &supervisor.tasks.wait(tid)?.syscall)
+}
+
+fn sigmask_of(memory: UserMemory<'_>, syscall: &Registers) -> Option<u64> {
+    let SigmaskArgs { address, .. } = sigmask_argument(memory, syscall).ok()?;
+    memory.read_optional(address).ok()?
+}
+
+/// Checks the signal mask that a syscall sets while it waits, and returns it if there is one.
+pub fn check_temporary_sigmask(memory: UserMemory<'_>, syscall: &Registers) -> Result<Option<TemporaryMask>, Errno> {
+    let SigmaskArgs { address, size } = sigmask_argument(memory, syscall)?;
+    if address != NULL && size != size_of::<u64>() as u64 {
+        return Err(Errno::INVAL);
+    }
+    Ok(memory.read_optional(address)?.map(|blocked| TemporaryMask { address, blocked }))
+}
+
+/// Lets the read of a signalfd proceed, and translates the pids in its `signalfd_siginfo`s.
+pub fn read_signalfd(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    const INFO_BYTES: usize = size_of::<libc::signalfd_siginfo>();
+    let buffers = supervisor.check_read_args(tid, syscall)?.buffers;
+    on_success(*syscall, move |supervisor, length| {
+        let filled: Vec<_> =
+            buffers.iter().map(|it| Iovec { iov_len: it.iov_len.min(length.cast_unsigned()), ..*it }).collect();
+        let mut bytes = supervisor.memory(tid).gather(&filled)?;
+        bytes.truncate(length as usize);
+        for info in bytes.chunks_exact_mut(INFO_BYTES) {
+            let [signal, _, code, pid] = <[i32; 4]>::decode(info);
+            let pid = if has_real_pid(signal, code) { supervisor.tasks.virtual_pid(Pid::from_raw(pid)).0 } else { pid };
+            if let Some(id) = supervisor.emulated_id()
+                && pid != 0
+            {
+                info[offset_of!(libc::signalfd_siginfo, ssi_uid)..][..size_of::<u32>()]
+                    .copy_from_slice(&id.to_le_bytes());
+            }
+            info[offset_of!(libc::signalfd_siginfo, ssi_pid)..][..size_of::<i32>()].copy_from_slice(&pid.to_le_bytes());
+            // The real CPU times of a child.
+            info[offset_of!(libc::signalfd_siginfo, ssi_utime)..offset_of!(libc::signalfd_siginfo, ssi_addr)].fill(0);
+        }
+        supervisor.memory(tid).scatter(&buffers, &bytes);
+        Ok(length)
+    })
+}
+
+/// Blocks a thread that has entered a group-stop, and makes its siblings follow.
+fn on_group_stop(supervisor: &mut Supervisor, tid: Tid) -> io::Result<()> {
+    // The thread may be about to restart a syscall, and has to remember its deadline.
+    let interrupted = supervisor.tasks[tid].interrupted.take();
+    supervisor.block(tid, Registers::of(tid)?, Stop::SyscallExit, WaitReason::GroupStop, None);
+    supervisor.tasks[tid].interrupted = interrupted;
+    let pid = supervisor.tasks[tid].pid;
+    let mut others = supervisor.tasks.threads_of(pid);
+    others.retain(|tid| !is_in_group_stop(&supervisor.tasks, *tid));
+    // The kernel notifies the parent when the last thread has stopped.
+    if others.is_empty() {
+        supervisor.notify_parent(pid);
+    }
+    for tid in others {
+        supervisor.interrupt(tid);
+    }
+    Ok(())
+}
+
+fn is_in_group_stop(tasks: &Tasks, tid: Tid) -> bool {
+    matches!(tasks.wait(tid), Some(Wait { reason: WaitReason::GroupStop, .. }))
+}
+
+/// If a thread was about to restart a syscall, makes it look interrupted inside that. The kernel
+/// then chooses between `EINTR` and a restart, as it would without the supervisor.
+fn mark_syscall_interrupted(supervisor: &mut Supervisor, tid: Tid, signal: Signal) -> io::Result<()> {
+    let Some(wait) = supervisor.tasks[tid].interrupted.take() else { return Ok(()) };
+    let registers = Registers::of(tid)?;
+    if !registers.has_same_pc_and_sp(&wait.syscall.rewound()) {
+        // If the kernel has interrupted the syscall itself, it may restart it.
+        supervisor.tasks[tid].interrupted = registers.was_interrupted().then_some(wait);
+        return Ok(());
+    }
+    if sigmask_of(supervisor.memory(tid), &wait.syscall).is_some_and(|mask| signal.is_in(mask)) {
+        // Another signal has woken the thread. This one must not end its syscall.
+        supervisor.tasks[tid].interrupted = Some(wait);
+        return Ok(());
+    }
+    if wait.transferred > 0 {
+        // Only a handler ends a transfer early.
+        if has_handler(supervisor.tasks[tid].pid, signal) {
+            return Ok(wait.syscall.returning(wait.transferred.cast_signed()).store(tid)?);
+        }
+        supervisor.tasks[tid].interrupted = Some(wait);
+        return Ok(());
+    }
+    update_select_timeout(supervisor, tid, &wait.syscall, wait.deadline);
+    // Without a handler the signal would not have ended the sleep.
+    if let Err(errno) = write_remaining_sleep(supervisor, tid, &wait)
+        && has_handler(supervisor.tasks[tid].pid, signal)
+    {
+        return Ok(wait.syscall.returning(failure(errno)).store(tid)?);
+    }
+    let may_restart = wait.deadline.is_none() && !NEVER_RESTARTED.contains(&wait.syscall.number());
+    let after_handler = if may_restart { AfterHandler::MayRestart } else { AfterHandler::Fails };
+    interrupted_by(&supervisor.tasks, tid, wait.syscall, signal, after_handler).store(tid)?;
+    supervisor.tasks[tid].interrupted = Some(wait);
+    Ok(())
+}
+
+/// Returns the registers with which a syscall ends or is restarted as Linux would have it.
+fn interrupted_by(
+    tasks: &Tasks,
+    tid: Tid,
+    syscall: Registers,
+    signal: Signal,
+    after_handler: AfterHandler,
+) -> Registers {
+    if RESTARTS_AFTER_SIGNAL_STOP {
+        return syscall.interrupted(after_handler);
+    }
+    let pid = tasks[tid].pid;
+    let is_restarted = matches!(after_handler, AfterHandler::MayRestart) && signal.is_in(tasks[pid].restarting_signals);
+    if is_restarted || !has_handler(pid, signal) || is_blocked(tid, signal) {
+        syscall.rewound()
+    } else {
+        syscall.returning(failure(Errno::INTR))
+    }
+}
+
+/// Writes the `rem` argument of an interrupted relative sleep.
+fn write_remaining_sleep(supervisor: &Supervisor, tid: Tid, wait: &Wait) -> Result<(), Errno> {
+    let address = match wait.syscall.number() {
+        libc::SYS_nanosleep => {
+            let (_duration, remaining): (Address, Address) = wait.syscall.decode();
+            remaining
+        }
+        libc::SYS_clock_nanosleep => {
+            let ClockNanosleepArgs { flags, remaining, .. } = wait.syscall.decode();
+            if flags & libc::TIMER_ABSTIME == 0 { remaining } else { NULL }
+        }
+        _ => NULL,
+    };
+    let Some(deadline) = wait.deadline else { return Ok(()) };
+    supervisor.memory(tid).write_optional(address, &Timespec::from_nanoseconds(supervisor.clock.until(deadline)))
 }

@@ -14,14 +14,16 @@ use splitbrain_disk::HostInode;
 use crate::abi::{Address, FILE_BLOCK_BYTES, NULL, Plain as _, Statx, Timespec};
 use crate::action::SyscallAction::{PassThrough, Return};
 use crate::action::{Handled, errno_of, on_success, rewrite};
-use crate::arch::{self, Stat};
-use crate::ids::Tid;
+use crate::arch::Stat;
+use crate::arguments::Syscall;
+use crate::ids::{Fd, VirtualPid};
 use crate::line_buffering::PSEUDOTERMINAL;
 use crate::machine::inodes::{FileTimes, number_of_name};
 use crate::machine::mounts::{Mount, PROC, ROOT};
 use crate::machine::paths::{HostPath, LastLink, PathArg, PathTarget};
 use crate::machine::sparse_files::{SECTOR_BYTES, sparse_bytes};
 use crate::machine::virtual_files::{Content, VirtualFile};
+use crate::memory::UserMemory;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::terminal::{CONTROLLING_TERMINAL, TERMINAL_PATH};
@@ -96,32 +98,61 @@ fn timespec_of(date: i64) -> Timespec {
     Timespec { tv_sec: date.div_euclid(SECOND.cast_signed()), tv_nsec: date.rem_euclid(SECOND.cast_signed()) }
 }
 
+pub fn stat(supervisor: &mut Supervisor, call: &Syscall, _path: Address, result: Address) -> Handled {
+    report_status(supervisor, call, PathArg::FIRST, 0, result)
+}
+
+pub fn lstat(supervisor: &mut Supervisor, call: &Syscall, _path: Address, result: Address) -> Handled {
+    report_status(supervisor, call, PathArg::FIRST, libc::AT_SYMLINK_NOFOLLOW, result)
+}
+
+pub fn fstat(supervisor: &mut Supervisor, call: &Syscall, _fd: Fd, result: Address) -> Handled {
+    report_status(supervisor, call, PathArg::FIRST, libc::AT_EMPTY_PATH, result)
+}
+
+pub fn newfstatat(
+    supervisor: &mut Supervisor,
+    call: &Syscall,
+    _dirfd: Fd,
+    _path: Address,
+    result: Address,
+    flags: i32,
+) -> Handled {
+    report_status(supervisor, call, PathArg::FIRST_AT, flags, result)
+}
+
+pub fn statx(
+    supervisor: &mut Supervisor,
+    call: &Syscall,
+    _dirfd: Fd,
+    _path: Address,
+    flags: i32,
+    _mask: u32,
+    result: Address,
+) -> Handled {
+    report_status(supervisor, call, PathArg::FIRST_AT, flags, result)
+}
+
 /// `stat`, `lstat`, `fstat`, `newfstatat` and `statx`. The supervisor looks at the file itself, which
 /// saves a stop.
-pub fn stat(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+fn report_status(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg, flags: i32, result: Address) -> Handled {
     const KNOWN_FLAGS: i32 =
         libc::AT_SYMLINK_NOFOLLOW | libc::AT_EMPTY_PATH | libc::AT_NO_AUTOMOUNT | libc::AT_STATX_SYNC_TYPE;
-    let (args, number) = (syscall.args(), syscall.number());
-    let (arg, flags, result) = match number {
-        arch::SYS_stat => (PathArg::FIRST, 0, args[1]),
-        arch::SYS_lstat => (PathArg::FIRST, libc::AT_SYMLINK_NOFOLLOW as u64, args[1]),
-        libc::SYS_fstat => (PathArg::FIRST, libc::AT_EMPTY_PATH as u64, args[1]),
-        libc::SYS_newfstatat => (PathArg::FIRST_AT, args[3], args[2]),
-        _ => (PathArg::FIRST_AT, args[2], args[4]),
-    };
-    let place = match number {
-        libc::SYS_fstat if syscall.fd().0 < 0 => return Err(Errno::BADF),
-        libc::SYS_fstat => PathTarget::Host(HostPath::of_fd(tid, syscall.fd())),
-        _ if flags as i32 & !KNOWN_FLAGS != 0 => return Err(Errno::INVAL),
-        _ => supervisor.locate(tid, syscall, arg, LastLink::of_at_flags(flags))?,
+    let tid = call.tid;
+    let number = call.number();
+    let target = match number {
+        libc::SYS_fstat if call.fd().0 < 0 => return Err(Errno::BADF),
+        libc::SYS_fstat => PathTarget::Host(HostPath::of_fd(tid, call.fd())),
+        _ if flags & !KNOWN_FLAGS != 0 => return Err(Errno::INVAL),
+        _ => supervisor.locate(tid, call, arg, LastLink::of_at_flags(flags as u64))?,
     };
     let report = move |supervisor: &Supervisor, status: FileStatus| match number {
         libc::SYS_statx => supervisor.memory(tid).write(result, &status.to_statx()).map(|()| 0),
         _ => supervisor.memory(tid).write(result, &status.to_stat()).map(|()| 0),
     };
-    let path = match place {
+    let path = match target {
         PathTarget::Virtual(file) => return report(supervisor, supervisor.status_of_virtual(&file)).map(Return),
-        PathTarget::Host(path) if path.given.is_empty() && flags as i32 & libc::AT_EMPTY_PATH == 0 => {
+        PathTarget::Host(path) if path.given.is_empty() && flags & libc::AT_EMPTY_PATH == 0 => {
             return Ok(PassThrough);
         }
         PathTarget::Host(path) => path,
@@ -130,44 +161,44 @@ pub fn stat(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
     let sees_alike = path.given.is_empty() || !supervisor.tasks.process_of(tid).has_own_view;
     match path.metadata() {
         _ if supervisor.terminal.is_some() && path.given == TERMINAL_PATH.as_bytes() => {
-            report(supervisor, supervisor.status_of_terminal()).map(Return)
+            report(supervisor, status_of_terminal(supervisor)).map(Return)
         }
         Ok(file) if path.given.is_empty() && supervisor.is_terminal(HostInode::of(&file)) => {
-            report(supervisor, supervisor.status_of_terminal()).map(Return)
+            report(supervisor, status_of_terminal(supervisor)).map(Return)
         }
         Ok(file) if path.given.is_empty() && supervisor.is_assertion_file(&file) => {
-            let status = supervisor.status_at(&path, &file);
+            let status = status_at(supervisor, &path, &file);
             report(supervisor, FileStatus { mode: libc::S_IFCHR | 0o666, rdev: PSEUDOTERMINAL, ..status }).map(Return)
         }
         Ok(file) if sees_alike => {
-            let status = supervisor.status_at(&path, &file);
+            let status = status_at(supervisor, &path, &file);
             report(supervisor, status).map(Return)
         }
         Err(error) if error.kind() == ErrorKind::NotFound && sees_alike && !path.is_translated => Ok(PassThrough),
-        file => on_success(supervisor.with_host_path(tid, syscall, arg, &path)?, move |supervisor, _| {
+        file => on_success(supervisor.with_host_path(tid, call, arg, &path)?, move |supervisor, _| {
             let Ok(file) = file else { return Ok(0) };
-            let status = supervisor.status_at(&path, &file);
+            let status = status_at(supervisor, &path, &file);
             report(supervisor, status)
         }),
     }
 }
 
 /// `setuid` and its kin, and `chroot`.
-pub fn change_view(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    if syscall.number() == libc::SYS_chroot && supervisor.namespaces.is_some() {
+pub fn change_view(supervisor: &mut Supervisor, call: &Syscall) -> Handled {
+    if call.number() == libc::SYS_chroot && supervisor.namespaces.is_some() {
         // A path is redirected once it has been looked up.
-        supervisor.locate(tid, syscall, PathArg::FIRST, LastLink::Follow)?;
+        supervisor.locate(call.tid, call, PathArg::FIRST, LastLink::Follow)?;
     }
-    supervisor.tasks.process_of_mut(tid).has_own_view = true;
+    supervisor.tasks.process_of_mut(call.tid).has_own_view = true;
     Ok(PassThrough)
 }
 
 /// `statfs` and `fstatfs`.
-pub fn statfs(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let result = syscall.args()[1];
-    let path = match syscall.number() {
-        libc::SYS_fstatfs => HostPath::of_fd(tid, syscall.fd()),
-        _ => match supervisor.locate(tid, syscall, PathArg::FIRST, LastLink::Follow)? {
+pub fn statfs(supervisor: &mut Supervisor, call: &Syscall, _path_or_fd: u64, result: Address) -> Handled {
+    let tid = call.tid;
+    let path = match call.number() {
+        libc::SYS_fstatfs => HostPath::of_fd(tid, call.fd()),
+        _ => match supervisor.locate(tid, call, PathArg::FIRST, LastLink::Follow)? {
             PathTarget::Host(path) => path,
             PathTarget::Virtual(file) => {
                 return supervisor.memory(tid).write(result, &Mount::of_path(&file.path).statfs()).map(|()| Return(0));
@@ -182,77 +213,111 @@ pub fn statfs(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
     if supervisor.disk.as_ref().is_some_and(|disk| disk.is_full_at(&path.for_supervisor)) {
         (status.f_bfree, status.f_bavail) = (0, 0);
     }
-    on_success(supervisor.with_host_path(tid, syscall, PathArg::FIRST, &path)?, move |supervisor, _| {
+    on_success(supervisor.with_host_path(tid, call, PathArg::FIRST, &path)?, move |supervisor, _| {
         supervisor.memory(tid).write(result, &status).map(|()| 0)
     })
 }
 
+pub fn access(supervisor: &mut Supervisor, call: &Syscall, _path: Address, mode: i32) -> Handled {
+    check_access(supervisor, call, PathArg::FIRST, mode, 0)
+}
+
+pub fn faccessat(supervisor: &mut Supervisor, call: &Syscall, _dirfd: Fd, _path: Address, mode: i32) -> Handled {
+    check_access(supervisor, call, PathArg::FIRST_AT, mode, 0)
+}
+
+pub fn faccessat2(
+    supervisor: &mut Supervisor,
+    call: &Syscall,
+    _dirfd: Fd,
+    _path: Address,
+    mode: i32,
+    flags: u64,
+) -> Handled {
+    check_access(supervisor, call, PathArg::FIRST_AT, mode, flags)
+}
+
 /// `access`, `faccessat` and `faccessat2`.
-pub fn access(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let arg = if syscall.number() == arch::SYS_access { PathArg::FIRST } else { PathArg::FIRST_AT };
-    let flags = if syscall.number() == libc::SYS_faccessat2 { syscall.args()[3] } else { 0 };
-    let asks_to_write = syscall.args()[arg.path + 1] as i32 & libc::W_OK != 0;
-    match supervisor.locate(tid, syscall, arg, LastLink::of_at_flags(flags))? {
+fn check_access(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg, mode: i32, flags: u64) -> Handled {
+    let asks_to_write = mode & libc::W_OK != 0;
+    match supervisor.locate(call.tid, call, arg, LastLink::of_at_flags(flags))? {
         PathTarget::Virtual(file) => {
-            let missing = syscall.args()[arg.path + 1] as u32 & !supervisor.status_of_virtual(&file).mode & 0o7;
+            let missing = mode.cast_unsigned() & !supervisor.status_of_virtual(&file).mode & 0o7;
             if missing == 0 { Ok(Return(0)) } else { Err(Errno::ACCESS) }
         }
         PathTarget::Host(path) if asks_to_write && supervisor.appears_read_only(&path) => Err(Errno::ACCESS),
-        PathTarget::Host(path) if path.is_translated => rewrite(supervisor.with_host_path(tid, syscall, arg, &path)?),
+        PathTarget::Host(path) if path.is_translated => rewrite(supervisor.with_host_path(call.tid, call, arg, &path)?),
         PathTarget::Host(_) => Ok(PassThrough),
     }
 }
 
+pub fn readlink(supervisor: &mut Supervisor, call: &Syscall, _path: Address, buffer: Address, room: i32) -> Handled {
+    report_link(supervisor, call, PathArg::FIRST, buffer, room)
+}
+
+pub fn readlinkat(
+    supervisor: &mut Supervisor,
+    call: &Syscall,
+    _dirfd: Fd,
+    _path: Address,
+    buffer: Address,
+    room: i32,
+) -> Handled {
+    report_link(supervisor, call, PathArg::FIRST_AT, buffer, room)
+}
+
 /// `readlink` and `readlinkat`.
-pub fn readlink(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let arg = if syscall.number() == arch::SYS_readlink { PathArg::FIRST } else { PathArg::FIRST_AT };
-    let [buffer, room] = [1, 2].map(|offset| syscall.args()[arg.path + offset]);
-    let room = usize::try_from(room as i32).ok().filter(|room| *room > 0).ok_or(Errno::INVAL)?;
-    let target = match supervisor.locate(tid, syscall, arg, LastLink::Keep)? {
+fn report_link(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg, buffer: Address, room: i32) -> Handled {
+    let room = usize::try_from(room).ok().filter(|room| *room > 0).ok_or(Errno::INVAL)?;
+    let target = match supervisor.locate(call.tid, call, arg, LastLink::Keep)? {
         PathTarget::Virtual(VirtualFile { content: Content::Link(target), .. }) => target.into_bytes(),
         PathTarget::Virtual(_) => return Err(Errno::INVAL),
-        PathTarget::Host(path) if path.is_translated => supervisor.read_proc_link(&path.for_supervisor)?,
+        PathTarget::Host(path) if path.is_translated => read_proc_link(supervisor, &path.for_supervisor)?,
         PathTarget::Host(_) => return Ok(PassThrough),
     };
     let target = &target[..target.len().min(room)];
-    supervisor.memory(tid).write_bytes(buffer, target).map(|()| Return(target.len() as i64))
+    supervisor.memory(call.tid).write_bytes(buffer, target).map(|()| Return(target.len() as i64))
 }
 
-/// `getxattr` and `listxattr`, with their `l` and `f` forms.
-pub fn read_xattr(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let ([_, name_or_list, room, ..], number) = (syscall.args(), syscall.number());
-    let is_list = [libc::SYS_listxattr, libc::SYS_llistxattr, libc::SYS_flistxattr].contains(&number);
-    let last_link =
-        if [libc::SYS_lgetxattr, libc::SYS_llistxattr].contains(&number) { LastLink::Keep } else { LastLink::Follow };
-    let rewritten = match number {
-        libc::SYS_fgetxattr | libc::SYS_flistxattr => *syscall,
-        _ => match supervisor.locate(tid, syscall, PathArg::FIRST, last_link)? {
-            PathTarget::Virtual(_) => return if is_list { Ok(Return(0)) } else { Err(Errno::OPNOTSUPP) },
-            PathTarget::Host(path) => supervisor.with_host_path(tid, syscall, PathArg::FIRST, &path)?,
-        },
-    };
-    if is_list {
-        let list = if room == 0 { NULL } else { name_or_list };
-        return on_success(rewritten, move |supervisor, length| supervisor.keep_user_xattrs(tid, list, length));
-    }
-    let is_of_user = supervisor.memory(tid).read_string(name_or_list, USER_XATTR.len())? == USER_XATTR;
+/// `getxattr`, `lgetxattr` and `fgetxattr`.
+pub fn getxattr(supervisor: &mut Supervisor, call: &Syscall, _path_or_fd: u64, name: Address) -> Handled {
+    let rewritten = locate_for_xattr(supervisor, call)?.ok_or(Errno::OPNOTSUPP)?;
+    let is_of_user = supervisor.memory(call.tid).read_string(name, USER_XATTR.len())? == USER_XATTR;
     if is_of_user { rewrite(rewritten) } else { Err(Errno::OPNOTSUPP) }
 }
 
-impl Supervisor {
-    fn status_at(&mut self, path: &HostPath, file: &Metadata) -> FileStatus {
-        let sparse_bytes = sparse_bytes(&path.for_supervisor, file);
-        FileStatus { sparse_bytes, ..self.status_of(file, || path.file_name()) }
-    }
+/// `listxattr`, `llistxattr` and `flistxattr`.
+pub fn listxattr(supervisor: &mut Supervisor, call: &Syscall, _path_or_fd: u64, list: Address, room: u64) -> Handled {
+    let tid = call.tid;
+    let Some(rewritten) = locate_for_xattr(supervisor, call)? else { return Ok(Return(0)) };
+    let list = if room == 0 { NULL } else { list };
+    on_success(rewritten, move |supervisor, length| keep_user_xattrs(supervisor.memory(tid), list, length))
+}
 
+/// Returns the registers with which the kernel reaches the file; `None` for a virtual one, which has no attributes.
+fn locate_for_xattr(supervisor: &mut Supervisor, call: &Syscall) -> Result<Option<Registers>, Errno> {
+    let last_link = match call.number() {
+        libc::SYS_fgetxattr | libc::SYS_flistxattr => return Ok(Some(call.registers)),
+        libc::SYS_lgetxattr | libc::SYS_llistxattr => LastLink::Keep,
+        _ => LastLink::Follow,
+    };
+    match supervisor.locate(call.tid, call, PathArg::FIRST, last_link)? {
+        PathTarget::Virtual(_) => Ok(None),
+        PathTarget::Host(path) => supervisor.with_host_path(call.tid, call, PathArg::FIRST, &path).map(Some),
+    }
+}
+
+impl Supervisor {
     /// Returns the status of a file of the host, as if it had no holes. `name` is its last component.
     pub fn status_of(&mut self, file: &Metadata, name: impl FnOnce() -> String) -> FileStatus {
         if let Some(substitute) = self.substitutes.find(file) {
             return self.status_of_virtual(&substitute.file);
         }
         // The times depend on the name under which the file gets its number.
-        let (number, owner) = (self.number_of(file, name), self.owner_of(file));
-        let (times, mount) = (self.read_file_times(file), self.inodes.mount_of(HostInode::of(file)));
+        let number = self.number_of(file, name);
+        let owner = self.owner_of(file);
+        let times = self.read_file_times(file);
+        let mount = self.inodes.mount_of(HostInode::of(file));
         // What a directory reports depends on the file system. One link means that the count is unknown.
         let (size, links) =
             if file.is_dir() { (FILE_BLOCK_BYTES, file.nlink().min(1)) } else { (file.size(), file.nlink()) };
@@ -302,52 +367,59 @@ impl Supervisor {
             "/dev/urandom" => libc::makedev(1, 9),
             _ => 0,
         };
-        let (owner, times) = (self.owner_of_virtual(&file.path), FileTimes::all(self.boot_date().cast_signed()));
+        let owner = owner_of_virtual(self, &file.path);
+        let times = FileTimes::all(self.boot_date().cast_signed());
         // The file of a namespace is named after its inode number, which is the same for all processes.
         let of_namespace = || file.path.strip_suffix(']')?.rsplit_once(":[")?.1.parse().ok();
         let number = of_namespace().unwrap_or_else(|| number_of_name(&file.path));
         FileStatus { mount, number, mode, links: 1, owner, rdev, size: size as u64, sparse_bytes: None, times }
     }
+}
 
-    fn status_of_terminal(&self) -> FileStatus {
-        let device = self.status_of_virtual(&VirtualFile { path: TERMINAL_PATH.to_owned(), content: Content::Random });
-        FileStatus { rdev: CONTROLLING_TERMINAL, ..device }
-    }
+fn status_at(supervisor: &mut Supervisor, path: &HostPath, file: &Metadata) -> FileStatus {
+    let sparse_bytes = sparse_bytes(&path.for_supervisor, file);
+    FileStatus { sparse_bytes, ..supervisor.status_of(file, || path.file_name()) }
+}
 
-    /// Tools such as `ps` take the owner of `/proc/PID` for the user of the process.
-    fn owner_of_virtual(&self, path: &str) -> [u32; 2] {
-        let id = path.strip_prefix("/proc/").and_then(|rest| rest.split('/').next()?.parse().ok());
-        let real =
-            id.and_then(|id| fs::metadata(format!("/proc/{}", self.tasks.real_pid(crate::ids::VirtualPid(id))?)).ok());
-        real.map_or([0, 0], |it| self.emulated_id().map_or([it.uid(), it.gid()], |id| [id; 2]))
-    }
+fn status_of_terminal(supervisor: &Supervisor) -> FileStatus {
+    let device =
+        supervisor.status_of_virtual(&VirtualFile { path: TERMINAL_PATH.to_owned(), content: Content::Random });
+    FileStatus { rdev: CONTROLLING_TERMINAL, ..device }
+}
 
-    /// Reads a link such as `/proc/PID/fd/3`, which may name an inode or a file of the supervisor.
-    fn read_proc_link(&mut self, link: &Path) -> Result<Vec<u8>, Errno> {
-        let target = fs::read_link(link).map_err(errno_of)?;
-        let target = if link.starts_with("/proc") { self.path_in_node(target) } else { target };
-        let Ok(file) = fs::metadata(link) else { return Ok(target.into_os_string().into_vec()) };
-        let is_this_file =
-            |path: &String| fs::metadata(path).is_ok_and(|other| HostInode::of(&other) == HostInode::of(&file));
-        let shown = match target.to_str().and_then(|target| target.split_once(":[")) {
-            _ if self.is_terminal(HostInode::of(&file)) => Some(TERMINAL_PATH.to_owned()),
-            Some((kind @ ("pipe" | "socket"), _)) => Some(format!("{kind}:[{}]", self.number_of(&file, String::new))),
-            _ => self.substitutes.find(&file).map(|substitute| substitute.file.path.clone()),
-        };
-        // The master has opened the log by a path that differs in each run.
-        let log = || Some(format!("{FOLDER_OF_NODES}/{}/log", self.network.as_ref()?.node)).filter(is_this_file);
-        Ok(shown.or_else(log).map_or_else(|| target.into_os_string().into_vec(), String::into_bytes))
-    }
+/// Tools such as `ps` take the owner of `/proc/PID` for the user of the process.
+fn owner_of_virtual(supervisor: &Supervisor, path: &str) -> [u32; 2] {
+    let id = path.strip_prefix("/proc/").and_then(|rest| rest.split('/').next()?.parse().ok());
+    let pid = id.and_then(|id| supervisor.tasks.real_pid(VirtualPid(id)));
+    let real = pid.and_then(|pid| fs::metadata(format!("/proc/{pid}")).ok());
+    real.map_or([0, 0], |it| supervisor.emulated_id().map_or([it.uid(), it.gid()], |id| [id; 2]))
+}
 
-    fn keep_user_xattrs(&self, tid: Tid, list: Address, length: i64) -> Result<i64, Errno> {
-        if list == NULL {
-            return Ok(length);
-        }
-        let names = self.memory(tid).read_bytes(list, length as usize)?;
-        let mut names: Vec<_> =
-            names.split_inclusive(|byte| *byte == 0).filter(|name| name.starts_with(USER_XATTR)).collect();
-        names.sort_unstable();
-        let names = names.concat();
-        self.memory(tid).write_bytes(list, &names).map(|()| names.len() as i64)
+/// Reads a link such as `/proc/PID/fd/3`, which may name an inode or a file of the supervisor.
+fn read_proc_link(supervisor: &mut Supervisor, link: &Path) -> Result<Vec<u8>, Errno> {
+    let target = fs::read_link(link).map_err(errno_of)?;
+    let target = if link.starts_with("/proc") { supervisor.path_in_node(target) } else { target };
+    let Ok(file) = fs::metadata(link) else { return Ok(target.into_os_string().into_vec()) };
+    let is_this_file =
+        |path: &String| fs::metadata(path).is_ok_and(|other| HostInode::of(&other) == HostInode::of(&file));
+    let shown = match target.to_str().and_then(|target| target.split_once(":[")) {
+        _ if supervisor.is_terminal(HostInode::of(&file)) => Some(TERMINAL_PATH.to_owned()),
+        Some((kind @ ("pipe" | "socket"), _)) => Some(format!("{kind}:[{}]", supervisor.number_of(&file, String::new))),
+        _ => supervisor.substitutes.find(&file).map(|substitute| substitute.file.path.clone()),
+    };
+    // The master has opened the log by a path that differs in each run.
+    let log = || Some(format!("{FOLDER_OF_NODES}/{}/log", supervisor.network.as_ref()?.node)).filter(is_this_file);
+    Ok(shown.or_else(log).map_or_else(|| target.into_os_string().into_vec(), String::into_bytes))
+}
+
+fn keep_user_xattrs(memory: UserMemory<'_>, list: Address, length: i64) -> Result<i64, Errno> {
+    if list == NULL {
+        return Ok(length);
     }
+    let names = memory.read_bytes(list, length as usize)?;
+    let mut names: Vec<_> =
+        names.split_inclusive(|byte| *byte == 0).filter(|name| name.starts_with(USER_XATTR)).collect();
+    names.sort_unstable();
+    let names = names.concat();
+    memory.write_bytes(list, &names).map(|()| names.len() as i64)
 }

@@ -6,17 +6,17 @@ use rustix::io::Errno;
 use crate::abi::{Address, NULL, Plain as _, Rusage, Timespec, Timeval, Timezone, Tms};
 use crate::action::Handled;
 use crate::action::SyscallAction::{self, Block, Return, Throttle};
-use crate::arguments::Syscall;
+use crate::arguments::{ClockNanosleepArgs, Syscall};
 use crate::ids::Tid;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::time::{CLOCK_TICK, ClockId, Nanoseconds, SECOND};
 use crate::wait::{Channel, WaitReason};
 
-pub fn clock_gettime(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [clock, result, ..] = syscall.args();
-    let cpu_clock = supervisor.cpu_clock(tid, ClockId::from_arg(clock))?;
-    let pause = supervisor.count_clock_read(tid, syscall);
+pub fn clock_gettime(supervisor: &mut Supervisor, call: &Syscall, clock: ClockId, result: Address) -> Handled {
+    let tid = call.tid;
+    let cpu_clock = supervisor.cpu_clock(tid, clock)?;
+    let pause = count_clock_read(supervisor, tid, call);
     let extra = supervisor.tasks.process_of(tid).vdso_clock.extra_nanoseconds();
     let time = match cpu_clock {
         Some(cpu_clock) => {
@@ -24,7 +24,7 @@ pub fn clock_gettime(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers)
             supervisor.charge_cpu_time(tid, 1);
             supervisor.cpu_time(cpu_clock)
         }
-        None => supervisor.clock.read(ClockId::from_arg(clock)).saturating_add(extra),
+        None => supervisor.clock.read(clock).saturating_add(extra),
     };
     supervisor.memory(tid).write(result, &Timespec::from_nanoseconds(time))?;
     Ok(return_after(pause, 0))
@@ -35,17 +35,16 @@ pub fn clock_getres(supervisor: &mut Supervisor, call: &Syscall, clock: ClockId,
     supervisor.memory(call.tid).write_optional(result, &Timespec::from_nanoseconds(1)).map(|()| Return(0))
 }
 
-pub fn gettimeofday(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [time, zone, ..] = syscall.args();
-    let memory = supervisor.memory(tid);
+pub fn gettimeofday(supervisor: &mut Supervisor, call: &Syscall, time: Address, zone: Address) -> Handled {
+    let memory = supervisor.memory(call.tid);
     memory.write_optional(time, &Timeval::from_nanoseconds(supervisor.clock.read(ClockId::REALTIME)))?;
     memory.write_optional(zone, &Timezone::zeroed())?;
-    Ok(return_after(supervisor.count_clock_read(tid, syscall), 0))
+    Ok(return_after(count_clock_read(supervisor, call.tid, call), 0))
 }
 
-pub fn time(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+pub fn time(supervisor: &mut Supervisor, call: &Syscall, result: Address) -> Handled {
     let seconds = (supervisor.clock.read(ClockId::REALTIME) / SECOND).cast_signed();
-    supervisor.memory(tid).write_optional(syscall.args()[0], &seconds)?;
+    supervisor.memory(call.tid).write_optional(result, &seconds)?;
     Ok(return_after(supervisor.clock.count_empty_polls(1), seconds))
 }
 
@@ -54,41 +53,40 @@ fn return_after(pause: Option<Nanoseconds>, result: i64) -> SyscallAction {
     pause.map_or(Return(result), |until| Throttle { until, result })
 }
 
-pub fn times(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let process = supervisor.tasks.process_of(tid);
+pub fn times(supervisor: &mut Supervisor, call: &Syscall, result: Address) -> Handled {
+    let process = supervisor.tasks.process_of(call.tid);
     let [tms_utime, tms_cutime] =
         [process.cpu_time, process.children_cpu_time].map(|time| (time / CLOCK_TICK).cast_signed());
-    supervisor.memory(tid).write_optional(syscall.args()[0], &Tms { tms_utime, tms_cutime, ..Tms::zeroed() })?;
+    supervisor.memory(call.tid).write_optional(result, &Tms { tms_utime, tms_cutime, ..Tms::zeroed() })?;
     Ok(return_after(supervisor.clock.count_empty_polls(1), (supervisor.clock.now() / CLOCK_TICK).cast_signed()))
 }
 
 /// All CPU time counts as user time. The other figures are not deterministic, so they are 0.
-pub fn getrusage(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [who, result, ..] = syscall.args();
-    let time = match who as i32 {
+pub fn getrusage(supervisor: &mut Supervisor, call: &Syscall, who: i32, result: Address) -> Handled {
+    let tid = call.tid;
+    let time = match who {
         libc::RUSAGE_SELF => supervisor.tasks.process_of(tid).cpu_time,
         libc::RUSAGE_CHILDREN => supervisor.tasks.process_of(tid).children_cpu_time,
         libc::RUSAGE_THREAD => supervisor.tasks[tid].cpu_time,
         _ => return Err(Errno::INVAL),
     };
     supervisor.memory(tid).write(result, &Rusage { ru_utime: Timeval::from_nanoseconds(time), ..Rusage::zeroed() })?;
-    Ok(return_after(supervisor.clock.count_empty_polls(1).max(supervisor.pace_calibration(tid, syscall)), 0))
+    Ok(return_after(supervisor.clock.count_empty_polls(1).max(supervisor.pace_calibration(tid, call)), 0))
 }
 
-pub fn nanosleep(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let duration = read_sleep_time(supervisor, tid, syscall.args()[0])?;
+pub fn nanosleep(supervisor: &mut Supervisor, call: &Syscall, duration: Address) -> Handled {
+    let duration = read_sleep_time(supervisor, call.tid, duration)?;
     Ok(Block(WaitReason::Sleep, Some(supervisor.clock.deadline_after(duration))))
 }
 
-pub fn clock_nanosleep(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [clock, flags, time, ..] = syscall.args();
-    if supervisor.cpu_clock(tid, ClockId::from_arg(clock))?.is_some() {
+pub fn clock_nanosleep(supervisor: &mut Supervisor, call: &Syscall, args: ClockNanosleepArgs) -> Handled {
+    if supervisor.cpu_clock(call.tid, args.clock)?.is_some() {
         return Err(Errno::OPNOTSUPP);
     }
-    let time = read_sleep_time(supervisor, tid, time)?;
-    let deadline = match flags & libc::TIMER_ABSTIME as u64 {
+    let time = read_sleep_time(supervisor, call.tid, args.time)?;
+    let deadline = match args.flags & libc::TIMER_ABSTIME {
         0 => supervisor.clock.deadline_after(time),
-        _ => supervisor.clock.deadline_at(ClockId::from_arg(clock), time),
+        _ => supervisor.clock.deadline_at(args.clock, time),
     };
     Ok(Block(WaitReason::Sleep, Some(deadline)))
 }
@@ -101,7 +99,7 @@ fn read_sleep_time(supervisor: &Supervisor, tid: Tid, address: Address) -> Resul
 
 /// Moves the thread to the back of the run queue. If that is empty, threads that wait for files and
 /// the network go first.
-pub fn sched_yield(supervisor: &mut Supervisor, _: Tid, _: &Registers) -> Handled {
+pub fn sched_yield(supervisor: &mut Supervisor, _: &Syscall) -> Handled {
     let now = supervisor.clock.now();
     Ok(match supervisor.clock.count_yield().or(supervisor.run_queue.last().is_none().then_some(now)) {
         Some(until) => Throttle { until, result: 0 },
@@ -129,16 +127,6 @@ impl Supervisor {
         }
     }
 
-    /// Counts a read by syscall together with those of the vDSO. Returns the end of a pause, if the
-    /// thread has to make one.
-    fn count_clock_read(&mut self, tid: Tid, syscall: &Registers) -> Option<Nanoseconds> {
-        let process = self.tasks.process_of_mut(tid);
-        process.load_vdso_reads();
-        let pause = self.clock.count_read(&mut process.vdso_clock);
-        process.store_vdso_clock();
-        pause.map(|until| self.pace_polling(tid, until)).max(self.pace_calibration(tid, syscall))
-    }
-
     /// Reads a relative timeout, which may be null, and returns its deadline.
     pub fn read_deadline(&self, tid: Tid, timeout: Address) -> Result<Option<Nanoseconds>, Errno> {
         if timeout == NULL {
@@ -146,4 +134,14 @@ impl Supervisor {
         }
         Ok(Some(self.clock.deadline_after(read_sleep_time(self, tid, timeout)?)))
     }
+}
+
+/// Counts a read by syscall together with those of the vDSO. Returns the end of a pause, if the
+/// thread has to make one.
+fn count_clock_read(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Option<Nanoseconds> {
+    let process = supervisor.tasks.process_of_mut(tid);
+    process.load_vdso_reads();
+    let pause = supervisor.clock.count_read(&mut process.vdso_clock);
+    process.store_vdso_clock();
+    pause.map(|until| supervisor.pace_polling(tid, until)).max(supervisor.pace_calibration(tid, syscall))
 }

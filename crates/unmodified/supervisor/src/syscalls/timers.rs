@@ -12,49 +12,55 @@ use nix::libc;
 use nix::sys::signal;
 use rustix::io::Errno;
 
-use crate::abi::{Itimerspec, Itimerval, Plain as _, Sigevent, Siginfo, Timespec, Timeval};
+use crate::abi::{Address, Itimerspec, Itimerval, Plain as _, Sigevent, Siginfo, Timespec, Timeval};
 use crate::action::SyscallAction::{Return, Unsupported};
 use crate::action::{Handled, on_success};
+use crate::arguments::Syscall;
 use crate::descriptors::Descriptor;
 use crate::ids::{Fd, Pid, Tid, VirtualPid};
 use crate::process::fdinfo_field;
 use crate::readiness::is_readable;
-use crate::registers::Registers;
 use crate::state::Supervisor;
+use crate::tasks::Tasks;
 use crate::time::{ClockId, SECOND};
 use crate::timers::CpuClock;
 use crate::timers::{EventfdId, OnClockJump, PosixTimer, Setting, Target, Timer, TimerId};
 use crate::tracing::{Signal, set_siginfo};
 use crate::wait::Channel;
 
-pub fn alarm(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let target = Target::Signal(supervisor.tasks[tid].pid, TimerId::ITIMER, Signal::SIGALRM);
-    let setting = Setting { value: u64::from(syscall.args()[0] as u32) * SECOND, interval: 0 };
-    let old = supervisor.set_timer(target, setting, OnClockJump::Ignore, None);
+pub fn alarm(supervisor: &mut Supervisor, call: &Syscall, seconds: u32) -> Handled {
+    let target = Target::Signal(supervisor.tasks[call.tid].pid, TimerId::ITIMER, Signal::SIGALRM);
+    let setting = Setting { value: u64::from(seconds) * SECOND, interval: 0 };
+    let old = set_timer(supervisor, target, setting, OnClockJump::Ignore, None);
     Ok(Return(old.value.div_ceil(SECOND).cast_signed()))
 }
 
-pub fn setitimer(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [which, new, old_address, ..] = syscall.args();
+pub fn setitimer(
+    supervisor: &mut Supervisor,
+    call: &Syscall,
+    which: i32,
+    new: Address,
+    old_address: Address,
+) -> Handled {
+    let tid = call.tid;
     let new = supervisor.memory(tid).read_optional(new)?.unwrap_or_else(Itimerval::zeroed);
     let setting = Setting { value: new.it_value.to_nanoseconds(), interval: new.it_interval.to_nanoseconds() };
     let old = match itimer(supervisor, tid, which)? {
-        target if which as i32 == libc::ITIMER_REAL => supervisor.set_timer(target, setting, OnClockJump::Ignore, None),
+        target if which == libc::ITIMER_REAL => set_timer(supervisor, target, setting, OnClockJump::Ignore, None),
         target => supervisor.set_cpu_timer(target, CpuClock::Process(supervisor.tasks[tid].pid), setting),
     };
     supervisor.memory(tid).write_optional(old_address, &itimerval_of(old))?;
     Ok(Return(0))
 }
 
-pub fn getitimer(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [which, result, ..] = syscall.args();
-    let setting = supervisor.timer_setting(itimer(supervisor, tid, which)?);
-    supervisor.memory(tid).write(result, &itimerval_of(setting))?;
+pub fn getitimer(supervisor: &mut Supervisor, call: &Syscall, which: i32, result: Address) -> Handled {
+    let setting = timer_setting(supervisor, itimer(supervisor, call.tid, which)?);
+    supervisor.memory(call.tid).write(result, &itimerval_of(setting))?;
     Ok(Return(0))
 }
 
-fn itimer(supervisor: &Supervisor, tid: Tid, which: u64) -> Result<Target, Errno> {
-    let signal = match which as i32 {
+fn itimer(supervisor: &Supervisor, tid: Tid, which: i32) -> Result<Target, Errno> {
+    let signal = match which {
         libc::ITIMER_REAL => Signal::SIGALRM,
         libc::ITIMER_VIRTUAL => Signal::SIGVTALRM,
         libc::ITIMER_PROF => Signal::SIGPROF,
@@ -64,10 +70,16 @@ fn itimer(supervisor: &Supervisor, tid: Tid, which: u64) -> Result<Target, Errno
 }
 
 /// `SIGEV_THREAD` needs no support: libc builds it on `SIGEV_THREAD_ID`.
-pub fn timer_create(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [clock, event, result, ..] = syscall.args();
-    let (memory, id, clock) = (supervisor.memory(tid), supervisor.timers.next_id(), ClockId::from_arg(clock));
-    supervisor.cpu_clock(tid, clock)?;
+pub fn timer_create(
+    supervisor: &mut Supervisor,
+    call: &Syscall,
+    clock: ClockId,
+    event: Address,
+    result: Address,
+) -> Handled {
+    let memory = supervisor.memory(call.tid);
+    let id = supervisor.timers.next_id();
+    supervisor.cpu_clock(call.tid, clock)?;
     let timer = match memory.read_optional::<Sigevent>(event)? {
         None => PosixTimer { clock, signal: Signal::SIGALRM, value: id.0 as u64, thread: None },
         Some(event) => PosixTimer {
@@ -85,18 +97,23 @@ pub fn timer_create(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) 
     Ok(Return(0))
 }
 
-/// Looks up the POSIX timer whose id is the first argument.
-fn posix_timer(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> Result<(Target, ClockId), Errno> {
-    let id = TimerId(syscall.args()[0] as i32);
+fn posix_timer(supervisor: &Supervisor, tid: Tid, id: TimerId) -> Result<(Target, ClockId), Errno> {
     let timer = supervisor.timers.posix_timer(id).ok_or(Errno::INVAL)?;
     Ok((Target::Signal(supervisor.tasks[tid].pid, id, timer.signal), timer.clock))
 }
 
-pub fn timer_settime(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [_, flags, new, old_address, ..] = syscall.args();
+pub fn timer_settime(
+    supervisor: &mut Supervisor,
+    call: &Syscall,
+    id: TimerId,
+    flags: i32,
+    new: Address,
+    old_address: Address,
+) -> Handled {
+    let tid = call.tid;
     let new: Itimerspec = supervisor.memory(tid).read_optional(new)?.ok_or(Errno::INVAL)?;
-    let (target, clock) = posix_timer(supervisor, tid, syscall)?;
-    let absolute = (flags & libc::TIMER_ABSTIME as u64 != 0).then_some(clock);
+    let (target, clock) = posix_timer(supervisor, tid, id)?;
+    let absolute = (flags & libc::TIMER_ABSTIME != 0).then_some(clock);
     let on_clock_jump =
         if absolute.is_some_and(ClockId::is_realtime) { OnClockJump::KeepDate } else { OnClockJump::Ignore };
     let old = match supervisor.cpu_clock(tid, clock)? {
@@ -106,48 +123,55 @@ pub fn timer_settime(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers)
             let value = if value == 0 { 0 } else { value.saturating_sub(used).max(1) };
             supervisor.set_cpu_timer(target, clock, Setting { value, interval: new.it_interval.to_nanoseconds() })
         }
-        None => supervisor.set_timer(target, setting_of(supervisor, new, absolute), on_clock_jump, None),
+        None => set_timer(supervisor, target, setting_of(supervisor, new, absolute), on_clock_jump, None),
     };
     supervisor.memory(tid).write_optional(old_address, &itimerspec_of(old))?;
     Ok(Return(0))
 }
 
-pub fn timer_gettime(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let (target, _) = posix_timer(supervisor, tid, syscall)?;
-    supervisor.memory(tid).write(syscall.args()[1], &itimerspec_of(supervisor.timer_setting(target)))?;
+pub fn timer_gettime(supervisor: &mut Supervisor, call: &Syscall, id: TimerId, result: Address) -> Handled {
+    let (target, _) = posix_timer(supervisor, call.tid, id)?;
+    supervisor.memory(call.tid).write(result, &itimerspec_of(timer_setting(supervisor, target)))?;
     Ok(Return(0))
 }
 
-pub fn timer_delete(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let (target, _) = posix_timer(supervisor, tid, syscall)?;
+pub fn timer_delete(supervisor: &mut Supervisor, call: &Syscall, id: TimerId) -> Handled {
+    let (target, _) = posix_timer(supervisor, call.tid, id)?;
     supervisor.disarm_timers(|other| other == target);
     Ok(Return(0))
 }
 
 /// Creates an eventfd, which takes the same flags and is read in the same way.
-pub fn timerfd_create(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [clock, flags, ..] = syscall.args();
-    if supervisor.cpu_clock(tid, ClockId::from_arg(clock))?.is_some() {
+pub fn timerfd_create(supervisor: &mut Supervisor, call: &Syscall, clock: ClockId, flags: u64) -> Handled {
+    let tid = call.tid;
+    if supervisor.cpu_clock(tid, clock)?.is_some() {
         return Err(Errno::INVAL);
     }
-    on_success(syscall.replaced_by(libc::SYS_eventfd2, [0, flags, 0, 0, 0, 0]), move |supervisor, fd| {
+    on_success(call.replaced_by(libc::SYS_eventfd2, [0, flags, 0, 0, 0, 0]), move |supervisor, fd| {
         if let Some(id) = eventfd_id(tid.as_pid(), Fd(fd as i32)) {
-            supervisor.timers.timerfd_clocks.insert(id, ClockId::from_arg(clock));
+            supervisor.timers.timerfd_clocks.insert(id, clock);
         }
         Ok(fd)
     })
 }
 
-pub fn timerfd_settime(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [_, flags, new, old_address, ..] = syscall.args();
+pub fn timerfd_settime(
+    supervisor: &mut Supervisor,
+    call: &Syscall,
+    fd: Fd,
+    flags: i32,
+    new: Address,
+    old_address: Address,
+) -> Handled {
+    let tid = call.tid;
     let new = supervisor.memory(tid).read(new)?;
-    let id = supervisor.timerfd(tid, syscall.fd())?;
-    let Some(eventfd) = supervisor.descriptor(tid, syscall.fd())?.dup.clone() else {
+    let id = timerfd(supervisor, tid, fd)?;
+    let Some(eventfd) = supervisor.descriptor(tid, fd)?.dup.clone() else {
         return Ok(Unsupported("timerfd in an undumpable process"));
     };
-    let absolute = (flags & libc::TFD_TIMER_ABSTIME as u64 != 0).then_some(supervisor.timers.timerfd_clocks[&id]);
+    let absolute = (flags & libc::TFD_TIMER_ABSTIME != 0).then_some(supervisor.timers.timerfd_clocks[&id]);
     let on_clock_jump = match absolute.is_some_and(ClockId::is_realtime) {
-        true if flags & libc::TFD_TIMER_CANCEL_ON_SET as u64 != 0 => OnClockJump::Cancel,
+        true if flags & libc::TFD_TIMER_CANCEL_ON_SET != 0 => OnClockJump::Cancel,
         true => OnClockJump::KeepDate,
         false => OnClockJump::Ignore,
     };
@@ -158,7 +182,7 @@ pub fn timerfd_settime(supervisor: &mut Supervisor, tid: Tid, syscall: &Register
     let setting = setting_of(supervisor, new, absolute);
     let was_cancelled =
         supervisor.timers.take_cancelled(id) && on_clock_jump == OnClockJump::Cancel && setting.value > 0;
-    let old = supervisor.set_timer(Target::Timerfd(id), setting, on_clock_jump, Some(eventfd));
+    let old = set_timer(supervisor, Target::Timerfd(id), setting, on_clock_jump, Some(eventfd));
     if was_cancelled {
         return Err(Errno::CANCELED);
     }
@@ -166,16 +190,17 @@ pub fn timerfd_settime(supervisor: &mut Supervisor, tid: Tid, syscall: &Register
     Ok(Return(0))
 }
 
-pub fn timerfd_gettime(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let setting = supervisor.timer_setting(Target::Timerfd(supervisor.timerfd(tid, syscall.fd())?));
-    supervisor.memory(tid).write(syscall.args()[1], &itimerspec_of(setting))?;
+pub fn timerfd_gettime(supervisor: &mut Supervisor, call: &Syscall, fd: Fd, result: Address) -> Handled {
+    let setting = timer_setting(supervisor, Target::Timerfd(timerfd(supervisor, call.tid, fd)?));
+    supervisor.memory(call.tid).write(result, &itimerspec_of(setting))?;
     Ok(Return(0))
 }
 
 /// Converts an `itimerspec`, whose value is relative unless it is `absolute` on some clock. A time
 /// that has passed expires at once.
 fn setting_of(supervisor: &Supervisor, spec: Itimerspec, absolute: Option<ClockId>) -> Setting {
-    let (clock, interval) = (&supervisor.clock, spec.it_interval.to_nanoseconds());
+    let clock = &supervisor.clock;
+    let interval = spec.it_interval.to_nanoseconds();
     if spec.it_value.to_nanoseconds() == 0 {
         return Setting { value: 0, interval };
     }
@@ -199,52 +224,13 @@ fn eventfd_id(pid: Pid, fd: Fd) -> Option<EventfdId> {
 }
 
 impl Supervisor {
-    /// Arms a timer, or disarms it if the value is 0. Returns its previous setting.
-    fn set_timer(
-        &mut self,
-        target: Target,
-        new: Setting,
-        on_clock_jump: OnClockJump,
-        eventfd: Option<Rc<OwnedFd>>,
-    ) -> Setting {
-        let now = self.clock.now();
-        let old = self.timers.setting(target, now);
-        if new.value == 0 {
-            self.timers.disarm(target);
-        } else {
-            let deadline = now.saturating_add(new.value);
-            self.timers.arm(Timer { target, deadline, interval: new.interval, on_clock_jump, eventfd });
-        }
-        old
-    }
-
-    fn timerfd(&self, tid: Tid, fd: Fd) -> Result<EventfdId, Errno> {
-        let id = *self.descriptor(tid, fd)?.eventfd_id.get_or_init(|| eventfd_id(tid.as_pid(), fd));
-        id.filter(|id| self.timers.timerfd_clocks.contains_key(id)).ok_or(Errno::INVAL)
-    }
-
-    fn timer_setting(&self, target: Target) -> Setting {
-        self.cpu_timer_setting(target).unwrap_or_else(|| self.timers.setting(target, self.clock.now()))
-    }
-
-    /// Fails the read of a timerfd with `ECANCELED` if a jump of the date has cancelled it.
-    pub fn check_timerfd_cancelled(&mut self, tid: Tid, file: &Descriptor) -> Result<(), Errno> {
-        let Some(dup) = &file.dup else { return Ok(()) };
-        if !self.timers.has_cancelled() || !self.timerfd(tid, file.fd).is_ok_and(|id| self.timers.take_cancelled(id)) {
-            return Ok(());
-        }
-        // The jump has made it readable.
-        rustix::io::read(dup, &mut [0; size_of::<u64>()])?;
-        Err(Errno::CANCELED)
-    }
-
     /// Fires the timer with the earliest deadline.
     pub fn fire_next_timer(&mut self) {
         let Some(timer) = self.timers.next() else { return };
         let target = timer.target;
         if let (Target::Timerfd(id), Some(eventfd)) = (target, timer.eventfd.as_ref()) {
             // Other fds may refer to a closed one. An expiration that was never read is the hint to check.
-            if timer.interval > 0 && is_readable(eventfd) && !self.is_eventfd_open(id) {
+            if timer.interval > 0 && is_readable(eventfd) && !is_eventfd_open(&self.tasks, id) {
                 return self.timers.disarm(target);
             }
             // This fails only if the counter is at its maximum.
@@ -261,22 +247,7 @@ impl Supervisor {
             && signal != Signal::NONE
             && self.tasks.is_alive(pid)
         {
-            self.queue_timer_signal(pid, id, signal);
-        }
-    }
-
-    fn queue_timer_signal(&mut self, pid: Pid, id: TimerId, signal: Signal) {
-        let expired = &mut self.tasks[pid].expired_timers;
-        // The signal of a timer is never pending twice.
-        if !expired.contains(&(id, signal)) {
-            expired.push_back((id, signal));
-        }
-        self.announce_expired_timers(pid);
-        let thread = self.timers.posix_timer(id).and_then(|timer| timer.thread);
-        let thread = thread.or_else(|| self.recipient_thread(pid, signal));
-        // If all threads block the signal, one has to run all the same, to make it pending.
-        if let Some(tid) = thread.or(self.tasks[pid].threads.first().copied()) {
-            self.interrupt(tid);
+            queue_timer_signal(self, pid, id, signal);
         }
     }
 
@@ -300,9 +271,65 @@ impl Supervisor {
         self.tasks.waiters.notify(&Channel::Signals(pid));
         Ok(Some(signal))
     }
+}
 
-    /// Returns whether any tracee still has an fd for an eventfd.
-    fn is_eventfd_open(&self, id: EventfdId) -> bool {
-        self.tasks.all_fds().any(|(tid, fd)| eventfd_id(tid.as_pid(), fd) == Some(id))
+/// Arms a timer, or disarms it if the value is 0. Returns its previous setting.
+fn set_timer(
+    supervisor: &mut Supervisor,
+    target: Target,
+    new: Setting,
+    on_clock_jump: OnClockJump,
+    eventfd: Option<Rc<OwnedFd>>,
+) -> Setting {
+    let now = supervisor.clock.now();
+    let old = supervisor.timers.setting(target, now);
+    if new.value == 0 {
+        supervisor.timers.disarm(target);
+    } else {
+        let deadline = now.saturating_add(new.value);
+        supervisor.timers.arm(Timer { target, deadline, interval: new.interval, on_clock_jump, eventfd });
     }
+    old
+}
+
+fn timerfd(supervisor: &Supervisor, tid: Tid, fd: Fd) -> Result<EventfdId, Errno> {
+    let id = *supervisor.descriptor(tid, fd)?.eventfd_id.get_or_init(|| eventfd_id(tid.as_pid(), fd));
+    id.filter(|id| supervisor.timers.timerfd_clocks.contains_key(id)).ok_or(Errno::INVAL)
+}
+
+fn timer_setting(supervisor: &Supervisor, target: Target) -> Setting {
+    supervisor.cpu_timer_setting(target).unwrap_or_else(|| supervisor.timers.setting(target, supervisor.clock.now()))
+}
+
+/// Fails the read of a timerfd with `ECANCELED` if a jump of the date has cancelled it.
+pub fn check_timerfd_cancelled(supervisor: &mut Supervisor, tid: Tid, file: &Descriptor) -> Result<(), Errno> {
+    let Some(dup) = &file.dup else { return Ok(()) };
+    if !supervisor.timers.has_cancelled()
+        || !timerfd(supervisor, tid, file.fd).is_ok_and(|id| supervisor.timers.take_cancelled(id))
+    {
+        return Ok(());
+    }
+    // The jump has made it readable.
+    rustix::io::read(dup, &mut [0; size_of::<u64>()])?;
+    Err(Errno::CANCELED)
+}
+
+fn queue_timer_signal(supervisor: &mut Supervisor, pid: Pid, id: TimerId, signal: Signal) {
+    let expired = &mut supervisor.tasks[pid].expired_timers;
+    // The signal of a timer is never pending twice.
+    if !expired.contains(&(id, signal)) {
+        expired.push_back((id, signal));
+    }
+    supervisor.announce_expired_timers(pid);
+    let thread = supervisor.timers.posix_timer(id).and_then(|timer| timer.thread);
+    let thread = thread.or_else(|| supervisor.recipient_thread(pid, signal));
+    // If all threads block the signal, one has to run all the same, to make it pending.
+    if let Some(tid) = thread.or(supervisor.tasks[pid].threads.first().copied()) {
+        supervisor.interrupt(tid);
+    }
+}
+
+/// Returns whether any tracee still has an fd for an eventfd.
+fn is_eventfd_open(tasks: &Tasks, id: EventfdId) -> bool {
+    tasks.all_fds().any(|(tid, fd)| eventfd_id(tid.as_pid(), fd) == Some(id))
 }

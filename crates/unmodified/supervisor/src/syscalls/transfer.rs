@@ -14,6 +14,7 @@ use rustix::net::sockopt::{Timeout, socket_timeout};
 use crate::abi::Iovec;
 use crate::action::SyscallAction::{Block, PassThrough, Restart, Return};
 use crate::action::{Handled, execute};
+use crate::arguments::{DatagramArgs, MmsgArgs, MsgArgs, PositionedArgs, TransferArgs};
 use crate::descriptors::{Descriptor, FileKind};
 use crate::ids::Tid;
 use crate::readiness::FileInterest;
@@ -28,9 +29,10 @@ pub fn is_accept(syscall: &Registers) -> bool {
 /// Returns the `MSG_` flags of a read or write.
 pub fn message_flags(syscall: &Registers) -> i32 {
     match syscall.number() {
-        libc::SYS_recvfrom | libc::SYS_recvmmsg | libc::SYS_sendto | libc::SYS_sendmmsg => syscall.args()[3] as i32,
-        libc::SYS_recvmsg | libc::SYS_sendmsg => syscall.args()[2] as i32,
-        libc::SYS_preadv2 | libc::SYS_pwritev2 if syscall.args()[5] as i32 & libc::RWF_NOWAIT != 0 => {
+        libc::SYS_recvfrom | libc::SYS_sendto => syscall.decode::<DatagramArgs>().flags,
+        libc::SYS_recvmmsg | libc::SYS_sendmmsg => syscall.decode::<MmsgArgs>().flags,
+        libc::SYS_recvmsg | libc::SYS_sendmsg => syscall.decode::<MsgArgs>().flags,
+        libc::SYS_preadv2 | libc::SYS_pwritev2 if syscall.decode::<PositionedArgs>().flags & libc::RWF_NOWAIT != 0 => {
             libc::MSG_DONTWAIT
         }
         _ => 0,
@@ -90,7 +92,8 @@ impl Supervisor {
 
     /// Returns the buffers of a read or write; `None` for another syscall, or for a bad pointer.
     pub fn buffers_of(&self, tid: Tid, syscall: &Registers) -> Option<Vec<Iovec>> {
-        let (memory, [_, pointer, count, ..]) = (self.memory(tid), syscall.args());
+        let memory = self.memory(tid);
+        let TransferArgs { pointer, count, .. } = syscall.decode();
         match syscall.number() {
             libc::SYS_read | libc::SYS_recvfrom | libc::SYS_write | libc::SYS_pwrite64 | libc::SYS_sendto => {
                 Some(vec![Iovec { iov_base: pointer, iov_len: count }])
@@ -106,7 +109,8 @@ impl Supervisor {
     /// Returns the syscall with which a read or write begins or continues. It continues without addresses, at the first
     /// buffer that has not been transferred in full.
     pub fn rest_of(&self, tid: Tid, syscall: &Registers, buffers: &[Iovec]) -> Registers {
-        let (transferred, mut end) = (self.tasks[tid].transferred(), 0);
+        let transferred = self.tasks[tid].transferred();
+        let mut end = 0;
         if transferred == 0 {
             return *syscall;
         }
@@ -115,14 +119,14 @@ impl Supervisor {
             end > transferred
         });
         let Some(Iovec { iov_base, iov_len }) = current else { return *syscall };
-        let ([fd, _, message_flags, flags, ..], remaining) = (syscall.args(), end - transferred);
+        let remaining = end - transferred;
         let (number, flags) = match syscall.number() {
-            libc::SYS_recvfrom | libc::SYS_sendto => (syscall.number(), flags),
-            libc::SYS_recvmsg => (libc::SYS_recvfrom, message_flags),
-            libc::SYS_sendmsg => (libc::SYS_sendto, message_flags),
+            libc::SYS_recvfrom | libc::SYS_recvmsg => (libc::SYS_recvfrom, message_flags(syscall)),
+            libc::SYS_sendto | libc::SYS_sendmsg => (libc::SYS_sendto, message_flags(syscall)),
             _ => (libc::SYS_write, 0),
         };
-        syscall.replaced_by(number, [fd, iov_base + iov_len - remaining, remaining, flags, 0, 0])
+        let start = iov_base + iov_len - remaining;
+        syscall.replaced_by(number, [syscall.fd().to_arg(), start, remaining, flags as u64, 0, 0])
     }
 
     /// Returns how much a read or write has transferred that the watchdog has interrupted; `None` if the

@@ -13,6 +13,7 @@ use rustix::net::{SocketAddrAny, SocketAddrUnix, SocketType, getpeername, getsoc
 use crate::abi::{Address, Cmsghdr, Msghdr, NULL, field_address};
 use crate::action::SyscallAction::{Block, PassThrough, Return};
 use crate::action::{Handled, execute, on_success};
+use crate::arguments::{BindArgs, DatagramArgs, MsgArgs, SocketNameArgs, SockoptArgs, Syscall};
 use crate::descriptors::{Descriptor, FileKind};
 use crate::ids::{Fd, Tid, VirtualPid};
 use crate::machine::paths::{LastLink, PathTarget};
@@ -20,6 +21,7 @@ use crate::memory::UserMemory;
 use crate::namespaces::user::host_ids;
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
+use crate::syscalls::fcntl::translate_id_at;
 use crate::syscalls::transfer::{Nonblocking, is_accept};
 use crate::wait::{Channel, WaitReason};
 
@@ -31,35 +33,51 @@ const MAX_CONTROL_MESSAGES: usize = 64;
 
 pub fn dispatch(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let file = supervisor.descriptor(tid, syscall.fd())?;
-    let [_, level, name, value, length, _] = syscall.args();
+    let call = Syscall { tid, registers: *syscall };
     match syscall.number() {
         _ if !matches!(file.kind, FileKind::Socket { .. }) => Ok(PassThrough),
-        libc::SYS_bind => bind(supervisor, tid, syscall, &file),
-        libc::SYS_connect => connect(supervisor, tid, syscall, &file),
+        libc::SYS_bind => bind(supervisor, &call, call.decode(), &file),
+        libc::SYS_connect => connect(supervisor, &call, call.decode(), &file),
         libc::SYS_getsockname | libc::SYS_getpeername if supervisor.network.is_some() => {
-            get_name(supervisor, tid, syscall, &file)
+            get_name(supervisor, &call, call.decode(), &file)
         }
-        libc::SYS_setsockopt if (level as i32, name as i32) == (libc::SOL_SOCKET, libc::SO_PASSCRED) => {
-            if let Some(network) = &mut supervisor.network {
-                network.autobound.has_used_passcred = true;
-            }
-            Ok(PassThrough)
-        }
-        libc::SYS_getsockopt if (level as i32, name as i32) == (libc::SOL_SOCKET, libc::SO_PEERCRED) => {
-            on_success(*syscall, move |supervisor, result| match supervisor.memory(tid).read::<u32>(length)? as usize {
-                length if length < size_of::<i32>() => Ok(result),
-                length => supervisor.translate_credentials(tid, value, length).map(|()| result),
-            })
-        }
+        libc::SYS_setsockopt => setsockopt(supervisor, call.decode()),
+        libc::SYS_getsockopt => getsockopt(&call, call.decode()),
         _ => Ok(PassThrough),
     }
 }
 
+fn setsockopt(supervisor: &mut Supervisor, args: SockoptArgs) -> Handled {
+    if args.level == libc::SOL_SOCKET
+        && args.name == libc::SO_PASSCRED
+        && let Some(network) = &mut supervisor.network
+    {
+        network.autobound.has_used_passcred = true;
+    }
+    Ok(PassThrough)
+}
+
+fn getsockopt(call: &Syscall, args: SockoptArgs) -> Handled {
+    if args.level != libc::SOL_SOCKET || args.name != libc::SO_PEERCRED {
+        return Ok(PassThrough);
+    }
+    let tid = call.tid;
+    on_success(call.registers, move |supervisor, result| {
+        let length = supervisor.memory(tid).read::<u32>(args.length_address)? as usize;
+        if length >= size_of::<i32>() {
+            translate_credentials(supervisor, tid, args.value, length)?;
+        }
+        Ok(result)
+    })
+}
+
 /// Returns the `sun_path` of a `bind` or `connect`; `None` for another family or a bad address.
-fn read_name(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> Option<Vec<u8>> {
-    let [_, address, length, ..] = syscall.args();
-    let length = Some(length as u32 as usize).filter(|length| *length <= MAX_ADDRESS_BYTES)?;
-    Some(supervisor.memory(tid).read_bytes(address, length).ok()?.strip_prefix(&FAMILY)?.to_vec())
+fn read_name(memory: UserMemory<'_>, args: BindArgs) -> Option<Vec<u8>> {
+    let length = args.length as usize;
+    if length > MAX_ADDRESS_BYTES {
+        return None;
+    }
+    Some(memory.read_bytes(args.address, length).ok()?.strip_prefix(&FAMILY)?.to_vec())
 }
 
 /// Returns what the abstract names of this node begin with. Its length is the same on every host.
@@ -86,8 +104,9 @@ fn with_private_name(
     syscall.with_arg(1, supervisor.write_scratch(tid, &address)).with_arg(2, address.len() as u64)
 }
 
-fn bind(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: &Descriptor) -> Handled {
-    let Some(name) = read_name(supervisor, tid, syscall) else { return Ok(PassThrough) };
+fn bind(supervisor: &mut Supervisor, call: &Syscall, args: BindArgs, file: &Descriptor) -> Handled {
+    let tid = call.tid;
+    let Some(name) = read_name(supervisor.memory(tid), args) else { return Ok(PassThrough) };
     // Without a name, the kernel would bind five random hex digits.
     let is_unnamed = || file.dup.as_ref().and_then(|dup| listed_name(supervisor, getsockname(dup).ok()?)).is_none();
     let name = match name.is_empty() && is_unnamed() {
@@ -95,7 +114,7 @@ fn bind(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: &Descr
         false => name,
     };
     let path: Vec<_> = name.iter().copied().take_while(|byte| *byte != 0).collect();
-    on_success(with_private_name(supervisor, tid, syscall, file, &name), move |supervisor, result| {
+    on_success(with_private_name(supervisor, tid, call, file, &name), move |supervisor, result| {
         if !path.is_empty()
             && let Ok(PathTarget::Host(path)) = supervisor.locate_path(tid, Fd::CWD, path, LastLink::Keep)
         {
@@ -106,15 +125,16 @@ fn bind(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: &Descr
     })
 }
 
-fn connect(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: &Descriptor) -> Handled {
-    let Some(name) = read_name(supervisor, tid, syscall) else { return Ok(PassThrough) };
+fn connect(supervisor: &mut Supervisor, call: &Syscall, args: BindArgs, file: &Descriptor) -> Handled {
+    let Some(name) = read_name(supervisor.memory(call.tid), args) else { return Ok(PassThrough) };
     // The host's name service cache does not know the nodes, and answers in real time.
     if name.starts_with(NSCD_SOCKET) {
         return Err(Errno::NOENT);
     }
-    let is_blocking = !file.flags(tid).contains(OFlags::NONBLOCK);
-    let (nonblocking, deadline) = (Nonblocking::set(file), supervisor.socket_deadline(file, Timeout::Send));
-    execute(with_private_name(supervisor, tid, syscall, file, &name), move |_, result| {
+    let is_blocking = !file.flags(call.tid).contains(OFlags::NONBLOCK);
+    let nonblocking = Nonblocking::set(file);
+    let deadline = supervisor.socket_deadline(file, Timeout::Send);
+    execute(with_private_name(supervisor, call.tid, call, file, &name), move |_, result| {
         drop(nonblocking);
         // The backlog is full. No event of this socket tells when that changes.
         let must_wait = is_blocking && result == failure(Errno::AGAIN);
@@ -123,14 +143,13 @@ fn connect(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: &De
 }
 
 /// `getsockname` and `getpeername`.
-fn get_name(supervisor: &Supervisor, tid: Tid, syscall: &Registers, file: &Descriptor) -> Handled {
-    let [_, address, length, ..] = syscall.args();
-    let real = match syscall.number() {
+fn get_name(supervisor: &Supervisor, call: &Syscall, args: SocketNameArgs, file: &Descriptor) -> Handled {
+    let real = match call.number() {
         libc::SYS_getsockname => file.dup.as_ref().and_then(|dup| getsockname(dup).ok()),
         _ => peer_of(file),
     };
     let Some(shown) = real.and_then(without_prefix) else { return Ok(PassThrough) };
-    supervisor.memory(tid).write_sockaddr(address, length, &shown).map(|()| Return(0))
+    supervisor.memory(call.tid).write_sockaddr(args.address, args.length_address, &shown).map(|()| Return(0))
 }
 
 fn peer_of(file: &Descriptor) -> Option<SocketAddrAny> {
@@ -166,7 +185,8 @@ pub fn listed_name(supervisor: &Supervisor, real: SocketAddrAny) -> Option<Strin
 pub fn receive(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let Ok(file) = supervisor.descriptor(tid, syscall.fd()) else { return Ok(PassThrough) };
     let has_credentials = || file.dup.as_ref().is_some_and(|dup| socket_passcred(dup) == Ok(true));
-    let message = (syscall.number() == libc::SYS_recvmsg && has_credentials()).then_some(syscall.args()[1]);
+    let message =
+        (syscall.number() == libc::SYS_recvmsg && has_credentials()).then_some(syscall.decode::<MsgArgs>().header);
     let is_accept = is_accept(syscall);
     let buffer = match AddressBuffer::of(supervisor, tid, syscall) {
         Some(buffer) if is_accept || peer_of(&file).and_then(without_prefix).is_some() => Some(buffer),
@@ -176,8 +196,8 @@ pub fn receive(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> Handle
         return Ok(PassThrough);
     }
     on_success(*syscall, move |supervisor, result| {
-        if let Some((address, length)) = message.and_then(|message| supervisor.find_credentials(tid, message)) {
-            supervisor.translate_credentials(tid, address, length)?;
+        if let Some((address, length)) = message.and_then(|message| find_credentials(supervisor.memory(tid), message)) {
+            translate_credentials(supervisor, tid, address, length)?;
         }
         let connection = if is_accept { supervisor.descriptor(tid, Fd(result as i32))? } else { file };
         match buffer.zip(peer_of(&connection).and_then(without_prefix)) {
@@ -199,12 +219,19 @@ impl AddressBuffer {
     /// Returns `None` if the program wants no address, or if its names have no prefix.
     pub fn of(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> Option<Self> {
         supervisor.network.as_ref()?;
-        let (memory, [_, second, third, _, fifth, sixth]) = (supervisor.memory(tid), syscall.args());
+        let memory = supervisor.memory(tid);
         let (address, length) = match syscall.number() {
-            libc::SYS_accept | libc::SYS_accept4 | libc::SYS_getsockname | libc::SYS_getpeername => (second, third),
-            libc::SYS_recvfrom => (fifth, sixth),
+            libc::SYS_accept | libc::SYS_accept4 | libc::SYS_getsockname | libc::SYS_getpeername => {
+                let args: SocketNameArgs = syscall.decode();
+                (args.address, args.length_address)
+            }
+            libc::SYS_recvfrom => {
+                let args: DatagramArgs = syscall.decode();
+                (args.address, args.length_address)
+            }
             libc::SYS_recvmsg => {
-                (memory.read::<Msghdr>(second).ok()?.msg_name, field_address!(second, Msghdr, msg_namelen))
+                let MsgArgs { header, .. } = syscall.decode();
+                (memory.read::<Msghdr>(header).ok()?.msg_name, field_address!(header, Msghdr, msg_namelen))
             }
             _ => return None,
         };
@@ -220,7 +247,8 @@ impl AddressBuffer {
 
     /// Replaces the address that the kernel has reported, if any.
     pub fn overwrite(&self, memory: UserMemory<'_>, shown: &[u8]) -> Result<(), Errno> {
-        let (real_length, mut bytes) = (memory.read::<u32>(self.length)? as usize, shown.to_vec());
+        let real_length = memory.read::<u32>(self.length)? as usize;
+        let mut bytes = shown.to_vec();
         if real_length == 0 {
             return Ok(());
         }
@@ -230,40 +258,38 @@ impl AddressBuffer {
     }
 }
 
-impl Supervisor {
-    /// Translates the first `length` bytes of a `struct ucred`: a pid, a uid and a gid.
-    fn translate_credentials(&self, tid: Tid, address: Address, length: usize) -> Result<(), Errno> {
-        self.translate_id_at(tid, address)?;
-        self.translate_user_at(tid, address + 4, (length / 4).clamp(1, 3) - 1)
-    }
+/// Translates the first `length` bytes of a `struct ucred`: a pid, a uid and a gid.
+fn translate_credentials(supervisor: &Supervisor, tid: Tid, address: Address, length: usize) -> Result<(), Errno> {
+    translate_id_at(supervisor, tid, address)?;
+    supervisor.translate_user_at(tid, address + 4, (length / 4).clamp(1, 3) - 1)
+}
 
-    /// Executes a `sendmsg` with the real ids in its credentials. Returns `None` if it passes none.
-    pub fn send_credentials(&self, tid: Tid, syscall: &Registers) -> Option<Handled> {
-        let (address, _) = self.find_credentials(tid, syscall.args()[1])?;
-        let given @ [pid, ids @ ..]: [u32; 3] = self.memory(tid).read(address).ok()?;
-        let pid = self.tasks.real_pid(VirtualPid(pid.cast_signed()))?.as_raw().cast_unsigned();
-        let [uid, gid] = if self.emulated_id().is_some_and(|id| ids == [id; 2]) { host_ids() } else { ids };
-        self.tasks.process_of(tid).memory.poke(address, &[pid, uid, gid]);
-        Some(execute(*syscall, move |supervisor, _| {
-            supervisor.tasks.process_of(tid).memory.poke(address, &given);
-            Ok(PassThrough)
-        }))
-    }
+/// Executes a `sendmsg` with the real ids in its credentials. Returns `None` if it passes none.
+pub fn send_credentials(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> Option<Handled> {
+    let (address, _) = find_credentials(supervisor.memory(tid), syscall.decode::<MsgArgs>().header)?;
+    let given @ [pid, ids @ ..]: [u32; 3] = supervisor.memory(tid).read(address).ok()?;
+    let pid = supervisor.tasks.real_pid(VirtualPid(pid.cast_signed()))?.as_raw().cast_unsigned();
+    let [uid, gid] = if supervisor.emulated_id().is_some_and(|id| ids == [id; 2]) { host_ids() } else { ids };
+    supervisor.tasks.process_of(tid).memory.poke(address, &[pid, uid, gid]);
+    Some(execute(*syscall, move |supervisor, _| {
+        supervisor.tasks.process_of(tid).memory.poke(address, &given);
+        Ok(PassThrough)
+    }))
+}
 
-    /// Returns the address and the length of the `SCM_CREDENTIALS` of a `msghdr`.
-    fn find_credentials(&self, tid: Tid, message: Address) -> Option<(Address, usize)> {
-        const HEADER_BYTES: u64 = size_of::<Cmsghdr>() as u64;
-        let Msghdr { msg_control, msg_controllen, .. } = self.memory(tid).read(message).ok()?;
-        let mut offset = 0_u64;
-        for _ in 0..MAX_CONTROL_MESSAGES {
-            let address = (offset.checked_add(HEADER_BYTES + 4)? <= msg_controllen)
-                .then_some(msg_control.wrapping_add(offset))?;
-            let Cmsghdr { cmsg_len, cmsg_level, cmsg_type } = self.memory(tid).read(address).ok()?;
-            if (cmsg_level, cmsg_type) == (libc::SOL_SOCKET, libc::SCM_CREDENTIALS) {
-                return Some((address + HEADER_BYTES, cmsg_len.saturating_sub(HEADER_BYTES) as usize));
-            }
-            offset = offset.checked_add(cmsg_len.checked_next_multiple_of(size_of::<u64>() as u64)?)?;
+/// Returns the address and the length of the `SCM_CREDENTIALS` of a `msghdr`.
+fn find_credentials(memory: UserMemory<'_>, message: Address) -> Option<(Address, usize)> {
+    const HEADER_BYTES: u64 = size_of::<Cmsghdr>() as u64;
+    let Msghdr { msg_control, msg_controllen, .. } = memory.read(message).ok()?;
+    let mut offset = 0_u64;
+    for _ in 0..MAX_CONTROL_MESSAGES {
+        let address =
+            (offset.checked_add(HEADER_BYTES + 4)? <= msg_controllen).then_some(msg_control.wrapping_add(offset))?;
+        let Cmsghdr { cmsg_len, cmsg_level, cmsg_type } = memory.read(address).ok()?;
+        if (cmsg_level, cmsg_type) == (libc::SOL_SOCKET, libc::SCM_CREDENTIALS) {
+            return Some((address + HEADER_BYTES, cmsg_len.saturating_sub(HEADER_BYTES) as usize));
         }
-        None
+        offset = offset.checked_add(cmsg_len.checked_next_multiple_of(size_of::<u64>() as u64)?)?;
     }
+    None
 }

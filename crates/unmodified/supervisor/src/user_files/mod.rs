@@ -15,6 +15,7 @@ use splitbrain_files::{ChangeRecorder, RemovalRecorder};
 
 use crate::action::SyscallAction;
 use crate::arch;
+use crate::arguments::PositionedArgs;
 use crate::descriptors::fd_link;
 use crate::ids::{Fd, Tid};
 use crate::namespaces::path_map::LastLink;
@@ -98,8 +99,11 @@ fn max_length_after(syscall: &Registers, result: u64, length_before: u64) -> u64
     match syscall.number() {
         arch::SYS_open | arch::SYS_creat | libc::SYS_openat => length_before,
         libc::SYS_write | libc::SYS_writev | libc::SYS_sendfile => length_before + result,
-        libc::SYS_pwrite64 | libc::SYS_pwritev => length_before.max(syscall.args()[3]) + result,
-        libc::SYS_truncate | libc::SYS_ftruncate => syscall.args()[1],
+        libc::SYS_pwrite64 | libc::SYS_pwritev => length_before.max(syscall.decode::<PositionedArgs>().offset) + result,
+        libc::SYS_truncate | libc::SYS_ftruncate => {
+            let (_path_or_fd, length): (u64, u64) = syscall.decode();
+            length
+        }
         _ => u64::MAX,
     }
 }

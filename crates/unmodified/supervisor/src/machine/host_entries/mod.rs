@@ -46,16 +46,16 @@ impl Supervisor {
         // This drops a slash at the end.
         let entry = path.components().as_path();
         if self.host_entry_at(entry).is_some_and(|original| original.metadata.is_dir()) {
-            return Some(self.remove_private(entry, wants_directory));
+            return Some(remove_private(self, entry, wants_directory));
         }
-        self.inspect_project_links();
-        let (link, below) = self.protecting_link(entry)?;
-        Some(self.unfold_down_to(link, &below).and_then(|private| self.remove_private(&private, wants_directory)))
+        inspect_project_links(self);
+        let (link, below) = protecting_link(self, entry)?;
+        Some(unfold_down_to(self, link, &below).and_then(|private| remove_private(self, &private, wants_directory)))
     }
 
     /// Notes that a rename has put `file` in the place of `replaced`, whose protection it inherits.
     pub fn note_replacement(&mut self, file: &Metadata, replaced: &Metadata) {
-        if !self.is_own_file(replaced) {
+        if !is_own_file(self, replaced) {
             self.host_entries.replacements.insert(HostInode::of(file));
         }
     }
@@ -72,107 +72,107 @@ impl Supervisor {
                        all these changes are private to the node, so empty the directory before the run";
         entries.unreported_gap = Some(Gap::warning(GapKind::Other, message));
     }
+}
 
-    /// Counts the links in the copy of the project as inspected. Unlike those in `/tmp` they are listed with their types,
-    /// so a program can descend into them without a lookup.
-    fn inspect_project_links(&mut self) {
-        if std::mem::replace(&mut self.host_entries.has_project_links, true) {
-            return;
-        }
-        let project = self.network.as_ref().and_then(|network| network.config.project_directory.as_ref());
-        let Some(copy) = project.filter(|project| project.starts_with(FOLDER_OF_NODES)) else { return };
-        for link in host_links_in(&self.path_on_host(copy, LastLink::Follow)) {
-            if let Some(original) = self.host_entry_at(&link).and_then(|entry| entry.on_host.canonicalize().ok()) {
-                self.host_entries.inspected.insert(original, link);
-            }
+/// Counts the links in the copy of the project as inspected. Unlike those in `/tmp` they are listed with their types,
+/// so a program can descend into them without a lookup.
+fn inspect_project_links(supervisor: &mut Supervisor) {
+    if std::mem::replace(&mut supervisor.host_entries.has_project_links, true) {
+        return;
+    }
+    let project = supervisor.network.as_ref().and_then(|network| network.config.project_directory.as_ref());
+    let Some(copy) = project.filter(|project| project.starts_with(FOLDER_OF_NODES)) else { return };
+    for link in host_links_in(&supervisor.path_on_host(copy, LastLink::Follow)) {
+        if let Some(original) = supervisor.host_entry_at(&link).and_then(|entry| entry.on_host.canonicalize().ok()) {
+            supervisor.host_entries.inspected.insert(original, link);
         }
     }
+}
 
-    fn is_own_file(&self, file: &Metadata) -> bool {
-        let inode = HostInode::of(file);
-        self.inodes.was_created(inode) && !self.host_entries.replacements.contains(&inode)
-    }
+fn is_own_file(supervisor: &Supervisor, file: &Metadata) -> bool {
+    let inode = HostInode::of(file);
+    supervisor.inodes.was_created(inode) && !supervisor.host_entries.replacements.contains(&inode)
+}
 
-    /// Returns the link through which the node has inspected a directory above an entry, and the rest of the entry's path.
-    fn protecting_link(&self, entry: &Path) -> Option<(PathBuf, PathBuf)> {
-        if self.host_entries.inspected.is_empty() {
-            return None;
-        }
-        let entry = in_real_directory(entry)?;
-        // The run's own directory may be inside a linked one, such as `target`.
-        if entry.starts_with(self.path_on_host(FOLDER_OF_NODES.as_ref(), LastLink::Follow)) {
-            return None;
-        }
-        let is_own = self.is_own_file(&entry.symlink_metadata().ok()?);
-        let mut found = None;
-        for (link, below) in self.host_entries.inspected_above(&entry) {
-            if below.as_os_str().is_empty() {
-                continue;
-            }
-            // Nodes may share a directory of the host, and must then be able to remove their own files from it.
-            if self.host_entries.is_unfolded(link) || !is_own && self.host_entry_at(link).is_some() {
-                found = Some((link.clone(), below.to_owned()));
-            }
-        }
-        found
+/// Returns the link through which the node has inspected a directory above an entry, and the rest of the entry's path.
+fn protecting_link(supervisor: &Supervisor, entry: &Path) -> Option<(PathBuf, PathBuf)> {
+    if supervisor.host_entries.inspected.is_empty() {
+        return None;
     }
+    let entry = in_real_directory(entry)?;
+    // The run's own directory may be inside a linked one, such as `target`.
+    if entry.starts_with(supervisor.path_on_host(FOLDER_OF_NODES.as_ref(), LastLink::Follow)) {
+        return None;
+    }
+    let is_own = is_own_file(supervisor, &entry.symlink_metadata().ok()?);
+    let mut found = None;
+    for (link, below) in supervisor.host_entries.inspected_above(&entry) {
+        if below.as_os_str().is_empty() {
+            continue;
+        }
+        // Nodes may share a directory of the host, and must then be able to remove their own files from it.
+        if supervisor.host_entries.is_unfolded(link) || !is_own && supervisor.host_entry_at(link).is_some() {
+            found = Some((link.clone(), below.to_owned()));
+        }
+    }
+    found
+}
 
-    /// Unfolds the links on the way from `link` to its descendant `below`. Returns the private path of that.
-    fn unfold_down_to(&mut self, link: PathBuf, below: &Path) -> Result<PathBuf, Errno> {
-        let mut private = link;
-        for name in below {
-            match self.host_entry_at(&private) {
-                Some(original) => self.unfold(&private, &original).map_err(errno_of)?,
-                None if self.host_entries.is_unfolded(&private) => {}
-                None => return Err(Errno::NOENT),
-            }
-            private.push(name);
+/// Unfolds the links on the way from `link` to its descendant `below`. Returns the private path of that.
+fn unfold_down_to(supervisor: &mut Supervisor, link: PathBuf, below: &Path) -> Result<PathBuf, Errno> {
+    let mut private = link;
+    for name in below {
+        match supervisor.host_entry_at(&private) {
+            Some(original) => unfold(supervisor, &private, &original).map_err(errno_of)?,
+            None if supervisor.host_entries.is_unfolded(&private) => {}
+            None => return Err(Errno::NOENT),
         }
-        Ok(private)
+        private.push(name);
     }
+    Ok(private)
+}
 
-    fn unfold(&mut self, link: &Path, original: &HostEntry) -> io::Result<()> {
-        let entries = fs::read_dir(&original.on_host)?;
-        fs::remove_file(link)?;
-        fs::create_dir(link)?;
-        for entry in entries {
-            let name = entry?.file_name();
-            symlink(original.in_node.join(&name), link.join(&name))?;
-            // The disk may know the inode as that of a deleted file.
-            self.note_unnamed_file(&link.join(name).symlink_metadata()?);
-        }
-        fs::set_permissions(link, Permissions::from_mode(original.metadata.mode() | 0o700))?;
-        // Only root can keep another owner.
-        let _ = chown(link, Some(original.metadata.uid()), Some(original.metadata.gid()));
-        let directory = link.symlink_metadata()?;
-        let parent = link.parent().and_then(|parent| parent.metadata().ok());
-        self.note_unnamed_file(&directory);
-        self.note_created(HostInode::of(&directory));
-        self.inodes.inherit_mount(&directory, parent.as_ref());
-        self.host_entries.unfolded.insert(HostInode::of(&directory));
-        Ok(())
+fn unfold(supervisor: &mut Supervisor, link: &Path, original: &HostEntry) -> io::Result<()> {
+    let entries = fs::read_dir(&original.on_host)?;
+    fs::remove_file(link)?;
+    fs::create_dir(link)?;
+    for entry in entries {
+        let name = entry?.file_name();
+        symlink(original.in_node.join(&name), link.join(&name))?;
+        // The disk may know the inode as that of a deleted file.
+        supervisor.note_unnamed_file(&link.join(name).symlink_metadata()?);
     }
+    fs::set_permissions(link, Permissions::from_mode(original.metadata.mode() | 0o700))?;
+    // Only root can keep another owner.
+    let _ = chown(link, Some(original.metadata.uid()), Some(original.metadata.gid()));
+    let directory = link.symlink_metadata()?;
+    let parent = link.parent().and_then(|parent| parent.metadata().ok());
+    supervisor.note_unnamed_file(&directory);
+    supervisor.note_created(HostInode::of(&directory));
+    supervisor.inodes.inherit_mount(&directory, parent.as_ref());
+    supervisor.host_entries.unfolded.insert(HostInode::of(&directory));
+    Ok(())
+}
 
-    /// Removes an entry of a private directory. For a link to the host, it fails as it would for the original.
-    fn remove_private(&mut self, path: &Path, wants_directory: bool) -> Result<(), Errno> {
-        let entry = path.symlink_metadata().map_err(errno_of)?;
-        let original = self.host_entry_at(path);
-        let is_directory = original.as_ref().map_or(&entry, |original| &original.metadata).is_dir();
-        let has_entries = |it: HostEntry| fs::read_dir(it.on_host).is_ok_and(|mut entries| entries.next().is_some());
-        match (is_directory, wants_directory) {
-            (true, false) => return Err(Errno::ISDIR),
-            (false, true) => return Err(Errno::NOTDIR),
-            (true, true) if original.is_some_and(has_entries) => return Err(Errno::NOTEMPTY),
-            _ => {}
-        }
-        let change = self.begin_name_change(FileChange::Remove(path))?;
-        let removed = if entry.is_dir() { fs::remove_dir(path) } else { fs::remove_file(path) };
-        removed.map_err(errno_of)?;
-        self.finish_change(change);
-        self.host_entries.unfolded.remove(&HostInode::of(&entry));
-        self.note_unlinked(&entry);
-        Ok(())
+/// Removes an entry of a private directory. For a link to the host, it fails as it would for the original.
+fn remove_private(supervisor: &mut Supervisor, path: &Path, wants_directory: bool) -> Result<(), Errno> {
+    let entry = path.symlink_metadata().map_err(errno_of)?;
+    let original = supervisor.host_entry_at(path);
+    let is_directory = original.as_ref().map_or(&entry, |original| &original.metadata).is_dir();
+    let has_entries = |it: HostEntry| fs::read_dir(it.on_host).is_ok_and(|mut entries| entries.next().is_some());
+    match (is_directory, wants_directory) {
+        (true, false) => return Err(Errno::ISDIR),
+        (false, true) => return Err(Errno::NOTDIR),
+        (true, true) if original.is_some_and(has_entries) => return Err(Errno::NOTEMPTY),
+        _ => {}
     }
+    let change = supervisor.begin_name_change(FileChange::Remove(path))?;
+    let removed = if entry.is_dir() { fs::remove_dir(path) } else { fs::remove_file(path) };
+    removed.map_err(errno_of)?;
+    supervisor.finish_change(change);
+    supervisor.host_entries.unfolded.remove(&HostInode::of(&entry));
+    supervisor.note_unlinked(&entry);
+    Ok(())
 }
 
 /// Returns the links at or below a path that stand for entries of the host.
