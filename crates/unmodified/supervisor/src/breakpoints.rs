@@ -9,53 +9,43 @@ use crate::arch::{BREAKPOINT, BREAKPOINT_ADVANCE, BREAKPOINT_SI_CODE, Breakpoint
 use crate::ids::Tid;
 use crate::process::Process;
 use crate::registers::Registers;
-use crate::state::Supervisor;
-use crate::tracing::Sequel;
 
 impl Process {
-    /// Returns the code that a breakpoint at this address replaces, if there can be one.
-    fn replaced_code(&self, address: Address) -> Option<BreakpointCode> {
-        let of_stall = self.breakpoints.sites.get(&address).map(|site| site.replaced);
-        of_stall.or_else(|| self.spin.replaced_code(address))
-    }
-}
-
-impl Supervisor {
-    /// Returns whether a thread has got its `SIGTRAP` from a breakpoint of ours.
+    /// Returns whether one of its threads has got its `SIGTRAP` from a breakpoint of ours.
     pub fn is_at_breakpoint(&self, tid: Tid) -> io::Result<bool> {
-        let process = self.tasks.process_of(tid);
-        Ok((!process.breakpoints.sites.is_empty() || process.spin.has_breakpoints())
-            && ptrace::getsiginfo(tid.as_pid())?.si_code == BREAKPOINT_SI_CODE
-            && process.replaced_code(before_breakpoint(tid)?.pc()).is_some())
-    }
-
-    /// Handles a thread that [is at a breakpoint](Self::is_at_breakpoint).
-    pub fn on_breakpoint(&mut self, tid: Tid) -> io::Result<Sequel> {
-        // A debug register at the same address has been hit already.
-        let (process, registers) = (self.tasks.process_of(tid), before_breakpoint(tid)?.past_debug_registers());
-        let is_of_loop = process.spin.is_breakpoint_set(registers.pc());
-        if is_of_loop || !process.breakpoints.sites.contains_key(&registers.pc()) {
-            self.on_loop_breakpoint(tid, registers)
-        } else {
-            self.on_stall_breakpoint(tid, registers)
+        if self.breakpoints.is_empty() && !self.spin.has_breakpoints() {
+            return Ok(false);
         }
+        if ptrace::getsiginfo(tid.as_pid())?.si_code != BREAKPOINT_SI_CODE {
+            return Ok(false);
+        }
+        // The program may have breakpoint instructions of its own.
+        let address = registers_before_breakpoint(tid)?.pc();
+        Ok(self.replaced_code(address).is_some())
     }
 
-    pub fn has_breakpoint(&self, tid: Tid, address: Address) -> bool {
-        let process = self.tasks.process_of(tid);
-        process.replaced_code(address).is_some() && process.memory.peek(address) == Some(BREAKPOINT)
+    /// Returns whether the breakpoint at an address belongs to `stalls/`. If both want it, it belongs to `spin/`.
+    pub fn is_stall_breakpoint(&self, address: Address) -> bool {
+        !self.spin.is_breakpoint_set(address) && self.breakpoints.replaced_code(address).is_some()
+    }
+
+    /// Returns whether a breakpoint of ours is in memory at this address now.
+    pub fn has_breakpoint(&self, address: Address) -> bool {
+        self.replaced_code(address).is_some() && self.memory.peek(address) == Some(BREAKPOINT)
     }
 
     /// Reads memory as far as it is mapped, and as it would be without breakpoints.
-    pub fn read_without_breakpoints(&self, tid: Tid, start: Address, length: usize) -> Vec<u8> {
-        let process = self.tasks.process_of(tid);
+    pub fn read_without_breakpoints(&self, start: Address, length: usize) -> Vec<u8> {
         // The range may begin or end within a breakpoint.
         let skipped = start as usize % BREAKPOINT.len();
-        let (first, whole_length) = (start - skipped as u64, (skipped + length).next_multiple_of(BREAKPOINT.len()));
-        let mut bytes = process.memory.peek_bytes(first, whole_length);
-        for (code, address) in bytes.as_chunks_mut().0.iter_mut().zip((first..).step_by(BREAKPOINT.len())) {
+        let aligned_start = start - skipped as u64;
+        let aligned_length = (skipped + length).next_multiple_of(BREAKPOINT.len());
+        let mut bytes = self.memory.peek_bytes(aligned_start, aligned_length);
+        let (chunks, _) = bytes.as_chunks_mut();
+        let addresses = (aligned_start..).step_by(BREAKPOINT.len());
+        for (code, address) in chunks.iter_mut().zip(addresses) {
             if *code == BREAKPOINT {
-                *code = process.replaced_code(address).unwrap_or(BREAKPOINT);
+                *code = self.replaced_code(address).unwrap_or(BREAKPOINT);
             }
         }
         bytes.into_iter().skip(skipped).take(length).collect()
@@ -65,12 +55,20 @@ impl Supervisor {
     /// blocked. The thread hits it again when it continues.
     pub fn undo_breakpoint(&self, tid: Tid) -> io::Result<()> {
         if self.is_at_breakpoint(tid)? {
-            before_breakpoint(tid)?.store(tid)?;
+            registers_before_breakpoint(tid)?.store(tid)?;
         }
         Ok(())
     }
+
+    /// Returns the code that a breakpoint at this address replaces, if there can be one.
+    fn replaced_code(&self, address: Address) -> Option<BreakpointCode> {
+        let of_stall = self.breakpoints.replaced_code(address);
+        of_stall.or_else(|| self.spin.replaced_code(address))
+    }
 }
 
-fn before_breakpoint(tid: Tid) -> nix::Result<Registers> {
-    Registers::of(tid).map(|registers| registers.with_pc(registers.pc().wrapping_sub(BREAKPOINT_ADVANCE)))
+/// Returns the registers that a thread had before the breakpoint instruction that it has just executed.
+pub fn registers_before_breakpoint(tid: Tid) -> nix::Result<Registers> {
+    let registers = Registers::of(tid)?;
+    Ok(registers.with_pc(registers.pc().wrapping_sub(BREAKPOINT_ADVANCE)))
 }

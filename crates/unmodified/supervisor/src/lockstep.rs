@@ -24,6 +24,7 @@ use crate::stacks::state::NodeStacks;
 use crate::stalls::node::Stalls;
 use crate::state::{ExitReason, Supervisor};
 use crate::streams::MAX_STARTUP_OUTPUT_BYTES;
+use crate::syscall_buffer::state::NodeBuffering;
 use crate::syscall_log::state::SyscallLog;
 use crate::terminal::EmulatedTerminal;
 use crate::time::{MICROSECOND, Nanoseconds};
@@ -100,7 +101,7 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         let calls = supervisor.disk.iter_mut().flat_map(|disk| disk.unreported_calls.drain(..));
         output.events(calls.map(SupervisorEvent::DiskCall));
         let loops = supervisor.spin.take_observations();
-        let stalls = supervisor.stalls.iter_mut().flat_map(|it| it.unreported.drain(..));
+        let stalls = supervisor.stalls.iter_mut().flat_map(Stalls::take_observations);
         let gaps = supervisor.disk.iter_mut().flat_map(|disk| disk.unreported_gaps.drain(..)).map(Observation::Gap);
         let gaps = gaps.chain(supervisor.sanitizers.unreported.drain(..).map(Observation::Gap));
         let gaps = gaps.chain(supervisor.host_entries.unreported_gap.take().map(Observation::Gap));
@@ -198,7 +199,7 @@ fn start(config: &SupervisorConfig, argv: &[String], rng_seed: Draw) -> io::Resu
     supervisor.assertions.node_name.clone_from(&shown_name);
     supervisor.options = config.options.clone();
     supervisor.spin.start(config.loops.clone());
-    supervisor.buffering.is_enabled = config.may_patch;
+    supervisor.buffering = NodeBuffering::new(config.may_patch);
     supervisor.clock.set_initial_date(date);
     supervisor.clock.advance_to(now.0 * MICROSECOND);
     supervisor.adopt_files(&config.file_times, config.emulated_mounts.as_ref());

@@ -68,7 +68,9 @@ impl Supervisor {
         loop {
             let sequel = match event {
                 TraceEvent::Interrupt => self.on_interrupt(tid, &mut computation)?,
-                TraceEvent::Stop(WaitStatus::Stopped(_, Signal::SIGTRAP)) if self.is_at_breakpoint(tid)? => {
+                TraceEvent::Stop(WaitStatus::Stopped(_, Signal::SIGTRAP))
+                    if self.tasks.process_of(tid).is_at_breakpoint(tid)? =>
+                {
                     self.on_breakpoint(tid)?
                 }
                 TraceEvent::Stop(WaitStatus::Stopped(_, Signal::SIGTRAP)) if self.is_at_site(tid)? => {

@@ -146,7 +146,7 @@ impl Supervisor {
         }
         let wait = self.tasks.unblock(tid).expect("a notified thread is blocked");
         let (syscall, ticket, poll_counts, cost) = (wait.syscall, wait.ticket, self.clock.polls, self.run_queue.cost);
-        let moment = self.debugger.as_ref().map(|debugger| debugger.moment);
+        let moment = self.debugger.as_ref().map(|debugger| debugger.moment());
         let resume = match wait.stop {
             Stop::SyscallEntry => {
                 self.tasks[tid].interrupted = Some(wait);
@@ -165,7 +165,7 @@ impl Supervisor {
             self.clock.polls = poll_counts;
             self.run_queue.cost = cost;
             if let Some((debugger, moment)) = self.debugger.as_mut().zip(moment) {
-                debugger.moment = moment;
+                debugger.rewind_to(moment);
             }
         }
         Ok(has_progressed)

@@ -81,7 +81,7 @@ impl Supervisor {
             (WaitStatus::PtraceSyscall(tid), _) => mark_netpoll(tid).map(|()| Some(Resume::Continue)),
             (WaitStatus::PtraceEvent(..), _) => Ok(Some(Resume::Continue)),
             (WaitStatus::Stopped(tid, Signal::SIGTRAP), Resume::IntoHandler(signal)) => {
-                self.undo_breakpoint(tid)?;
+                self.tasks.process_of(tid).undo_breakpoint(tid)?;
                 self.on_handler_entry(tid, signal).map(|()| Some(Resume::Continue))
             }
             (WaitStatus::Stopped(tid, Signal::SIGSTOP), last) if self.watchdog.take_ended_sleep() => match last {
@@ -120,7 +120,7 @@ impl Supervisor {
     pub fn handle_if_uncounted(&mut self, tid: Tid, syscall: &Registers) -> io::Result<bool> {
         self.restore_process_name(tid);
         if !matches!(class_of(syscall.number()), Some(Class::Namespaced(_) | Class::Observed(_) | Class::Deny(_))) {
-            if self.handle_uncounted_for_buffer(syscall) {
+            if self.buffering.on_seccomp_stop(syscall) {
                 return self.keep_log_appending(tid, syscall).map(|()| true);
             }
             return self.handle_uncounted_isatty(tid, syscall);

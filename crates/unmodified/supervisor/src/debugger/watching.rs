@@ -8,29 +8,47 @@ use std::ops::Range;
 use splitbrain_container::debug_link::DebugStopCause;
 
 use crate::abi::Address;
+use crate::debugger::state::Debugger;
+use crate::debugger::view::NodeView;
 use crate::ids::Tid;
-use crate::state::Supervisor;
 
-impl Supervisor {
-    pub(super) fn stop_if_changed(&mut self, tid: Tid) {
-        let ranges = self.read_watched(tid);
+impl Debugger {
+    pub(super) fn stop_if_changed(&mut self, node: &NodeView<'_>, tid: Tid) {
+        let ranges = self.update_watched(|range| node.read(tid, range));
         if !ranges.is_empty() {
-            let is_before_moment = !self.debugger().has_run_code;
-            self.stop_for_debugger(tid, DebugStopCause::Changed { ranges, is_before_moment });
+            let is_before_moment = !self.has_run_code;
+            self.stop(node, tid, DebugStopCause::Changed { ranges, is_before_moment });
         }
     }
 
     /// Remembers the watched contents, and returns the ranges that have changed. To be mapped or unmapped is no change.
-    pub(super) fn read_watched(&mut self, tid: Tid) -> Vec<Range<Address>> {
-        let (mut values, mut changed) = (Vec::new(), Vec::new());
-        for (index, range) in self.debugger().plan.watched.iter().enumerate() {
-            let value = self.read_without_breakpoints(tid, range.start, (range.end - range.start) as usize);
-            if self.debugger().values.get(index).is_some_and(|old| old.len() == value.len() && *old != value) {
+    pub(super) fn update_watched(&mut self, read: impl Fn(&Range<Address>) -> Vec<u8>) -> Vec<Range<Address>> {
+        let mut values = Vec::new();
+        let mut changed = Vec::new();
+        for (index, range) in self.plan.watched.iter().enumerate() {
+            let value = read(range);
+            if self.values.get(index).is_some_and(|old| old.len() == value.len() && *old != value) {
                 changed.push(range.clone());
             }
             values.push(value);
         }
-        self.debugger_mut().values = values;
+        self.values = values;
         changed
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::net::UnixStream;
+
+    use super::*;
+
+    #[test]
+    fn only_a_new_value_of_mapped_memory_is_a_change() {
+        let mut debugger = Debugger::new(UnixStream::pair().unwrap().0, 0);
+        debugger.plan.watched.push(8..9);
+        let contents = [vec![1], vec![1], vec![2], vec![], vec![3]];
+        let changes = contents.map(|content| debugger.update_watched(|_| content.clone()).len());
+        assert_eq!(changes, [0, 0, 1, 0, 0]);
     }
 }

@@ -73,7 +73,7 @@ impl Supervisor {
             Ok(LoopVerdict::InCycle(cycle, scope)) => self.spin_context().park(tid, cycle, scope)?,
             Ok(LoopVerdict::InKnownLoop { has_worked }) => self.spin_context().pause(tid, has_worked),
             Ok(LoopVerdict::InNewLoop { anchor }) => {
-                let read_code = |length| self.read_without_breakpoints(tid, anchor, length);
+                let read_code = |length| self.tasks.process_of(tid).read_without_breakpoints(anchor, length);
                 let location = discovery::location_of(&self.tasks, tid, anchor, read_code);
                 self.spin_context().add_found_loop(tid, location)?
             }
@@ -278,7 +278,7 @@ impl Tracer for Supervisor {
     }
 
     fn has_hit_breakpoint_instruction(&self, tid: Tid) -> io::Result<bool> {
-        self.is_at_breakpoint(tid)
+        self.tasks.process_of(tid).is_at_breakpoint(tid)
     }
 
     fn is_over_limit(&self) -> bool {

@@ -32,13 +32,29 @@ const HELD_PER_PLACE: Budget = Budget { burst: 250_000, per_second: 125_000 };
 const HITS_PER_NODE: Budget = Budget { burst: 30_000, per_second: 5_000 };
 
 /// The stalls of one incarnation of a node.
-pub struct StallPolicy {
+pub(super) struct StallPolicy {
     node: NodeName,
     /// When the current step began.
     now: Time,
-    /// The commands that have not caused a stall yet, with the hits that they have counted. The earliest is first.
-    commands: BTreeMap<PlaceName, Vec<(StallCommand, u64)>>,
+    /// The commands that have not caused a stall yet. The earliest is first.
+    commands: BTreeMap<PlaceName, Vec<PendingCommand>>,
     random: Option<RandomStalls>,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct PendingCommand {
+    command: StallCommand,
+    /// The hits of its place since it became due.
+    hits: u64,
+}
+
+/// Identifies a hit of a place, for random draws.
+#[derive(Clone, Copy)]
+pub(super) struct HitKey {
+    /// The virtual tid.
+    pub thread: u64,
+    /// How often that thread has hit the place.
+    pub count: u64,
 }
 
 /// What follows from a hit.
@@ -69,7 +85,10 @@ impl StallPolicy {
         let applies = |it: &&StallCommand| it.incarnation.map_or(it.after >= not_before, |only| only == incarnation);
         let mut commands = BTreeMap::<PlaceName, Vec<_>>::new();
         for command in plan.commands.iter().filter(applies) {
-            commands.entry(command.place.as_str().into()).or_default().push((command.clone(), 0));
+            commands
+                .entry(command.place.as_str().into())
+                .or_default()
+                .push(PendingCommand { command: command.clone(), hits: 0 });
         }
         for commands in commands.values_mut() {
             commands.sort_unstable();
@@ -81,10 +100,14 @@ impl StallPolicy {
     /// Begins a step. Returns the places of the commands that have become due.
     pub fn begin_step(&mut self, now: Time) -> Vec<PlaceName> {
         let before = std::mem::replace(&mut self.now, now);
-        let is_new = |commands: &[(StallCommand, u64)]| {
-            commands.first().is_some_and(|(it, _)| before < it.after && it.after <= now)
-        };
-        self.commands.iter().filter(|(_, commands)| is_new(commands)).map(|(place, _)| Rc::clone(place)).collect()
+        let mut places = Vec::new();
+        for (place, commands) in &self.commands {
+            let Some(first) = commands.first() else { continue };
+            if before < first.command.after && first.command.after <= now {
+                places.push(Rc::clone(place));
+            }
+        }
+        places
     }
 
     /// Returns the places of all remaining commands.
@@ -93,15 +116,14 @@ impl StallPolicy {
     }
 
     pub fn has_due_command(&self, place: &str) -> bool {
-        self.commands
-            .get(place)
-            .and_then(|commands| commands.first())
-            .is_some_and(|(command, _)| command.after <= self.now)
+        let Some(commands) = self.commands.get(place) else { return false };
+        commands.first().is_some_and(|first| first.command.after <= self.now)
     }
 
-    /// Returns what this seed wants of a function in a file with so many bytes of code.
+    /// Returns which instructions of a function get breakpoints with this seed. `code_bytes` is the size of its file's code.
     pub fn density(&self, function: &str, code_bytes: u64) -> SiteDensity {
         let Some(random) = &self.random else { return SiteDensity::None };
+        // Each function gets a random position in the file, so a limit in bytes selects that share of the functions.
         let position = random.key.named("functions").named(function).below(code_bytes.max(1));
         if position < random.plain_bytes {
             SiteDensity::Plain
@@ -117,17 +139,20 @@ impl StallPolicy {
         self.random.as_ref().is_some_and(|random| random.is_active(place))
     }
 
-    /// Counts a hit. `thread` identifies the thread, and the number of its earlier hits of the place.
-    pub fn on_hit(&mut self, place: &PlaceName, thread: [u64; 2]) -> HitDecision {
-        let (node, now) = (self.node, self.now);
-        let random = self.random.as_mut().map_or(HitDecision::Retire, |it| it.on_hit(node, place, thread, now));
+    /// Counts a hit. A command of the script takes precedence over a random stall.
+    pub fn on_hit(&mut self, place: &PlaceName, key: HitKey) -> HitDecision {
+        let random = match &mut self.random {
+            Some(random) => random.on_hit(self.node, place, key, self.now),
+            None => HitDecision::Retire,
+        };
         let Some(commands) = self.commands.get_mut(place) else { return random };
-        let due = commands.partition_point(|(command, _)| command.after <= now);
-        for (_, hits) in &mut commands[..due] {
-            *hits += 1;
+        let due = commands.partition_point(|pending| pending.command.after <= self.now);
+        for pending in &mut commands[..due] {
+            pending.hits += 1;
         }
-        match commands[..due].iter().position(|(command, hits)| *hits >= command.hit) {
-            Some(index) => HitDecision::Scripted(commands.remove(index).0),
+        match commands[..due].iter().position(|pending| pending.hits >= pending.command.hit) {
+            Some(index) => HitDecision::Scripted(commands.remove(index).command),
+            // A command that still counts hits needs its breakpoint.
             None if due > 0 && random == HitDecision::Retire => HitDecision::Pass,
             None => random,
         }
@@ -180,7 +205,8 @@ impl RandomStalls {
         self.key.named("active").named(place).below(self.sparseness) == 0
     }
 
-    fn on_hit(&mut self, node: NodeName, place: &PlaceName, [thread, count]: [u64; 2], now: Time) -> HitDecision {
+    /// Draws whether a hit becomes a stall, as far as the budgets allow one.
+    fn on_hit(&mut self, node: NodeName, place: &PlaceName, key: HitKey, now: Time) -> HitDecision {
         let is_active = self.is_active(place);
         let state = self.places.entry(Rc::clone(place)).or_insert_with(|| PlaceState {
             held: TokenBucket::new(HELD_PER_PLACE, now),
@@ -197,20 +223,17 @@ impl RandomStalls {
             return HitDecision::Retire;
         }
         let of_place = self.key.named("stalls").named(place);
-        let of_hit = of_place.numbered(thread).numbered(count);
-        if hit > MAX_HITS_PER_STEP || of_hit.below(one_of(of_place.named("rate"), &[2, 2, 4, 8, 32])) > 0 {
+        let of_hit = of_place.numbered(key.thread).numbered(key.count);
+        let hits_per_stall = one_of(of_place.named("rate"), &[2, 2, 4, 8, 32]);
+        if hit > MAX_HITS_PER_STEP || of_hit.below(hits_per_stall) > 0 {
             return HitDecision::Pass;
         }
-        // Half of the stalls are about as long as possible, and among the others each magnitude is as likely.
-        let exponent = match of_hit.named("long").below(2) {
-            0 => of_hit.named("exponent").below(self.longest_exponent + 1),
-            _ => self.longest_exponent - of_hit.named("exponent").below(3),
-        };
-        let duration = rounded(of_hit.named("duration").between(Span((1 << exponent) / 2 + 1), Span(1 << exponent)));
+        let duration = draw_duration(of_hit, self.longest_exponent);
         let charge = duration.max(LEAST_CHARGE).0;
         if !(state.held.take(charge, now) && self.held.take(charge, now)) {
             return HitDecision::Pass;
         }
+        // The command that repeats this stall may name any time since the previous step that hit the place.
         let after = roundest(state.quiet_since, now);
         let incarnation = Some(self.incarnation);
         HitDecision::Random(StallCommand {
@@ -263,11 +286,28 @@ impl TokenBucket {
         Self { level: budget.burst * Self::PARTS, budget, filled_at: now }
     }
 
+    /// Refills the bucket for the time that has passed, and takes `amount`. Returns whether there was enough.
     fn take(&mut self, amount: u64, now: Time) -> bool {
-        let added = (now - std::mem::replace(&mut self.filled_at, now)).0.saturating_mul(self.budget.per_second);
+        let elapsed = now - self.filled_at;
+        self.filled_at = now;
+        let added = elapsed.0.saturating_mul(self.budget.per_second);
         self.level = self.level.saturating_add(added).min(self.budget.burst * Self::PARTS);
-        self.level.checked_sub(amount * Self::PARTS).map(|left| self.level = left).is_some()
+        let Some(left) = self.level.checked_sub(amount * Self::PARTS) else { return false };
+        self.level = left;
+        true
     }
+}
+
+/// Draws the duration of a stall, of at most two to the power of `longest_exponent` microseconds.
+fn draw_duration(of_hit: Draw, longest_exponent: u64) -> Span {
+    // Half of the stalls are about as long as possible, and among the others each magnitude is as likely.
+    let exponent = match of_hit.named("long").below(2) {
+        0 => of_hit.named("exponent").below(longest_exponent + 1),
+        _ => longest_exponent - of_hit.named("exponent").below(3),
+    };
+    let longest = Span(1 << exponent);
+    let shortest = Span(longest.0 / 2 + 1);
+    rounded(of_hit.named("duration").between(shortest, longest))
 }
 
 fn one_of<T: Copy>(draw: Draw, choices: &[T]) -> T {
@@ -298,7 +338,7 @@ mod tests {
             now = now + Span(one_of(draw, &[0, 0, 1, 10_000]));
             policy.begin_step(now);
             let place = one_of(draw.named("place"), &["a", "a+0x1", "b", "c", "syscall write"]).into();
-            match policy.on_hit(&place, [draw.named("thread").below(3), index as u64]) {
+            match policy.on_hit(&place, HitKey { thread: draw.named("thread").below(3), count: index as u64 }) {
                 HitDecision::Random(command) | HitDecision::Scripted(command) => stalls.push((index, command)),
                 HitDecision::Pass | HitDecision::Retire => {}
             }

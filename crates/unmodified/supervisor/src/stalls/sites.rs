@@ -15,7 +15,7 @@ use crate::stalls::policy::SiteDensity;
 use crate::stalls::state::CodeSite;
 
 /// Returns the sites of a function that have this density, or are `scripted`.
-pub fn sites_in(
+pub(super) fn sites_in(
     file: &CodeFile,
     function: &ElfFunction,
     density: SiteDensity,
@@ -25,8 +25,10 @@ pub fn sites_in(
     if function.symbol.as_deref().is_some_and(is_atomic_helper) {
         return Vec::new();
     }
-    let (start, code) = (function.addresses.start, file.bytes_at(&function.addresses));
+    let start = function.addresses.start;
+    let code = file.bytes_at(&function.addresses);
     let name: Rc<str> = file.name_of(function).into();
+    // A command may name any instruction. Its place begins with the name of the function.
     let has_commands = scripted.range(&*name..).next().is_some_and(|place| place.starts_with(&*name));
     let instructions = instructions_in(code, start);
     let fingerprint = fingerprint_of(&instructions);
@@ -42,8 +44,8 @@ pub fn sites_in(
             replaced: BreakpointCode::decode(&code[offset as usize..]),
             place: if offset == 0 { Rc::clone(&name) } else { format!("{name}+{offset:#x}").into() },
             function: Rc::clone(&name),
-            code: fingerprint,
-            next: in_words(&instruction, callee),
+            fingerprint,
+            description: describe(&instruction, callee),
             density: needed,
         })
     };
@@ -51,7 +53,7 @@ pub fn sites_in(
 }
 
 /// Returns a hash of the instructions of a function. Scripts store it, so the rule never changes.
-pub fn fingerprint(file: &CodeFile, function: &ElfFunction) -> u64 {
+pub(super) fn fingerprint(file: &CodeFile, function: &ElfFunction) -> u64 {
     fingerprint_of(&instructions_in(file.bytes_at(&function.addresses), function.addresses.start))
 }
 
@@ -60,6 +62,7 @@ fn fingerprint_of(instructions: &[FunctionInstruction]) -> u64 {
     instructions.iter().fold(Draw::of(0), |hash, it| hash.numbered(it.shape)).below(FINGERPRINTS)
 }
 
+/// Returns the least density at which an instruction is a site, if there is one.
 fn density_of(instruction: &FunctionInstruction, callee: Option<&str>) -> Option<SiteDensity> {
     if is_atomic(instruction, callee) || callee.is_some_and(synchronizes) {
         return Some(SiteDensity::Synchronization);
@@ -70,7 +73,8 @@ fn density_of(instruction: &FunctionInstruction, callee: Option<&str>) -> Option
     (is_call || instruction.kind == InstructionKind::Store).then_some(SiteDensity::Plain)
 }
 
-fn in_words(instruction: &FunctionInstruction, callee: Option<&str>) -> Option<String> {
+/// Says what an instruction does, for the report of a stall.
+fn describe(instruction: &FunctionInstruction, callee: Option<&str>) -> Option<String> {
     let words = match callee {
         _ if is_atomic(instruction, callee) => "a lock or atomic operation",
         Some("runtime.chansend1" | "runtime.selectnbsend") => "a channel send",
@@ -132,9 +136,12 @@ fn callee_of<'f>(file: &'f CodeFile, instruction: &FunctionInstruction, function
         BranchTarget::Code(target) if function.addresses.contains(&target) => return None,
         BranchTarget::Code(target) => target,
     };
-    let symbol = file.function_at(target).filter(|it| it.addresses.start == target).and_then(|it| it.symbol.as_deref());
-    symbol.or_else(|| {
-        let entry = file.bytes_at(&(target..target.saturating_add(PLT_ENTRY_BYTES)));
-        file.import_at(slot_of_plt_entry(entry, target)?)
-    })
+    if let Some(callee) = file.function_at(target)
+        && callee.addresses.start == target
+        && let Some(symbol) = callee.symbol.as_deref()
+    {
+        return Some(symbol);
+    }
+    let entry = file.bytes_at(&(target..target.saturating_add(PLT_ENTRY_BYTES)));
+    file.import_at(slot_of_plt_entry(entry, target)?)
 }

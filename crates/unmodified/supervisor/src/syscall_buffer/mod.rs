@@ -5,18 +5,26 @@
 //! thread runs in between, and no time passes, so **a run is the same with and without the buffer**. Wherever that is
 //! in doubt, the hook declines, and the program makes the syscall at its original address.
 //!
+//! | hook of the supervisor | called |
+//! |---|---|
+//! | `await_buffered_event` | to run a thread that may use its buffer |
+//! | `note_bufferable` | when a handler has answered a syscall |
+//! | `NodeBuffering::on_seccomp_stop` | before a seccomp stop is counted |
+//!
 //! | file | job |
 //! |---|---|
-//! | `running.rs` | decides whether a thread may use the buffer, and replays its calls |
+//! | `hooks.rs` | checks that no other part needs the stops, and accounts for replayed calls |
+//! | `running.rs` | turns the buffer on and off around a thread's run, and replays its calls |
 //! | `state.rs` | the shared memory, and the sockets that it describes |
 //! | `patching.rs` | finds frequent syscall sites, and maps the memory into the program |
 //!
-//! The hook, and the code that leads to it, are in `arch/`. Only some architectures have them.
+//! The hook in the program, and the code that leads to it, are in `arch/`. Only some architectures have them.
 //!
 //! Deliberately missing: vectored calls, polls, files, and sites that are over 1 GiB from the first one.
 
+mod hooks;
 mod patching;
 mod running;
 pub mod state;
 
-pub use running::BufferedRun;
+pub use hooks::BufferedRun;

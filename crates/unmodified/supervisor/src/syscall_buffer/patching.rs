@@ -5,25 +5,24 @@
 
 use std::cell::RefCell;
 use std::fs;
-use std::os::fd::AsFd as _;
+use std::os::fd::{AsFd as _, OwnedFd};
 use std::rc::Rc;
 
 use nix::libc;
-use rustix::fs::OFlags;
 use rustix::io::Errno;
 use rustix::process::{Resource, getrlimit};
-use splitbrain_core::base::log_target::SCHEDULER;
 use splitbrain_sys::SharedMemory;
 use splitbrain_sys::syscall_hook::{CODE_BYTES, TOTAL_BYTES};
-use splitbrain_tcpip::SocketProtocol;
 
 use crate::abi::Address;
 use crate::arch::{SEARCHED_BYTES, Trampoline};
 use crate::ids::{Fd, Tid};
+use crate::injection::Injection;
 use crate::maps::{HIDDEN_FILE, Mapping, mappings_in};
-use crate::registers::{Registers, failure};
-use crate::state::Supervisor;
-use crate::syscall_buffer::state::SyscallBuffer;
+use crate::memory::AddressSpace;
+use crate::process::Process;
+use crate::syscall_buffer::state::{Patches, SyscallBuffer};
+use crate::tasks::Tasks;
 
 /// A patch costs about as much as so many stops.
 const STOPS_BEFORE_PATCH: u64 = 48;
@@ -32,98 +31,134 @@ const MAX_DISTANCE: u64 = 1 << 30;
 /// The gap that Linux leaves between the stack and the other mappings, with and without randomization.
 const STACK_GAPS: std::ops::Range<u64> = 1 << 26..1 << 45;
 
-impl Supervisor {
-    /// Notes the result of a syscall at whose entry a thread is stopped, so that the next one may need no stop.
-    pub fn note_bufferable(&mut self, tid: Tid, syscall: &Registers, result: i64) {
-        let is_empty = result == failure(Errno::AGAIN);
-        let is_known =
-            [libc::SYS_read, libc::SYS_write, libc::SYS_recvfrom, libc::SYS_sendto].contains(&syscall.number());
-        // These tools observe every syscall.
-        let is_observed = self.debugger.is_some() || self.syscall_log.is_some() || self.stalls.is_some();
-        if !(is_known && (result > 0 || is_empty)) || is_observed || !self.buffering.is_enabled {
-            return;
-        }
-        let Some(file) = self.tasks.process_of(tid).descriptors.get(syscall.fd()) else { return };
-        let Some(socket) = file.ip_socket() else { return };
-        if self.network().stack.transport(socket) != SocketProtocol::Tcp {
-            return;
-        }
-        let site = syscall.syscall_address();
-        let stops = self.tasks.process_of_mut(tid).patches.stops.entry(site).or_default();
+impl Patches {
+    /// Counts a stop that a patch of `site` would have saved. Returns whether to try that patch now.
+    pub(super) fn count_stop(&mut self, site: Address) -> bool {
+        let stops = self.stops.entry(site).or_default();
         *stops += 1;
-        if *stops == STOPS_BEFORE_PATCH {
-            let outcome = if self.patch(tid, site).is_some() { "is patched" } else { "cannot be patched" };
-            log::debug!(target: SCHEDULER, "the syscall of thread {} at {site:#x} {outcome}", self.tasks.log_id(tid));
-        }
-        if let Some(buffer) = self.tasks.process_of(tid).patches.buffer.clone() {
-            // A relative that shares the buffer must not use this slot.
-            self.buffering.last_process.take_if(|last| *last != self.tasks[tid].pid);
-            let is_nonblocking = is_empty && file.flags(tid).contains(OFlags::NONBLOCK);
-            buffer.borrow_mut().add_socket(&file, socket, is_nonblocking, &mut self.network_mut().stack);
-        }
+        *stops == STOPS_BEFORE_PATCH
     }
 
-    fn patch(&mut self, tid: Tid, site: Address) -> Option<()> {
-        // A thread that was taken out of a loop may be in the middle of the replaced instructions.
-        if self.tasks.process_of(tid).spin.was_preempted() || self.spin.has_known_loops() {
-            return None;
-        }
-        let mappings = mappings_in(tid.as_pid(), &(0..Address::MAX));
-        let text = mappings.iter().find(|it| it.addresses.contains(&site) && it.access == "r-xp" && it.inode != 0)?;
-        let start = site.saturating_sub(SEARCHED_BYTES).max(text.addresses.start);
-        let length = (site + SEARCHED_BYTES).min(text.addresses.end) - start;
-        let code = self.tasks.process_of(tid).memory.peek_bytes(start, length as usize);
-        let trampoline = Trampoline::find(&code, start, site)?;
-        let is_inside = |tid: &Tid| self.tasks.wait(*tid).is_some_and(|it| trampoline.splits(it.syscall.pc()));
-        if self.tasks.process_of(tid).threads.iter().any(is_inside) {
-            return None;
-        }
-        if self.tasks.process_of(tid).patches.buffer.is_none() {
-            let buffer = self.map_buffer(tid, free_address_near(tid, &mappings, site)?)?;
-            self.tasks.process_of_mut(tid).patches.buffer = Some(Rc::new(RefCell::new(buffer)));
-        }
-        let process = self.tasks.process_of(tid);
-        let mut buffer = process.patches.buffer.as_ref()?.borrow_mut();
-        let address = buffer.next_code();
-        let (code, jump) = (trampoline.code_at(address, buffer.address)?, trampoline.jump_to(address)?);
-        buffer.add_code(&code).then(|| process.memory.poke_bytes(trampoline.start(), &jump))
+    pub(super) fn has_buffer(&self) -> bool {
+        self.buffer.is_some()
     }
 
-    fn map_buffer(&self, tid: Tid, address: Address) -> Option<SyscallBuffer> {
-        // Exceeding this limit would kill the supervisor.
-        if getrlimit(Resource::Fsize).current.is_some_and(|limit| limit < TOTAL_BYTES as u64) {
-            return None;
-        }
-        let (space, name) = (&self.tasks.process_of(tid).memory, self.scratch(tid));
-        let overwritten = space.peek_bytes(name, HIDDEN_FILE.len() + 1);
-        space.poke_bytes(name, format!("{HIDDEN_FILE}\0").as_bytes());
-        let flags = (libc::MFD_CLOEXEC | libc::MFD_ALLOW_SEALING).into();
-        let fd = self.inject(tid).and_then(|mut thread| thread.syscall(libc::SYS_memfd_create, &[name, flags]));
-        space.poke_bytes(name, &overwritten);
-        let fd = fd.ok()?;
-        let memory =
-            self.dup_fd(tid, Fd::from_arg(fd)).and_then(|dup| SharedMemory::map(dup.as_fd(), TOTAL_BYTES).ok());
-        let mut thread = self.inject(tid).ok()?;
-        let mut map = |offset: usize, end: usize, access: i32| {
-            let (start, flags) = (address + offset as u64, libc::MAP_SHARED | libc::MAP_FIXED_NOREPLACE);
-            let args =
-                [start, (end - offset) as u64, (libc::PROT_READ | access) as u64, flags as u64, fd, offset as u64];
-            thread.syscall(libc::SYS_mmap, &args) == Ok(start)
-        };
-        let is_mapped =
-            memory.is_some() && map(0, CODE_BYTES, libc::PROT_EXEC) && map(CODE_BYTES, TOTAL_BYTES, libc::PROT_WRITE);
-        thread.syscall(libc::SYS_close, &[fd]).ok()?;
-        is_mapped.then_some(SyscallBuffer::new(memory?, address))
+    pub(super) fn set_buffer(&mut self, buffer: SyscallBuffer) {
+        self.buffer = Some(Rc::new(RefCell::new(buffer)));
     }
 }
 
-/// Returns an address just above the libraries or just below the executable. Linux allocates downwards from the former.
-fn free_address_near(tid: Tid, mappings: &[Mapping], site: Address) -> Option<Address> {
-    let stack = mappings.iter().position(|it| it.path.as_deref() == Some("[stack]"))?;
-    let above = Some(mappings[..stack].last()?.addresses.end)
-        .filter(|end| STACK_GAPS.contains(&(mappings[stack].addresses.start - end)));
-    let executable = fs::read_link(format!("/proc/{tid}/exe")).ok()?;
-    let first = mappings.iter().find(|it| it.path.as_deref() == executable.to_str());
-    let below = first.and_then(|it| it.addresses.start.checked_sub(TOTAL_BYTES as u64));
-    above.into_iter().chain(below).find(|address| address.abs_diff(site) < MAX_DISTANCE)
+/// A syscall instruction that can be patched now.
+pub(super) struct PlannedPatch {
+    site: Address,
+    trampoline: Trampoline,
+    /// All mappings of the process.
+    mappings: Vec<Mapping>,
+}
+
+impl PlannedPatch {
+    /// Looks for instructions around `site` that a jump can replace.
+    pub fn find(tasks: &Tasks, tid: Tid, site: Address) -> Option<Self> {
+        let process = tasks.process_of(tid);
+        let mappings = mappings_in(tid.as_pid(), &(0..Address::MAX));
+        // Only read-only code from a file can be expected to stay as it is.
+        let text = mappings.iter().find(|it| it.addresses.contains(&site) && it.access == "r-xp" && it.inode != 0)?;
+        let start = site.saturating_sub(SEARCHED_BYTES).max(text.addresses.start);
+        let end = (site + SEARCHED_BYTES).min(text.addresses.end);
+        let code = process.memory.peek_bytes(start, (end - start) as usize);
+        let trampoline = Trampoline::find(&code, start, site)?;
+        // A blocked thread must not continue in the middle of the jump.
+        let is_inside = |tid: &Tid| tasks.wait(*tid).is_some_and(|wait| trampoline.splits(wait.syscall.pc()));
+        if process.threads.iter().any(is_inside) {
+            return None;
+        }
+        Some(Self { site, trampoline, mappings })
+    }
+
+    /// Returns a free address near the site: just above the libraries, or just below the executable. Linux allocates
+    /// downwards from the former.
+    pub fn address_for_buffer(&self, tid: Tid) -> Option<Address> {
+        let stack_index = self.mappings.iter().position(|it| it.path.as_deref() == Some("[stack]"))?;
+        let above_libraries = self.mappings[..stack_index].last()?.addresses.end;
+        let stack_gap = self.mappings[stack_index].addresses.start - above_libraries;
+        // An undumpable process hides this link, and keeps its stops.
+        let executable = fs::read_link(format!("/proc/{tid}/exe")).ok()?;
+        let is_near = |address: Address| address.abs_diff(self.site) < MAX_DISTANCE;
+        if STACK_GAPS.contains(&stack_gap) && is_near(above_libraries) {
+            return Some(above_libraries);
+        }
+        let first = self.mappings.iter().find(|it| it.path.as_deref() == executable.to_str())?;
+        let below_executable = first.addresses.start.checked_sub(TOTAL_BYTES as u64)?;
+        is_near(below_executable).then_some(below_executable)
+    }
+
+    /// Writes the trampoline into the buffer, and a jump to it into the program. Returns `None` if the buffer is full or
+    /// too far away.
+    pub fn apply(&self, process: &Process) -> Option<()> {
+        let mut buffer = process.patches.buffer.as_ref()?.borrow_mut();
+        let address = buffer.next_code();
+        let code = self.trampoline.code_at(address, buffer.address)?;
+        let jump = self.trampoline.jump_to(address)?;
+        if !buffer.add_code(&code) {
+            return None;
+        }
+        process.memory.poke_bytes(self.trampoline.start(), &jump);
+        Some(())
+    }
+}
+
+/// Makes a stopped thread create the shared memory, and map it at `address`. `inject` takes over that thread, and
+/// `dup_fd` duplicates one of its fds. Errors are dropped, because the program also runs without a buffer.
+pub(super) fn map_buffer<'a>(
+    space: &AddressSpace,
+    scratch: Address,
+    address: Address,
+    inject: impl Fn() -> Result<Injection<'a>, Errno>,
+    dup_fd: impl FnOnce(Fd) -> Option<OwnedFd>,
+) -> Option<SyscallBuffer> {
+    // Exceeding this limit would kill the supervisor.
+    if getrlimit(Resource::Fsize).current.is_some_and(|limit| limit < TOTAL_BYTES as u64) {
+        return None;
+    }
+    // The file's name has to be in the program's memory, which must afterwards be as without a buffer.
+    let overwritten = space.peek_bytes(scratch, HIDDEN_FILE.len() + 1);
+    space.poke_bytes(scratch, format!("{HIDDEN_FILE}\0").as_bytes());
+    let flags = (libc::MFD_CLOEXEC | libc::MFD_ALLOW_SEALING).into();
+    let fd = inject().and_then(|mut thread| thread.syscall(libc::SYS_memfd_create, &[scratch, flags]));
+    space.poke_bytes(scratch, &overwritten);
+    let fd = fd.ok()?;
+
+    let memory = dup_fd(Fd::from_arg(fd)).and_then(|dup| SharedMemory::map(dup.as_fd(), TOTAL_BYTES).ok());
+    let mut thread = inject().ok()?;
+    let is_mapped = memory.is_some() && map_in_program(&mut thread, fd, address);
+    // The program must not keep the fd, even after a failure.
+    thread.syscall(libc::SYS_close, &[fd]).ok()?;
+    let buffer = SyscallBuffer::new(memory?, address);
+    is_mapped.then_some(buffer)
+}
+
+/// Maps the buffer's code as executable, and its data as writable. Returns whether both have succeeded.
+fn map_in_program(thread: &mut Injection<'_>, fd: u64, address: Address) -> bool {
+    let mut map = |offset: usize, end: usize, access: i32| {
+        let start = address + offset as u64;
+        let length = (end - offset) as u64;
+        let protection = (libc::PROT_READ | access) as u64;
+        let flags = (libc::MAP_SHARED | libc::MAP_FIXED_NOREPLACE) as u64;
+        thread.syscall(libc::SYS_mmap, &[start, length, protection, flags, fd, offset as u64]) == Ok(start)
+    };
+    map(0, CODE_BYTES, libc::PROT_EXEC) && map(CODE_BYTES, TOTAL_BYTES, libc::PROT_WRITE)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_site_is_patched_once_after_enough_stops() {
+        let mut patches = Patches::default();
+        for site in [0x1000, 0x2000] {
+            let attempts: Vec<_> = (1..=3 * STOPS_BEFORE_PATCH).filter(|_| patches.count_stop(site)).collect();
+            assert_eq!(attempts, [STOPS_BEFORE_PATCH]);
+        }
+    }
 }

@@ -6,6 +6,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use nix::libc;
 use splitbrain_sys::SharedMemory;
 use splitbrain_sys::syscall_hook::{
     BOX_BYTES, CODE_BYTES, COUNT, ENTRY_BYTES, INBOXES, IS_COMPLETE, IS_NONBLOCKING, LIMIT, LOG, MAX_CALLS, OUTBOXES,
@@ -20,22 +21,31 @@ use crate::ids::{Fd, Pid};
 use crate::poller::DescriptorId;
 use crate::registers::Registers;
 
+/// The syscalls that the hook can answer.
+pub(super) const BUFFERED_SYSCALLS: [i64; 4] = [libc::SYS_read, libc::SYS_write, libc::SYS_recvfrom, libc::SYS_sendto];
+
 /// What a node knows about its buffers.
 #[derive(Default)]
 pub struct NodeBuffering {
-    pub is_enabled: bool,
+    pub(super) is_enabled: bool,
     /// How often a file may have lost `O_NONBLOCK`.
-    pub flag_changes: u64,
+    pub(super) flag_changes: u64,
     /// The process whose slots are known to be valid.
-    pub last_process: Option<Pid>,
+    pub(super) last_process: Option<Pid>,
+}
+
+impl NodeBuffering {
+    pub fn new(is_enabled: bool) -> Self {
+        Self { is_enabled, ..Self::default() }
+    }
 }
 
 /// The patches of an address space. A forked child has them too, and shares the buffer.
 #[derive(Clone, Default)]
 pub struct Patches {
     /// The stops that a buffer could have saved, by the address of the syscall instruction.
-    pub stops: BTreeMap<Address, u64>,
-    pub buffer: Option<Rc<RefCell<SyscallBuffer>>>,
+    pub(super) stops: BTreeMap<Address, u64>,
+    pub(super) buffer: Option<Rc<RefCell<SyscallBuffer>>>,
 }
 
 /// The shared memory.
@@ -43,7 +53,7 @@ pub struct Patches {
 /// 1. The hook is off, and its log is empty, unless a thread runs.
 /// 2. No two slots have the same socket.
 /// 3. After `publish`, each slot is an fd of that process, with the current forecast of its socket.
-pub struct SyscallBuffer {
+pub(super) struct SyscallBuffer {
     memory: SharedMemory,
     /// Where the program has it.
     pub address: Address,
@@ -63,8 +73,11 @@ struct Slot {
 }
 
 /// A call that the hook has answered.
-pub struct LoggedCall {
+pub(super) struct LoggedCall {
+    /// Its position in the log.
+    pub index: usize,
     pub site: Address,
+    /// One of [`BUFFERED_SYSCALLS`].
     pub number: i64,
     pub socket: SocketId,
     pub length: usize,
@@ -92,7 +105,7 @@ impl SyscallBuffer {
         has_room
     }
 
-    /// Gives the fd of a socket a slot, unless it has one that knows as much.
+    /// Gives the fd of a socket a slot, or notes in its slot that it is nonblocking.
     pub fn add_socket(&mut self, file: &Descriptor, socket: SocketId, is_nonblocking: bool, stack: &mut Stack) {
         let index = file.fd.0 as usize % SLOTS;
         if self.slots[index].is_some_and(|slot| slot.descriptor == file.id && (slot.is_nonblocking || !is_nonblocking))
@@ -110,7 +123,8 @@ impl SyscallBuffer {
         let has_same_flags = flag_changes == self.flag_changes;
         if has_switched || table.closures() != self.closures || !has_same_flags {
             self.revalidate(table, has_same_flags, stack);
-            (self.closures, self.flag_changes) = (table.closures(), flag_changes);
+            self.closures = table.closures();
+            self.flag_changes = flag_changes;
         }
         while let Some(socket) = stack.pop_outdated() {
             if let Some(index) = self.index_of(socket) {
@@ -119,6 +133,7 @@ impl SyscallBuffer {
         }
     }
 
+    /// Frees the slots whose fds have been closed, and rewrites the others.
     fn revalidate(&mut self, table: &DescriptorTable, has_same_flags: bool, stack: &mut Stack) {
         for index in 0..SLOTS {
             let Some(slot) = self.slots[index] else { continue };
@@ -132,6 +147,7 @@ impl SyscallBuffer {
         self.slots.iter().position(|slot| slot.is_some_and(|slot| slot.socket == socket))
     }
 
+    /// Fills or frees a slot, and tells the hook what its socket has to read and how much it can send.
     fn set_slot(&mut self, index: usize, slot: Option<Slot>, stack: &mut Stack) {
         self.slots[index] = slot;
         let mut fields = [0_u32; 7];
@@ -140,12 +156,18 @@ impl SyscallBuffer {
         {
             let inbox = &forecast.unread[..forecast.unread.len().min(BOX_BYTES)];
             self.memory.write(INBOXES + index * BOX_BYTES, inbox);
-            let flags = (u32::from(inbox.len() == forecast.unread.len()) * IS_COMPLETE)
-                | (u32::from(slot.is_nonblocking) * IS_NONBLOCKING);
+            let mut flags = 0;
+            if inbox.len() == forecast.unread.len() {
+                flags |= IS_COMPLETE;
+            }
+            if slot.is_nonblocking {
+                flags |= IS_NONBLOCKING;
+            }
             let room = u32::try_from(forecast.send_room).unwrap_or(u32::MAX);
             // If two sockets have the same bit, the hook only declines more often.
             let bit = |socket: SocketId| 1 << (socket.0 % u64::from(u32::BITS));
-            let (own, peer) = (bit(slot.socket), forecast.local_peer.map_or(0, bit));
+            let own = bit(slot.socket);
+            let peer = forecast.local_peer.map_or(0, bit);
             fields = [slot.fd.0.cast_unsigned(), inbox.len() as u32, 0, room, flags, own, peer];
         }
         self.memory.write(SLOT_TABLE + index * ENTRY_BYTES, fields.map(u32::to_le_bytes).as_flattened());
@@ -166,11 +188,19 @@ impl SyscallBuffer {
 
     /// Returns `None` if the program has overwritten the log.
     pub fn call(&self, index: usize) -> Option<LoggedCall> {
-        let [site, number, fd, sizes] =
-            (index < MAX_CALLS).then(|| self.read::<[u64; 4]>(LOG + index * ENTRY_BYTES))?;
+        if index >= MAX_CALLS {
+            return None;
+        }
+        let [site, number, fd, sizes] = self.read::<[u64; 4]>(LOG + index * ENTRY_BYTES);
+        let number = number.cast_signed();
+        if !BUFFERED_SYSCALLS.contains(&number) {
+            return None;
+        }
         let socket = self.slots[fd as usize % SLOTS]?.socket;
-        let (length, result) = (sizes as u32 as usize, sizes.cast_signed() >> 32);
-        Some(LoggedCall { site, number: number.cast_signed(), socket, length, result })
+        // The requested length and the result share one word.
+        let length = sizes as u32 as usize;
+        let result = sizes.cast_signed() >> 32;
+        Some(LoggedCall { index, site, number, socket, length, result })
     }
 
     /// Returns the first bytes that a call in the log has written.

@@ -1,0 +1,128 @@
+//! Connects the syscall buffer to the parts of the supervisor that would have seen the stops which it saves.
+
+use std::io;
+
+use rustix::io::Errno;
+use splitbrain_container::NO_PATCHING;
+use splitbrain_core::base::log_target::SCHEDULER;
+use splitbrain_sys::syscall_hook::MAX_CALLS;
+use splitbrain_tcpip::SocketProtocol;
+
+use crate::abi::Address;
+use crate::action::SyscallAction::Return;
+use crate::ids::Tid;
+use crate::registers::Registers;
+use crate::run_queue::{MAX_COST_PER_TURN, STOP_COST};
+use crate::state::{ExitReason, Supervisor};
+use crate::syscall_buffer::patching::{PlannedPatch, map_buffer};
+use crate::syscall_buffer::state::SyscallBuffer;
+use crate::tracing::{Resumption, TraceEvent};
+use crate::watchdog::Trigger;
+
+/// What a thread has done since it was resumed.
+pub struct BufferedRun {
+    /// `None` if only the buffer has caused it, or if it is an interrupt, which is for a thread that makes no syscalls.
+    pub event: Option<TraceEvent>,
+    pub has_used_buffer: bool,
+}
+
+impl Supervisor {
+    /// Like `await_event`, but the thread may use its buffer.
+    pub fn await_buffered_event(
+        &mut self,
+        tid: Tid,
+        resumption: Resumption,
+        trigger: Trigger,
+    ) -> io::Result<BufferedRun> {
+        let pid = self.tasks[tid].pid;
+        let buffer = match self.buffering.buffer_of(&self.tasks[pid]) {
+            Some(buffer) if self.may_buffer(tid) => buffer,
+            _ => {
+                let event = self.await_event(tid, resumption, Some(trigger))?;
+                return Ok(BufferedRun { event: Some(event), has_used_buffer: false });
+            }
+        };
+        let network = self.network.as_mut().expect("node has a network");
+        self.buffering.begin_run(&mut buffer.borrow_mut(), pid, &self.tasks[pid].descriptors, &mut network.stack);
+        let event = self.await_event(tid, resumption, Some(trigger));
+        let calls = buffer.borrow().turn_off();
+        let event = self.buffering.end_run(&buffer.borrow(), tid, event?, calls)?;
+
+        if self.tasks.thread(tid).is_some() {
+            let is_consistent = (0..calls).all(|index| self.replay(tid, &buffer.borrow(), index));
+            if !is_consistent {
+                let reason = format!("the syscall buffer is inconsistent; to run without it, set {NO_PATCHING}=1");
+                self.end = Some(ExitReason::Unsupported(reason));
+            }
+        }
+        Ok(BufferedRun { event, has_used_buffer: calls > 0 })
+    }
+
+    /// Notes the result of a syscall at whose entry a thread is stopped, so that the next one may need no stop.
+    pub fn note_bufferable(&mut self, tid: Tid, syscall: &Registers, result: i64) {
+        // These tools observe every syscall.
+        let is_observed = self.debugger.is_some() || self.syscall_log.is_some() || self.stalls.is_some();
+        if is_observed || !self.buffering.could_answer(syscall.number(), result) {
+            return;
+        }
+        let Some(file) = self.tasks.process_of(tid).descriptors.get(syscall.fd()) else { return };
+        let Some(socket) = file.ip_socket() else { return };
+        if self.network().stack.transport(socket) != SocketProtocol::Tcp {
+            return;
+        }
+        let site = syscall.syscall_address();
+        let is_patch_due = self.tasks.process_of_mut(tid).patches.count_stop(site);
+        if is_patch_due {
+            let outcome = if self.patch(tid, site).is_some() { "is patched" } else { "cannot be patched" };
+            log::debug!(target: SCHEDULER, "the syscall of thread {} at {site:#x} {outcome}", self.tasks.log_id(tid));
+        }
+        let network = self.network.as_mut().expect("node has a network");
+        self.buffering.add_socket(&self.tasks, tid, &file, socket, result, &mut network.stack);
+    }
+
+    /// Returns whether the stops of the next reads and writes would do nothing that the thread could notice.
+    fn may_buffer(&self, tid: Tid) -> bool {
+        let calls = MAX_CALLS as u64;
+        let is_within_limits =
+            self.run_queue.cost + calls * STOP_COST < MAX_COST_PER_TURN && self.clock.has_free_polls(calls);
+        let is_counted = self.spin.has_known_loops() || self.tasks.process_of(tid).spin.has_stopped_sampling();
+        // The next stop would close sockets, fire timers, or continue a syscall.
+        let has_work_due = self.has_closed_fds
+            || self.network().stack.has_timer_due(self.clock.now())
+            || self.tasks[tid].interrupted.is_some();
+        is_within_limits
+            && !(is_counted || has_work_due || self.kernel_signals.are_expected() || self.may_need_netpoll(tid))
+    }
+
+    /// Does what the stop of a logged call would have done. Returns whether the program has got the same result.
+    fn replay(&mut self, tid: Tid, buffer: &SyscallBuffer, index: usize) -> bool {
+        let Some(call) = buffer.call(index) else { return false };
+        let transferred = call.replay(buffer, self.stack());
+        self.note_syscall(tid, call.number, call.site);
+        if transferred == Err(Errno::AGAIN) {
+            self.clock.count_empty_polls(1);
+        }
+        let syscall = Registers::zeroed().replaced_by(call.number, [0; 6]);
+        self.pace_syscall_loop(tid, &syscall, Return(call.result));
+        self.pass_on_wakeups();
+        call.has_result(transferred)
+    }
+
+    /// Leads the syscall instruction at `site` through the hook. Returns `None` if that is not possible.
+    fn patch(&mut self, tid: Tid, site: Address) -> Option<()> {
+        let process = self.tasks.process_of(tid);
+        // A thread that was taken out of a loop may be in the middle of the replaced instructions.
+        if process.spin.was_preempted() || self.spin.has_known_loops() {
+            return None;
+        }
+        let patch = PlannedPatch::find(&self.tasks, tid, site)?;
+        if !process.patches.has_buffer() {
+            let address = patch.address_for_buffer(tid)?;
+            let inject = || self.inject(tid);
+            let dup_fd = |fd| self.dup_fd(tid, fd);
+            let buffer = map_buffer(&process.memory, self.scratch(tid), address, inject, dup_fd)?;
+            self.tasks.process_of_mut(tid).patches.set_buffer(buffer);
+        }
+        patch.apply(self.tasks.process_of(tid))
+    }
+}
