@@ -65,10 +65,12 @@ const SHARED_NAMES: &[&str] = &[
 
 /// The identifiers that bring in wall-clock time or randomness, each with the only files and directories that may use it.
 const NONDETERMINISM: &[(&str, &[&str])] = &[
-    // The output of standalone nodes is never compared. File times only tell a file from another one with its inode.
+    // The output of standalone nodes is never compared. File times only tell a file from another one with its inode,
+    // and a user's file from one that a node has created.
     (
         "SystemTime",
         &[
+            "crates/unmodified/container/src/linux/host_links.rs",
             "crates/unmodified/disk/src/outside.rs",
             "crates/unmodified/files",
             "crates/shared/os/src/platform",

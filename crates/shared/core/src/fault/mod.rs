@@ -10,10 +10,10 @@
 //!
 //! The compiler does not report the remaining steps:
 //!
-//! 3. Add the effect of a link fault to `Link::transmit` in `proxy/src/message.rs`, and to `Switch::picks_messages` if
+//! 3. Add the effect of a link fault to `Link::transmit` in `proxy/src/message.rs`, and to `Proxy::picks_messages` if
 //!    it picks single messages. A fault that changes a message does so in `orchestrator/src/simulation/messages.rs`.
 //!    One that the transcript shows needs a `MessageEvent` in this crate's `trace/event.rs`.
-//! 4. If the fault changes a node's files, add that to `disk_fault` in `orchestrator/src/replay.rs`, which repeats it
+//! 4. If the fault changes a node's files, add that to `disk_fault` in `orchestrator/src/replay/run.rs`, which repeats it
 //!    from saved traces.
 //! 5. Add the fault to its command in `commands/src/commands/`, and a script that shows it to the repository's
 //!    `scripts/`. `CONTRIBUTING.md` says how to regenerate the table in `docs/reference/faults.md`.
