@@ -23,9 +23,8 @@ const MAX_RANDOM_STALLS: usize = 10;
 pub struct Changes {
     /// The names that notes use for servers.
     services: NamedServices,
-    /// What the network and faults did. Equal notes are counted: each has the position of its first occurrence, and its
-    /// count.
-    notes: BTreeMap<String, (usize, u64)>,
+    /// What the network and faults did. Equal notes are counted.
+    notes: BTreeMap<String, Occurrences>,
     /// What became of TCP connections, by their numbers. Of each, only the last event is kept.
     connections: BTreeMap<u64, (ConnectionName, ConnectionEvent)>,
     /// How many stalls the seed has chosen.
@@ -38,52 +37,76 @@ pub struct Changes {
     pub stores: BTreeMap<(NodeName, String), Value>,
 }
 
+/// The occurrences of one note.
+struct Occurrences {
+    /// How many other notes came before its first occurrence.
+    index: usize,
+    count: u64,
+}
+
+/// Connections from one node to one port that have reached the same state.
+struct ConnectionGroup {
+    text: String,
+    count: u64,
+    /// The total bytes to the port and back, if the state has them.
+    bytes: Option<[u64; 2]>,
+}
+
+impl ConnectionGroup {
+    fn add(&mut self, event: ConnectionEvent) {
+        self.count += 1;
+        if let Some([sent, received]) = event.bytes() {
+            let [total_sent, total_received] = self.bytes.get_or_insert_default();
+            *total_sent += sent;
+            *total_received += received;
+        }
+    }
+
+    fn note(&self) -> String {
+        let note = with_count(&self.text, self.count);
+        match self.bytes {
+            Some([sent, received]) => format!("{note}, {sent} B there, {received} B back"),
+            None => note,
+        }
+    }
+}
+
+fn with_count(note: &str, count: u64) -> String {
+    if count > 1 { format!("{note} x{count}") } else { note.to_owned() }
+}
+
 impl Changes {
     /// Returns what the network and faults did, in the order of first occurrence, and then what became of connections.
     /// ` x2` at the end of a note means that it occurred twice.
     pub fn notes(&self) -> Vec<String> {
         let mut notes: Vec<_> = self.notes.iter().collect();
-        notes.sort_unstable_by_key(|(_, (place, _))| *place);
-        let counted = |(note, (_, count)): (&String, &(usize, u64))| match count {
-            1 => note.clone(),
-            _ => format!("{note} x{count}"),
-        };
-        notes.into_iter().map(counted).chain(self.services.describe(|| self.connection_notes())).collect()
+        notes.sort_unstable_by_key(|(_, occurrences)| occurrences.index);
+        let mut lines: Vec<_> =
+            notes.into_iter().map(|(note, occurrences)| with_count(note, occurrences.count)).collect();
+        lines.extend(self.services.describe(|| self.connection_notes()));
+        lines
     }
 
-    /// Returns what became of connections. Those to the same service that became the same share a note, because a program
-    /// may open thousands.
+    /// Returns the last states of connections. They are grouped, because a program may open thousands.
     fn connection_notes(&self) -> Vec<String> {
-        // Each note with its number of connections, and their bytes in both directions.
-        let mut notes: Vec<(String, u64, Option<[u64; 2]>)> = Vec::new();
-        let mut places = BTreeMap::new();
+        let mut groups = Vec::new();
+        let mut indices = BTreeMap::new();
         for (ConnectionName { from, to, port, .. }, event) in self.connections.values() {
-            let place = *places.entry((from, to, port, event.name())).or_insert_with(|| {
-                let what = if *event == ConnectionEvent::Asked { "not answered yet" } else { event.name() };
-                notes.push((format!("{from} -> {to}:{port} {what}"), 0, None));
-                notes.len() - 1
-            });
-            let (_, count, sum) = &mut notes[place];
-            *count += 1;
-            if let Some([there, back]) = event.bytes() {
-                let [all_there, all_back] = sum.unwrap_or_default();
-                *sum = Some([all_there + there, all_back + back]);
+            let index = *indices.entry((from, to, port, event.name())).or_insert(groups.len());
+            if index == groups.len() {
+                let state = if *event == ConnectionEvent::Asked { "not answered yet" } else { event.name() };
+                groups.push(ConnectionGroup { text: format!("{from} -> {to}:{port} {state}"), count: 0, bytes: None });
             }
+            groups[index].add(*event);
         }
-        let in_words = |(mut note, count, bytes): (String, u64, Option<[u64; 2]>)| {
-            if count > 1 {
-                note += &format!(" x{count}");
-            }
-            bytes.map_or(note.clone(), |[there, back]| format!("{note}, {there} B there, {back} B back"))
-        };
-        notes.into_iter().map(in_words).collect()
+        groups.iter().map(ConnectionGroup::note).collect()
     }
 
     /// Adds a note, or counts it if it is already there.
     fn note(&mut self, note: impl Display) {
         let text = self.services.render(note);
-        let place = self.notes.len();
-        self.notes.entry(text).or_insert((place, 0)).1 += 1;
+        let index = self.notes.len();
+        self.notes.entry(text).or_insert(Occurrences { index, count: 0 }).count += 1;
     }
 }
 
@@ -155,7 +178,7 @@ impl ChangeCollector {
         match event {
             // A node that starts for the first time has nothing to recover.
             NodeEvent::Started { incarnation, .. } => {
-                self.restarted = (*incarnation > Incarnation(0)).then_some(node);
+                self.restarted = if *incarnation > Incarnation(0) { Some(node) } else { None };
             }
             NodeEvent::Died { death, losses, .. } => self.note_death(node, *death, losses),
             NodeEvent::DiskLost(losses) => self.changes.note(format_args!("{node} lost {}", DiskLoss::summary(losses))),
@@ -163,12 +186,15 @@ impl ChangeCollector {
             NodeEvent::Stalled(stall) => self.note_stall(node, stall),
             NodeEvent::InputDeferred { from, kind } if !is_heartbeat(kind) => {
                 // The sender need not be a node.
-                let from =
-                    self.services().member(from).map_or_else(|| (*from).to_owned(), |it| self.services().name_of(it));
+                let from = match self.services().member(from) {
+                    Some(sender) => self.services().name_of(sender),
+                    None => (*from).to_owned(),
+                };
                 self.changes.note(format_args!("{from} -> {node} {kind} waits (paused)"));
             }
             NodeEvent::TimerShifted { timer, after, asked } => {
-                let (after, asked) = (Time(after.0), Time(asked.0));
+                let after = Time(after.0);
+                let asked = Time(asked.0);
                 self.changes.note(format_args!("{node} timer {timer} after {after} instead of {asked} (clock)"));
                 self.shifted = Some(node);
             }
@@ -178,7 +204,9 @@ impl ChangeCollector {
 
     fn note_stall(&mut self, node: NodeName, stall: &Stall) {
         let node = self.services().name_of(node);
-        self.changes.random_stalls += usize::from(stall.is_random);
+        if stall.is_random {
+            self.changes.random_stalls += 1;
+        }
         self.changes.note(if stall.is_random && self.changes.random_stalls > MAX_RANDOM_STALLS {
             format!("{node} further thread held")
         } else {
@@ -233,8 +261,9 @@ impl ChangeCollector {
     /// Notes what a step changed in the state of a node.
     fn note_state(&mut self, node: NodeName, changes: &StateChange) {
         // In its first step, a restarted server reports the length of the chain that it recovered from its disk.
-        if self.restarted.take() == Some(node) {
-            self.changes.recovered.extend(changes.length.map(|blocks| (node, blocks)));
+        let is_first_step = self.restarted.take() == Some(node);
+        if is_first_step && let Some(blocks) = changes.length {
+            self.changes.recovered.insert(node, blocks);
         }
         if let Some(role) = changes.role {
             self.note_role(node, role);
@@ -251,8 +280,13 @@ impl ChangeCollector {
                 "leads"
             }
             ServerRole::Learner => "is a learner",
-            ServerRole::Follower | ServerRole::Candidate if self.leaders.remove(&node) => "leads no longer",
-            ServerRole::Follower | ServerRole::Candidate => return,
+            ServerRole::Follower | ServerRole::Candidate => {
+                let was_leader = self.leaders.remove(&node);
+                if !was_leader {
+                    return;
+                }
+                "leads no longer"
+            }
         };
         // A server may win and lose several elections during one command. Each kind of change is kept once, where it
         // happened last.

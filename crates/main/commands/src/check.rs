@@ -3,7 +3,10 @@
 //! For the built-in protocols both are known, and a script for several of them must be valid under each. A user's own
 //! program may have a leader and any types of messages, so it is not checked.
 
-use splitbrain_core::base::NodeName;
+use std::collections::BTreeSet;
+
+use splitbrain_core::base::{NamedServices, NodeName};
+use splitbrain_orchestrator::NodeSpec;
 use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
 use splitbrain_script as script;
 use splitbrain_script::{Diagnostic, DiagnosticReport, Phase, Role, Source, nearest_choice};
@@ -32,60 +35,11 @@ pub fn parse_checked(
 /// protocols of the script.
 #[must_use]
 pub fn check(statements: &[Statement], chosen: Option<&'static Protocol>) -> Vec<Diagnostic> {
-    // Faults may precede the `run` that starts their servers, so a `run` anywhere allows all types.
-    let any_type = statements.iter().any(|statement| statement.action.node_spec().is_some());
-    let mut protocols = vec![chosen.unwrap_or(&PROTOCOLS[0])];
-    let mut diagnostics = Vec::new();
-    let (mut is_networked, mut tells_leader) = (false, false);
-    let mut requests = RequestCheck::default();
-    let (services, mut program) = (named_services(statements), None);
-    let servers = joined_nodes(statements).into_iter().filter(|node| node.is_server()).collect();
-    let mut is_in_block = false;
+    let mut script = ScriptCheck::new(statements, chosen);
     for statement in statements {
-        diagnostics.extend(check_stalled_node(statement, &services).or_else(|| check_arguments(statement)));
-        match statement.command.phase {
-            Phase::Block => is_in_block = true,
-            Phase::BlockEnd => is_in_block = false,
-            _ if is_in_block => diagnostics.extend(check_in_block(statement)),
-            _ => {}
-        }
-        let spec = statement.action.node_spec();
-        if let Some(spec) = &spec {
-            program = Some(spec.clone());
-            is_networked = spec.network.is_some();
-            if is_networked && let Some(chosen) = chosen {
-                diagnostics.push(refuse_protocol(statement, chosen));
-            }
-        }
-        diagnostics.extend(check_service(statement, program.as_ref(), &services));
-        diagnostics.extend(check_listed_services(statement, &services));
-        tells_leader |= statement.action.facts().tells_leader;
-        // A `role` without `of` is an error of its own, which later lines need not repeat.
-        if let Some(error) = check_roles(statement, &services, &servers, tells_leader) {
-            diagnostics.push(error);
-        } else if is_networked && let Some(error) = check_reported_status(statement) {
-            diagnostics.push(error);
-        } else if is_networked && !tells_leader {
-            diagnostics.extend(check_leader_command(statement));
-        }
-        let without_network = if is_networked { None } else { check_network(statement) };
-        diagnostics.extend(without_network.or_else(|| requests.check(statement)));
-        requests.note(statement);
-        let listed = statement.action.facts().protocols;
-        if !listed.is_empty() {
-            protocols = chosen.map_or_else(|| listed.to_vec(), |chosen| vec![chosen]);
-        } else if spec.is_some() {
-            diagnostics.extend(check_own_program(statement, &protocols));
-            // The user's own program may have a leader and any types of messages.
-            protocols.clear();
-        }
-        for protocol in &protocols {
-            diagnostics.extend(check_leadership(statement, protocol, &protocols));
-            if !any_type {
-                diagnostics.extend(check_message_types(statement, protocol));
-            }
-        }
+        script.check_line(statement);
     }
+    let ScriptCheck { mut diagnostics, services, .. } = script;
     diagnostics.extend(check_fault_periods(statements));
     if diagnostics.is_empty() {
         diagnostics.extend(check_stalls(statements, &services));
@@ -93,15 +47,149 @@ pub fn check(statements: &[Statement], chosen: Option<&'static Protocol>) -> Vec
     diagnostics
 }
 
+/// Follows a script line by line, and collects its errors.
+struct ScriptCheck {
+    /// The protocol of the command line.
+    chosen: Option<&'static Protocol>,
+    /// The services and the servers of the whole script.
+    services: NamedServices,
+    servers: BTreeSet<NodeName>,
+    allows_any_message_type: bool,
+    /// The protocols under which the current line must be valid.
+    protocols: Vec<&'static Protocol>,
+    /// The program of the latest `run`.
+    program: Option<NodeSpec>,
+    has_role_command: bool,
+    is_in_block: bool,
+    requests: RequestCheck,
+    diagnostics: Vec<Diagnostic>,
+}
+
+impl ScriptCheck {
+    fn new(statements: &[Statement], chosen: Option<&'static Protocol>) -> Self {
+        Self {
+            chosen,
+            services: named_services(statements),
+            servers: joined_nodes(statements).into_iter().filter(|node| node.is_server()).collect(),
+            // Faults may precede the `run` that starts their servers, so a `run` anywhere allows all types.
+            allows_any_message_type: statements.iter().any(|statement| statement.action.node_spec().is_some()),
+            protocols: vec![chosen.unwrap_or(&PROTOCOLS[0])],
+            program: None,
+            has_role_command: false,
+            is_in_block: false,
+            requests: RequestCheck::default(),
+            diagnostics: Vec::new(),
+        }
+    }
+
+    fn check_line(&mut self, statement: &Statement) {
+        self.report(check_stalled_node(statement, &self.services).or_else(|| check_arguments(statement)));
+        self.check_block(statement);
+        self.check_program(statement);
+        self.report(check_service(statement, self.program.as_ref(), &self.services));
+        self.report(check_listed_services(statement, &self.services));
+        self.has_role_command |= statement.action.facts().tells_leader;
+        self.report(self.role_error(statement));
+        self.report(self.request_error(statement));
+        self.requests.note(statement);
+        self.check_protocols(statement);
+    }
+
+    fn report(&mut self, error: Option<Diagnostic>) {
+        if let Some(error) = error {
+            self.diagnostics.push(error);
+        }
+    }
+
+    /// Returns whether servers that start now use TCP or UDP.
+    fn is_networked(&self) -> bool {
+        self.program.as_ref().is_some_and(|program| program.network.is_some())
+    }
+
+    fn check_block(&mut self, statement: &Statement) {
+        match statement.command.phase {
+            Phase::Block => self.is_in_block = true,
+            Phase::BlockEnd => self.is_in_block = false,
+            _ if self.is_in_block => self.report(check_in_block(statement)),
+            _ => {}
+        }
+    }
+
+    /// Notes the program of a `run`, which may conflict with the command line.
+    fn check_program(&mut self, statement: &Statement) {
+        let Some(program) = statement.action.node_spec() else { return };
+        self.program = Some(program);
+        if self.is_networked()
+            && let Some(chosen) = self.chosen
+        {
+            self.diagnostics.push(refuse_protocol(statement, chosen));
+        }
+    }
+
+    /// Returns the error for a role that is ambiguous, or that the master cannot determine.
+    fn role_error(&self, statement: &Statement) -> Option<Diagnostic> {
+        // A `role` without `of` is an error of its own, which later lines need not repeat.
+        if let Some(error) = check_roles(statement, &self.services, &self.servers, self.has_role_command) {
+            return Some(error);
+        }
+        if !self.is_networked() {
+            return None;
+        }
+        if let Some(error) = check_reported_status(statement) {
+            return Some(error);
+        }
+        if self.has_role_command { None } else { check_leader_command(statement) }
+    }
+
+    /// Returns the error for a command that the nodes cannot take.
+    fn request_error(&self, statement: &Statement) -> Option<Diagnostic> {
+        if !self.is_networked()
+            && let Some(error) = check_network(statement)
+        {
+            return Some(error);
+        }
+        self.requests.check(statement)
+    }
+
+    /// Notes the protocols that a line chooses, and checks the line under each protocol in force.
+    fn check_protocols(&mut self, statement: &Statement) {
+        let listed = statement.action.facts().protocols;
+        if !listed.is_empty() {
+            self.protocols = match self.chosen {
+                Some(chosen) => vec![chosen],
+                None => listed.to_vec(),
+            };
+        } else if statement.action.node_spec().is_some() {
+            self.report(check_own_program(statement, &self.protocols));
+            // The user's own program may have a leader and any types of messages.
+            self.protocols.clear();
+        }
+        for protocol in &self.protocols {
+            if let Some(error) = check_leadership(statement, protocol, &self.protocols) {
+                self.diagnostics.push(error);
+            }
+            if !self.allows_any_message_type
+                && let Some(error) = check_message_types(statement, protocol)
+            {
+                self.diagnostics.push(error);
+            }
+        }
+    }
+}
+
 /// Returns the error in the arguments of a command, or of a command that is nested in it.
 pub(super) fn check_arguments(statement: &Statement) -> Option<Diagnostic> {
     let own_error = |one: &Statement| one.action.argument_error(one.place).or_else(|| check_repeated_role(one));
-    statement.and_nested().find_map(own_error).or_else(|| {
-        let (words, place) =
-            statement.and_nested().skip(1).find_map(|one| Some((one.action.facts().needs_own_line?, one.place)))?;
-        let text = format!("a command with `{words}` cannot be part of `{}`", statement.typed_name);
-        Some(Diagnostic::new(text, place).label("put this command on a line of its own"))
-    })
+    if let Some(error) = statement.and_nested().find_map(own_error) {
+        return Some(error);
+    }
+    for nested in statement.and_nested().skip(1) {
+        if let Some(words) = nested.action.facts().needs_own_line {
+            let text = format!("a command with `{words}` cannot be part of `{}`", statement.typed_name);
+            return Some(Diagnostic::new(text, nested.place).label("put this command on a line of its own"));
+        }
+    }
+    None
 }
 
 /// Refuses a command in a `par` block that would delay the start of the lines after it.
@@ -251,7 +339,7 @@ fn check_leadership(statement: &Statement, protocol: &Protocol, listed: &[&Proto
     };
     let leading = PROTOCOLS.iter().filter(|protocol| protocol.consistency == Consistency::Consensus);
     let leading: Vec<_> = leading.map(|protocol| format!("`protocol {}`", protocol.name)).collect();
-    let also = role.map_or("", |_| "\nor select servers with `all`, `majority`, `minority` or `random`");
+    let also = if role.is_some() { "\nor select servers with `all`, `majority`, `minority` or `random`" } else { "" };
     let help = if listed.len() > 1 {
         format!("remove {name} from the protocols that this script declares{also}")
     } else {
@@ -275,9 +363,12 @@ fn error_without_leader(statement: &Statement, protocol: &str) -> Option<String>
 /// Refuses a type of messages that no node sends under this protocol.
 fn check_message_types(statement: &Statement, protocol: &Protocol) -> Option<Diagnostic> {
     let known = || protocol.all_message_types();
-    let unknown =
-        statement.and_nested().flat_map(|one| &one.message_types).find(|typed| known().all(|known| known != *typed))?;
-    let near = nearest_choice(unknown, known()).map_or_else(String::new, |near| format!("did you mean `{near}`?\n"));
+    let mut named = statement.and_nested().flat_map(|command| &command.message_types);
+    let unknown = named.find(|kind| known().all(|known| known != *kind))?;
+    let near = match nearest_choice(unknown, known()) {
+        Some(near) => format!("did you mean `{near}`?\n"),
+        None => String::new(),
+    };
     let owners = PROTOCOLS.iter().filter(|other| other.all_message_types().any(|known| known == unknown));
     let owners: Vec<_> = owners.map(|owner| owner.name).collect();
     let elsewhere = if owners.is_empty() {

@@ -3,7 +3,7 @@
 //! A check changes nothing and takes no time.
 //!
 //! Deliberately missing: claims about `get` and `exec`, which take time, and counts of messages, which have a
-//! starting point. `expectations.rs` checks them.
+//! starting point. The modules of `commands/expectations` check them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -58,7 +58,8 @@ impl CheckResult {
 
     /// Creates the result of a check that would pass only because a word is taken with its quotes.
     pub fn depending_on_quotes(word: &str) -> Self {
-        let (word, bare) = (quoted(word), quoted(without_punctuation(word)));
+        let bare = quoted(without_punctuation(word));
+        let word = quoted(word);
         let found = format!("`{bare}`, but the check is about `{word}`, with the punctuation; write `{bare}`");
         Self::undecided(GapKind::Inconclusive, found)
     }
@@ -79,7 +80,7 @@ pub fn check_claim(
 ) -> Result<CheckResult, RunError> {
     let servers = named.unwrap_or_default();
     match claim {
-        // `expectations.rs` checks these claims itself, because they take time.
+        // `expect` checks these claims itself, because they take time.
         Claim::Get { .. } | Claim::Exec { .. } | Claim::Output(..) | Claim::OutputsEqual(_) | Claim::Exit(_) => {
             unreachable!("it takes time")
         }
@@ -107,17 +108,11 @@ pub fn check_claim(
         },
         Claim::StoresEqual(_) => {
             let stores = inspect_all(experiment, &servers_of(experiment, named), store_entries)?;
-            Ok(experiment
-                .settings
-                .services
-                .describe(|| check_equal(stores, "store", |stores| (differing_keys(stores), "key"))))
+            Ok(experiment.settings.services.describe(|| check_equal(stores, "store", differing_keys, "key")))
         }
         Claim::ChainsEqual(_) => {
             let chains = inspect_all(experiment, &servers_of(experiment, named), SimulatedCluster::inspect_chain)?;
-            Ok(experiment
-                .settings
-                .services
-                .describe(|| check_equal(chains, "chain", |chains| (differing_blocks(chains), "line"))))
+            Ok(experiment.settings.services.describe(|| check_equal(chains, "chain", differing_blocks, "line")))
         }
     }
 }
@@ -149,7 +144,10 @@ pub fn claim_holds(
 pub fn servers_of(experiment: &Experiment, named: Option<&[NodeName]>) -> Vec<NodeName> {
     let cluster = &experiment.cluster;
     let is_running = |server: &NodeName| cluster.is_running(*server) && !cluster.capabilities(*server).network;
-    named.map_or_else(|| experiment.servers.iter().copied().filter(is_running).collect(), <[_]>::to_vec)
+    match named {
+        Some(named) => named.to_vec(),
+        None => experiment.servers.iter().copied().filter(is_running).collect(),
+    }
 }
 
 /// Returns the state of all servers that the master knows without a request. While it does not change, no claim about
@@ -157,13 +155,18 @@ pub fn servers_of(experiment: &Experiment, named: Option<&[NodeName]>) -> Vec<No
 /// change unnoticed.
 pub fn visible_state(experiment: &Experiment) -> Option<impl PartialEq + use<>> {
     let cluster = &experiment.cluster;
-    let look = |&server: &NodeName| {
-        let (is_alive, is_paused) = (cluster.is_alive(server), cluster.is_paused(server));
-        let (digest, status) = (cluster.digest(server), cluster.reported_status(server));
-        let shows_changes = !is_alive || is_paused || digest.is_some();
-        shows_changes.then_some((server, is_alive, is_paused, digest, status))
-    };
-    experiment.servers.iter().map(look).collect::<Option<Vec<_>>>()
+    let mut states = Vec::new();
+    for &server in &experiment.servers {
+        let is_alive = cluster.is_alive(server);
+        let is_paused = cluster.is_paused(server);
+        let digest = cluster.digest(server);
+        let status = cluster.reported_status(server);
+        if is_alive && !is_paused && digest.is_none() {
+            return None;
+        }
+        states.push((server, is_alive, is_paused, digest, status));
+    }
+    Some(states)
 }
 
 /// Returns whether the master would know of a leader. Programs for Maelstrom have no way to report one.
@@ -206,7 +209,8 @@ fn check_value(
         Ok(store) => store,
         Err(why) => return Ok(CheckResult::unknown(experiment.render(format_args!("{server} {why}")))),
     };
-    // Consoles and workloads also write keys that are no strings. A script names them as they are printed.
+    // Consoles and workloads also write keys that are not strings. A script names them as they are printed, so `1` can
+    // mean two keys. The string wins.
     let value_of = |key: &str| {
         let entries = store.iter().filter(|(known, _)| known.to_string() == key);
         entries.min_by_key(|(known, _)| !matches!(known, Value::Text(_))).map(|(_, value)| value.to_string())
@@ -241,10 +245,10 @@ fn check_leader_count(experiment: &Experiment, wanted: NumberCondition) -> Check
 
 fn check_leader(experiment: &Experiment, is_wanted: impl Fn(NodeName) -> bool) -> CheckResult {
     let leader = experiment.cluster.leader();
-    let found = leader.map_or_else(
-        || "no leader".to_owned(),
-        |leader| experiment.render(format_args!("that the leader is {leader}")),
-    );
+    let found = match leader {
+        Some(leader) => experiment.render(format_args!("that the leader is {leader}")),
+        None => "no leader".to_owned(),
+    };
     CheckResult::new(leader.is_some_and(is_wanted), found).with_state(reported_roles(experiment), "server")
 }
 
@@ -301,7 +305,7 @@ pub fn describe_death(experiment: &Experiment, server: NodeName) -> String {
 fn check_answered(experiment: &Experiment, name: &str) -> CheckResult {
     let result = |holds: bool, state: &str| CheckResult::new(holds, format!("that the operation `{name}` {state}"));
     let completion = match experiment.operations.named.get(name) {
-        // The `async` command stands in a `when` command whose condition has not been true yet.
+        // The `async` command is nested in a `when` command whose condition has not been true yet.
         None => return result(false, "has not started"),
         Some(NamedOperation::Awaited(completion)) => completion,
         Some(NamedOperation::AwaitedAtNodes) => return result(true, "has finished"),
@@ -332,7 +336,8 @@ fn check_prefix(experiment: &mut Experiment, of: NodeName, whole: NodeName) -> R
         Ok(chains) => chains,
         Err(unknown) => return Ok(unknown),
     };
-    let (one, other) = (&chains[0].1, &chains[1].1);
+    let one = &chains[0].1;
+    let other = &chains[1].1;
     let lengths = format!("{} on {of} and {} on {whole}", blocks(one), blocks(other));
     Ok(if other.starts_with(one) {
         CheckResult::new(true, lengths)
@@ -343,11 +348,12 @@ fn check_prefix(experiment: &mut Experiment, of: NodeName, whole: NodeName) -> R
 }
 
 /// Checks whether a part of the state is equal at all servers. This cannot be determined if one of them does not show
-/// it. `what` names the part, and `describe` returns the differences, with the unit of a line.
+/// it. `what` names the part. `describe` returns the differences, one `unit` per line.
 fn check_equal<T: PartialEq>(
     parts: Vec<(NodeName, Inspected<T>)>,
     what: &str,
-    describe: impl Fn(&[(Vec<NodeName>, T)]) -> (Vec<String>, &'static str),
+    describe: impl Fn(&[(Vec<NodeName>, T)]) -> Vec<String>,
+    unit: &str,
 ) -> CheckResult {
     let shown = match all_shown(group_equal(parts)) {
         Ok(shown) => shown,
@@ -360,7 +366,7 @@ fn check_equal<T: PartialEq>(
         }
         [(servers, _)] => CheckResult::new(true, format!("the same {what} on {}", names(servers))),
         shown => {
-            let (state, unit) = describe(shown);
+            let state = describe(shown);
             CheckResult::new(false, format!("{} different {what}s", shown.len())).with_state(state, unit)
         }
     }
@@ -371,7 +377,8 @@ fn check_equal<T: PartialEq>(
 fn all_shown<T>(
     parts: impl IntoIterator<Item = (Vec<NodeName>, Inspected<T>)>,
 ) -> Result<Vec<(Vec<NodeName>, T)>, CheckResult> {
-    let (mut shown, mut absent) = (Vec::new(), Vec::new());
+    let mut shown = Vec::new();
+    let mut absent = Vec::new();
     for (servers, part) in parts {
         match part.shown() {
             Ok(part) => shown.push((servers, part)),
@@ -390,21 +397,25 @@ fn differing_keys(stores: &[(Vec<NodeName>, StoreEntries)]) -> Vec<String> {
     let keys: BTreeSet<_> = stores.iter().flat_map(|(_, store)| store.keys()).collect();
     let mut lines = Vec::new();
     for key in keys {
-        let mut values: Vec<_> =
-            stores.iter().flat_map(|(servers, store)| servers.iter().map(|server| (*server, store.get(key)))).collect();
+        let mut values = Vec::new();
+        for (servers, store) in &stores {
+            values.extend(servers.iter().map(|server| (*server, store.get(key))));
+        }
         values.sort_unstable_by_key(|(server, _)| *server);
         let values = group_equal(values);
         if values.len() > 1 {
-            let in_words = |(servers, value): &(Vec<NodeName>, Option<&Value>)| {
-                let value = value.map(|value| quoted(&value.canonical().to_string()));
-                let value = value.map_or_else(|| "missing".to_owned(), |value| format!("`{value}`"));
-                format!("{value} on {}", names(servers))
-            };
-            let values: Vec<_> = values.iter().map(in_words).collect();
+            let values: Vec<_> = values.iter().map(|(servers, value)| value_on_servers(*value, servers)).collect();
             lines.push(format!("key `{}` is {}", quoted(key), values.join(" and ")));
         }
     }
     lines
+}
+
+fn value_on_servers(value: Option<&Value>, servers: &[NodeName]) -> String {
+    match value {
+        Some(value) => format!("`{}` on {}", quoted(&value.canonical().to_string()), names(servers)),
+        None => format!("missing on {}", names(servers)),
+    }
 }
 
 /// Returns the length of each chain, and the first block in which the chains differ.
@@ -412,16 +423,16 @@ fn differing_blocks(chains: &[(Vec<NodeName>, Vec<BlockRecord>)]) -> Vec<String>
     let mut lines: Vec<_> =
         chains.iter().map(|(servers, chain)| format!("{}: {}", names(servers), blocks(chain))).collect();
     let longest = chains.iter().map(|(_, chain)| chain.len()).max().unwrap_or(0);
-    let differs = |height: &usize| chains.windows(2).any(|two| two[0].1.get(*height) != two[1].1.get(*height));
-    if let Some(height) = (0..longest).find(differs) {
-        let at_height = chains.iter().map(|(servers, chain)| (servers, chain.get(height)));
-        lines.extend(at_height.map(|(servers, block)| match block {
+    let differs = |index: &usize| chains.windows(2).any(|pair| pair[0].1.get(*index) != pair[1].1.get(*index));
+    let Some(index) = (0..longest).find(differs) else { return lines };
+    for (servers, chain) in chains {
+        lines.push(match chain.get(index) {
             Some(BlockRecord { height, operation, client, request, .. }) => {
                 format!("block {height} on {}: `{}` ({client}, request {request})", names(servers), quoted(operation))
             }
-            // Heights count from 1, and places in a chain from 0.
-            None => format!("no block {} on {}", height + 1, names(servers)),
-        }));
+            // Heights count from 1.
+            None => format!("no block {} on {}", index + 1, names(servers)),
+        });
     }
     lines
 }

@@ -54,8 +54,7 @@ pub trait Command: Any + fmt::Debug + Send + Sync {
         None
     }
 
-    /// Returns the error in a combination of arguments that are valid one by one. `place` is the place of the
-    /// command.
+    /// Returns the error in a combination of arguments that are valid one by one. `place` locates the command.
     fn argument_error(&self, _place: SourceSpan) -> Option<Diagnostic> {
         None
     }

@@ -1,6 +1,6 @@
 //! Decides whether a fault could explain that servers did not respond, or did not converge.
 //!
-//! A fault qualifies only if it was in force during the check, and is large enough to matter beside the timeout. A
+//! A fault qualifies only if it was in force during the check, and is large enough to matter compared with the timeout. A
 //! scheduled fault that has not happened explains nothing, and neither do duplicated or reordered messages.
 //!
 //! Deliberately missing: the verdict. A check turns an excused violation into a gap.
@@ -115,7 +115,7 @@ fn node_excuse(experiment: &Experiment, scope: CheckScope<'_>, node: NodeName) -
     }
     let is_clock_wrong =
         has_distorted_timers(experiment, node, scope.since) || is_single_attempt && has_wrong_time(experiment, node);
-    is_clock_wrong.then_some(Excuse::Clock(node))
+    if is_clock_wrong { Some(Excuse::Clock(node)) } else { None }
 }
 
 /// Returns a fault that stops or slows the messages of a link that `is_needed`.
@@ -132,6 +132,7 @@ fn link_excuse(experiment: &Experiment, attempts: FailedAttempts, is_needed: Lin
     None
 }
 
+/// Returns whether a fault is large enough to explain that these attempts have failed.
 fn hinders(fault: LinkFault, attempts: FailedAttempts, tolerated_delay: Span) -> bool {
     match fault {
         LinkFault::Cut(_) | LinkFault::Filter(FilterAction::Drop | FilterAction::Hold) => true,
@@ -190,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_large_fault_excuses() {
+    fn only_large_faults_excuse_liveness_violations() {
         let percent = |percent: u64| Chance { millionths: percent * 10_000 };
         for (fault, of_one, of_many) in [
             (LinkFault::Cut(CutLayer::Pair), true, true),

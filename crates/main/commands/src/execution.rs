@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use splitbrain_core::base::{Span, Time, limits};
+use splitbrain_core::base::{NodeName, Span, Time, limits};
 use splitbrain_core::trace::ScriptEvent;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_protocols::Consistency;
@@ -15,7 +15,9 @@ use splitbrain_orchestrator::{ConsoleWait, DiskExit, FaultSource, NodeExit, RunE
 /// Executes a command, and warns of network faults that the command cleared before they had an effect.
 pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
     let is_fault = is_fault(statement);
-    experiment.node_commands.may_excuse_load |= experiment.fault_periods.is_open && is_fault && !only_heals(statement);
+    if experiment.fault_periods.is_open && is_fault && !only_heals(statement) {
+        experiment.node_commands.may_excuse_load = true;
+    }
     let facts = statement.action.facts();
     // Any other command than a wait or a check may make programs print.
     if !facts.may_precede_expected_exit && facts.snapshot_name.is_none() {
@@ -27,6 +29,7 @@ pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(),
     experiment.note_intact_disks();
     let earlier_results = experiment.reports.checks.results();
     statement.action.run(experiment, statement)?;
+    // A check that reports no result must not look like one that passed.
     let owes_result = (statement.command.is_check || statement.command.must_succeed) && !facts.is_decided_later;
     if owes_result && experiment.reports.checks.results() == earlier_results {
         let name = statement.command.name;
@@ -68,8 +71,9 @@ pub fn advance(experiment: &mut Experiment, until: Time) -> Result<bool, RunErro
         return Ok(true);
     }
     check_not_cancelled(&experiment.cluster, until)?;
-    let workload = experiment.workloads.running.as_ref().and_then(WorkloadRun::next_due);
-    let due = workload.into_iter().chain(experiment.node_commands.next_deadline()).min();
+    let workload_due = experiment.workloads.running.as_ref().and_then(WorkloadRun::next_due);
+    let command_deadline = experiment.node_commands.next_deadline();
+    let due = [workload_due, command_deadline].into_iter().flatten().min();
     let happened = match due.filter(|due| *due <= until) {
         Some(due) => {
             // The workload must act at `due`, and a command must end, even if no event happens until then.
@@ -80,7 +84,8 @@ pub fn advance(experiment: &mut Experiment, until: Time) -> Result<bool, RunErro
         }
         None => experiment.cluster.run_next_event(until)?,
     };
-    Ok(react(experiment)? || happened)
+    let has_reacted = react(experiment)?;
+    Ok(happened || has_reacted)
 }
 
 /// Does what [`advance`] does, and moves time to `until` if there was nothing to run.
@@ -126,7 +131,8 @@ fn react(experiment: &mut Experiment) -> Result<bool, RunError> {
     experiment.follow_compared_outputs()?;
     let has_ended = experiment.node_commands.update(&mut experiment.cluster)?;
     if !experiment.cluster.has_news() && experiment.client_links.lost_servers.is_empty() {
-        return Ok(continue_workload(experiment)? || has_ended);
+        let has_acted = continue_workload(experiment)?;
+        return Ok(has_acted || has_ended);
     }
     handle_node_exits(experiment)?;
     let has_triggered = run_triggered_commands(experiment)?;
@@ -193,7 +199,8 @@ pub fn wait_until(experiment: &mut Experiment, longest: Span, is_reached: &mut W
     with_nodes_ahead(experiment, |experiment| {
         while advance(experiment, until)? {
             if is_reached(&experiment.cluster) {
-                until = until.min(Time(experiment.cluster.now().0.next_multiple_of(Span::milliseconds(1).0)));
+                let next_millisecond = experiment.cluster.now().0.next_multiple_of(Span::milliseconds(1).0);
+                until = until.min(Time(next_millisecond));
             }
         }
         Ok(())
@@ -215,41 +222,52 @@ pub fn handle_node_exits(experiment: &mut Experiment) -> Result<(), RunError> {
         // A `!` is meant for the command's own failure, and must not hide a violation that happens meanwhile.
         experiment.on_behalf_of(experiment.current().cloned(), |experiment| experiment.report_finding(&failure))?;
     }
-    for NodeExit { node, unused_faults, unreported_writes, disk_exit, surprise } in experiment.cluster.take_exits() {
-        // Under consensus a client switches to another server by itself.
-        if experiment.consistency() == Consistency::Eventual {
-            let clients = experiment.client_links.remove_server(node);
-            experiment.client_links.lost_servers.extend(clients.into_iter().map(|client| (client, node)));
-        }
-        if let Some(DiskExit { cause: FaultSource { line, effect }, how, stderr_line, .. }) = disk_exit {
-            let warning = RunWarning::DiskExit(node, effect);
-            if experiment.expects_failure_now() {
-                experiment.fail_as_expected(|| warning.frozen())?;
-            } else {
-                // Only standard error shows the line number. Transcripts have none, so that a comment added to a script
-                // does not change its golden file.
-                let how = how.map(|how| format!(" ({how})")).unwrap_or_default();
-                let colon = if stderr_line.is_empty() { "" } else { ": " };
-                experiment.warn_with_details(&warning, &format!("caused by line {line}{colon}{stderr_line}{how}"))?;
-            }
-        }
-        match surprise {
-            Some(failure @ CommandFailure::ExitAfterInput(..)) if !experiment.expects_failure() => {
-                experiment.note_failure();
-                experiment.held_exits.push(HeldExit { node, command: experiment.current().cloned(), failure });
-            }
-            Some(failure) => {
-                experiment.note_failure();
-                experiment.report_finding(&failure)?;
-            }
-            None => {}
-        }
-        for what in unreported_writes {
-            experiment.warn(&RunWarning::WriteLost(node, what))?;
-        }
-        experiment.warn_of_unused(unused_faults)?;
+    for exit in experiment.cluster.take_exits() {
+        handle_exit(experiment, exit)?;
     }
     send_disconnects(experiment)
+}
+
+fn handle_exit(experiment: &mut Experiment, exit: NodeExit) -> Result<(), RunError> {
+    let NodeExit { node, unused_faults, unreported_writes, disk_exit, surprise } = exit;
+    // Under consensus a client switches to another server by itself.
+    if experiment.consistency() == Consistency::Eventual {
+        let clients = experiment.client_links.remove_server(node);
+        experiment.client_links.lost_servers.extend(clients.into_iter().map(|client| (client, node)));
+    }
+    if let Some(disk_exit) = disk_exit {
+        report_disk_exit(experiment, node, disk_exit)?;
+    }
+    match surprise {
+        // The report waits, because an `expect exit` may follow.
+        Some(failure @ CommandFailure::ExitAfterInput(..)) if !experiment.expects_failure() => {
+            experiment.note_failure();
+            experiment.held_exits.push(HeldExit { node, command: experiment.current().cloned(), failure });
+        }
+        Some(failure) => {
+            experiment.note_failure();
+            experiment.report_finding(&failure)?;
+        }
+        None => {}
+    }
+    for what in unreported_writes {
+        experiment.warn(&RunWarning::WriteLost(node, what))?;
+    }
+    experiment.warn_of_unused(unused_faults)
+}
+
+/// Reports that a node has exited because of a disk fault of the script.
+fn report_disk_exit(experiment: &mut Experiment, node: NodeName, exit: DiskExit) -> Result<(), RunError> {
+    let DiskExit { cause: FaultSource { line, effect }, how, stderr_line, .. } = exit;
+    let warning = RunWarning::DiskExit(node, effect);
+    if experiment.expects_failure_now() {
+        return experiment.fail_as_expected(|| warning.frozen());
+    }
+    // Only standard error shows the line number. Transcripts have none, so that a comment added to a script
+    // does not change its golden file.
+    let how = how.map(|how| format!(" ({how})")).unwrap_or_default();
+    let colon = if stderr_line.is_empty() { "" } else { ": " };
+    experiment.warn_with_details(&warning, &format!("caused by line {line}{colon}{stderr_line}{how}"))
 }
 
 /// Reports the exits after typed lines that no `expect exit` has claimed.
@@ -322,6 +340,7 @@ fn run_triggered(experiment: &mut Experiment, pending: PendingWhen) -> Result<()
     let display = experiment.render(format_args!("{condition}: {named_command}"));
     experiment.cluster.record(ScriptEvent::ConditionMet { text: &text, display: &display })?;
     experiment.has_triggered_fault |= is_fault(command);
+    // The command sees the names of its condition as they were at the `when` line.
     let latest_names = Rc::clone(&experiment.server_names);
     Rc::make_mut(&mut experiment.server_names).extend(names);
     let result =

@@ -58,7 +58,8 @@ fn has_assertions(path: &str, max_bytes: u64) -> bool {
     if !fs::metadata(path).is_ok_and(|file| file.is_file() && file.len() <= max_bytes) {
         return false;
     }
-    let bytes = fs::read(path).unwrap_or_default();
+    // The search only serves a warning, and an argument need not be a file that the master may read.
+    let Ok(bytes) = fs::read(path) else { return false };
     let text = String::from_utf8_lossy(&bytes);
     // A program that links this crate contains the signs too, but also the supervisor's own path.
     let mut signs = ASSERTION_VARIABLES.iter().map(|(name, _)| *name).chain(["import antithesis", "from antithesis"]);

@@ -63,13 +63,11 @@ pub fn inspect_all<T>(
 
 /// Reads a server's store, sorted by key. Returns `None` if the server does not show its store.
 pub fn store_entries(cluster: &mut SimulatedCluster, server: NodeName) -> Result<Option<StoreEntries>, RunError> {
-    let store = cluster.inspect_store(server)?;
-    Ok(store.map(|store| {
-        let entry = |(key, value): (Value, Value)| (key.canonical().to_string(), value);
-        let mut entries: StoreEntries = store.into_iter().map(entry).collect();
-        entries.sort_by(|(one, _), (other, _)| one.cmp(other));
-        entries
-    }))
+    let Some(store) = cluster.inspect_store(server)? else { return Ok(None) };
+    let entry = |(key, value): (Value, Value)| (key.canonical().to_string(), value);
+    let mut entries: StoreEntries = store.into_iter().map(entry).collect();
+    entries.sort_by(|(one, _), (other, _)| one.cmp(other));
+    Ok(Some(entries))
 }
 
 /// Reads the number of a server's committed blocks. Returns `None` if the server does not show its chain.
@@ -99,7 +97,7 @@ pub fn names(servers: &[NodeName]) -> String {
 }
 
 /// Returns a block in words: `1 put color blue (c1, request 1)`.
-pub fn block_in_words(BlockRecord { height, operation, client, request, .. }: &BlockRecord) -> String {
+pub fn describe_block(BlockRecord { height, operation, client, request, .. }: &BlockRecord) -> String {
     format!("{height} {operation} ({client}, request {request})")
 }
 

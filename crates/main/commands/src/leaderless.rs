@@ -37,8 +37,9 @@ pub fn has_had_leader(experiment: &Experiment) -> bool {
 
 /// Returns how many servers can vote, and how many there are, if those are no majority.
 pub fn running_minority(experiment: &Experiment) -> Option<(usize, usize)> {
-    let (running, all) = (voters(experiment).len(), replicas(experiment).len());
-    (running * 2 <= all).then_some((running, all))
+    let running = voters(experiment).len();
+    let all = replicas(experiment).len();
+    if running * 2 <= all { Some((running, all)) } else { None }
 }
 
 /// Returns the servers among which a leader is elected. Under consensus, some may not have joined yet.
@@ -64,13 +65,16 @@ fn obstacle(experiment: &Experiment) -> Option<String> {
              servers first"
         ));
     }
-    let (voters, all) = (voters(experiment), replicas(experiment).len());
+    let voters = voters(experiment);
+    let all = replicas(experiment).len();
     let reaches_majority = |server: &NodeName| {
         let is_reached = |other: &&NodeName| *other == server || experiment.cluster.proxy.is_open(*server, **other);
         voters.iter().filter(is_reached).count() * 2 > all
     };
-    let is_divided = !voters.iter().any(reaches_majority);
-    is_divided.then(|| "an election needs a majority, but no server is connected to one; `heal` first".to_owned())
+    if voters.iter().any(reaches_majority) {
+        return None;
+    }
+    Some("an election needs a majority, but no server is connected to one; `heal` first".to_owned())
 }
 
 fn why_none_was_elected(experiment: &Experiment) -> &'static str {

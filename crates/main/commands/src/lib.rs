@@ -3,7 +3,7 @@
 //! The layers, lowest first. Each imports only from layers above it in this list:
 //!
 //! 1. `state`: the state of a run, which commands read and change.
-//! 2. `execution`, `beginnings`, `leaderless`, `roles`, `inspection`, `claims`, `excuses`: functions that several commands share.
+//! 2. `execution`, `readiness`, `leaderless`, `roles`, `inspection`, `claims`, `excuses`: functions that several commands share.
 //! 3. `commands`: one file for each subject, which contains its commands completely, and [`TABLE`], which lists them.
 //! 4. `check`, `request_check`, `membership`, `reference`: checks across commands, and help texts made from the table.
 //! 5. `run`: [`Runner`] executes one command at a time, [`run_script`] a whole script.
@@ -17,7 +17,6 @@
 mod command;
 mod state;
 
-mod beginnings;
 mod claims;
 mod excuses;
 mod execution;
@@ -25,6 +24,7 @@ mod final_gaps;
 mod inspection;
 mod leaderless;
 mod placeholders;
+mod readiness;
 mod roles;
 
 mod commands;
@@ -62,10 +62,10 @@ pub use reference::{
     reference_of_topic, reference_of_yaml, reference_sections,
 };
 pub use request_check::RequestCheck;
-pub use run::{
-    CommandProgress, OnFinding, OutputForm, RunOptions, Runner, ScriptOutcome, run_script, run_script_in_revision,
-    run_script_with_promises,
-};
+pub use run::options::{OnFinding, OutputForm, RunOptions};
+pub use run::outcome::ScriptOutcome;
+pub use run::scripts::{run_script, run_script_in_revision, run_script_with_promises};
+pub use run::{CommandProgress, Runner};
 pub use service_check::named_services;
 pub use state::{EachServes, ProgramFailure, ScriptFinding, ServiceGoal, UnansweredOperations, WorkloadRun};
 pub use statistics::{Figures, Statistics};

@@ -13,10 +13,14 @@ const KNOWN: [&str; 5] = ["{name}", "{id}", "{address}", "{data}", "{servers:PAT
 const IN_PATTERN: [&str; 3] = ["NAME", "ADDRESS", "ID"];
 
 /// Returns the error in the first misspelt placeholder of these texts, if there is one.
-pub fn misspelt<'t>(texts: impl IntoIterator<Item = &'t String>, place: SourceSpan) -> Option<Diagnostic> {
-    let (typed, meant) = texts.into_iter().find_map(|text| misspelt_in(text))?;
+pub fn check_placeholder_spelling<'t>(
+    texts: impl IntoIterator<Item = &'t String>,
+    place: SourceSpan,
+) -> Option<Diagnostic> {
+    let (typed, meant) = texts.into_iter().find_map(|text| find_misspelling(text))?;
     let diagnostic = Diagnostic::new(format!("unknown placeholder `{typed}`"), place);
-    let (known, in_pattern) = (KNOWN.join(", "), IN_PATTERN.join(", "));
+    let known = KNOWN.join(", ");
+    let in_pattern = IN_PATTERN.join(", ");
     let help = format!(
         "the placeholders are {known}\n`{{servers:PATTERN}}` repeats PATTERN for each server, replacing the words \
          {in_pattern} with that server's values"
@@ -25,10 +29,13 @@ pub fn misspelt<'t>(texts: impl IntoIterator<Item = &'t String>, place: SourceSp
 }
 
 /// Returns the first misspelt placeholder of a text, and the known one that it resembles.
-fn misspelt_in(text: &str) -> Option<(String, &'static str)> {
+fn find_misspelling(text: &str) -> Option<(String, &'static str)> {
     text.match_indices('{').find_map(|(at, _)| {
         let (inside, _) = text[at + 1..].split_once('}')?;
-        let (name, pattern) = inside.split_once(':').map_or((inside, None), |(name, pattern)| (name, Some(pattern)));
+        let (name, pattern) = match inside.split_once(':') {
+            Some((name, pattern)) => (name, Some(pattern)),
+            None => (inside, None),
+        };
         let is_word =
             !name.is_empty() && name.chars().all(|character| character.is_ascii_alphabetic() || character == '_');
         // `${name}` is a variable of a shell, and `{{name}}` stands for the text `{name}`.
@@ -42,15 +49,16 @@ fn misspelt_in(text: &str) -> Option<(String, &'static str)> {
         let meant = possible().find(|known| name_of(known) == near)?;
         let names_servers = pattern.is_some_and(|pattern| IN_PATTERN.iter().any(|part| pattern.contains(part)));
         // `{servers}` needs a pattern that names servers, and the other placeholders take none.
-        let is_right = name == near && meant.contains(':') == names_servers;
-        (!is_right).then(|| (format!("{{{inside}}}"), meant))
+        let is_correct = name == near && meant.contains(':') == names_servers;
+        if is_correct { None } else { Some((format!("{{{inside}}}"), meant)) }
     })
 }
 
 /// Returns the names of services in the placeholders of a text: `db` for `{db:NAME}`.
 pub fn listed_services(text: &str) -> impl Iterator<Item = &str> {
     text.match_indices('{').filter_map(|(at, _)| {
-        let (name, pattern) = text[at + 1..].split_once('}')?.0.split_once(':')?;
+        let (inside, _) = text[at + 1..].split_once('}')?;
+        let (name, pattern) = inside.split_once(':')?;
         let is_name = !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
         (is_name && name != "servers" && is_service_list(&text[..at], pattern)).then_some(name)
     })
@@ -66,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_near_to_a_placeholder_was_meant_as_it() {
+    fn misspelled_placeholder_gets_a_suggestion() {
         for (text, meant) in [
             ("--name={nam}", "{name}"),
             ("{name} http://{adress}:80", "{address}"),
@@ -75,19 +83,19 @@ mod tests {
             ("{servers}", "{servers:PATTERN}"),
             ("{servers:name}", "{servers:PATTERN}"),
         ] {
-            assert_eq!(misspelt_in(text).map(|(_, meant)| meant), Some(meant), "{text}");
+            assert_eq!(find_misspelling(text).map(|(_, meant)| meant), Some(meant), "{text}");
         }
     }
 
     #[test]
-    fn braces_of_other_languages_stay() {
+    fn braces_of_other_languages_are_accepted() {
         for text in [
             "{name}{id} {address} {data}/x {servers:NAME=http://ADDRESS:1}",
             "awk '{print}' awk '{ print $1 }' {} {a,b} {1..3}",
             r#"{"name":"x"} {name: .x, id: 1} [{}]"#,
             "${names} {{nam}} ${data:-x} {servers:NAME",
         ] {
-            assert_eq!(misspelt_in(text), None, "{text}");
+            assert_eq!(find_misspelling(text), None, "{text}");
         }
     }
 }

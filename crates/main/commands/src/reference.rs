@@ -2,7 +2,7 @@
 
 use splitbrain_core::base::wrap::{wrapped, wrapped_line};
 use splitbrain_core::wire::{Request, Response};
-use splitbrain_protocols::{PROTOCOLS, Protocol};
+use splitbrain_protocols::PROTOCOLS;
 use splitbrain_script::{CommandInfo, DIRECTIVES, Phase, SKELETON, Topic, find_directive, hint_in_yaml, nearest};
 
 use crate::commands::TABLE;
@@ -76,10 +76,11 @@ fn first_test() -> String {
 /// Returns the notes on the syntax and the full help of each command, with their titles, in lines of this width.
 #[must_use]
 pub fn reference_sections(width: usize) -> Vec<(&'static str, String)> {
-    let syntax = ("SYNTAX", syntax_notes("For YAML, see `master help yaml`.", width));
-    std::iter::once(syntax)
-        .chain(TABLE.commands().chain(&*DIRECTIVES).map(|command| (command.name, describe(command, width))))
-        .collect()
+    let mut sections = vec![("SYNTAX", syntax_notes("For YAML, see `master help yaml`.", width))];
+    for command in TABLE.commands().chain(&*DIRECTIVES) {
+        sections.push((command.name, describe(command, width)));
+    }
+    sections
 }
 
 fn syntax_notes(in_yaml: &str, width: usize) -> String {
@@ -142,7 +143,8 @@ fn commands_of(topic: Topic) -> impl Iterator<Item = &'static CommandInfo> {
 pub fn in_columns(rows: &[(&str, &str)]) -> String {
     let width = rows.iter().map(|(first, _)| first.len()).max().unwrap_or(0);
     let row = |(first, second): &(&str, &str)| {
-        let (first, blank) = (format!("{first:width$}  "), " ".repeat(width + 2));
+        let first = format!("{first:width$}  ");
+        let blank = " ".repeat(width + 2);
         textwrap::fill(second, textwrap::Options::new(HELP_WIDTH).initial_indent(&first).subsequent_indent(&blank))
     };
     rows.iter().map(row).collect::<Vec<_>>().join("\n")
@@ -151,7 +153,7 @@ pub fn in_columns(rows: &[(&str, &str)]) -> String {
 /// Returns an explanation of scripts in YAML.
 #[must_use]
 pub fn reference_of_yaml() -> String {
-    format!("{YAML_BEFORE}\n{SKELETON}\n{YAML_BEHIND}")
+    format!("{YAML_BEFORE}\n{SKELETON}\n{YAML_AFTER}")
 }
 
 const YAML_BEFORE: &str = "\
@@ -159,7 +161,7 @@ A script is read as YAML if its name ends in .yaml, or if it starts with `---`,
 `{` or one of the three top-level keys:
 ";
 
-const YAML_BEHIND: &str = "
+const YAML_AFTER: &str = "
 All keys are optional. Set `protocol` and `seed` in `cluster` or in the first
 steps. `network` lists link commands that run before the steps.
 Each step is one command:
@@ -191,9 +193,9 @@ converts it back. See `master help manual scripts`.
 fn message_types() -> Vec<(String, Vec<&'static str>)> {
     let mut types =
         vec![("from clients".to_owned(), Request::TYPES.to_vec()), ("to clients".to_owned(), Response::TYPES.to_vec())];
-    let between =
-        |protocol: &Protocol| (format!("between servers of {}", protocol.name), (protocol.message_types)().to_vec());
-    types.extend(PROTOCOLS.iter().map(between));
+    for protocol in PROTOCOLS {
+        types.push((format!("between servers of {}", protocol.name), (protocol.message_types)().to_vec()));
+    }
     types
 }
 

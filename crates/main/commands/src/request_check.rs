@@ -56,7 +56,8 @@ impl RequestCheck {
             self.services.add(service);
         }
         for &server in &joined.members {
-            if self.servers.insert(server, self.next).is_none() && self.has_client_adapters() {
+            let is_new = self.servers.insert(server, self.next).is_none();
+            if is_new && self.has_client_adapters() {
                 let adapters = self.clients.keys().filter_map(|client| self.adapters.get(client)).cloned().collect();
                 self.late_servers.insert(server, adapters);
             }
@@ -87,7 +88,9 @@ impl RequestCheck {
 
     /// Refuses a built-in client for a server that would never answer it.
     fn check_join(&self, statement: &Statement) -> Option<Diagnostic> {
-        let (client, server) = (statement.action.facts().joins?, statement.action.facts().needs.server?);
+        let facts = statement.action.facts();
+        let client = facts.joins?;
+        let server = facts.needs.server?;
         let is_built_in = *self.clients.get(&client).unwrap_or(&self.next) == RequestKinds::NodeProtocol;
         let takes_nothing = self.servers.get(&server) == Some(&RequestKinds::Nothing);
         if is_built_in && takes_nothing { Some(refuse_server(statement, &self.services.name_of(server))) } else { None }
@@ -112,6 +115,7 @@ impl RequestCheck {
         if needs.client_adapters { self.check_client_nodes(statement) } else { None }
     }
 
+    /// Returns the widest range of requests that any server takes.
     fn best_of_servers(&self) -> RequestKinds {
         self.servers.values().copied().max().unwrap_or(self.next)
     }
@@ -123,7 +127,7 @@ impl RequestCheck {
             None => self.best_of_servers(),
         };
         let offered = offered.min(self.next);
-        (offered < RequestKinds::NodeProtocol).then(|| refuse_command(statement, offered))
+        if offered < RequestKinds::NodeProtocol { Some(refuse_command(statement, offered)) } else { None }
     }
 
     /// Returns the servers to which a workload is limited, if they are known before the run.
@@ -149,21 +153,27 @@ impl RequestCheck {
             let help = "join a client after the `run` line that has `adapter=`, and before the next `run`";
             return Some(error.label("no client has an adapter here").help(help));
         }
+        let server = self.services.name_of(self.server_unknown_to_clients(statement)?);
+        let error = Diagnostic::new(format!("client nodes have no adapter for {server}"), statement.place);
+        let label = format!("{server} has joined after a client node");
+        Some(error.label(label).help("join all servers before the first client"))
+    }
+
+    /// Returns a server of the workload that has joined after the client nodes that must reach it.
+    fn server_unknown_to_clients(&self, statement: &Statement) -> Option<NodeName> {
         let has_server_adapters = self.servers.values().any(|kinds| *kinds == RequestKinds::Any);
         let is_addressed = |server: &&NodeName| !has_server_adapters || self.servers[*server] == RequestKinds::Any;
         let targets = self.fixed_targets(statement);
         // A workload with targets uses only the clients that have the adapter of a target.
         let is_affected = |server: &&NodeName| {
-            targets.as_ref().is_none_or(|targets| {
-                let mut adapters = targets.iter().filter_map(|target| self.adapters.get(target));
-                targets.contains(server)
-                    && (!has_server_adapters || adapters.any(|it| self.late_servers[*server].contains(it)))
-            })
+            let Some(targets) = &targets else { return true };
+            if !targets.contains(server) {
+                return false;
+            }
+            let mut adapters = targets.iter().filter_map(|target| self.adapters.get(target));
+            !has_server_adapters || adapters.any(|adapter| self.late_servers[*server].contains(adapter))
         };
-        let server = self.services.name_of(*self.late_servers.keys().filter(is_addressed).find(is_affected)?);
-        let error = Diagnostic::new(format!("client nodes have no adapter for {server}"), statement.place);
-        let label = format!("{server} has joined after a client node");
-        Some(error.label(label).help("join all servers before the first client"))
+        self.late_servers.keys().filter(is_addressed).find(is_affected).copied()
     }
 }
 

@@ -116,7 +116,8 @@ fn resolve_for(
         return Ok(resolved);
     }
     let mut chooser = Chooser { order: random_order(experiment, statement.canonical()), eligible, choices: Vec::new() };
-    let (mut roles, mut exclusions) = (BTreeSet::new(), Vec::new());
+    let mut roles = BTreeSet::new();
+    let mut exclusions = Vec::new();
     for selector in &statement.selectors {
         match selector {
             Target::Except(exclusion) if exclusions.contains(&exclusion) => {}
@@ -186,7 +187,8 @@ impl Chooser {
                 _ => resolved.nodes_of(target),
             });
         }
-        let (mut nodes, eligible) = (BTreeSet::new(), self.eligible);
+        let mut nodes = BTreeSet::new();
+        let eligible = self.eligible;
         for target in &exclusion.candidates {
             if let Target::Role(role) = *target {
                 let is_candidate = |server| eligible(&experiment.cluster, server) && !excluded.contains(&server);
@@ -227,6 +229,7 @@ impl Chooser {
 
     fn warn_if_incomplete(&self, experiment: &mut Experiment, role: Role, found: &[NodeName]) -> Result<(), RunError> {
         let wanted = wanted_count(role, self.order_for(experiment, role).len());
+        // A role without any server has a warning of its own.
         if (1..wanted).contains(&found.len()) {
             experiment.warn(&RunWarning::IncompleteRole(role.word(), wanted, found.len()))?;
         }
@@ -326,6 +329,16 @@ pub fn resolve_targets(
     Ok(resolve_roles(experiment, statement, eligible)?.nodes_of_all(targets))
 }
 
+/// Returns the nodes of an option such as `of=SERVERS`, if it is given. Its roles also stand for dead servers.
+pub fn resolve_option(
+    experiment: &mut Experiment,
+    statement: &Statement,
+    targets: Option<&[Target]>,
+) -> Result<Option<Vec<NodeName>>, RunError> {
+    let Some(targets) = targets else { return Ok(None) };
+    resolve_targets(experiment, statement, targets, |_, _| true).map(Some)
+}
+
 /// Returns whether a role has a meaning only among the replicas of one system.
 pub fn is_about_replicas(role: Role) -> bool {
     !matches!(role, Role::All | Role::Random)
@@ -333,6 +346,7 @@ pub fn is_about_replicas(role: Role) -> bool {
 
 /// Returns all servers, in the random order of this execution of a command.
 fn random_order(experiment: &mut Experiment, command: String) -> Vec<NodeName> {
+    // The label is part of the seed's derivation: another one would change every choice.
     let draw = Draw::of(experiment.cluster.seed).named("cast").named(&command);
     let count = experiment.repetitions.role_choices.entry(command).or_default();
     *count += 1;
@@ -381,7 +395,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_majority_and_the_minority_are_all_and_have_nobody_in_common() {
+    fn majority_and_minority_partition_the_servers() {
         for count in 1..=9 {
             let order: Vec<_> = (1..=count).map(NodeName::server).collect();
             let of = |role| select(role, &order, None, |_| true);

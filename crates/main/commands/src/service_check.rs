@@ -44,7 +44,7 @@ pub(super) fn check_service(
 
 /// Returns the error for a placeholder in the command line of `exec` or the like, if it names none of the `services`.
 pub(super) fn check_listed_services(statement: &Statement, services: &NamedServices) -> Option<Diagnostic> {
-    // In a script without services, such text is no placeholder.
+    // In a script without services, such text is not a placeholder.
     if services.all().is_empty() || !statement.and_nested().any(|one| one.action.facts().needs.network) {
         return None;
     }
@@ -67,24 +67,36 @@ pub(super) fn check_roles(
     servers: &BTreeSet<NodeName>,
     are_limited: bool,
 ) -> Option<Diagnostic> {
-    let name = &services.all().iter().rev().max_by_key(|service| service.numbers.len())?.name;
+    // The help takes the largest service as its example, and the first of equally large ones.
+    let largest = services.all().iter().rev().max_by_key(|service| service.numbers.len())?;
     if services.groups(servers.iter().copied()).len() < 2 {
         return None;
     }
-    statement.and_nested().find_map(|one| {
-        let facts = one.action.facts();
-        let error = |what: &str| Diagnostic::new(format!("`{what}` is ambiguous among several services"), one.place);
-        if facts.tells_leader && facts.limited_to.is_none() {
-            return Some(error("role").help(format!("name the service after it has started: `{} of={name}`", one.canonical())));
-        }
-        if are_limited { return None; }
-        let what = match one.roles().find(|role| is_about_replicas(*role)) {
-            Some(role) => role.word().to_owned(),
-            None if facts.divides_servers || facts.leader_use.is_some() && facts.service.is_none() => one.canonical(),
-            None => return None,
-        };
-        Some(error(&what).help(format!("name servers such as {name}1, or put `role \"COMMAND\" of={name}` first; COMMAND must succeed only on the leader")))
-    })
+    statement.and_nested().find_map(|command| ambiguous_role(command, &largest.name, are_limited))
+}
+
+/// Returns the error for a command that does not say which service it is about. The help proposes `example`.
+fn ambiguous_role(statement: &Statement, example: &str, are_limited: bool) -> Option<Diagnostic> {
+    let facts = statement.action.facts();
+    let error = |what: &str| Diagnostic::new(format!("`{what}` is ambiguous among several services"), statement.place);
+    if facts.tells_leader && facts.limited_to.is_none() {
+        let help = format!("name the service after it has started: `{} of={example}`", statement.canonical());
+        return Some(error("role").help(help));
+    }
+    if are_limited {
+        return None;
+    }
+    let uses_leader = facts.leader_use.is_some() && facts.service.is_none();
+    let what = match statement.roles().find(|role| is_about_replicas(*role)) {
+        Some(role) => role.word().to_owned(),
+        None if facts.divides_servers || uses_leader => statement.canonical(),
+        None => return None,
+    };
+    let help = format!(
+        "name servers such as {example}1, or put `role \"COMMAND\" of={example}` first; COMMAND must succeed only on \
+         the leader"
+    );
+    Some(error(&what).help(help))
 }
 
 fn unknown_service(statement: &Statement, unknown: &str, user: &str) -> Diagnostic {

@@ -36,7 +36,7 @@ pub use evidence::Evidence;
 pub use gaps::GapLog;
 pub use hints::{Hints, certificate_hint};
 pub use message_tally::{MessageSource, MessageTally};
-pub use node_commands::{CommandEnd, CommandOrder, CommandTicket, EndedCommand, NodeCommands, StartedCommands};
+pub use node_commands::{CommandEnd, CommandSpec, CommandTicket, EndedCommand, NodeCommands, StartedCommands};
 pub use operations::{NamedOperation, OperationCommand, OperationTicket, PendingOperations};
 pub use read_back::{PlannedRead, ReadBack};
 pub use reports::{BufferedOutput, CommandOutput, ExpectedFailure, ProgramFailure, ScriptFinding};
@@ -165,11 +165,11 @@ impl Experiment {
 
     /// Records the seed in the trace, once. The seed cannot be changed afterwards.
     pub fn begin(&mut self) -> Result<(), RunError> {
-        if std::mem::replace(&mut self.has_begun, true) {
-            Ok(())
-        } else {
-            self.cluster.record(Event::Begun { seed: self.cluster.seed })
+        if self.has_begun {
+            return Ok(());
         }
+        self.has_begun = true;
+        self.cluster.record(Event::Begun { seed: self.cluster.seed })
     }
 
     /// Records in the trace that a command begins.
@@ -254,7 +254,8 @@ impl Experiment {
         self.learn_agreement()?;
         let program = self.settings.server_program.clone();
         self.start_with(node, &program)?;
-        if node.is_server() && !self.cluster.has_program_disk(node) && std::mem::take(&mut self.checks_disk_option) {
+        if self.checks_disk_option && node.is_server() && !self.cluster.has_program_disk(node) {
+            self.checks_disk_option = false;
             self.warn(&RunWarning::DiskModelIgnored(node))?;
         }
         self.learn_agreement()
@@ -362,7 +363,8 @@ impl Experiment {
 
     /// Registers a command as the cause of network faults, and returns the id that these faults carry.
     pub fn fault_id(&mut self, statement: &Statement) -> FaultId {
-        let (line, text) = (statement.place.line, statement.canonical());
+        let line = statement.place.line;
+        let text = statement.canonical();
         self.cluster.proxy.registry.register(self.cluster.seed, line, statement.typed_name, &text)
     }
 }

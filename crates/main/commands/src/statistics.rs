@@ -49,10 +49,12 @@ impl Figures {
     /// Returns the traffic of all message types together.
     #[must_use]
     pub fn total_traffic(&self) -> Traffic {
-        self.traffic.values().fold(Traffic::default(), |sum, of_type| Traffic {
-            messages: sum.messages + of_type.messages,
-            bytes: sum.bytes + of_type.bytes,
-        })
+        let mut total = Traffic::default();
+        for traffic in self.traffic.values() {
+            total.messages += traffic.messages;
+            total.bytes += traffic.bytes;
+        }
+        total
     }
 }
 
@@ -91,10 +93,13 @@ impl Latencies {
         let total: u64 = self.counts.values().sum();
         let rank = (total * percent).div_ceil(100);
         let mut counted = 0;
-        self.counts.iter().find_map(|(latency, count)| {
+        for (latency, count) in &self.counts {
             counted += count;
-            (counted >= rank).then_some(*latency)
-        })
+            if counted >= rank {
+                return Some(*latency);
+            }
+        }
+        None
     }
 }
 
@@ -156,7 +161,9 @@ impl Gathered {
             None => self.leaderless_since = Some(at),
             Some(leader) => {
                 let follows = |last: Leader| last.server != leader.server || last.term < leader.term;
-                self.figures.leader_changes += u64::from(self.last_leader.is_some_and(follows));
+                if self.last_leader.is_some_and(follows) {
+                    self.figures.leader_changes += 1;
+                }
                 self.last_leader = Some(leader);
             }
         }

@@ -39,13 +39,13 @@ struct Events {
     links: LinkFaults,
     is_partitioned: bool,
     /// What happened to nodes, such as `crashed`, each with the nodes to which it happened.
-    fates: Vec<(String, Vec<NodeName>)>,
+    transitions: Vec<(String, Vec<NodeName>)>,
     /// What the disks of programs lost in crashes, in words.
     losses: Vec<String>,
     /// The answers that the command does not print, such as `success`.
     answers: Vec<String>,
     /// Whether the user has already seen output of the command, a warning or a finding.
-    was_told: bool,
+    has_output: bool,
     now: Time,
     /// When the previous command ended.
     before: Time,
@@ -59,11 +59,11 @@ impl CommandSummary {
         let changes = events.changes.take();
         let links_before = std::mem::replace(&mut events.links, links);
         let services = events.changes.services().clone();
-        let fates = std::mem::take(&mut events.fates).into_iter();
-        let mut parts: Vec<_> =
-            services.describe(|| fates.map(|(fate, nodes)| format!("{fate} {}", listed(&nodes))).collect());
+        let transitions = std::mem::take(&mut events.transitions).into_iter();
+        let mut parts: Vec<_> = services
+            .describe(|| transitions.map(|(transition, nodes)| format!("{transition} {}", listed(&nodes))).collect());
         parts.append(&mut events.losses);
-        parts.extend(services.describe(|| changes_in_words(&changes)));
+        parts.extend(services.describe(|| describe_changes(&changes)));
         // After `partition`, one of the notes names its groups. A list of all links that it cuts would only repeat
         // them.
         if !std::mem::take(&mut events.is_partitioned) {
@@ -71,12 +71,13 @@ impl CommandSummary {
         }
         parts.extend(changes.notes());
         let mut lines = std::mem::take(&mut events.answers);
-        let (before, now) = (events.before, events.now);
+        let before = events.before;
+        let now = events.now;
         events.before = now;
-        let was_told = std::mem::take(&mut events.was_told);
+        let has_output = std::mem::take(&mut events.has_output);
         if !parts.is_empty() {
             lines.push(on_one_line(&parts));
-        } else if lines.is_empty() && !was_told {
+        } else if lines.is_empty() && !has_output {
             // At the prompt, every command gets an answer.
             lines.push(if now > before { format!("the time is now {now} s") } else { "ok".to_owned() });
         }
@@ -102,10 +103,10 @@ impl Observer for CommandSummary {
                 | ScriptEvent::Snapshot { .. }
                 | ScriptEvent::Warning { .. }
                 | ScriptEvent::Finding { .. },
-            ) => events.was_told = true,
-            Event::Node(_, NodeEvent::Printed { .. }) => events.was_told = true,
+            ) => events.has_output = true,
+            Event::Node(_, NodeEvent::Printed { .. }) => events.has_output = true,
             Event::Partitioned { .. } => events.is_partitioned = true,
-            Event::Node(node, event) => events.note_fate(*node, event),
+            Event::Node(node, event) => events.note_transition(*node, event),
             _ => {}
         }
         Ok(())
@@ -113,8 +114,8 @@ impl Observer for CommandSummary {
 }
 
 impl Events {
-    fn note_fate(&mut self, node: NodeName, event: &NodeEvent<'_>) {
-        let fate = match event {
+    fn note_transition(&mut self, node: NodeName, event: &NodeEvent<'_>) {
+        let transition = match event {
             NodeEvent::Started { incarnation: Incarnation(0), .. } => "started".to_owned(),
             NodeEvent::Started { .. } => "restarted".to_owned(),
             NodeEvent::Died { death: Death::Killed, .. } => "killed".to_owned(),
@@ -138,9 +139,9 @@ impl Events {
             | NodeEvent::DiskLost(_)
             | NodeEvent::Step { .. } => return,
         };
-        match self.fates.iter_mut().find(|(known, _)| *known == fate) {
+        match self.transitions.iter_mut().find(|(known, _)| *known == transition) {
             Some((_, nodes)) => nodes.push(node),
-            None => self.fates.push((fate, vec![node])),
+            None => self.transitions.push((transition, vec![node])),
         }
     }
 }
@@ -152,7 +153,8 @@ fn losses_in_brief(losses: &[DiskLoss]) -> String {
         return named;
     }
     let (writes, others): (Vec<_>, Vec<_>) = losses.iter().partition(|loss| loss.operation == DiskOperation::Write);
-    match (writes.iter().map(|loss| loss.calls.len() as u64).sum(), others.len() as u64) {
+    let write_calls = writes.iter().map(|loss| loss.calls.len() as u64).sum();
+    match (write_calls, others.len() as u64) {
         (0, others) => counted(others, "change"),
         (writes, 0) => counted(writes, "write"),
         (writes, others) => format!("{} and {}", counted(writes, "write"), counted(others, "other change")),
@@ -160,7 +162,7 @@ fn losses_in_brief(losses: &[DiskLoss]) -> String {
 }
 
 /// Returns the changes of servers in words, such as who leads and which keys changed: `s1 leads`, `a:1 at s1 s2 s3`.
-fn changes_in_words(changes: &Changes) -> Vec<String> {
+fn describe_changes(changes: &Changes) -> Vec<String> {
     let recovered = changes.recovered.iter().filter(|(_, blocks)| **blocks > 0);
     let mut parts: Vec<_> =
         recovered.map(|(node, blocks)| format!("{node} recovered {}", counted(*blocks, "block"))).collect();
@@ -220,7 +222,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn links_are_told_by_what_is_in_force_on_them() {
+    fn changed_links_are_grouped_by_fault() {
         let [one, two, three] = [1, 2, 3].map(NodeName::server);
         let faults = |links: &[(LinkEnds, &str)]| -> LinkFaults {
             links.iter().map(|(ends, faults)| (*ends, (*faults).to_owned())).collect()
@@ -234,8 +236,8 @@ mod tests {
     }
 
     #[test]
-    fn a_crash_says_what_it_lost_however_much_that_is() {
-        let said = |losses: &[DiskLoss]| {
+    fn long_list_of_crash_losses_is_counted() {
+        let summarize = |losses: &[DiskLoss]| {
             let mut summary = CommandSummary::default();
             let event = Event::Node(NodeName::server(1), NodeEvent::DiskLost(losses));
             summary.observe(EventHeader { event: 1, at: Time(0) }, &event).unwrap();
@@ -246,13 +248,13 @@ mod tests {
             DiskLoss { operation, file, calls: calls.to_vec(), bytes: Some(9), is_torn: false }
         };
         let losses = [loss(DiskOperation::Write, &[2, 3]), loss(DiskOperation::Create, &[1])];
-        assert_eq!(said(&[]), ["s1 lost nothing"]);
-        assert_eq!(said(&losses[..1]), ["s1 lost 2 writes to appendonly.aof (9 B)"]);
-        assert_eq!(said(&losses), ["s1 lost 2 writes and 1 other change"]);
+        assert_eq!(summarize(&[]), ["s1 lost nothing"]);
+        assert_eq!(summarize(&losses[..1]), ["s1 lost 2 writes to appendonly.aof (9 B)"]);
+        assert_eq!(summarize(&losses), ["s1 lost 2 writes and 1 other change"]);
     }
 
     #[test]
-    fn what_has_no_room_is_left_out() {
+    fn long_summary_is_truncated() {
         let parts = |count: usize| (0..count).map(|number| format!("part {number}")).collect::<Vec<_>>();
         assert_eq!(on_one_line(&parts(2)), "part 0; part 1");
         assert_eq!(on_one_line(&parts(20)), format!("{}…", parts(9).join("; ")));

@@ -14,11 +14,11 @@ use splitbrain_script::{
     Seed, SourceSpan, arguments,
 };
 
-use crate::beginnings::await_startup;
 use crate::command::{Command, CommandFacts, LeaderUse, Statement};
 use crate::commands::settings::ProtocolChoice;
 use crate::execution::await_consoles;
-use crate::placeholders::misspelt;
+use crate::placeholders::check_placeholder_spelling;
+use crate::readiness::await_startup;
 use crate::state::{Experiment, Settings};
 use splitbrain_orchestrator::{NodeSpec, ProgramNetwork, RunError};
 
@@ -97,13 +97,15 @@ impl Cluster {
             let error = Diagnostic::new("`reads`, `prevote` and `timeout` do not apply to a named service", place);
             return Some(error.help("remove the option, and configure your program"));
         }
-        if misspelt([&format!("{{{name}:NAME}}")], place).is_some() {
+        if check_placeholder_spelling([&format!("{{{name}:NAME}}")], place).is_some() {
             let error = Diagnostic::new(format!("`{name}` is too similar to the placeholder `servers`"), place);
             return Some(error.help("choose another service name, such as `api`"));
         }
-        let (servers, clients) = (limits::CLUSTER_SERVERS, limits::CLUSTER_CLIENTS);
-        if self.server_numbers().end > servers + 1 || self.clients.is_some() && self.client_numbers().end > clients + 1
-        {
+        let servers = limits::CLUSTER_SERVERS;
+        let clients = limits::CLUSTER_CLIENTS;
+        let has_too_many_servers = self.server_numbers().end > servers + 1;
+        let has_too_many_clients = self.clients.is_some() && self.client_numbers().end > clients + 1;
+        if has_too_many_servers || has_too_many_clients {
             let error = Diagnostic::new(format!("too many nodes with service `{name}`"), place);
             return Some(
                 error.help(format!("all services together can use the nodes up to s{servers} and c{clients}")),
@@ -238,7 +240,10 @@ impl Command for Cluster {
         if self.service.is_some() {
             return self.service_error(place);
         }
-        let timeout = self.timeout.filter(|timeout| !(MIN_TIMEOUT..=MAX_TIMEOUT).contains(timeout))?;
+        let timeout = self.timeout?;
+        if (MIN_TIMEOUT..=MAX_TIMEOUT).contains(&timeout) {
+            return None;
+        }
         let error = Diagnostic::new(format!("`timeout={timeout}` is out of range"), place);
         Some(error.help(format!("choose a timeout from {MIN_TIMEOUT} to {MAX_TIMEOUT}")))
     }

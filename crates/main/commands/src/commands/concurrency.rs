@@ -80,7 +80,7 @@ impl Command for Await {
                 experiment.operations.named.insert(self.name.clone(), NamedOperation::AwaitedAtNodes);
                 return report_commands(experiment, &started);
             }
-            // The `async` command stands in a `when` command whose condition has not been true yet.
+            // The `async` command is nested in a `when` command whose condition has not been true yet.
             _ => return experiment.refuse(&RunWarning::NotStarted(self.name.clone())),
         };
         let completion = await_answer(experiment, ticket)?;
@@ -223,6 +223,7 @@ impl Command for When {
     }
 }
 
+/// Returns whether a target uses this name from `let`.
 fn mentions(target: &Target, name: &str) -> bool {
     match target {
         Target::Named(named) => named.name == name,
@@ -235,25 +236,24 @@ fn mentions(target: &Target, name: &str) -> bool {
 pub fn check_repeated_role(statement: &Statement) -> Option<Diagnostic> {
     let When { condition } = statement.action.downcast::<When>()?;
     let is_watched = |role| condition.targets().any(|target| *target == Target::Role(role));
-    statement.and_nested().skip(1).find_map(|command| {
-        let role = command.roles().find(|role| match role {
-            Role::Leader => is_watched(*role) && matches!(condition, WhenCondition::Dies(_)),
-            Role::Follower => is_watched(*role) || is_watched(Role::Followers),
-            Role::Random | Role::Majority | Role::Minority => is_watched(*role),
-            Role::All | Role::Followers => false,
-        })?;
+    let selects_another = |role: &Role| match role {
+        Role::Leader => is_watched(*role) && matches!(condition, WhenCondition::Dies(_)),
+        Role::Follower => is_watched(*role) || is_watched(Role::Followers),
+        Role::Random | Role::Majority | Role::Minority => is_watched(*role),
+        Role::All | Role::Followers => false,
+    };
+    for command in statement.and_nested().skip(1) {
+        let Some(role) = command.roles().find(selects_another) else { continue };
         let (name, reason) = match role {
             Role::Leader => ("old", "a dead server is no longer the leader"),
             _ => ("chosen", "the role is chosen again at random"),
         };
         let role = role.word();
         let error = Diagnostic::new(format!("this `{role}` would not be the one in the condition"), command.place);
-        Some(
-            error
-                .label(reason)
-                .help(format!("write `let {name} = {role}` before this line, and use `{name}` in both places")),
-        )
-    })
+        let help = format!("write `let {name} = {role}` before this line, and use `{name}` in both places");
+        return Some(error.label(reason).help(help));
+    }
+    None
 }
 
 /// Lets time pass until every operation has ended. Warns if the script never awaited the value of a `get`, or a write
@@ -267,7 +267,8 @@ pub fn end_operations(experiment: &mut Experiment) -> Result<(), RunError> {
         // The answer may trigger a `when` command that starts another operation.
         settle(experiment)?;
     }
-    let (mut unawaited, mut at_nodes) = (Vec::new(), Vec::new());
+    let mut unawaited = Vec::new();
+    let mut at_nodes = Vec::new();
     for (name, operation) in std::mem::take(&mut experiment.operations.named) {
         match operation {
             NamedOperation::Pending(ticket, command) => unawaited.push((ticket, name, command)),

@@ -116,7 +116,11 @@ fn resolve_ends(
 
 /// Returns the client and the server among two nodes, if there is one of each.
 fn client_and_server(one: NodeName, other: NodeName) -> Option<(NodeName, NodeName)> {
-    [(one, other), (other, one)].into_iter().find(|(client, server)| !client.is_server() && server.is_server())
+    match (one.is_server(), other.is_server()) {
+        (false, true) => Some((one, other)),
+        (true, false) => Some((other, one)),
+        (true, true) | (false, false) => None,
+    }
 }
 
 /// Warns if a server of the link is dead, because then only the link is changed. Returns whether there is one.

@@ -92,7 +92,10 @@ impl Command for PrintLeader {
     }
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        let leader = experiment.cluster.leader().map_or_else(|| "none".to_owned(), |leader| experiment.render(leader));
+        let leader = match experiment.cluster.leader() {
+            Some(leader) => experiment.render(leader),
+            None => "none".to_owned(),
+        };
         experiment.print(&leader)
     }
 
@@ -134,16 +137,14 @@ impl Command for PrintRole {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         print_each(experiment, statement, &self.server, SimulatedCluster::is_alive, |experiment, server, margin| {
-            match experiment.cluster.reported_status(server) {
-                ReportedStatus { role: Some(role), term, queued } => {
-                    let (term, queued) = (term.unwrap_or(0), queued.unwrap_or(0));
-                    experiment.print(&format!("{margin}{}", printed::role(role, term, queued)))
+            let ReportedStatus { role, term, queued } = experiment.cluster.reported_status(server);
+            match role {
+                Some(role) => {
+                    let line = printed::role(role, term.unwrap_or(0), queued.unwrap_or(0));
+                    experiment.print(&format!("{margin}{line}"))
                 }
-                ReportedStatus { role: None, .. } => experiment.refuse(&if experiment.cluster.is_alive(server) {
-                    RunWarning::RoleNotReported(server)
-                } else {
-                    RunWarning::RoleOfDead(server)
-                }),
+                None if experiment.cluster.is_alive(server) => experiment.refuse(&RunWarning::RoleNotReported(server)),
+                None => experiment.refuse(&RunWarning::RoleOfDead(server)),
             }
         })
     }

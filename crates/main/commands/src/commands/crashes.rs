@@ -19,22 +19,22 @@ use splitbrain_orchestrator::{CrashAtCall, RunError, SimulatedCluster};
 
 arguments! {
     /// `crash SERVERS [after N outputs|after N calls|at call N [OUTCOME]|when sends TYPE to B [before|after]|off]`
-    pub struct Crash { servers: Servers, point: Option<CrashOrder> }
+    pub struct Crash { servers: Servers, point: Option<CrashSchedule> }
 }
 
-/// An order about a later crash.
+/// When a scheduled crash happens.
 #[derive(Clone, Debug)]
-pub enum CrashOrder {
+pub enum CrashSchedule {
     At(CrashPoint),
     /// The recipient of the message may be known only when the command runs.
     AtMessage(SendingPoint),
     /// The crash happens at this call, which may come before the command.
     AtCall(CallNumber),
-    /// The crash that was ordered does not happen.
+    /// Cancels the scheduled crash.
     Off,
 }
 
-impl Choices for CrashOrder {
+impl Choices for CrashSchedule {
     type Chosen = Self;
 
     fn choices() -> Vec<Choice<Self>> {
@@ -88,22 +88,23 @@ impl Command for Crash {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let line = statement.place.line;
-        if let Some(CrashOrder::Off) = self.point {
-            return call_off_crashes(experiment, statement, &self.servers);
+        if let Some(CrashSchedule::Off) = self.point {
+            return cancel_crashes(experiment, statement, &self.servers);
         }
         let roles = resolve_roles(experiment, statement, SimulatedCluster::is_alive)?;
         let scheduled = match &self.point {
-            Some(CrashOrder::At(point)) => Some(point.clone()),
-            Some(CrashOrder::AtMessage(SendingPoint { message, is_sent, .. })) => {
+            Some(CrashSchedule::At(point)) => Some(point.clone()),
+            Some(CrashSchedule::AtMessage(SendingPoint { message, is_sent, .. })) => {
                 // A recipient that matches no server was reported.
                 let Some(message) = roles.awaited_messages(message).pop() else { return Ok(()) };
                 Some(CrashPoint::AtMessage { message, is_sent: *is_sent })
             }
-            Some(CrashOrder::AtCall(_) | CrashOrder::Off) | None => None,
+            Some(CrashSchedule::AtCall(_) | CrashSchedule::Off) | None => None,
         };
         for server in roles.nodes_of_all(&self.servers) {
-            let is_at_call = matches!(self.point, Some(CrashOrder::AtCall(_)));
+            let is_at_call = matches!(self.point, Some(CrashSchedule::AtCall(_)));
             let at_call = if is_at_call { experiment.cluster.take_crash_at_call(server) } else { None };
+            // The call came during an earlier command, so the server has crashed already.
             if let Some(CrashAtCall { call, happened_at: Some(actual), .. }) = at_call {
                 if actual != call {
                     experiment.warn(&RunWarning::CallPassed(server, call))?;
@@ -118,17 +119,7 @@ impl Command for Crash {
                 let replaced = experiment.cluster.schedule_crash(server, point.clone(), line);
                 experiment.warn_of_unused(replaced)?;
             } else {
-                if let Some(crash) = at_call {
-                    note_missed_call(experiment, crash)?;
-                }
-                if experiment.cluster.has_program_disk(server)
-                    && experiment.cluster.disk_calls(server) == 0
-                    && !is_stateless(experiment, server)
-                {
-                    experiment.warn(&RunWarning::NoDiskCalls(server))?;
-                }
-                experiment.cluster.die(server, Death::Crashed)?;
-                handle_node_exits(experiment)?;
+                crash_now(experiment, server, at_call)?;
             }
         }
         Ok(())
@@ -136,7 +127,7 @@ impl Command for Crash {
 
     fn prepare(&self, settings: &mut Settings) {
         settings.wants_disks = true;
-        if let (Some(CrashOrder::AtCall(CallNumber { number, outcome })), [Target::Node(node)]) =
+        if let (Some(CrashSchedule::AtCall(CallNumber { number, outcome })), [Target::Node(node)]) =
             (&self.point, &self.servers[..])
         {
             let crash = CrashAtCall {
@@ -151,7 +142,7 @@ impl Command for Crash {
     }
 
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
-        if let Some(CrashOrder::AtMessage(SendingPoint { from: Some(from), message, .. })) = &self.point
+        if let Some(CrashSchedule::AtMessage(SendingPoint { from: Some(from), message, .. })) = &self.point
             && *from != self.servers
         {
             let condition = WhenCondition::Sends(from.clone(), message.clone());
@@ -159,7 +150,7 @@ impl Command for Crash {
             let error = Diagnostic::new("`crash … when` waits only for a message of the server that crashes", place);
             return Some(error.help(format!("write `when {condition}: crash {}`", servers.join(","))));
         }
-        let is_at_call = matches!(self.point, Some(CrashOrder::AtCall(_)));
+        let is_at_call = matches!(self.point, Some(CrashSchedule::AtCall(_)));
         if !is_at_call || matches!(self.servers[..], [Target::Node(_)]) {
             return None;
         }
@@ -172,7 +163,7 @@ impl Command for Crash {
 
     fn facts(&self) -> CommandFacts<'_> {
         CommandFacts {
-            needs_own_line: matches!(self.point, Some(CrashOrder::AtCall(_))).then_some("at call"),
+            needs_own_line: matches!(self.point, Some(CrashSchedule::AtCall(_))).then_some("at call"),
             fault: self.point.is_none().then_some(ScriptedFault::CrashNow),
             ..CommandFacts::default()
         }
@@ -183,14 +174,33 @@ impl Crash {
     /// Returns why a server cannot crash in this way.
     fn obstacle(&self, cluster: &SimulatedCluster, server: NodeName) -> Option<CommandFailure> {
         let counts_calls =
-            matches!(self.point, Some(CrashOrder::AtCall(_) | CrashOrder::At(CrashPoint::AfterCalls(_))));
+            matches!(self.point, Some(CrashSchedule::AtCall(_) | CrashSchedule::At(CrashPoint::AfterCalls(_))));
+        if !cluster.can_lose_power(server) {
+            return Some(CommandFailure::WritesNotReported(server));
+        }
+        // A supervised program makes disk calls, and any other server has outputs.
         match (cluster.has_program_disk(server), counts_calls) {
-            _ if !cluster.can_lose_power(server) => Some(CommandFailure::WritesNotReported(server)),
             (false, true) => Some(CommandFailure::OnlyForSupervised(server, "a crash at a disk call".to_owned())),
             (true, false) if self.point.is_some() => Some(CommandFailure::OutputsNotKnown(server)),
             _ => None,
         }
     }
+}
+
+/// Crashes a live server. `missed` is its crash at a disk call, if that call has not come.
+fn crash_now(experiment: &mut Experiment, server: NodeName, missed: Option<CrashAtCall>) -> Result<(), RunError> {
+    if let Some(crash) = missed {
+        note_missed_call(experiment, crash)?;
+    }
+    // A program that writes outside its data directory loses nothing, so the crash would test less than it seems to.
+    if experiment.cluster.has_program_disk(server)
+        && experiment.cluster.disk_calls(server) == 0
+        && !is_stateless(experiment, server)
+    {
+        experiment.warn(&RunWarning::NoDiskCalls(server))?;
+    }
+    experiment.cluster.die(server, Death::Crashed)?;
+    handle_node_exits(experiment)
 }
 
 /// Prepares the crash of a server that has not reached its call. The crash just after the last call needs no warning.
@@ -204,7 +214,7 @@ fn note_missed_call(experiment: &mut Experiment, crash: CrashAtCall) -> Result<(
     }
 }
 
-fn call_off_crashes(experiment: &mut Experiment, statement: &Statement, servers: &[Target]) -> Result<(), RunError> {
+fn cancel_crashes(experiment: &mut Experiment, statement: &Statement, servers: &[Target]) -> Result<(), RunError> {
     for server in resolve_targets(experiment, statement, servers, SimulatedCluster::has_pending_crash)? {
         if !experiment.cluster.cancel_crash(server) {
             experiment.refuse(&RunWarning::NoPendingCrash(server))?;

@@ -61,6 +61,7 @@ impl Choices for DeliveryOrderChoice {
 }
 
 impl SetDelay {
+    /// Lets timeouts allow for this delay.
     fn note_delay(&self, settings: &mut Settings) {
         settings.largest_link_delay = settings.largest_link_delay.max(self.link_delay().longest());
     }

@@ -104,7 +104,8 @@ impl Command for Disk {
             } else if let Some(failure) = self.obstacle(&experiment.cluster, server) {
                 experiment.report_finding(&failure)?;
             } else {
-                let (cluster, line) = (&mut experiment.cluster, statement.place.line);
+                let cluster = &mut experiment.cluster;
+                let line = statement.place.line;
                 let unused = match &self.file {
                     Some(file) => cluster.set_file_fault(server, fault, &FilePattern(file.clone()), line)?,
                     None => cluster.set_disk_fault(server, fault, line)?,
@@ -156,6 +157,7 @@ impl Command for Disk {
 }
 
 impl Disk {
+    /// Lets timeouts allow for a slow disk.
     fn note_delay(&self, settings: &mut Settings) {
         if let DiskFault::Slow { by } = self.fault {
             settings.largest_disk_delay = settings.largest_disk_delay.max(by);

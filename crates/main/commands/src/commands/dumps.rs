@@ -7,7 +7,7 @@ use splitbrain_core::wire::assertion::without_sdk_banner;
 use crate::command::Statement;
 use crate::commands::programs::{SHORTEN_OUTPUT, await_end, report_failure, start_at};
 use crate::inspection::Inspected;
-use crate::state::{CommandEnd, CommandOrder, EndedCommand, Experiment, StartedCommands};
+use crate::state::{CommandEnd, CommandSpec, EndedCommand, Experiment, StartedCommands};
 use splitbrain_orchestrator::{ErrorStream, RunError};
 
 /// The lines that the command has printed at one server.
@@ -21,15 +21,16 @@ pub fn dump_all(
     servers: &[NodeName],
     words: &[String],
 ) -> Result<Vec<(NodeName, Dump)>, RunError> {
-    let order = CommandOrder { words, errors: ErrorStream::Apart, limit: limits::COMMAND };
-    let (mut dumps, mut tickets) = (Vec::new(), Vec::new());
+    let spec = CommandSpec { words, errors: ErrorStream::Apart, limit: limits::COMMAND };
+    let mut dumps = Vec::new();
+    let mut tickets = Vec::new();
     for &server in servers {
         if !experiment.cluster.runs_program(server) {
             dumps.push((server, Inspected::Dead));
         } else if experiment.cluster.is_paused(server) {
             experiment.cluster.note_pause_effect(server);
             dumps.push((server, Inspected::Paused));
-        } else if let Some(ticket) = start_at(experiment, server, order)? {
+        } else if let Some(ticket) = start_at(experiment, server, spec)? {
             tickets.push((server, ticket));
         } else {
             dumps.push((server, Inspected::NotShown));
@@ -56,6 +57,7 @@ pub fn dump_all(
     Ok(dumps)
 }
 
+/// Returns the lines that a command has printed, or reports why they cannot stand for the server's state.
 fn dump_of(
     experiment: &mut Experiment,
     server: NodeName,
@@ -63,7 +65,7 @@ fn dump_of(
     mut ended: EndedCommand,
 ) -> Result<Dump, RunError> {
     if ended.end != CommandEnd::Exited(0) {
-        // Standard error is no part of the state, but it explains a failure.
+        // Standard error is not part of the state, but it explains a failure.
         ended.output.push_str(&ended.errors);
         report_failure(experiment, server, started, &ended)?;
         return Ok(Inspected::NotShown);

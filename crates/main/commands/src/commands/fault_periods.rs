@@ -65,13 +65,19 @@ impl Command for MarkFaults {
 
 /// Returns the errors in the order of a script's marks: periods that overlap, do not end, or take no time.
 pub fn check_fault_periods(statements: &[Statement]) -> Vec<Diagnostic> {
-    let (mut errors, mut open, mut takes_time) = (Vec::new(), None, false);
+    let mut errors = Vec::new();
+    // The `nemesis begin` of the open period, and whether a command since then takes time.
+    let mut open = None;
+    let mut takes_time = false;
     for statement in statements {
         let error = |text: &str| Diagnostic::new(text, statement.place);
         match (statement.action.facts().fault_mark, open) {
             (None, _) => takes_time |= matches!(statement.command.phase, Phase::Operation | Phase::TakesTime),
             (Some(FaultMark::For(_)), None) => {}
-            (Some(FaultMark::Begin), None) => (open, takes_time) = (Some(statement.place), false),
+            (Some(FaultMark::Begin), None) => {
+                open = Some(statement.place);
+                takes_time = false;
+            }
             (Some(FaultMark::For(_) | FaultMark::Begin), Some(_)) => errors.push(
                 error("fault periods cannot be nested")
                     .label("an earlier `nemesis begin` is still open")
@@ -94,10 +100,12 @@ pub fn check_fault_periods(statements: &[Statement]) -> Vec<Diagnostic> {
             }
         }
     }
-    errors.extend(open.map(|place| {
-        Diagnostic::new("`nemesis begin` has no matching `nemesis end`", place)
-            .label("the period starts here")
-            .help("put `nemesis end` before the checks")
-    }));
+    if let Some(place) = open {
+        errors.push(
+            Diagnostic::new("`nemesis begin` has no matching `nemesis end`", place)
+                .label("the period starts here")
+                .help("put `nemesis end` before the checks"),
+        );
+    }
     errors
 }

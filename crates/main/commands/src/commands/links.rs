@@ -37,8 +37,10 @@ pub(super) fn change_links(
         return experiment.refuse(&RunWarning::NoSuchLink);
     }
     let changed = change(&mut experiment.cluster, &directed)?;
+    if changed > 0 {
+        return Ok(());
+    }
     match links.single() {
-        _ if changed > 0 => Ok(()),
         Some((one, other)) => experiment.refuse(&RunWarning::LinkUnchanged(one, other, unchanged)),
         None => experiment.refuse(&RunWarning::LinksUnchanged(unchanged)),
     }
@@ -198,7 +200,8 @@ impl Command for Isolate {
                 }
             }
         }
-        if experiment.cluster.cut(&links.into_iter().collect::<Vec<_>>(), fault_id)? == 0 && !nodes.is_empty() {
+        let newly_cut = experiment.cluster.cut(&Vec::from_iter(links), fault_id)?;
+        if newly_cut == 0 && !nodes.is_empty() {
             experiment.refuse(&RunWarning::AlreadyIsolated(nodes.into_iter().collect()))?;
         }
         Ok(())

@@ -12,7 +12,7 @@ use splitbrain_script::{
 
 use crate::command::{Command, Statement};
 use crate::execution::advance_or_idle;
-use crate::roles::resolve_targets;
+use crate::roles::resolve_option;
 use crate::state::{CheckOutcome, CheckViolation, EachServes, Experiment, MissingService, Pace, ServiceGoal};
 use splitbrain_orchestrator::RunError;
 
@@ -49,8 +49,7 @@ impl Command for SetLoad {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        let servers = self.servers.as_ref().map(|servers| resolve_targets(experiment, statement, servers, |_, _| true));
-        let servers = servers.transpose()?;
+        let servers = resolve_option(experiment, statement, self.servers.as_deref())?;
         if let Some(outcome) = obstacle(experiment, servers.as_deref()) {
             return experiment.report_outcome("load", outcome);
         }
@@ -61,8 +60,10 @@ impl Command for SetLoad {
     }
 
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
-        let lacks_rate = self.servers.is_some() && self.rate.is_none();
-        lacks_rate.then(|| Diagnostic::new("`of` needs a rate", place).label("write `load 100 of=s1`"))
+        if self.servers.is_some() && self.rate.is_none() {
+            return Some(Diagnostic::new("`of` needs a rate", place).label("write `load 100 of=s1`"));
+        }
+        None
     }
 }
 
@@ -79,7 +80,8 @@ fn obstacle(experiment: &Experiment, servers: Option<&[NodeName]>) -> Option<Che
     Some(CommandFailure::NotInWorkload(*other).into())
 }
 
-/// Slow disks do not count, because a search does not know its later lines.
+/// Returns how long a client waits for a response. Slow disks do not count, because a search does not know its later
+/// lines.
 fn request_timeout(experiment: &Experiment) -> Span {
     Pace::timeout_for(experiment.settings.largest_link_delay)
 }
@@ -119,8 +121,8 @@ impl Command for ProbeService {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        let servers = self.servers.as_ref().map(|servers| resolve_targets(experiment, statement, servers, |_, _| true));
-        let goal = ServiceGoal { servers: servers.transpose()?, each: self.each };
+        let servers = resolve_option(experiment, statement, self.servers.as_deref())?;
+        let goal = ServiceGoal { servers, each: self.each };
         if let Some(outcome) = obstacle(experiment, goal.servers.as_deref()) {
             return experiment.conclude("probe", outcome);
         }
@@ -150,18 +152,24 @@ pub fn await_service(
     goal: &ServiceGoal,
     limit: Span,
 ) -> Result<Option<MissingService>, RunError> {
-    let (begin, longest_timeout) = (experiment.cluster.now(), request_timeout(experiment));
+    let begin = experiment.cluster.now();
+    let longest_timeout = request_timeout(experiment);
     let run = experiment.workloads.running.as_ref().expect("the caller has checked it");
-    let (first, servers) =
-        (run.operations.len(), goal.servers.clone().unwrap_or_else(|| Vec::from_iter(run.servers())));
+    let first = run.operations.len();
+    let servers = goal.servers.clone().unwrap_or_else(|| Vec::from_iter(run.servers()));
     // For each server, the index of its last request, and the number of its requests in this round.
     let mut probes = BTreeMap::<_, (usize, u32)>::new();
-    let (mut next_round, mut seen_moments) = (begin, None);
+    let mut next_round = begin;
+    let mut seen_moments = None;
     loop {
-        let (run, now) = (experiment.workloads.running.as_mut().expect("it still runs"), experiment.cluster.now());
-        let (is_new_round, elapsed) = (now >= next_round, now - begin);
+        let run = experiment.workloads.running.as_mut().expect("it still runs");
+        let now = experiment.cluster.now();
+        let elapsed = now - begin;
+        let is_new_round = now >= next_round;
         // Most events end no request.
-        if seen_moments.replace(run.moments) != Some(run.moments) || is_new_round {
+        let has_history_grown = seen_moments != Some(run.moments);
+        seen_moments = Some(run.moments);
+        if has_history_grown || is_new_round {
             let missing = run.missing_service(first, goal);
             if missing.is_empty() || elapsed >= limit {
                 run.served_at = missing.is_empty().then_some(now);
@@ -170,19 +178,20 @@ pub fn await_service(
             // A request that an outage has swallowed must not hide the end of that outage for long.
             let timeout = elapsed.clamp(MIN_TIMEOUT, longest_timeout);
             for &server in &servers {
+                // Within a round, a server gets its next request only after it has served the last one.
                 let sent = match probes.get(&server) {
                     _ if is_new_round => 0,
                     Some(&(last, sent)) if sent < ROUND_REQUESTS && run.operations[last].shows_state() => sent,
                     _ => continue,
                 };
-                if missing.iter().any(|it| it.server.is_none_or(|it| it == server))
-                    && let Some(index) = run.probe(&mut experiment.cluster, server, timeout)?
-                {
+                let is_needed = missing.iter().any(|service| service.server.is_none_or(|owing| owing == server));
+                if is_needed && let Some(index) = run.probe(&mut experiment.cluster, server, timeout)? {
                     probes.insert(server, (index, sent + 1));
                 }
             }
         }
         if is_new_round {
+            // Rounds back off as the outage lasts, up to a twentieth of the limit.
             let pause = Span((elapsed.0 / 5).min(limit.0 / 20)).max(MIN_PAUSE);
             next_round = (now + pause).min(begin + limit);
         }
@@ -199,7 +208,11 @@ fn describe_outage(
 ) -> CheckViolation {
     const LOG_LINES: usize = 3;
     let run = experiment.workloads.running.as_ref().expect("it still runs");
-    let servers = missing.server.map(|server| vec![server]).or_else(|| goal.servers.clone());
+    let servers = match (missing.server, &goal.servers) {
+        (Some(server), _) => vec![server],
+        (None, Some(servers)) => servers.clone(),
+        (None, None) => Vec::from_iter(run.servers()),
+    };
     let among = match &goal.servers {
         Some(servers) if missing.server.is_none() => {
             format!(" of {}", Vec::from_iter(servers.iter().map(|server| experiment.render(server))).join(","))
@@ -210,7 +223,7 @@ fn describe_outage(
     let mut evidence = String::new();
     let mut events = Vec::new();
     let mut has_cause = false;
-    for server in servers.unwrap_or_else(|| Vec::from_iter(run.servers())) {
+    for server in servers {
         let state = match run.last_errors.get(&server) {
             _ if !experiment.cluster.runs_program(server) => "is down".to_owned(),
             Some(error) => format!("responds `{}`", on_one_line(&beginning(error, limits::QUOTED_BYTES))),
@@ -225,7 +238,9 @@ fn describe_outage(
         for line in &log[log.len().saturating_sub(LOG_LINES)..] {
             evidence += &format!("\n    | {line}");
         }
-        events.extend(run.operations.iter().rfind(|call| call.asked() == server).map(|call| call.event));
+        if let Some(last_request) = run.operations.iter().rfind(|call| call.asked() == server) {
+            events.push(last_request.event);
+        }
     }
     let problems = vec![Problem::of(events, text.clone())];
     let frozen = format!("no service: {missing} within {limit}");

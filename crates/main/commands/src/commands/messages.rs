@@ -20,7 +20,8 @@ pub(super) fn set_fault(
 ) -> Result<(), RunError> {
     let MessageSelector { next, kind, links } = messages;
     let filter = MessageFilter { kind: kind.clone(), next: *next };
-    let (id, rule) = (experiment.fault_id(statement), FaultRule { fault, filter });
+    let id = experiment.fault_id(statement);
+    let rule = FaultRule { fault, filter };
     change_links(experiment, statement, links, unchanged, &|cluster, links| cluster.set_link_fault(links, id, &rule))
 }
 

@@ -13,6 +13,7 @@ mod delays;
 mod disks;
 mod dumps;
 pub(super) mod expectations;
+pub(super) mod expected_results;
 pub(super) mod fault_periods;
 mod links;
 pub(super) mod load;

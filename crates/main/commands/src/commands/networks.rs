@@ -100,7 +100,7 @@ impl Command for PrintNetwork {
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
         let links = experiment.cluster.link_states();
         for ((from, to), state) in &links {
-            experiment.print(&experiment.render(format_args!("{from} -> {to}: {}", state_in_words(state))))?;
+            experiment.print(&experiment.render(format_args!("{from} -> {to}: {}", describe_link(state))))?;
         }
         let others = if links.is_empty() { "all links" } else { "all others" };
         experiment.print(&format!("{others}: open, {}", limits::DEFAULT_DELAY))
@@ -108,12 +108,12 @@ impl Command for PrintNetwork {
 }
 
 /// Returns the faults of a link, as `printNetwork` shows them.
-pub fn faults_in_words(state: &LinkState) -> String {
-    state.faults.iter().map(in_words).collect::<Vec<_>>().join(", ")
+pub fn describe_faults(state: &LinkState) -> String {
+    state.faults.iter().map(describe_rule).collect::<Vec<_>>().join(", ")
 }
 
 /// Returns the faults and the messages of a link, as `printNetwork` shows them.
-fn state_in_words(state: &LinkState) -> String {
+fn describe_link(state: &LinkState) -> String {
     let LinkState { faults: _, in_flight, held } = state;
     let counted = |what: &str, counts: &BTreeMap<String, u64>| {
         if counts.is_empty() {
@@ -123,12 +123,12 @@ fn state_in_words(state: &LinkState) -> String {
             format!("{} {what}", counts.join(", "))
         }
     };
-    let parts = [faults_in_words(state), counted("in flight", in_flight), counted("held", held)];
+    let parts = [describe_faults(state), counted("in flight", in_flight), counted("held", held)];
     parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("; ")
 }
 
 /// Returns a fault in the words of scripts.
-fn in_words(FaultRule { fault, filter }: &FaultRule) -> String {
+fn describe_rule(FaultRule { fault, filter }: &FaultRule) -> String {
     match fault {
         LinkFault::Cut(CutLayer::Pair) => "cut".to_owned(),
         LinkFault::Cut(CutLayer::Partition) => "apart".to_owned(),
@@ -170,7 +170,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_in_force_is_told_in_the_words_of_scripts() {
+    fn link_state_is_printed_in_script_syntax() {
         let next = |next, kind: &str| MessageFilter { kind: Some(kind.to_owned()), next: Some(next) };
         let delay = |jitter, distribution, order| {
             let (base, jitter) = (Span::milliseconds(50), Span::milliseconds(jitter));
@@ -192,7 +192,7 @@ mod tests {
             held: BTreeMap::from([("write".to_owned(), 3)]),
         };
         assert_eq!(
-            state_in_words(&state),
+            describe_link(&state),
             "cut, apart, drop next 2 write, held, loss next 1 read 5%, rate 1mbit, \
              delay 50ms jitter 10ms dist normal order any, delay 50ms; 1 read, 2 write in flight; 3 write held"
         );

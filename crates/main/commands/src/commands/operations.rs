@@ -259,7 +259,7 @@ pub fn report_answer(
     }
     match (&command.operation, completion) {
         (operation, _) if command.is_at_console => experiment.print(&printed::answer(operation, completion))?,
-        (Operation::Get { key }, _) => experiment.print(&format!("{key}:{}", value_in_words(completion)))?,
+        (Operation::Get { key }, _) => experiment.print(&format!("{key}:{}", printed_value(completion)))?,
         (_, Completion::Ok(_)) => experiment.transcribe(&format!("{prefix}success"))?,
         (_, Completion::Error(error)) => experiment.transcribe(&format!("{prefix}{}", error.code.err_name()))?,
     }
@@ -274,7 +274,7 @@ pub fn report_answer(
 }
 
 /// Returns what `get` prints after `KEY:`: the value, or an error such as `ERR_KEY`.
-pub fn value_in_words(completion: &Completion) -> String {
+pub fn printed_value(completion: &Completion) -> String {
     match completion {
         Completion::Ok(InvokeOk { value: Some(value), .. }) => value.to_string(),
         Completion::Ok(InvokeOk { value: None, .. }) => ErrorCode::KEY_DOES_NOT_EXIST.err_name(),
@@ -315,7 +315,7 @@ fn hint_at_reconnection(
     if experiment.expects_failure() {
         return Ok(());
     }
-    // A script may print a timeout on purpose, so this is no warning.
+    // A script may print a timeout on purpose, so this is not a warning.
     if let Some(reason) = explain_cut_off(experiment, command.client, code)
         && let Some((err, script)) = experiment.error_output()
     {
@@ -333,7 +333,10 @@ fn explain_cut_off(experiment: &Experiment, client: NodeName, code: ErrorCode) -
     }
     let is_cut = |server: &NodeName| experiment.cluster.proxy.is_cut_either_way(client, *server);
     let own = experiment.servers_of(client);
-    let server = own.first().filter(|_| own.iter().all(is_cut))?;
+    let server = own.first()?;
+    if !own.iter().all(is_cut) {
+        return None;
+    }
     let mut others = experiment.servers().into_iter();
     let reachable = others.find(|other| !is_cut(other) && experiment.cluster.is_running(*other));
     Some(experiment.settings.services.describe(|| {

@@ -15,7 +15,7 @@ arguments! {
     pub struct PartitionNodes { groups: Groups<PartitionShape> }
 }
 
-/// A partition that is chosen by its shape, without naming nodes. The function divides the servers, and may draw.
+/// A partition that is chosen by its shape, without naming nodes. The function divides the servers, possibly at random.
 #[derive(Clone, Copy, Debug)]
 pub struct PartitionShape(fn(&[NodeName], Draw) -> Partition);
 

@@ -13,11 +13,11 @@ use splitbrain_script::{
 use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
 use crate::execution::advance_or_idle;
 use crate::inspection::quoted;
-use crate::placeholders::misspelt;
+use crate::placeholders::check_placeholder_spelling;
 use crate::printing::print_lines;
-use crate::roles::resolve_targets;
+use crate::roles::{resolve_option, resolve_targets};
 use crate::state::{
-    BufferedOutput, CheckOutcome, CommandEnd, CommandOrder, CommandTicket, EndedCommand, Experiment, StartedCommands,
+    BufferedOutput, CheckOutcome, CommandEnd, CommandSpec, CommandTicket, EndedCommand, Experiment, StartedCommands,
 };
 use splitbrain_orchestrator::{ErrorStream, RequestKinds, RunError, ServerProgram, SimulatedCluster};
 
@@ -58,7 +58,7 @@ impl Command for Exec {
     }
 
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
-        misspelt(&self.command, place)
+        check_placeholder_spelling(&self.command, place)
     }
 
     fn facts(&self) -> CommandFacts<'_> {
@@ -70,10 +70,12 @@ impl Exec {
     /// Starts the command at all nodes, at one instant.
     pub fn start(&self, experiment: &mut Experiment, statement: &Statement) -> Result<StartedCommands, RunError> {
         let limit = self.time.unwrap_or(limits::COMMAND);
-        let order = CommandOrder { words: &self.command, errors: ErrorStream::Joined, limit };
+        let spec = CommandSpec { words: &self.command, errors: ErrorStream::Joined, limit };
         let mut tickets = Vec::new();
         for node in resolve_targets(experiment, statement, &self.nodes, SimulatedCluster::is_alive)? {
-            tickets.extend(start_at(experiment, node, order)?.map(|ticket| (node, ticket)));
+            if let Some(ticket) = start_at(experiment, node, spec)? {
+                tickets.push((node, ticket));
+            }
         }
         let source = (statement.place.line, statement.canonical());
         let is_load = experiment.fault_periods.is_open;
@@ -82,7 +84,7 @@ impl Exec {
 }
 
 /// Waits until the commands of one `exec` have ended, and prints what they have printed. Of several nodes, each line begins
-/// with its node. A command that failed is a finding.
+/// with its node. A command that failed is a failure.
 pub fn report_commands(experiment: &mut Experiment, started: &StartedCommands) -> Result<(), RunError> {
     let are_several = started.tickets.len() > 1;
     for &(node, ticket) in &started.tickets {
@@ -103,25 +105,28 @@ pub fn report_commands(experiment: &mut Experiment, started: &StartedCommands) -
     Ok(())
 }
 
-/// Reports a finding if a command at a node has failed.
+/// Reports a failure if a command at a node has failed.
 pub fn report_failure(
     experiment: &mut Experiment,
     node: NodeName,
     started: &StartedCommands,
     ended: &EndedCommand,
 ) -> Result<(), RunError> {
-    let (command, output) = (quoted(&started.command), ended.output.clone());
+    let command = quoted(&started.command);
     let failure = match ended.end {
         CommandEnd::Exited(0) if started.is_load => return Ok(()),
         CommandEnd::Exited(0) => return experiment.conclude("exec", CheckOutcome::held_for(1, "exit code")),
-        CommandEnd::Exited(code) => CommandFailure::ExecFailed(command, node, code, last_output(&output)),
-        CommandEnd::TimedOut(limit) => CommandFailure::ExecTimedOut(command, node, limit, last_output(&output)),
+        CommandEnd::Exited(code) => CommandFailure::ExecFailed(command, node, code, last_output(&ended.output)),
+        CommandEnd::TimedOut(limit) => CommandFailure::ExecTimedOut(command, node, limit, last_output(&ended.output)),
         CommandEnd::NodeDied => CommandFailure::ExecNodeDied(command, node),
     };
     experiment.note_failure();
     let is_excused_load = started.is_load && ended.follows_fault;
     let is_excused = ended.has_met_early_crash || is_excused_load;
-    experiment.reports.failures_excused_by_crash += u64::from(ended.has_met_early_crash);
+    if ended.has_met_early_crash {
+        experiment.reports.failures_excused_by_crash += 1;
+    }
+    // A program that is missing fails with or without a fault, so it must not pass silently as an expected failure.
     if ended.was_not_found() && (is_excused || experiment.expects_failure()) {
         let impact = if is_excused { Impact::Warning } else { Impact::Undecided };
         experiment.report_gap(not_found(&started.command, impact))?;
@@ -225,14 +230,13 @@ impl Command for FindLeader {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        let resolve = |targets| resolve_targets(experiment, statement, targets, |_, _| true);
-        experiment.settings.role_servers = self.servers.as_deref().map(resolve).transpose()?;
+        experiment.settings.role_servers = resolve_option(experiment, statement, self.servers.as_deref())?;
         experiment.settings.leader_command = Some(self.command.clone());
         Ok(())
     }
 
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
-        misspelt(&self.command, place)
+        check_placeholder_spelling(&self.command, place)
     }
 
     fn facts(&self) -> CommandFacts<'_> {
@@ -261,8 +265,8 @@ pub fn detect_leader(experiment: &mut Experiment) -> Result<(), RunError> {
         if !experiment.cluster.runs_program(server) || experiment.cluster.is_paused(server) {
             continue;
         }
-        let order = CommandOrder { words: &command, errors: ErrorStream::Joined, limit: limits::COMMAND };
-        let ended = run_at(experiment, server, order)?;
+        let spec = CommandSpec { words: &command, errors: ErrorStream::Joined, limit: limits::COMMAND };
+        let ended = run_at(experiment, server, spec)?;
         if ended.as_ref().is_some_and(EndedCommand::was_not_found) {
             experiment.report_gap(not_found(&command.join(" "), Impact::Undecided))?;
         }
@@ -298,38 +302,43 @@ fn prefer_addressed_leader(experiment: &mut Experiment) {
 pub fn run_at(
     experiment: &mut Experiment,
     node: NodeName,
-    order: CommandOrder<'_>,
+    spec: CommandSpec<'_>,
 ) -> Result<Option<EndedCommand>, RunError> {
-    start_at(experiment, node, order)?.map(|ticket| await_end(experiment, ticket)).transpose()
+    let Some(ticket) = start_at(experiment, node, spec)? else { return Ok(None) };
+    await_end(experiment, ticket).map(Some)
 }
 
 /// Starts a command at a node. If the node cannot run commands, reports that and returns `None`.
 pub fn start_at(
     experiment: &mut Experiment,
     node: NodeName,
-    order: CommandOrder<'_>,
+    spec: CommandSpec<'_>,
 ) -> Result<Option<CommandTicket>, RunError> {
     if !experiment.cluster.is_alive(node) {
-        experiment.note_failure();
-        let failure = CommandFailure::ExecAtDead(node);
-        if experiment.fault_periods.is_open && experiment.node_commands.may_excuse_load {
-            warn_of_excused_load(experiment, &failure, experiment.current_line())?;
-            experiment.fail_as_expected(|| failure.frozen())?;
-        } else {
-            if experiment.expects_failure() && !experiment.cluster.has_crashed_early() {
-                let node = experiment.render(node);
-                let message = format!("the command did not run, because {node} is dead; run it on a live node");
-                experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))?;
-            }
-            experiment.report_finding(&failure)?;
-        }
+        report_dead_node(experiment, node)?;
         return Ok(None);
     }
-    let started = experiment.node_commands.start(&mut experiment.cluster, node, order)?;
+    let started = experiment.node_commands.start(&mut experiment.cluster, node, spec)?;
     if started.is_none() {
         experiment.refuse(&RunWarning::ExecWithoutNetwork(node))?;
     }
     Ok(started)
+}
+
+/// Reports that a command cannot run, because its node is dead. For load after a fault, that is only a warning.
+fn report_dead_node(experiment: &mut Experiment, node: NodeName) -> Result<(), RunError> {
+    experiment.note_failure();
+    let failure = CommandFailure::ExecAtDead(node);
+    if experiment.fault_periods.is_open && experiment.node_commands.may_excuse_load {
+        warn_of_excused_load(experiment, &failure, experiment.current_line())?;
+        return experiment.fail_as_expected(|| failure.frozen());
+    }
+    if experiment.expects_failure() && !experiment.cluster.has_crashed_early() {
+        let node = experiment.render(node);
+        let message = format!("the command did not run, because {node} is dead; run it on a live node");
+        experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))?;
+    }
+    experiment.report_finding(&failure)
 }
 
 /// Lets time pass until a command at a node has ended, or was ended because it took too long. Returns its result.

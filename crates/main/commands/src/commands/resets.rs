@@ -44,8 +44,10 @@ impl Command for ResetConnections {
         let lacks_network = |node: &NodeName| {
             !started.contains(node) || cluster.is_alive(*node) && !cluster.capabilities(*node).network
         };
-        let without_network = links.iter().map(|(from, _)| *from).find(lacks_network);
-        experiment.refuse(&without_network.map_or(RunWarning::NothingToReset, RunWarning::ExecWithoutNetwork))
+        match links.iter().map(|(from, _)| *from).find(lacks_network) {
+            Some(node) => experiment.refuse(&RunWarning::ExecWithoutNetwork(node)),
+            None => experiment.refuse(&RunWarning::NothingToReset),
+        }
     }
 
     fn facts(&self) -> CommandFacts<'_> {

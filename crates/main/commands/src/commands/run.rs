@@ -1,11 +1,11 @@
 //! `run`: its options, where each of them applies, and the [`NodeSpec`] that they make.
 
-use std::path::Path;
+mod validation;
+
 use std::rc::Rc;
 use std::sync::Arc;
 
-use splitbrain_core::addresses::address_of;
-use splitbrain_core::base::{NamedServices, NodeName, OutsideService};
+use splitbrain_core::base::NamedServices;
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::gateway::{Access, ClientCommands, GATEWAYS, Gateway};
 use splitbrain_core::node_options::{ConsoleKind, NodeOptions};
@@ -18,12 +18,8 @@ use splitbrain_script::{
 
 use crate::command::{Command, Statement};
 use crate::commands::stalls::ThreadMode;
-use crate::placeholders::misspelt;
 use crate::state::{Experiment, Settings};
-use splitbrain_orchestrator::{
-    NodeSpec, OptionRequirement, ProgramNetwork, RunError, ServerProgram, Servers, WorkingDirectory,
-    fill_in_with_network,
-};
+use splitbrain_orchestrator::{NodeSpec, OptionRequirement, ProgramNetwork, RunError, ServerProgram, WorkingDirectory};
 
 /// The name of the command.
 const RUN: &str = "run";
@@ -184,7 +180,8 @@ impl RunProgram {
         }
     }
 
-    /// Programs for one machine keep their state in the working directory, where it would reach the next run.
+    /// Returns the working directory. With `network=localhost` it is a copy by default: such programs keep their state
+    /// there, where the next run would find it.
     fn working_directory(&self) -> WorkingDirectory {
         match self.folder.as_deref() {
             None if self.network == Some(ProgramNetwork::Localhost) => WorkingDirectory::Copy(None),
@@ -287,14 +284,7 @@ impl Command for RunProgram {
     }
 
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
-        let spec = self.spec();
-        if self.network.is_none() && spec.port.is_none() {
-            return check_without_network(&spec, place);
-        }
-        self.check_outside(&spec, place)
-            .or_else(|| self.check_access(place))
-            .or_else(|| check_names(&spec, place))
-            .or_else(|| self.check_placeholders(place))
+        self.validate(place)
     }
 }
 
@@ -325,101 +315,6 @@ pub(super) fn consoles_after(command: &CommandInfo, action: Option<&Arc<dyn Comm
     };
     let clients = if spec.client.is_empty() { LineReader::BuiltIn } else { LineReader::Program };
     Some(Consoles { servers, clients })
-}
-
-/// Validation.
-impl RunProgram {
-    fn check_outside(&self, spec: &NodeSpec, place: SourceSpan) -> Option<Diagnostic> {
-        if spec.network == Some(ProgramNetwork::Localhost) && self.outside.is_some() {
-            let text = "`outside` cannot be combined with `network=localhost`";
-            let label = "`outside` needs real time, and `network=localhost` needs virtual time";
-            return Some(Diagnostic::new(text, place).label(label));
-        }
-        let server_port = spec.port.as_ref()?.common()?;
-        let taken = spec.outside.iter().find(|service| service.port == server_port)?;
-        let OutsideService { name, port, host, host_port } = taken;
-        let text = format!("the `outside` option uses port {port}, but the servers listen on that port");
-        // The help proposes any other port. The greatest one is 65,535.
-        let other = if *port < 60_000 { port + 1_000 } else { port - 1_000 };
-        let label = format!("this command uses port {port} for both the servers and `{name}`");
-        let help = format!(
-            "write `{name}:{other}={host}:{host_port}`, so that nodes reach {host}:{host_port} by connecting \
-             to {name}:{other}"
-        );
-        Some(Diagnostic::new(text, place).label(label).help(help))
-    }
-
-    fn check_access(&self, place: SourceSpan) -> Option<Diagnostic> {
-        if self.read.is_some() != self.write.is_some() || self.read.is_some() && self.gateway.is_some() {
-            let text = "`read` and `write` must be given together, and cannot be combined with `gateway`";
-            return Some(Diagnostic::new(text, place).label("give either both `read` and `write`, or `gateway`"));
-        }
-        if self.adapter.is_some() && (self.read.is_some() || self.gateway.is_some()) {
-            let text = "`adapter` cannot be combined with `gateway`, `read` or `write`";
-            return Some(Diagnostic::new(text, place).label("give only one way for requests to reach the servers"));
-        }
-        None
-    }
-
-    fn check_placeholders(&self, place: SourceSpan) -> Option<Diagnostic> {
-        let lacks = |command: &Option<Vec<String>>, placeholder: &str| {
-            command.as_ref().is_some_and(|words| !words.iter().any(|word| word.contains(placeholder)))
-        };
-        if lacks(&self.read, "{key}") || lacks(&self.write, "{key}") || lacks(&self.write, "{value}") {
-            let text = "`read` must contain `{key}`, and `write` must contain both `{key}` and `{value}`";
-            return Some(Diagnostic::new(text, place).label("a placeholder is missing"));
-        }
-        let clients = self.read.iter().chain(&self.write).chain(&self.client).chain(&self.adapter).flatten();
-        let values = self.environment.iter().flatten().map(|(_, value)| value);
-        misspelt(self.command.iter().chain(&self.folder).chain(values).chain(clients), place)
-    }
-}
-
-fn check_without_network(spec: &NodeSpec, place: SourceSpan) -> Option<Diagnostic> {
-    if let Some(key) = spec.option_requiring(OptionRequirement::NetworkChoice) {
-        let help = "add `network=localhost` if the programs call each other on one machine, or `network=ip` if \
-                    each has its own host";
-        let text = format!("the option `{key}` requires `network`");
-        return Some(Diagnostic::new(text, place).label("this command sets no network").help(help));
-    }
-    let key = spec.option_requiring(OptionRequirement::Network)?;
-    let text = format!("the option `{key}` applies only to programs that use TCP or UDP");
-    let help = "if the program uses TCP or UDP, add `network=ip` after the command";
-    Some(Diagnostic::new(text, place).label("this command does not set `network=ip`").help(help))
-}
-
-fn check_names(spec: &NodeSpec, place: SourceSpan) -> Option<Diagnostic> {
-    let is_host = |name: &String| {
-        let servers = Servers {
-            names: &[NodeName::server(1), NodeName::server(2)],
-            services: &NamedServices::default(),
-            address_of,
-        };
-        let name = fill_in_with_network(name, NodeName::server(1), servers, Path::new("/"));
-        let is_allowed = |c: char| c.is_ascii_alphanumeric() || ['-', '.'].contains(&c);
-        name.chars().all(is_allowed) && name != "localhost" && name.parse::<NodeName>().is_err()
-    };
-    if let Some(name) = spec.names.iter().find(|name| !is_host(name)) {
-        let text = format!("invalid hostname `{name}` in `names`");
-        let help = "use only letters, digits, `-`, `.` and `{id}`; `localhost` and node names such as s1 are reserved";
-        return Some(Diagnostic::new(text, place).label("in the `names` option of this command").help(help));
-    }
-    if let Some(name) = spec.options.user.as_ref().filter(|name| !is_user_name(name)) {
-        let text = format!("invalid user name `{name}`");
-        let help =
-            format!("use at most {MAX_USER_NAME_BYTES} letters, digits, `_` and `-`, and start with a letter or `_`");
-        return Some(Diagnostic::new(text, place).label("in the `user` option of this command").help(help));
-    }
-    None
-}
-
-/// The limit of `useradd`.
-const MAX_USER_NAME_BYTES: usize = 32;
-
-fn is_user_name(name: &str) -> bool {
-    name.len() <= MAX_USER_NAME_BYTES
-        && name.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_')
-        && name.chars().all(|character| character.is_ascii_alphanumeric() || ['_', '-'].contains(&character))
 }
 
 #[cfg(test)]

@@ -10,12 +10,12 @@ use splitbrain_script::{
     SourceSpan, arguments,
 };
 
-use crate::beginnings::await_readiness;
 use crate::command::{Command, CommandFacts, ConsoleRequest, ShownState, Statement};
 use crate::commands::workloads::introduce_again;
 use crate::execution::handle_node_exits;
 use crate::inspection::{Inspected, chain_length, inspect};
 use crate::printing::{print_each, print_lines};
+use crate::readiness::await_readiness;
 use crate::roles::resolve_targets;
 use crate::state::{Experiment, Settings};
 use splitbrain_orchestrator::{RunError, ServerProgram, SimulatedCluster};
@@ -27,7 +27,8 @@ arguments! {
 
 /// Returns whether a server belongs to one named service, and the latest `run` line to another.
 fn is_program_of_other_service(experiment: &Experiment, server: NodeName) -> bool {
-    let (services, latest) = (&experiment.settings.services, experiment.settings.server_program.spec());
+    let services = &experiment.settings.services;
+    let latest = experiment.settings.server_program.spec();
     let Some(own) = services.of(server) else { return false };
     let mut others = services.all().iter().filter(|other| other.name != own.name).flat_map(|other| other.servers());
     others.any(|other| experiment.cluster.spec_of(other) == latest)
@@ -99,8 +100,8 @@ fn tell_members(experiment: &mut Experiment, new: NodeName) -> Result<(), RunErr
     Ok(())
 }
 
-/// The names of this command at a console that let a server leave, and not crash.
-const LEAVES: &[&str] = &["exit", "quit", "e"];
+/// The console names of this command that make a server exit cleanly, instead of crashing.
+const EXIT_NAMES: &[&str] = &["exit", "quit", "e"];
 
 arguments! {
     /// `killServer SERVERS`
@@ -122,7 +123,7 @@ impl Command for Kill {
                 },
                 ConsoleForm {
                     of: NodeKind::Server,
-                    names: LEAVES,
+                    names: EXIT_NAMES,
                     shape: ConsoleShape::Own,
                     example: "s1: e",
                     summary: "Exit the server.",
@@ -152,7 +153,7 @@ impl Command for Kill {
     }
 
     fn console_request(&self, typed_name: &str) -> Option<ConsoleRequest<'_>> {
-        Some(if LEAVES.contains(&typed_name) { ConsoleRequest::Leave } else { ConsoleRequest::Fail })
+        Some(if EXIT_NAMES.contains(&typed_name) { ConsoleRequest::Leave } else { ConsoleRequest::Fail })
     }
 }
 

@@ -28,8 +28,8 @@ use splitbrain_script::{
 
 use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
 use crate::commands::dumps::dump_all;
-use crate::inspection::{Inspected, StoreEntries, block_in_words, group_equal, inspect_all, names, store_entries};
-use crate::placeholders::misspelt;
+use crate::inspection::{Inspected, StoreEntries, describe_block, group_equal, inspect_all, names, store_entries};
+use crate::placeholders::check_placeholder_spelling;
 use crate::roles::resolve_targets;
 use crate::state::{CommandOutput, Experiment};
 use splitbrain_orchestrator::{RunError, SimulatedCluster};
@@ -110,7 +110,7 @@ impl Command for Snapshot {
         if self.parts.is_some() {
             return Some(Diagnostic::new("`exec=` cannot be combined with `parts=`", place).help("take two snapshots"));
         }
-        misspelt(command, place)
+        check_placeholder_spelling(command, place)
     }
 }
 
@@ -200,7 +200,7 @@ impl SnapshotPart {
     }
 }
 
-/// Returns a snapshot of these parts of these servers. Reports a finding if a blockchain is broken.
+/// Returns a snapshot of these parts of these servers. Reports a failure if a blockchain is broken.
 ///
 /// # Errors
 /// If a server broke the protocol, or died.
@@ -212,34 +212,46 @@ fn snapshot_of(
     let mut text = SnapshotText::new(experiment);
     for part in parts {
         match part {
-            SnapshotPart::Chain | SnapshotPart::Hashes => {
-                let chains = inspect_all(experiment, servers, SimulatedCluster::inspect_chain)?;
-                let has_hashes = part == SnapshotPart::Hashes;
-                let without = chains.iter().filter(|(_, chain)| has_hashes && matches!(chain, Inspected::NotShown));
-                let without: Vec<_> = without.map(|(server, _)| *server).collect();
-                if !without.is_empty() {
-                    experiment.report_finding(&CommandFailure::NoBlockchain(without))?;
-                }
-                let line = if has_hashes { block_with_hashes } else { block_in_words };
-                let blocks = |chain: &Vec<BlockRecord>| chain.iter().map(line).collect();
-                for (servers, chain) in text.add(SnapshotPart::Chain, "block", chains, blocks) {
-                    // These servers all have this chain, so one finding is enough.
-                    experiment.verify_chain(servers[0], &chain)?;
-                }
-            }
+            SnapshotPart::Chain | SnapshotPart::Hashes => add_chains(experiment, servers, part, &mut text)?,
             SnapshotPart::Store => {
                 let stores = inspect_all(experiment, servers, store_entries)?;
-                text.add(part, "key", stores, keys_in_words);
+                text.add(part, "key", stores, describe_entries);
             }
             SnapshotPart::Output => {
-                let outputs = servers.iter().map(|server| Ok((*server, output_lines(experiment, *server)?)));
-                text.add(part, "line", outputs.collect::<Result<_, RunError>>()?, Vec::clone);
+                let mut outputs = Vec::new();
+                for &server in servers {
+                    outputs.push((server, output_lines(experiment, server)?));
+                }
+                text.add(part, "line", outputs, Vec::clone);
                 let dead = servers.iter().filter(|server| !experiment.cluster.runs_program(**server));
                 text.absent.extend(dead.map(|server| (*server, "dead")));
             }
         }
     }
     Ok(text)
+}
+
+/// Adds the blockchains of servers to a snapshot, and verifies them. `part` says whether hashes are shown.
+fn add_chains(
+    experiment: &mut Experiment,
+    servers: &[NodeName],
+    part: SnapshotPart,
+    text: &mut SnapshotText,
+) -> Result<(), RunError> {
+    let chains = inspect_all(experiment, servers, SimulatedCluster::inspect_chain)?;
+    let has_hashes = part == SnapshotPart::Hashes;
+    let without = chains.iter().filter(|(_, chain)| has_hashes && matches!(chain, Inspected::NotShown));
+    let without: Vec<_> = without.map(|(server, _)| *server).collect();
+    if !without.is_empty() {
+        experiment.report_finding(&CommandFailure::NoBlockchain(without))?;
+    }
+    let line = if has_hashes { block_with_hashes } else { describe_block };
+    let blocks = |chain: &Vec<BlockRecord>| chain.iter().map(line).collect();
+    for (servers, chain) in text.add(SnapshotPart::Chain, "block", chains, blocks) {
+        // These servers all have this chain, so one finding is enough.
+        experiment.verify_chain(servers[0], &chain)?;
+    }
+    Ok(())
 }
 
 /// Returns the lines that a node's program has printed lately. Tabs become spaces, because a snapshot would escape them.
@@ -259,10 +271,10 @@ fn output_lines(experiment: &mut Experiment, node: NodeName) -> Result<Inspected
 
 fn block_with_hashes(block: &BlockRecord) -> String {
     let previous = block.previous.as_ref().map_or_else(|| "None".to_owned(), ToString::to_string);
-    format!("{} nonce={} previous={previous} hash={}", block_in_words(block), block.nonce, block.hash)
+    format!("{} nonce={} previous={previous} hash={}", describe_block(block), block.nonce, block.hash)
 }
 
-fn keys_in_words(store: &StoreEntries) -> Vec<String> {
+fn describe_entries(store: &StoreEntries) -> Vec<String> {
     store.iter().map(|(key, value)| format!("{key}: {}", value.canonical())).collect()
 }
 
@@ -303,8 +315,10 @@ impl SnapshotText {
                         count => format!("{} of {}", part.word(), counted(count as u64, unit)),
                     };
                     self.lines.push(format!("{names}: {what}"));
-                    self.lines
-                        .extend(lines.into_iter().map(|line| if line.is_empty() { line } else { format!("  {line}") }));
+                    for line in lines {
+                        // An empty line is not indented, because editors strip trailing spaces from golden files.
+                        self.lines.push(if line.is_empty() { line } else { format!("  {line}") });
+                    }
                     shown.push((servers, held));
                 }
                 Inspected::NotShown => self.lines.push(format!("{names}: no {} is shown", part.word())),
@@ -337,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn servers_that_hold_the_same_are_said_once_and_the_absent_last() {
+    fn equal_states_are_grouped_and_unavailable_servers_come_last() {
         let store = |value: &str| Inspected::Shown(vec![("a b".to_owned(), Value::text(value))]);
         let stores = vec![
             (s(1), Inspected::Dead),
@@ -350,7 +364,7 @@ mod tests {
             (s(8), Inspected::Dead),
         ];
         let mut text = SnapshotText::default();
-        text.add(SnapshotPart::Store, "key", stores, keys_in_words);
+        text.add(SnapshotPart::Store, "key", stores, describe_entries);
         let chains = vec![(s(1), Inspected::Dead), (s(2), Inspected::Shown(Vec::new()))];
         text.add(SnapshotPart::Chain, "block", chains, |blocks: &Vec<String>| blocks.clone());
         let expected = "s2, s5: store of 1 key\n  a b: \"x\\u{85}y\"\ns4: store of 1 key\n  a b: 1\n\

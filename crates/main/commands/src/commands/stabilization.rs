@@ -191,13 +191,14 @@ fn wait_until(
     while !holds(&experiment.cluster) {
         if !advance(experiment, until)? {
             let now = experiment.cluster.now();
-            return wait(experiment, until.min(earliest).max(now) - now);
+            let end = until.min(earliest).max(now);
+            return wait(experiment, end - now);
         }
     }
     Ok(())
 }
 
-/// Starts a round: tells the servers of components that do not agree their places in the tree.
+/// Starts a round: tells the servers of components that do not agree their positions in the tree.
 fn begin_round(experiment: &mut Experiment, components: &[Component]) -> Result<(), RunError> {
     experiment.repetitions.stabilize_rounds += 1;
     let round = experiment.repetitions.stabilize_rounds;
@@ -205,8 +206,8 @@ fn begin_round(experiment: &mut Experiment, components: &[Component]) -> Result<
         if component.agrees(&experiment.cluster) {
             continue;
         }
-        for TreePlace { server, parent, children } in &component.servers {
-            send_place(experiment, *server, StabilizeRound { round, parent: *parent, children: children.clone() })?;
+        for TreePosition { server, parent, children } in &component.servers {
+            send_position(experiment, *server, StabilizeRound { round, parent: *parent, children: children.clone() })?;
         }
     }
     Ok(())
@@ -228,17 +229,17 @@ pub fn end_rounds(experiment: &mut Experiment, components: &[Component]) -> Resu
     }
     experiment.repetitions.stabilize_rounds += 1;
     let alone = StabilizeRound { round: experiment.repetitions.stabilize_rounds, parent: None, children: Vec::new() };
-    let places = components.iter().flat_map(|component| &component.servers);
-    for place in places {
-        send_place(experiment, place.server, alone.clone())?;
+    let positions = components.iter().flat_map(|component| &component.servers);
+    for position in positions {
+        send_position(experiment, position.server, alone.clone())?;
     }
     Ok(())
 }
 
-/// Tells a server its place, if it is alive. `when` commands that this triggers run before the next server is told.
-fn send_place(experiment: &mut Experiment, server: NodeName, place: StabilizeRound) -> Result<(), RunError> {
+/// Tells a server its position, if it is alive. `when` commands that this triggers run before the next server is told.
+fn send_position(experiment: &mut Experiment, server: NodeName, position: StabilizeRound) -> Result<(), RunError> {
     if experiment.cluster.is_alive(server) {
-        experiment.cluster.control(server, &Control::Stabilize(place))?;
+        experiment.cluster.control(server, &Control::Stabilize(position))?;
         run_triggered_commands(experiment)?;
     }
     Ok(())
@@ -268,7 +269,7 @@ fn describe_unsettled(components: &[Component], cluster: &SimulatedCluster) -> D
     if !components.iter().all(|component| component.agrees(cluster)) {
         return describe_difference(components, cluster);
     }
-    let servers = components.iter().flat_map(|component| &component.servers).map(|place| place.server);
+    let servers = components.iter().flat_map(|component| &component.servers).map(|position| position.server);
     Disagreement::Uncommitted(servers.filter(|server| has_queue(*server, cluster)).collect())
 }
 
@@ -276,12 +277,12 @@ fn describe_unsettled(components: &[Component], cluster: &SimulatedCluster) -> D
 #[derive(Debug, PartialEq, Eq)]
 pub struct Component {
     /// In breadth-first order from the smallest id.
-    servers: Vec<TreePlace>,
+    servers: Vec<TreePosition>,
 }
 
-/// A server's place in the tree.
+/// A server's position in the tree.
 #[derive(Debug, PartialEq, Eq)]
-struct TreePlace {
+struct TreePosition {
     server: NodeName,
     parent: Option<NodeName>,
     children: Vec<NodeName>,
@@ -290,25 +291,25 @@ struct TreePlace {
 impl Component {
     /// Returns the servers of the component.
     pub fn servers(&self) -> Vec<NodeName> {
-        self.servers.iter().map(|place| place.server).collect()
+        self.servers.iter().map(|position| position.server).collect()
     }
 
     /// Returns whether all servers report the same digest. A server alone always agrees, and one without a digest
     /// agrees with no other.
     pub fn agrees(&self, cluster: &SimulatedCluster) -> bool {
-        let mut digests = self.servers.iter().map(|place| cluster.digest(place.server));
+        let mut digests = self.servers.iter().map(|position| cluster.digest(position.server));
         let first = digests.next().flatten();
         self.servers.len() == 1 || (first.is_some() && digests.all(|digest| digest == first))
     }
 
     /// Returns how many servers count towards a majority. Learners do not, because they never vote.
     fn voters(&self, cluster: &SimulatedCluster) -> usize {
-        self.servers.iter().filter(|place| !is_learner(place.server, cluster)).count()
+        self.servers.iter().filter(|position| !is_learner(position.server, cluster)).count()
     }
 
     /// Returns whether all servers agree, with nothing left to decide.
     fn is_settled(&self, cluster: &SimulatedCluster) -> bool {
-        self.agrees(cluster) && !self.servers.iter().any(|place| has_queue(place.server, cluster))
+        self.agrees(cluster) && !self.servers.iter().any(|position| has_queue(position.server, cluster))
     }
 }
 
@@ -344,7 +345,7 @@ fn component_from(
             unvisited.remove(&child);
             queue.push_back((child, Some(server)));
         }
-        servers.push(TreePlace { server, parent, children });
+        servers.push(TreePosition { server, parent, children });
     }
     Component { servers }
 }
@@ -354,8 +355,8 @@ fn describe_difference(components: &[Component], cluster: &SimulatedCluster) -> 
     let mut differing = Vec::new();
     for component in components.iter().filter(|component| !component.agrees(cluster)) {
         let mut groups: BTreeMap<_, Vec<NodeName>> = BTreeMap::new();
-        for place in &component.servers {
-            groups.entry(cluster.digest(place.server)).or_default().push(place.server);
+        for position in &component.servers {
+            groups.entry(cluster.digest(position.server)).or_default().push(position.server);
         }
         let mut groups: Vec<_> = groups.into_iter().map(|(digest, names)| (names, digest.is_some())).collect();
         // Frozen texts have the groups in the order of their names as strings.
@@ -380,14 +381,15 @@ mod tests {
         let is_open = |one, other| links.contains(&(one, other)) || links.contains(&(other, one));
         let mut unvisited = BTreeSet::from([s(2), s(3), s(4), s(5)]);
         let component = component_from(s(1), &mut unvisited, is_open);
-        let place = |server, parent, children: &[NodeName]| TreePlace { server, parent, children: children.to_vec() };
+        let position =
+            |server, parent, children: &[NodeName]| TreePosition { server, parent, children: children.to_vec() };
         assert_eq!(
             component.servers,
             [
-                place(s(1), None, &[s(2), s(3)]),
-                place(s(2), Some(s(1)), &[s(4)]),
-                place(s(3), Some(s(1)), &[]),
-                place(s(4), Some(s(2)), &[]),
+                position(s(1), None, &[s(2), s(3)]),
+                position(s(2), Some(s(1)), &[s(4)]),
+                position(s(3), Some(s(1)), &[]),
+                position(s(4), Some(s(2)), &[]),
             ]
         );
         assert_eq!(unvisited, BTreeSet::from([s(5)]));

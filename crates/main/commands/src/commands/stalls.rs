@@ -79,11 +79,11 @@ impl StallThread {
 
     /// Returns the place with its offset spelled as the supervisor does.
     fn canonical_place(&self) -> String {
-        let parts = self.place.rsplit_once("+0x");
-        match parts.and_then(|(function, offset)| Some((function, u64::from_str_radix(offset, 16).ok()?))) {
-            Some((function, 0)) => function.to_owned(),
-            Some((function, offset)) => format!("{function}+{offset:#x}"),
-            None => self.place.clone(),
+        let Some((function, offset)) = self.place.rsplit_once("+0x") else { return self.place.clone() };
+        match u64::from_str_radix(offset, 16) {
+            Ok(0) => function.to_owned(),
+            Ok(offset) => format!("{function}+{offset:#x}"),
+            Err(_) => self.place.clone(),
         }
     }
 }
@@ -150,7 +150,10 @@ const WHERE_TO_PUT: &str = "put it after a `run` with `threads=scripted`, and be
 
 /// Refuses a `stall` that does not name one node.
 pub fn check_stalled_node(statement: &Statement, services: &NamedServices) -> Option<Diagnostic> {
-    let stall = statement.action.downcast::<StallThread>().filter(|stall| stall.node(services).is_none())?;
+    let stall = statement.action.downcast::<StallThread>()?;
+    if stall.node(services).is_some() {
+        return None;
+    }
     let service = services.named(&stall.node).or(services.all().first());
     let examples = service.map_or_else(|| "s1, n0".to_owned(), |service| format!("s1, {}1", service.name));
     let error = Diagnostic::new(format!("`{}` is not the name of a node", stall.node), statement.place);
@@ -159,10 +162,13 @@ pub fn check_stalled_node(statement: &Statement, services: &NamedServices) -> Op
 
 /// Returns the first `stall` that no supervisor would get.
 pub fn check_stalls(statements: &[Statement], services: &NamedServices) -> Option<Diagnostic> {
-    let (mut joined, mut has_plan, mut has_client_hosts) = (Settings::default(), false, false);
+    let mut joined = Settings::default();
+    let mut has_plan = false;
+    let mut has_client_hosts = false;
     // The first stall of each node that has not joined yet.
-    let (mut waiting, mut named, mut commands) =
-        (Vec::<(NodeName, SourceSpan)>::new(), BTreeSet::new(), BTreeSet::new());
+    let mut waiting: Vec<(NodeName, SourceSpan)> = Vec::new();
+    let mut named = BTreeSet::new();
+    let mut commands = BTreeSet::new();
     let error = |text: std::fmt::Arguments<'_>, place| {
         Some(Diagnostic::new(services.render(text), place).label("in this command").help(WHERE_TO_PUT))
     };
@@ -174,11 +180,13 @@ pub fn check_stalls(statements: &[Statement], services: &NamedServices) -> Optio
             if let Some((node, place)) = waiting.first() {
                 return error(format_args!("another `run` follows before {node} starts"), *place);
             }
-            (has_plan, has_client_hosts) = (spec.options.threads.is_some(), spec.network.is_some());
+            has_plan = spec.options.threads.is_some();
+            has_client_hosts = spec.network.is_some();
         }
         let stall = statement.action.downcast::<StallThread>();
         let Some(command) = stall.and_then(|stall| stall.stall_command(services)) else { continue };
-        let (node, is_new) = (command.node, commands.insert(command));
+        let node = command.node;
+        let is_new = commands.insert(command);
         if !has_plan {
             return error(format_args!("`stall` requires the option `threads` of `run`"), statement.place);
         } else if !node.is_server() && !has_client_hosts {
@@ -197,5 +205,6 @@ pub fn check_stalls(statements: &[Statement], services: &NamedServices) -> Optio
             waiting.push((node, statement.place));
         }
     }
-    waiting.first().and_then(|(node, place)| error(format_args!("{node} never starts"), *place))
+    let (node, place) = waiting.first()?;
+    error(format_args!("{node} never starts"), *place)
 }

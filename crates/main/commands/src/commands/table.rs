@@ -6,8 +6,9 @@ use splitbrain_script::{Arguments, CommandInfo, Entry, LineTyping, Table, Topic}
 
 use super::{
     clients, clusters, concurrency, connections, consensus, consoles, crashes, delays, disks, expectations,
-    fault_periods, links, load, messages, networks, operations, partitions, pauses, programs, resets, run,
-    server_names, servers, services, settings, snapshots, stabilization, stalls, stops, time, verification, workloads,
+    expected_results, fault_periods, links, load, messages, networks, operations, partitions, pauses, programs, resets,
+    run, server_names, servers, services, settings, snapshots, stabilization, stalls, stops, time, verification,
+    workloads,
 };
 use crate::command::Command;
 
@@ -40,8 +41,8 @@ pub static TABLE: LazyLock<Table<Arc<dyn Command>>> = LazyLock::new(|| {
         entry::<snapshots::Snapshot>(Topic::State),
         entry::<server_names::Let>(Topic::State),
         entry::<expectations::Expect>(Topic::Checks),
-        entry::<expectations::MustFail>(Topic::Checks),
-        entry::<expectations::MustSucceed>(Topic::Checks),
+        entry::<expected_results::MustFail>(Topic::Checks),
+        entry::<expected_results::MustSucceed>(Topic::Checks),
         entry::<consensus::Nominate>(Topic::Servers),
         entry::<consensus::PrintLeader>(Topic::State),
         entry::<consensus::PrintRole>(Topic::State),
@@ -111,7 +112,7 @@ mod tests {
 
     /// The parser finds commands by name, and arguments by keyword or key, so these must be unique.
     #[test]
-    fn names_are_words_and_none_stands_twice() {
+    fn command_and_argument_names_are_unique() {
         let mut names = BTreeSet::new();
         for name in TABLE.names() {
             assert!(!name.is_empty() && !name.contains([' ', '\t', '(', ')', ',', '#', '"', '/']), "{name}");
@@ -141,7 +142,7 @@ mod tests {
 
     /// Users copy examples from the help into their scripts.
     #[test]
-    fn every_example_is_a_line_that_a_script_may_hold() {
+    fn every_help_example_parses() {
         for command in TABLE.commands() {
             let mut parser = LineParser::new(&TABLE);
             if !matches!(command.phase, Phase::Setting | Phase::ClusterSetup) {
@@ -164,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn every_example_at_a_console_is_a_line_that_a_script_may_hold() {
+    fn every_console_example_parses() {
         let consoles = TABLE.commands().flat_map(|command| command.consoles.iter().map(move |at| (command, at)));
         for (command, console) in consoles {
             let mut parser = LineParser::new(&TABLE);

@@ -33,11 +33,11 @@ pub struct RunCheck {
     is_promised: fn(&ServerProgram) -> bool,
     /// Whether damaged disks can be the cause of a violation.
     needs_disks: bool,
-    judge: fn(&mut Experiment, &Evidence) -> Result<Judgment, RunError>,
+    evaluate: fn(&mut Experiment, &Evidence) -> Result<PropertyOutcome, RunError>,
 }
 
 /// The result of the check of a property.
-type Judgment = CheckOutcome<PropertyViolation>;
+type PropertyOutcome = CheckOutcome<PropertyViolation>;
 
 /// The evidence that a property is violated.
 struct PropertyViolation {
@@ -66,7 +66,7 @@ impl PropertyViolation {
     }
 }
 
-impl From<PropertyViolation> for Judgment {
+impl From<PropertyViolation> for PropertyOutcome {
     fn from(violation: PropertyViolation) -> Self {
         Self::Violated(violation)
     }
@@ -87,7 +87,7 @@ const CHECKS: [RunCheck; 10] = [
         summary: "each operation appears to take effect atomically between its invocation and its completion",
         is_promised: by_consensus,
         needs_disks: true,
-        judge: |experiment, evidence| Ok(answers::judge_history(experiment, evidence, Guarantee::Linearizable)),
+        evaluate: |experiment, evidence| Ok(answers::check_history(experiment, evidence, Guarantee::Linearizable)),
     },
     RunCheck {
         name: "sequential",
@@ -95,21 +95,21 @@ const CHECKS: [RunCheck; 10] = [
         // This is not promised by itself: servers with consensus promise `linearizable`, which implies it.
         is_promised: |_| false,
         needs_disks: true,
-        judge: |experiment, evidence| Ok(answers::judge_history(experiment, evidence, Guarantee::Sequential)),
+        evaluate: |experiment, evidence| Ok(answers::check_history(experiment, evidence, Guarantee::Sequential)),
     },
     RunCheck {
         name: "sessions",
         summary: "each client gets read-your-writes, monotonic reads, monotonic writes and writes-follow-reads",
         is_promised: |program| !by_consensus(program),
         needs_disks: true,
-        judge: answers::judge_clients,
+        evaluate: answers::check_sessions,
     },
     RunCheck {
         name: "leaders",
         summary: "no two servers were leader in the same term",
         is_promised: |program| by_consensus(program) && events::has_exclusive_terms(program),
         needs_disks: true,
-        judge: events::judge_leaders,
+        evaluate: events::check_leaders,
     },
     RunCheck {
         name: MESSAGES,
@@ -117,14 +117,14 @@ const CHECKS: [RunCheck; 10] = [
                   dropped or still pending",
         is_promised: |_| true,
         needs_disks: false,
-        judge: events::judge_messages,
+        evaluate: events::check_message_counts,
     },
     RunCheck {
         name: "durable",
         summary: "every acknowledged write is on a majority of the disks, and no log contains a request twice",
         is_promised: |program| by_consensus(program) && matches!(program, ServerProgram::Protocol(_)),
         needs_disks: true,
-        judge: durability::judge_disks,
+        evaluate: durability::check_durability,
     },
     RunCheck {
         name: "chains",
@@ -132,7 +132,7 @@ const CHECKS: [RunCheck; 10] = [
                   no two servers have different blocks at the same position",
         is_promised: |program| matches!(program, ServerProgram::Protocol(_)),
         needs_disks: true,
-        judge: chains::judge_chains,
+        evaluate: chains::check_chains,
     },
     RunCheck {
         name: "available",
@@ -143,7 +143,7 @@ const CHECKS: [RunCheck; 10] = [
         // message does.
         is_promised: |_| false,
         needs_disks: true,
-        judge: availability::judge_availability,
+        evaluate: availability::check_availability,
     },
     RunCheck {
         name: recovery::CONVERGED,
@@ -151,14 +151,14 @@ const CHECKS: [RunCheck; 10] = [
                   hold the newest value of each key",
         is_promised: |_| true,
         needs_disks: true,
-        judge: recovery::judge_convergence,
+        evaluate: recovery::check_convergence,
     },
     RunCheck {
         name: recovery::PROGRESS,
         summary: "once all faults are cleared and all servers run, each client completes a new write and a new read",
         is_promised: by_consensus,
         needs_disks: true,
-        judge: recovery::judge_progress,
+        evaluate: recovery::check_progress,
     },
 ];
 
@@ -227,7 +227,7 @@ impl Command for Verify {
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
         // The evidence is cloned, because checks change `experiment` while they read it. Clones share the data.
         let Some(evidence) = experiment.evidence.clone() else {
-            return conclude(experiment, "verify", Judgment::inconclusive(NO_HISTORY));
+            return conclude(experiment, "verify", PropertyOutcome::inconclusive(NO_HISTORY));
         };
         match self.check {
             WantedChecks::One(check) => verify_one(experiment, &evidence, check),
@@ -253,8 +253,8 @@ fn promised_checks(experiment: &Experiment) -> Vec<&'static RunCheck> {
 }
 
 fn verify_one(experiment: &mut Experiment, evidence: &Evidence, check: &RunCheck) -> Result<(), RunError> {
-    let judgment = match check.judge(experiment, evidence)? {
-        Judgment::Held(examined) => {
+    let outcome = match check.evaluate(experiment, evidence)? {
+        PropertyOutcome::Held(examined) => {
             let rests_on_reads = ["linearizable", "sequential"].contains(&check.name);
             if rests_on_reads && has_only_failed_reads(&evidence.operations()) {
                 let message = format!("{NO_SUCCESSFUL_READ}; add a `get` after the faults");
@@ -265,40 +265,40 @@ fn verify_one(experiment: &mut Experiment, evidence: &Evidence, check: &RunCheck
                 experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))?;
             }
             let description = format!("{}; the run had {}", examined.description(), evidence.notes().exercised());
-            Judgment::Held(examined).described_as(description)
+            PropertyOutcome::Held(examined).described_as(description)
         }
         // The script has asked for this very check, so it cannot pass without it.
-        Judgment::NotApplicable(reason) => Judgment::no_evidence(reason),
-        other @ (Judgment::Violated(_) | Judgment::Undecided(_)) => other,
+        PropertyOutcome::NotApplicable(reason) => PropertyOutcome::no_evidence(reason),
+        other @ (PropertyOutcome::Violated(_) | PropertyOutcome::Undecided(_)) => other,
     };
-    conclude(experiment, check.name, judgment)
+    conclude(experiment, check.name, outcome)
 }
 
 impl RunCheck {
     /// Executes the check. A violation becomes undecided if the script has damaged disks, and these can be its cause.
-    fn judge(&self, experiment: &mut Experiment, evidence: &Evidence) -> Result<Judgment, RunError> {
+    fn evaluate(&self, experiment: &mut Experiment, evidence: &Evidence) -> Result<PropertyOutcome, RunError> {
         experiment.has_triggered_fault = false;
-        let judgment = (self.judge)(experiment, evidence)?;
-        match &judgment {
-            Judgment::Held(_) => {
+        let outcome = (self.evaluate)(experiment, evidence)?;
+        match &outcome {
+            PropertyOutcome::Held(_) => {
                 experiment.reports.passed_checks.insert(self.name);
             }
-            Judgment::Violated(violation) => {
+            PropertyOutcome::Violated(violation) => {
                 if self.needs_disks && experiment.has_lost_disks() && !violation.precedes_damage {
                     let (first, rest) = violation.text.split_once('\n').unwrap_or((&violation.text, ""));
                     let text = format!("{first}; this is inconclusive because the script damaged disks\n{rest}");
-                    return Ok(Judgment::inconclusive(text.trim_end()));
+                    return Ok(PropertyOutcome::inconclusive(text.trim_end()));
                 }
             }
-            Judgment::Undecided(_) | Judgment::NotApplicable(_) => {}
+            PropertyOutcome::Undecided(_) | PropertyOutcome::NotApplicable(_) => {}
         }
-        Ok(judgment)
+        Ok(outcome)
     }
 }
 
 /// Returns the message of a violation. A `reason` that lists its problems begins with a line that counts what was
 /// checked.
-fn violation_in_words(name: &str, reason: &str, problems: &[Problem]) -> String {
+fn describe_violation(name: &str, reason: &str, problems: &[Problem]) -> String {
     let is_list = problems.first().is_some_and(|problem| problem.text != reason);
     let text = match reason.split_once('\n') {
         Some((checked, list)) if is_list => format!("the `{name}` check found a violation ({checked})\n{list}"),
@@ -323,19 +323,19 @@ fn cause_in_transcript(name: &str, cause: &UndecidedCause) -> UndecidedCause {
 }
 
 /// Puts the result of a check into words, prints it if the check held, and passes it on.
-fn conclude(experiment: &mut Experiment, name: &str, judgment: Judgment) -> Result<(), RunError> {
-    let outcome = match judgment {
-        Judgment::Held(examined) => {
+fn conclude(experiment: &mut Experiment, name: &str, outcome: PropertyOutcome) -> Result<(), RunError> {
+    let outcome = match outcome {
+        PropertyOutcome::Held(examined) => {
             experiment.print(&verdict_line(name, Verdict::Passed, examined.description()))?;
             CheckOutcome::Held(examined)
         }
-        Judgment::Violated(PropertyViolation { text, problems, kind, .. }) => {
+        PropertyOutcome::Violated(PropertyViolation { text, problems, kind, .. }) => {
             let kind = kind.unwrap_or_else(|| FailureKind::Violation { reason: first_line(&text) });
-            let text = violation_in_words(name, &text, &problems);
+            let text = describe_violation(name, &text, &problems);
             CheckOutcome::Violated(CheckViolation::Property { kind, text, frozen: name.to_owned(), problems })
         }
-        Judgment::Undecided(cause) => CheckOutcome::Undecided(cause_in_transcript(name, &cause)),
-        Judgment::NotApplicable(reason) => CheckOutcome::NotApplicable(reason),
+        PropertyOutcome::Undecided(cause) => CheckOutcome::Undecided(cause_in_transcript(name, &cause)),
+        PropertyOutcome::NotApplicable(reason) => CheckOutcome::NotApplicable(reason),
     };
     experiment.conclude(name, outcome)
 }

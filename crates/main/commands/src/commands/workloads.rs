@@ -4,7 +4,7 @@ mod access;
 mod final_requests;
 mod verdict;
 
-pub use verdict::judge_so_far;
+pub use verdict::check_so_far;
 
 use serde_json::Value as Json;
 use splitbrain_checker::history::{Call, CallOutcome, Moment};
@@ -14,7 +14,6 @@ use splitbrain_checker::workload::{
 };
 use splitbrain_core::base::{NodeName, Span, limits};
 use splitbrain_core::gap::{Gap, GapKind, Impact};
-use splitbrain_core::gateway::Access;
 use splitbrain_core::trace::WorkloadTag;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_script::{
@@ -22,18 +21,18 @@ use splitbrain_script::{
 };
 
 use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
-use crate::commands::workloads::access::{addressed_servers, has_lost_access};
+use crate::commands::workloads::access::{WorkloadRoute, has_lost_access};
 use crate::commands::workloads::final_requests::run_to_end;
-use crate::commands::workloads::verdict::judge_workload;
+use crate::commands::workloads::verdict::check_workload;
 use crate::execution::advance_or_idle;
-use crate::roles::{resolve_roles, resolve_targets};
+use crate::roles::{resolve_option, resolve_roles};
 use crate::state::{CheckOutcome, Experiment, FinishedWorkload, Pace, Settings, WorkloadRun};
 use splitbrain_orchestrator::{RequestKinds, RunError, SimulatedCluster};
 
 /// The duration of a workload, unless the script sets another.
-const TIME: Span = Span::seconds(10);
+const DEFAULT_TIME: Span = Span::seconds(10);
 /// The number of requests per second, in thousandths, unless the script sets another.
-const RATE: u64 = 5_000;
+const DEFAULT_RATE: u64 = 5_000;
 
 arguments! {
     /// `workload NAME [rate=RATE] [time=TIME] [clients=CLIENTS] …`
@@ -47,19 +46,19 @@ arguments! {
         keys: Option<Count> => key_and_name("keys", "KEYS"),
         length: Option<Count> => key_and_name("length", "LENGTH"),
         writes: Option<Count> => key_and_name("writes", "WRITES"),
-        at: Option<AdapterPlace> => key_and_name("at", "PLACE"),
+        at: Option<AdapterLocation> => key_and_name("at", "PLACE"),
         servers: Option<Servers> => key_and_name("servers", "SERVERS"),
     }
 }
 
 /// The nodes at which the adapters of a workload run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AdapterPlace {
+pub enum AdapterLocation {
     Servers,
     Clients,
 }
 
-impl Choices for AdapterPlace {
+impl Choices for AdapterLocation {
     type Chosen = Self;
 
     fn choices() -> Vec<Choice<Self>> {
@@ -128,99 +127,35 @@ impl Command for BeginWorkload {
     }
 
     fn prepare(&self, settings: &mut Settings) {
-        // What joined clients write is no invention of the servers.
+        // The check must know the writes of joined clients, or it would take their values for invented ones.
         settings.wants_evidence |= !settings.clients.is_empty();
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         // Only one workload runs at a time.
         finish_workload(experiment)?;
-        let resolve = |targets| resolve_targets(experiment, statement, targets, |_, _| true);
-        let targets = self.servers.as_deref().map(resolve).transpose()?;
-        let NodeNeeds { requests, client_adapters: at_clients, .. } = self.facts().needs;
-        let access_of = |node: &NodeName| experiment.cluster.spec_of(*node)?.access.as_ref();
-        let has_adapter = |node: &NodeName| matches!(access_of(node), Some(Access::Adapter(_)));
-        // If only client nodes have an adapter, it is meant for all servers.
-        let is_for_all = at_clients && !experiment.servers.iter().any(has_adapter);
-        let request_kinds = if is_for_all { RequestKinds::Nothing } else { requests };
-        let servers = addressed_servers(experiment, request_kinds, at_clients, targets.as_deref());
-        if let Some(&server) = targets.iter().flatten().find(|target| !servers.contains(target)) {
+        let targets = resolve_option(experiment, statement, self.servers.as_deref())?;
+        let needs = self.facts().needs;
+        let route = WorkloadRoute::new(experiment, needs, targets);
+        if let Some(server) = route.unreachable_target() {
             return report_unreachable(experiment, server);
         }
-        if let Some(failure) = obstacle(&experiment.cluster, &servers) {
+        if let Some(failure) = obstacle(&experiment.cluster, &route.servers) {
             return experiment.report_finding(&failure);
         }
-        let has_adapters = at_clients || servers.iter().any(has_adapter);
-        // The commands `read` and `write` cannot express compare-and-set.
-        let has_cas =
-            at_clients || !servers.iter().any(|server| matches!(access_of(server), Some(Access::Commands(_))));
-        // The clients of another service have that service's adapter.
-        let fits = |client: &NodeName| {
-            targets.is_none() || is_for_all || servers.iter().any(|server| access_of(server) == access_of(client))
-        };
-        let client_nodes = experiment.settings.clients.iter().copied().filter(has_adapter).filter(fits);
-        let client_nodes: Vec<_> =
-            client_nodes.filter(|node| at_clients && experiment.cluster.is_alive(*node)).collect();
-        if at_clients && client_nodes.is_empty() {
+        if needs.client_adapters && route.client_nodes.is_empty() {
             return experiment.report_finding(&CommandFailure::NoClientNodes);
         }
-        let clients = self.clients.map_or(servers.len(), |clients| usize::try_from(clients).unwrap_or(usize::MAX));
-        let clients = clients.clamp(1, limits::CLUSTER_CLIENTS as usize);
-        let pace = Pace {
-            rate: self.rate.unwrap_or(RATE),
-            clients,
-            time: self.time.unwrap_or(TIME),
-            timeout: Pace::timeout_for(experiment.settings.largest_delay()),
-        };
-        let options = WorkloadOptions {
-            servers,
-            topology: self.topology.unwrap_or_default(),
-            consistency: self.model.unwrap_or_default(),
-            has_cas,
-            keys: self.keys.unwrap_or(10),
-            transaction_length: self.length.unwrap_or(4),
-            writes_to_a_key: self.writes.unwrap_or(16),
-            first_number: number_above(experiment.workloads.other_calls.iter().map(Call::body)),
-            initial: Json::Null,
-        };
-        let mut workload = (self.name.make)(&options);
-        for option in self.given_options().filter(|option| !workload.used_options().contains(option)) {
-            let text = format!("the option `{option}` has no effect on the {} workload", self.name.name);
-            experiment.report_gap(Gap::warning(GapKind::NoEffect, text))?;
-        }
-        experiment.reports.tested_workloads.insert(self.name.name);
-        workload.note_others(&experiment.workloads.other_calls);
-        if let Some(introduction) = workload.introduction() {
-            for &server in &options.servers {
-                if ask(experiment, server, &introduction)?.is_none() {
-                    let what = introduction["type"].as_str().unwrap_or_default();
-                    experiment.warn(&RunWarning::NoResponse(server, what.to_owned()))?;
-                }
-            }
-        }
-        experiment.workloads.started += 1;
-        let (run, name) = (experiment.workloads.started, self.name.name.to_owned());
-        let model = options.consistency.name.to_owned();
-        let tag = WorkloadTag { run, name, model, is_last: false, timeout: None };
-        let reserved = &experiment.settings.clients;
-        let mut run =
-            WorkloadRun::new(&mut experiment.cluster, self.name, workload, tag, &options.servers, reserved, pace);
-        run.command = experiment.current().cloned();
-        run.client_nodes = client_nodes;
-        run.has_adapters = has_adapters;
-        run.request_kinds = request_kinds;
-        run.targets = targets;
-        experiment.workloads.running = Some(run);
-        Ok(())
+        self.start(experiment, route)
     }
 
     fn facts(&self) -> CommandFacts<'_> {
-        let client_adapters = self.at == Some(AdapterPlace::Clients);
+        let client_adapters = self.at == Some(AdapterLocation::Clients);
         let is_key_value = matches!(self.name.name, "lin-kv" | "durable" | "register") && !client_adapters;
         let requests = if is_key_value { RequestKinds::KeyValue } else { RequestKinds::Any };
         CommandFacts {
             limited_to: self.servers.as_deref(),
-            workload_time: Some(self.time.unwrap_or(TIME)),
+            workload_time: Some(self.time.unwrap_or(DEFAULT_TIME)),
             is_decided_later: true,
             needs: NodeNeeds { network: self.at.is_some(), requests, server: None, client_adapters },
             ..CommandFacts::default()
@@ -229,6 +164,68 @@ impl Command for BeginWorkload {
 }
 
 impl BeginWorkload {
+    /// Starts the workload. Its requests are sent while later commands let time pass.
+    fn start(&self, experiment: &mut Experiment, route: WorkloadRoute) -> Result<(), RunError> {
+        let pace = self.pace(&experiment.settings, route.servers.len());
+        let options = self.options(experiment, route.servers, route.has_cas);
+        let mut workload = (self.name.make)(&options);
+        for option in self.given_options().filter(|option| !workload.used_options().contains(option)) {
+            let text = format!("the option `{option}` has no effect on the {} workload", self.name.name);
+            experiment.report_gap(Gap::warning(GapKind::NoEffect, text))?;
+        }
+        experiment.reports.tested_workloads.insert(self.name.name);
+        workload.note_others(&experiment.workloads.other_calls);
+        if let Some(introduction) = workload.introduction() {
+            introduce(experiment, &options.servers, &introduction)?;
+        }
+        experiment.workloads.started += 1;
+        let tag = WorkloadTag {
+            run: experiment.workloads.started,
+            name: self.name.name.to_owned(),
+            model: options.consistency.name.to_owned(),
+            is_last: false,
+            timeout: None,
+        };
+        let reserved = &experiment.settings.clients;
+        let mut run =
+            WorkloadRun::new(&mut experiment.cluster, self.name, workload, tag, &options.servers, reserved, pace);
+        run.command = experiment.current().cloned();
+        run.client_nodes = route.client_nodes;
+        run.has_adapters = route.has_adapters;
+        run.request_kinds = route.request_kinds;
+        run.targets = route.targets;
+        experiment.workloads.running = Some(run);
+        Ok(())
+    }
+
+    fn pace(&self, settings: &Settings, server_count: usize) -> Pace {
+        let clients = match self.clients {
+            Some(clients) => usize::try_from(clients).unwrap_or(usize::MAX),
+            None => server_count,
+        };
+        Pace {
+            rate: self.rate.unwrap_or(DEFAULT_RATE),
+            clients: clients.clamp(1, limits::CLUSTER_CLIENTS as usize),
+            time: self.time.unwrap_or(DEFAULT_TIME),
+            timeout: Pace::timeout_for(settings.largest_delay()),
+        }
+    }
+
+    fn options(&self, experiment: &Experiment, servers: Vec<NodeName>, has_cas: bool) -> WorkloadOptions {
+        WorkloadOptions {
+            servers,
+            topology: self.topology.unwrap_or_default(),
+            consistency: self.model.unwrap_or_default(),
+            has_cas,
+            keys: self.keys.unwrap_or(10),
+            transaction_length: self.length.unwrap_or(4),
+            writes_to_a_key: self.writes.unwrap_or(16),
+            // The servers may still hold what earlier requests wrote.
+            first_number: number_above(experiment.workloads.other_calls.iter().map(Call::body)),
+            initial: Json::Null,
+        }
+    }
+
     /// Returns the names of the options that are given, and that only some workloads use.
     fn given_options(&self) -> impl Iterator<Item = &'static str> {
         let options = [
@@ -242,13 +239,25 @@ impl BeginWorkload {
     }
 }
 
+/// Sends each server the request with which a workload begins, such as the topology.
+fn introduce(experiment: &mut Experiment, servers: &[NodeName], introduction: &Json) -> Result<(), RunError> {
+    for &server in servers {
+        if ask(experiment, server, introduction)?.is_none() {
+            let what = introduction["type"].as_str().unwrap_or_default();
+            experiment.warn(&RunWarning::NoResponse(server, what.to_owned()))?;
+        }
+    }
+    Ok(())
+}
+
 /// Tells a restarted server what the running workload has told all servers at its beginning, such as the topology. The
-/// server may have been dead then. Nobody waits for the answer, because `restart` may stand where no time can pass.
+/// server may have been dead then. Nobody waits for the answer, because `restart` may appear where no time can pass.
 pub fn introduce_again(experiment: &mut Experiment, server: NodeName) -> Result<(), RunError> {
-    if let Some(run) = &experiment.workloads.running
-        && run.clients.iter().any(|client| client.server == server)
-        && has_lost_access(experiment, run, server)
-    {
+    let Some(run) = &experiment.workloads.running else { return Ok(()) };
+    if !run.clients.iter().any(|client| client.server == server) {
+        return Ok(());
+    }
+    if has_lost_access(experiment, run, server) {
         let server = experiment.render(server);
         let message = format!(
             "the running workload cannot reach the new program of {server}; repeat `adapter=`, `gateway=`, or `read=` \
@@ -256,11 +265,9 @@ pub fn introduce_again(experiment: &mut Experiment, server: NodeName) -> Result<
         );
         return experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message));
     }
+    let Some(mut body) = run.workload.introduction() else { return Ok(()) };
     let workloads = &mut experiment.workloads;
-    let run = workloads.running.as_ref().filter(|run| run.clients.iter().any(|client| client.server == server));
-    let Some((mut body, caller)) = run.and_then(|run| run.workload.introduction()).zip(workloads.caller) else {
-        return Ok(());
-    };
+    let Some(caller) = workloads.caller else { return Ok(()) };
     workloads.caller_messages += 1;
     body["msg_id"] = workloads.caller_messages.into();
     experiment.cluster.call(caller, server, &body, None)
@@ -279,7 +286,7 @@ fn obstacle(cluster: &SimulatedCluster, servers: &[NodeName]) -> Option<CommandF
         return Some(CommandFailure::NoServers);
     }
     let has_hosts = servers.iter().any(|server| cluster.capabilities(*server).network);
-    (has_hosts && cluster.goes_by_wall_clock()).then_some(CommandFailure::RequestsInRealTime)
+    if has_hosts && cluster.goes_by_wall_clock() { Some(CommandFailure::RequestsInRealTime) } else { None }
 }
 
 /// Sends a server a request that belongs to no workload, and waits for the answer. Returns `None` if the answer does
@@ -325,11 +332,11 @@ fn await_answer(experiment: &mut Experiment, client: NodeName, msg_id: u64) -> R
 pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
     let Some(run) = &experiment.workloads.running else { return Ok(()) };
     let command = run.command.clone();
-    experiment.reports.has_judged_answers = true;
+    experiment.reports.has_checked_responses = true;
     // Until the end of this function, output and failures belong to the `workload` command.
     let interrupted = experiment.set_current(command);
     let (run, messages) = run_to_end(experiment)?;
-    judge_workload(experiment, run, messages)?;
+    check_workload(experiment, run, messages)?;
     experiment.set_current(interrupted);
     Ok(())
 }
@@ -439,24 +446,23 @@ impl Command for CallServer {
         if let Some(failure) = obstacle(&experiment.cluster, &[server]) {
             return experiment.report_finding(&failure);
         }
-        experiment.reports.tested_workloads.extend(workload_of_request(&self.body));
-        match ask(experiment, server, &self.body)? {
-            Some(mut answer) => {
-                if answer["type"] == "error" {
-                    experiment.note_failure();
-                }
-                if let Some(fields) = answer.as_object_mut() {
-                    fields.remove("in_reply_to");
-                    fields.remove("msg_id");
-                }
-                experiment.print(&answer.to_string())
-            }
-            None => {
-                experiment.note_unanswered(statement.place.line);
-                experiment.note_failure();
-                experiment.print("ERR_TIMEOUT")
-            }
+        if let Some(workload) = workload_of_request(&self.body) {
+            experiment.reports.tested_workloads.insert(workload);
         }
+        let Some(mut answer) = ask(experiment, server, &self.body)? else {
+            experiment.note_unanswered(statement.place.line);
+            experiment.note_failure();
+            return experiment.print("ERR_TIMEOUT");
+        };
+        if answer["type"] == "error" {
+            experiment.note_failure();
+        }
+        // Message ids depend on earlier requests, so they would make golden files brittle.
+        if let Some(fields) = answer.as_object_mut() {
+            fields.remove("in_reply_to");
+            fields.remove("msg_id");
+        }
+        experiment.print(&answer.to_string())
     }
 
     fn facts(&self) -> CommandFacts<'_> {

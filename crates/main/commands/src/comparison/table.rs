@@ -60,9 +60,12 @@ impl Table<'_> {
         for kind in kinds {
             self.add(&format!("{name} {kind}"), &|result| {
                 // A protocol that has this type and sent none of it shows 0, and any other protocol `-`.
-                let is_known = || result.protocol.all_message_types().any(|known| known == kind);
-                let sent = result.figures.traffic.get(kind).copied();
-                sent.or_else(|| is_known().then(Traffic::default)).map(|sent| amount(sent).to_string())
+                let sent = match result.figures.traffic.get(kind) {
+                    Some(sent) => *sent,
+                    None if result.protocol.all_message_types().any(|known| known == kind) => Traffic::default(),
+                    None => return None,
+                };
+                Some(amount(sent).to_string())
             });
         }
     }
@@ -72,11 +75,15 @@ impl Table<'_> {
         let name_width = self.rows.iter().map(|(name, _)| name.len()).max().unwrap_or_default();
         let width_of = |index: usize| self.rows.iter().map(|(_, cells)| cells[index].len()).max().unwrap_or_default();
         let widths: Vec<_> = (0..self.results.len()).map(width_of).collect();
-        let line = |(name, cells): &(String, Vec<String>)| {
-            let cells: String = cells.iter().zip(&widths).map(|(cell, width)| format!("  {cell:>width$}")).collect();
-            format!("{name:name_width$}{cells}\n")
-        };
-        self.rows.iter().map(line).collect()
+        let mut text = String::new();
+        for (name, cells) in &self.rows {
+            text += &format!("{name:name_width$}");
+            for (cell, width) in cells.iter().zip(&widths) {
+                text += &format!("  {cell:>width$}");
+            }
+            text.push('\n');
+        }
+        text
     }
 }
 

@@ -11,7 +11,8 @@ use splitbrain_core::wire::control::Revision;
 use splitbrain_script::{Nested, Phase, Role};
 
 use crate::command::Statement;
-use crate::commands::expectations::{Expect, MustFail};
+use crate::commands::expectations::Expect;
+use crate::commands::expected_results::MustFail;
 use crate::commands::programs::detect_leader;
 use crate::execution::{settle, wait, wait_until};
 use crate::leaderless::{has_had_leader, running_minority};
@@ -44,6 +45,11 @@ pub fn await_first_election(experiment: &mut Experiment, statement: &Statement) 
         experiment.election_wait.earlier_messages.clone_from(&experiment.cluster.sent_messages);
     }
     let limit = own_limit.unwrap_or_else(|| limits::first_election_limit(experiment.settings.largest_delay()));
+    await_leader(experiment, limit)
+}
+
+/// Lets time pass until there is a leader. If `limit` passes first, notes that for the command's warning.
+fn await_leader(experiment: &mut Experiment, limit: Span) -> Result<(), RunError> {
     let deadline = experiment.cluster.now() + limit;
     while experiment.cluster.leader().is_none() {
         let now = experiment.cluster.now();
@@ -52,6 +58,7 @@ pub fn await_first_election(experiment: &mut Experiment, statement: &Statement) 
             break;
         }
         if experiment.settings.leader_command.is_some() {
+            // These servers do not report their role, so they are polled.
             wait(experiment, limits::EXPECTED_GET_AGAIN.min(deadline - now))?;
             detect_leader(experiment)?;
         } else {

@@ -8,7 +8,7 @@ use std::borrow::Borrow;
 use splitbrain_core::base::Span;
 
 use crate::execution::{WaitEnd, settle, wait_until};
-use crate::run::Runner;
+use crate::run::{Runner, RunnerCall};
 use crate::state::{DEFAULT_SEED, Experiment, Settings};
 use splitbrain_orchestrator::RunError;
 
@@ -68,27 +68,34 @@ impl Runner {
         let mut reported = None;
         while self.cluster().attempts.is_abandoned {
             let Experiment { cluster, gaps, reports, .. } = std::mem::take(&mut self.experiment);
-            let (new_gaps, settings) = (gaps.for_next_attempt(), Settings::new(self.seed, self.protocol));
+            let new_gaps = gaps.for_next_attempt();
+            let settings = Settings::new(self.seed, self.protocol);
             reported = Some((gaps, reports.findings));
             let cluster = cluster.into_next_attempt(self.seed.unwrap_or(DEFAULT_SEED));
             self.experiment = Experiment::new(cluster, settings, new_gaps);
             self.has_checked_majority = false;
-            result = self.experiment.cluster.spawner.reset().map_err(RunError::from).and_then(|()| {
-                for earlier in &calls {
-                    earlier(self)?;
-                }
-                call(self)
-            });
+            result = self.replay(&calls).and_then(|()| call(self));
         }
         self.calls = Some(calls);
+        // The trace is still muted if the new attempt has not reached the point at which the last one was abandoned.
         if self.cluster().trace.is_muted()
-            && let Some(reported) = reported
+            && let Some((gaps, findings)) = reported
         {
             // The verdict must include the failures that the user has seen.
-            (self.experiment.gaps, self.experiment.reports.findings) = reported;
+            self.experiment.gaps = gaps;
+            self.experiment.reports.findings = findings;
             return Err(self.experiment.cluster.give_up_rerun(result.err()));
         }
         result
+    }
+
+    /// Repeats the calls of earlier attempts on new nodes.
+    fn replay(&mut self, calls: &[RunnerCall]) -> Result<(), RunError> {
+        self.experiment.cluster.spawner.reset()?;
+        for call in calls {
+            call(self)?;
+        }
+        Ok(())
     }
 }
 

@@ -65,8 +65,12 @@ impl ClientLinks {
 
     /// Removes a server from all clients. Returns the clients that were joined to it, in ascending order.
     pub fn remove_server(&mut self, server: NodeName) -> Vec<NodeName> {
-        let had_it =
-            |(client, servers): (&NodeName, &mut BTreeSet<NodeName>)| servers.remove(&server).then_some(*client);
-        self.joined.iter_mut().filter_map(had_it).collect()
+        let mut clients = Vec::new();
+        for (client, servers) in &mut self.joined {
+            if servers.remove(&server) {
+                clients.push(*client);
+            }
+        }
+        clients
     }
 }

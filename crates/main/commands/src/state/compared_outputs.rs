@@ -13,7 +13,7 @@ pub struct ComparedOutputs {
 
 pub struct ComparedOutput {
     pub server: NodeName,
-    /// How many bytes it had printed at the check, and at the last look.
+    /// How many bytes it had printed at the check, and at the last poll.
     pub checked_end: usize,
     pub end: usize,
     pub response: String,

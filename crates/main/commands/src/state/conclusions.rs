@@ -25,7 +25,7 @@ impl Experiment {
         self.report_outcome(name, outcome)
     }
 
-    /// Reports a result without counting it, as for a command that is no check.
+    /// Reports a result without counting it, as for a command that is not a check.
     pub fn report_outcome(&mut self, name: &str, outcome: CheckOutcome) -> Result<(), RunError> {
         match outcome {
             CheckOutcome::Held(examined) => {

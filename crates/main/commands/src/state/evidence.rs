@@ -67,7 +67,8 @@ impl Evidence {
         let (last, calls) = &mut *self.on_keys.borrow_mut();
         let log = self.log.borrow();
         if *last < log.last {
-            (*last, *calls) = (log.last, on_keys(&log.calls).into());
+            *last = log.last;
+            *calls = on_keys(&log.calls).into();
         }
         Rc::clone(calls)
     }
@@ -123,7 +124,9 @@ impl Observer for NoteTaker {
             }
             Event::Node(_, NodeEvent::Paused) => notes.pauses += 1,
             Event::Message(message, MessageEvent::Lost(_)) => {
-                notes.lost += u64::from(!is_heartbeat(message.kind));
+                if !is_heartbeat(message.kind) {
+                    notes.lost += 1;
+                }
                 notes.note_message(message.to, message.kind, |counts| counts.lost += 1);
             }
             Event::Message(message, MessageEvent::Duplicated { .. }) => {
@@ -153,18 +156,19 @@ impl RunNotes {
         // A node gets few types of messages, so a linear search is fast. Most comparisons end at the length of the
         // text.
         let of_node = self.messages.entry(to).or_default();
-        let known = of_node.iter().position(|(known, _)| known == kind);
-        let place = known.unwrap_or_else(|| {
-            let place = of_node.partition_point(|(known, _)| known.as_str() < kind);
-            of_node.insert(place, (kind.to_owned(), DeliveryCounts::default()));
-            place
-        });
-        note(&mut of_node[place].1);
+        if let Some((_, counts)) = of_node.iter_mut().find(|(known, _)| known == kind) {
+            note(counts);
+            return;
+        }
+        let mut counts = DeliveryCounts::default();
+        note(&mut counts);
+        let index = of_node.partition_point(|(known, _)| known.as_str() < kind);
+        of_node.insert(index, (kind.to_owned(), counts));
     }
 
-    /// Returns why the counts of messages are inconsistent, if they are. `under_way` is the number of messages that are
+    /// Returns why the counts of messages are inconsistent, if they are. `in_transit` is the number of messages that are
     /// in flight or held.
-    pub fn miscounted_messages(&self, under_way: u64) -> Option<String> {
+    pub fn miscounted_messages(&self, in_transit: u64) -> Option<String> {
         let mut left = 0;
         for (to, kind, DeliveryCounts { sent, arrived, lost }) in self.counts() {
             let gone = arrived + lost;
@@ -176,10 +180,10 @@ impl RunNotes {
             }
             left += sent - gone;
         }
-        if left == under_way {
+        if left == in_transit {
             return None;
         }
-        Some(format!("{left} sent messages were neither delivered nor lost, but {under_way} are in flight"))
+        Some(format!("{left} sent messages were neither delivered nor lost, but {in_transit} are in flight"))
     }
 
     fn counts(&self) -> impl Iterator<Item = (&NodeName, &String, &DeliveryCounts)> {
@@ -219,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_neither_vanishes_nor_comes_from_nowhere() {
+    fn inconsistent_message_counts_are_reported() {
         assert_eq!(notes(&[(5, 3, 1), (2, 2, 0)]).miscounted_messages(1), None);
         let violation = notes(&[(5, 3, 1), (2, 3, 0)]).miscounted_messages(1).unwrap();
         assert_eq!(violation, "s2 received 3 `write` messages and 0 more were lost, but only 2 were sent to it");
@@ -227,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn two_leaders_of_one_term_are_told() {
+    fn two_leaders_in_one_term_are_reported() {
         let one = |term, server, at| (term, BTreeMap::from([(NodeName::server(server), Time(at))]));
         let mut notes = RunNotes { leaders: BTreeMap::from([one(1, 1, 5), one(2, 2, 9)]), ..RunNotes::default() };
         assert_eq!((notes.rival_leaders(), notes.leader_counts()), (None, (2, 2)));

@@ -56,9 +56,11 @@ impl GapLog {
 
     /// Lists a gap, unless it is known or there are too many. Returns whether it did.
     fn add(&mut self, gap: &Gap) -> bool {
-        let is_alike = |other: &Gap| (other.kind, other.impact) == (gap.kind, gap.impact);
-        let has_room = self.listed.len() < MAX_GAPS || !self.listed.iter().any(is_alike);
-        let is_new = has_room && self.known.insert(gap.clone());
+        let is_alike = |other: &Gap| other.kind == gap.kind && other.impact == gap.impact;
+        if self.listed.len() >= MAX_GAPS && self.listed.iter().any(is_alike) {
+            return false;
+        }
+        let is_new = self.known.insert(gap.clone());
         if is_new {
             self.listed.push(gap.clone());
         }
@@ -83,6 +85,7 @@ impl Experiment {
     pub fn report_gaps(&mut self, gaps: impl IntoIterator<Item = Gap>) -> Result<(), RunError> {
         for gap in gaps {
             if gap.impact == Impact::LaterChecks {
+                // The impact is known only once a check follows, or the run ends.
                 if self.gaps.pending.len() < MAX_GAPS {
                     self.gaps.pending.push((gap, self.gaps.earlier_checks));
                 }
@@ -127,6 +130,7 @@ impl Experiment {
         self.report_sanitizer_gaps()?;
         self.report_cluster_gaps()?;
         self.report_checked_gaps()?;
+        // The assertions of programs are checks too, and run all the time.
         let impact = if self.cluster.assertions.can_fail() { Impact::Undecided } else { Impact::Warning };
         self.report_pending_gaps(self.gaps.pending.len(), impact)
     }
@@ -169,7 +173,8 @@ impl Experiment {
         let is_printed = self.count_message(line, &message);
         self.cluster.record(ScriptEvent::Warning { line, warning, display, details, is_undecided })?;
         if is_printed {
-            self.print_origin(line, &message, matches!(warning, RunWarning::Unused(..) | RunWarning::AtNode(..)))?;
+            let is_about_earlier_command = matches!(warning, RunWarning::Unused(..) | RunWarning::AtNode(..));
+            self.print_origin(line, &message, is_about_earlier_command)?;
         }
         Ok(())
     }

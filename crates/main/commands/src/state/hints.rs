@@ -1,6 +1,6 @@
 //! Tells the user about bugs in a program that no check names, such as an exception in a thread.
 //!
-//! Each hint is reported once: below the next finding, or else as a gap. That is no event, so
+//! Each hint is reported once: below the next finding, or else as a gap. That is not an event, so
 //! the transcript and the trace of a run that passes do not depend on hints.
 
 use std::collections::BTreeSet;
@@ -13,7 +13,7 @@ use splitbrain_orchestrator::SimulatedCluster;
 
 /// The most different exceptions that are reported in a run.
 const MAX_EXCEPTIONS: usize = 3;
-/// The most findings for which hints are looked for. Each look reads the logs of all servers.
+/// The most failures for which hints are searched. Each search reads the logs of all servers.
 const MAX_SCANS: usize = 10;
 /// The most stalls that are described below a finding.
 const MAX_STALLS: usize = 5;
@@ -42,14 +42,14 @@ fn after_comma(text: Option<&str>) -> String {
 #[derive(Default)]
 pub struct Hints {
     scans: usize,
-    told_exceptions: BTreeSet<String>,
-    told_loops: BTreeSet<SpinLoop>,
-    told_losses: BTreeSet<NodeName>,
-    has_told_answer: bool,
-    has_told_date: bool,
-    has_told_silence: bool,
-    has_told_stalls: bool,
-    has_told_storm: bool,
+    reported_exceptions: BTreeSet<String>,
+    reported_loops: BTreeSet<SpinLoop>,
+    reported_losses: BTreeSet<NodeName>,
+    has_reported_answer: bool,
+    has_reported_date: bool,
+    has_reported_silence: bool,
+    has_reported_stalls: bool,
+    has_reported_storm: bool,
 }
 
 impl Hints {
@@ -66,12 +66,18 @@ impl Hints {
         }
         let mut hints = self.take_bug_hints(cluster);
         hints.extend(self.take_parked_loops(cluster));
-        for (node, lost) in cluster.conduct.crash_losses.iter().filter(|(node, _)| self.told_losses.insert(**node)) {
-            hints.push(Hint { text: format!("the crash of {node} lost {lost}, for lack of `fsync`"), cause: None });
+        for (node, lost) in &cluster.conduct.crash_losses {
+            if self.reported_losses.insert(*node) {
+                hints.push(Hint { text: format!("the crash of {node} lost {lost}, for lack of `fsync`"), cause: None });
+            }
         }
         hints.extend(self.take_stalls(cluster).into_iter().map(|text| Hint { text, cause: None }));
-        hints.extend(self.take_silence(cluster).map(|text| Hint { cause: Some(text.clone()), text }));
-        hints.extend(self.take_date(cluster, certificate_error).map(|text| Hint { text, cause: None }));
+        if let Some(text) = self.take_silence(cluster) {
+            hints.push(Hint { cause: Some(text.clone()), text });
+        }
+        if let Some(text) = self.take_date(cluster, certificate_error) {
+            hints.push(Hint { text, cause: None });
+        }
         let lines = hints.iter().map(|hint| format!("\n  {}", hint.text)).collect();
         (lines, hints.into_iter().find_map(|hint| hint.cause))
     }
@@ -86,17 +92,18 @@ impl Hints {
 
     /// Returns the last stalls, which may explain a race.
     fn take_stalls(&mut self, cluster: &SimulatedCluster) -> Vec<String> {
-        if self.has_told_stalls {
+        if self.has_reported_stalls {
             return Vec::new();
         }
-        let (scripted, random) = (&cluster.stalls.scripted, cluster.stalls.random_count);
+        let scripted = &cluster.stalls.scripted;
+        let random = cluster.stalls.random_count;
         let last = scripted[scripted.len().saturating_sub(MAX_STALLS)..].iter();
         let mut hints: Vec<_> = last.map(|(at, stall)| format!("at {at}, {} {stall}", stall.command.node)).collect();
         if random > 0 {
             let stalls = counted(random, "random stall");
             hints.push(format!("this run had {stalls}; `master explore` finds those that matter"));
         }
-        self.has_told_stalls = !hints.is_empty();
+        self.has_reported_stalls = !hints.is_empty();
         hints
     }
 
@@ -105,20 +112,21 @@ impl Hints {
     pub fn take_urgent(&mut self, cluster: &SimulatedCluster) -> Vec<Gap> {
         let mut gaps = Vec::new();
         if let Some(storm) = &cluster.conduct.storm
-            && !std::mem::replace(&mut self.has_told_storm, true)
+            && !self.has_reported_storm
         {
+            self.has_reported_storm = true;
             gaps.push(Gap::warning(GapKind::Other, cluster.services.describe(|| storm.with_hint())));
         }
         for (found, node) in &cluster.conduct.spin_loops {
             // The attempt before had no preemption, so the user has not seen this warning.
-            if let SpinLoop::Preempted(place) = found
+            if let SpinLoop::Preempted(location) = found
                 && !cluster.trace.is_muted()
-                && self.told_loops.insert(found.clone())
+                && self.reported_loops.insert(found.clone())
             {
                 let mut hint = cluster.services.render(format_args!(
                     "{MAY_NOT_REPEAT}: {node} was preempted in real time, in a loop that never blocks{}; make the \
                      loop block or sleep",
-                    after_comma(place.as_deref())
+                    after_comma(location.as_deref())
                 ));
                 if let Some(obstacle) = &cluster.attempts.obstacle {
                     hint = format!("{hint}; the run cannot start again to count the rounds, because {obstacle}");
@@ -129,17 +137,19 @@ impl Hints {
         gaps
     }
 
+    /// Returns new hints about logged exceptions, and about a response that matches no request.
     fn take_bug_hints(&mut self, cluster: &SimulatedCluster) -> Vec<Hint> {
         let mut hints = Vec::new();
         for (server, exception) in cluster.conduct.exceptions() {
-            if self.told_exceptions.len() < MAX_EXCEPTIONS && self.told_exceptions.insert(exception.to_string()) {
+            if self.reported_exceptions.len() < MAX_EXCEPTIONS && self.reported_exceptions.insert(exception.to_string())
+            {
                 hints.push(Hint { text: format!("{server} logged an exception: {exception}"), cause: None });
             }
         }
-        if !self.has_told_answer
+        if !self.has_reported_answer
             && let Some((text, body)) = cluster.conduct.unmatched_answer()
         {
-            self.has_told_answer = true;
+            self.has_reported_answer = true;
             hints.push(Hint { text: format!("{text}: {body}"), cause: Some(text.clone()) });
         }
         hints
@@ -149,10 +159,10 @@ impl Hints {
     fn take_parked_loops(&mut self, cluster: &SimulatedCluster) -> Vec<Hint> {
         let mut hints = Vec::new();
         for (found, node) in &cluster.conduct.spin_loops {
-            if let SpinLoop::Parked(place) = found
-                && self.told_loops.insert(found.clone())
+            if let SpinLoop::Parked(location) = found
+                && self.reported_loops.insert(found.clone())
             {
-                let text = format!("{node} has waited in a loop that never blocks{}", after_comma(place.as_deref()));
+                let text = format!("{node} has waited in a loop that never blocks{}", after_comma(location.as_deref()));
                 hints.push(Hint { cause: Some(text.clone()), text });
             }
         }
@@ -161,20 +171,22 @@ impl Hints {
 
     /// Returns a hint about the date, if a command or a log says that a certificate is not valid at it.
     fn take_date(&mut self, cluster: &SimulatedCluster, of_command: Option<NodeName>) -> Option<String> {
-        if self.has_told_date {
+        if self.has_reported_date {
             return None;
         }
-        let node = of_command
-            .filter(|node| cluster.capabilities(*node).supervisor)
-            .or_else(|| cluster.node_with_certificate_error())?;
-        self.has_told_date = true;
+        let node = match of_command {
+            // Only a supervised program sees the simulated date.
+            Some(node) if cluster.capabilities(node).supervisor => node,
+            _ => cluster.node_with_certificate_error()?,
+        };
+        self.has_reported_date = true;
         Some(certificate_hint(cluster, node))
     }
 
     /// Returns a hint about servers that owe an answer and have sent nothing at all, unless an exception or a loop
     /// explains that.
     fn take_silence(&mut self, cluster: &SimulatedCluster) -> Option<String> {
-        if self.has_told_silence || !self.told_exceptions.is_empty() || !self.told_loops.is_empty() {
+        if self.has_reported_silence || !self.reported_exceptions.is_empty() || !self.reported_loops.is_empty() {
             return None;
         }
         let unready = cluster.unready_nodes();
@@ -187,7 +199,7 @@ impl Hints {
         if silent.is_empty() {
             return None;
         }
-        self.has_told_silence = true;
+        self.has_reported_silence = true;
         Some(format!("received no message from {}; is standard output flushed after each line?", silent.join(" ")))
     }
 }

@@ -15,9 +15,11 @@ impl Experiment {
         self.recheck_outputs()?;
         let mut servers = Vec::new();
         for &server in names {
-            let Some(output) = self.cluster.console_output(server)?.filter(|it| it.has_had_input()) else {
+            let Some(output) = self.cluster.console_output(server)? else { return Ok(()) };
+            // Without a typed line there is no response to follow.
+            if !output.has_had_input() {
                 return Ok(());
-            };
+            }
             let end = output.all().end;
             servers.push(ComparedOutput { server, checked_end: end, end, response: output.response() });
         }
@@ -30,14 +32,15 @@ impl Experiment {
     /// Returns how long to wait for the responses, if a program is still at work on one.
     pub fn deadline_of_compared_outputs(&self) -> Option<Time> {
         let compared = self.compared_outputs.as_ref()?;
-        let is_at_work = compared.servers.iter().any(|it| self.cluster.is_handling_line(it.server));
-        is_at_work.then_some(compared.at + limits::CONSOLE_READ)
+        let is_responding = compared.servers.iter().any(|output| self.cluster.is_handling_line(output.server));
+        if is_responding { Some(compared.at + limits::CONSOLE_READ) } else { None }
     }
 
     /// Takes in the output of the last event, unless it comes too late to be part of a response.
     pub fn follow_compared_outputs(&mut self) -> Result<(), RunError> {
         let Some(&ComparedOutputs { at, was_early, .. }) = self.compared_outputs.as_ref() else { return Ok(()) };
-        if self.cluster.now() > at + if was_early { limits::CONSOLE_READ } else { limits::CONSOLE_RESPONSE } {
+        let limit = if was_early { limits::CONSOLE_READ } else { limits::CONSOLE_RESPONSE };
+        if self.cluster.now() > at + limit {
             return self.recheck_outputs();
         }
         self.read_compared_outputs()?;
@@ -54,9 +57,12 @@ impl Experiment {
             return Ok(());
         };
         // What only some idle servers print later is more likely a log line than the rest of a response.
-        let is_continued = was_early || servers.iter().all(|it| it.end > it.checked_end);
-        let longest = servers.iter().map(|it| it.response.as_str()).max_by_key(|it| it.len()).unwrap_or_default();
-        let agrees = |it: &ComparedOutput| it.response == longest || is_unfinished && longest.starts_with(&it.response);
+        let is_continued = was_early || servers.iter().all(|output| output.end > output.checked_end);
+        let responses = servers.iter().map(|output| output.response.as_str());
+        let longest = responses.max_by_key(|response| response.len()).unwrap_or_default();
+        let agrees = |output: &ComparedOutput| {
+            if is_unfinished { longest.starts_with(&output.response) } else { output.response == longest }
+        };
         let (impact, what) = if is_continued && !servers.iter().all(agrees) {
             // Idle servers may just have printed periodic log lines.
             let impact = if was_early { Impact::Undecided } else { Impact::Warning };
@@ -71,11 +77,13 @@ impl Experiment {
     }
 
     fn read_compared_outputs(&mut self) -> Result<(), RunError> {
-        for compared in self.compared_outputs.iter_mut().flat_map(|it| &mut it.servers) {
+        let Some(outputs) = &mut self.compared_outputs else { return Ok(()) };
+        for compared in &mut outputs.servers {
             if let Some(output) = self.cluster.console_output(compared.server)?
                 && output.all().end != compared.end
             {
-                (compared.end, compared.response) = (output.all().end, output.response());
+                compared.end = output.all().end;
+                compared.response = output.response();
             }
         }
         Ok(())

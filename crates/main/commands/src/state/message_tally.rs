@@ -49,7 +49,7 @@ impl MessageTally {
             return true;
         }
         if source.is_repeated {
-            let shape = first_line(text).replace(|letter: char| letter.is_ascii_digit() || letter == '.', "");
+            let shape = first_line(text).replace(|character: char| character.is_ascii_digit() || character == '.', "");
             let (_, count) = self.similar.entry((line, source.clone(), shape)).or_insert_with(|| (text.to_owned(), 0));
             *count += 1;
             if *count > MAX_SIMILAR {

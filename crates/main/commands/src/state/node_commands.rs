@@ -70,7 +70,7 @@ impl EndedCommand {
 
 /// What is to run at a node, and how.
 #[derive(Clone, Copy, Debug)]
-pub struct CommandOrder<'a> {
+pub struct CommandSpec<'a> {
     /// The program and its arguments, in which placeholders such as `{name}` stand for properties of the node.
     pub words: &'a [String],
     pub errors: ErrorStream,
@@ -110,7 +110,7 @@ impl NodeCommands {
         &mut self,
         cluster: &mut SimulatedCluster,
         node: NodeName,
-        CommandOrder { words, errors, limit }: CommandOrder<'_>,
+        CommandSpec { words, errors, limit }: CommandSpec<'_>,
     ) -> Result<Option<CommandTicket>, RunError> {
         // Placeholders stay in the record, because `{data}` is another directory in each run.
         let text = words.join(" ");
@@ -158,21 +158,31 @@ impl NodeCommands {
         }
         let were_any = !ends.is_empty();
         for (ticket, end) in ends {
-            let RunningCommand { node, command, has_met_early_crash, .. } =
-                self.running.remove(&ticket).expect("it ran");
-            let result = cluster.result_of_command(node, command)?;
-            // A command without an exit code was killed from outside of the run.
-            let end = end.unwrap_or(CommandEnd::Exited(result.code.unwrap_or(1)));
-            let code = if let CommandEnd::Exited(code) = end { Some(code) } else { None };
-            let output = &(result.output.clone() + &result.errors);
-            cluster.conduct.sanitizers.scan_command(node, output);
-            cluster.record(Event::Node(node, NodeEvent::CommandEnded { number: ticket.0, code, output }))?;
-            let CommandResult { output, errors, is_truncated, .. } = result;
-            let follows_fault = self.may_excuse_load;
-            let ended = EndedCommand { end, output, errors, is_truncated, has_met_early_crash, follows_fault };
-            self.ended.insert(ticket, (node, ended));
+            self.finish(cluster, ticket, end)?;
         }
         Ok(were_any)
+    }
+
+    /// Records the result of a command, and keeps it for its ticket. `end` is `None` if the command has exited.
+    fn finish(
+        &mut self,
+        cluster: &mut SimulatedCluster,
+        ticket: CommandTicket,
+        end: Option<CommandEnd>,
+    ) -> Result<(), RunError> {
+        let RunningCommand { node, command, has_met_early_crash, .. } = self.running.remove(&ticket).expect("it ran");
+        let result = cluster.result_of_command(node, command)?;
+        // A command without an exit code was killed from outside of the run.
+        let end = end.unwrap_or(CommandEnd::Exited(result.code.unwrap_or(1)));
+        let code = if let CommandEnd::Exited(code) = end { Some(code) } else { None };
+        let output = &(result.output.clone() + &result.errors);
+        cluster.conduct.sanitizers.scan_command(node, output);
+        cluster.record(Event::Node(node, NodeEvent::CommandEnded { number: ticket.0, code, output }))?;
+        let CommandResult { output, errors, is_truncated, .. } = result;
+        let follows_fault = self.may_excuse_load;
+        let ended = EndedCommand { end, output, errors, is_truncated, has_met_early_crash, follows_fault };
+        self.ended.insert(ticket, (node, ended));
+        Ok(())
     }
 
     /// Returns whether a command has ended, and its result was not taken.
@@ -191,7 +201,9 @@ impl NodeCommands {
             self.awaiting_line = line;
             self.awaited_ids.clear();
         }
-        self.awaited_ids.extend(self.unawaited_ids.remove(&ticket));
+        if let Some(id) = self.unawaited_ids.remove(&ticket) {
+            self.awaited_ids.push(id);
+        }
     }
 
     /// Returns the ids that supervisors have for the commands that the current line has awaited.
@@ -202,8 +214,8 @@ impl NodeCommands {
     /// Takes the result of a command, if it has ended.
     pub fn take(&mut self, ticket: CommandTicket) -> Option<EndedCommand> {
         let (node, ended) = self.ended.remove(&ticket)?;
-        self.certificate_error =
-            (has_validity_error(&ended.output) || has_validity_error(&ended.errors)).then_some(node);
+        let has_rejected_certificate = has_validity_error(&ended.output) || has_validity_error(&ended.errors);
+        self.certificate_error = if has_rejected_certificate { Some(node) } else { None };
         Some(ended)
     }
 }

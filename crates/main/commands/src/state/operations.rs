@@ -70,7 +70,8 @@ pub struct PendingOperations {
 /// The operation that a client executes, and those that wait for it.
 #[derive(Debug)]
 struct ClientQueue {
-    current: (OperationTicket, OperationId),
+    current_ticket: OperationTicket,
+    current_id: OperationId,
     waiting: VecDeque<(OperationTicket, Operation)>,
 }
 
@@ -89,8 +90,9 @@ impl PendingOperations {
         match self.clients.get_mut(&client) {
             Some(queue) => queue.waiting.push_back((ticket, operation)),
             None => {
-                let current = (ticket, cluster.invoke(client, operation, limit)?);
-                self.clients.insert(client, ClientQueue { current, waiting: VecDeque::new() });
+                let current_id = cluster.invoke(client, operation, limit)?;
+                let queue = ClientQueue { current_ticket: ticket, current_id, waiting: VecDeque::new() };
+                self.clients.insert(client, queue);
             }
         }
         Ok(ticket)
@@ -106,13 +108,14 @@ impl PendingOperations {
         let mut idle = Vec::new();
         for (&client, queue) in &mut self.clients {
             // An operation can end in the same step in which it starts, and so can the next one.
-            while let Some(completion) = cluster.take_completion(queue.current.1)? {
-                self.completed.insert(queue.current.0, completion);
+            while let Some(completion) = cluster.take_completion(queue.current_id)? {
+                self.completed.insert(queue.current_ticket, completion);
                 let Some((ticket, operation)) = queue.waiting.pop_front() else {
                     idle.push(client);
                     break;
                 };
-                queue.current = (ticket, cluster.invoke(client, operation, limit)?);
+                queue.current_id = cluster.invoke(client, operation, limit)?;
+                queue.current_ticket = ticket;
             }
         }
         for client in idle {
@@ -133,7 +136,7 @@ impl PendingOperations {
 
     /// Returns the operation that the client of a pending operation executes now: that one, or an earlier one.
     pub fn current_of(&self, ticket: OperationTicket) -> OperationId {
-        self.clients.get(&ticket.client).expect("it is under way or waits").current.1
+        self.clients.get(&ticket.client).expect("it is under way or waits").current_id
     }
 
     /// Returns whether a client executes an operation.
@@ -144,6 +147,9 @@ impl PendingOperations {
     /// Returns the last pending operation of the first client that has any.
     pub fn last_of_first_client(&self) -> Option<OperationTicket> {
         let queue = self.clients.values().next()?;
-        Some(queue.waiting.back().map_or(queue.current.0, |(ticket, _)| *ticket))
+        match queue.waiting.back() {
+            Some((ticket, _)) => Some(*ticket),
+            None => Some(queue.current_ticket),
+        }
     }
 }

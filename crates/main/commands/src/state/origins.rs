@@ -22,7 +22,8 @@ impl Experiment {
 
     /// Returns a note on the origin of the current command, if it is repeated or included.
     pub fn origin_note(&self) -> Option<String> {
-        Some(format!("note: the command is at {}", self.origins.get(self.current()?)?.0))
+        let (origin, _) = self.origins.get(self.current()?)?;
+        Some(format!("note: the command is at {origin}"))
     }
 
     /// Counts a warning or failure that is about to be recorded. Returns whether it will be printed.
@@ -44,7 +45,8 @@ impl Experiment {
         };
         let mut candidates = starting_with("");
         if candidates.len() > 1 {
-            candidates = message.split('`').nth(1).map(starting_with).unwrap_or_default();
+            let quoted_name = message.split('`').nth(1);
+            candidates = quoted_name.map(starting_with).unwrap_or_default();
         }
         let mut notes = Vec::new();
         for ((_, text), (origin, runs)) in candidates {

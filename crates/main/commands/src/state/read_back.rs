@@ -3,7 +3,7 @@
 //! Each server is asked for each key, and again after a failure, since it may still be recovering. A key is read at
 //! most `1 + RETRIES` times from a server, so the cost is linear in the keys.
 //!
-//! Deliberately missing: sending and waiting, which `commands/workloads.rs` does.
+//! Deliberately missing: sending and waiting, which `commands/workloads/final_requests.rs` does.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -66,7 +66,9 @@ impl ReadBack {
     /// Takes the next read from this server, if one is due.
     pub fn take(&mut self, server: NodeName, now: Time) -> Option<PlannedRead> {
         let reads = self.servers.get_mut(&server)?;
-        while let Some(read) = reads.queue.first().copied().filter(|read| read.due <= now) {
+        while let Some(&read) = reads.queue.first()
+            && read.due <= now
+        {
             reads.queue.remove(&read);
             // A replica may reject every read. If other servers have answered for its keys, one failure is enough to
             // postpone them all.
@@ -90,7 +92,9 @@ impl ReadBack {
     pub fn note_success(&mut self, server: NodeName, read: PlannedRead, now: Time) {
         self.is_read[read.key] = true;
         if let Some(reads) = self.servers.get_mut(&server) {
-            (reads.last_success, reads.failed_retry, reads.failures) = (now, 0, 0);
+            reads.last_success = now;
+            reads.failed_retry = 0;
+            reads.failures = 0;
         }
     }
 
@@ -108,6 +112,7 @@ impl ReadBack {
 }
 
 impl ServerReads {
+    /// Schedules the next retry of a read with exponential backoff. A read that is not needed gets only one.
     fn postpone(&mut self, read: PlannedRead, now: Time, is_needed: bool) {
         let retries = if is_needed { RETRIES } else { 1 };
         if read.retry < retries {

@@ -50,7 +50,7 @@ pub struct Reports {
     /// The lines of operations that were not answered in time although the script did not expect that.
     pub unanswered: Vec<usize>,
     /// Whether a command has checked the answers of clients.
-    pub has_judged_answers: bool,
+    pub has_checked_responses: bool,
 }
 
 /// One piece of output.
@@ -190,11 +190,13 @@ impl Experiment {
         act: impl FnOnce(&mut Self) -> Result<T, RunError>,
     ) -> Result<T, RunError> {
         let interrupted = self.set_current(command);
-        let failures = (self.reports.expected_failure.take(), self.reports.has_failed);
+        let expected_failure = self.reports.expected_failure.take();
+        let has_failed = self.reports.has_failed;
         // After an error the other command stays the current one, so that the message names it.
         let result = act(self)?;
         self.set_current(interrupted);
-        (self.reports.expected_failure, self.reports.has_failed) = failures;
+        self.reports.expected_failure = expected_failure;
+        self.reports.has_failed = has_failed;
         Ok(result)
     }
 
@@ -230,7 +232,9 @@ impl Experiment {
     /// Records output of a command: at once, or for a line of a `par` block when its turn comes. The output of a
     /// command that must fail goes to the transcript only.
     pub fn output(&mut self, output: CommandOutput) -> Result<(), RunError> {
-        self.reports.printed_outputs += u64::from(!matches!(output, CommandOutput::Transcribed(_)));
+        if !matches!(output, CommandOutput::Transcribed(_)) {
+            self.reports.printed_outputs += 1;
+        }
         let output = match (&mut self.reports.expected_failure, output) {
             (Some(failure), CommandOutput::Printed(text) | CommandOutput::Transcribed(text)) => {
                 failure.lines += 1;
@@ -272,9 +276,10 @@ impl Experiment {
         self.refuse(warning)
     }
 
-    /// Reports a finding of the current command: the run continues, and fails at its end. If the command must fail,
+    /// Reports a failure of the current command: the run continues, and fails at its end. If the command must fail,
     /// this counts as its failure instead. Between a crash at a call and its `crash` command, commands may fail.
     pub fn report_finding(&mut self, failure: &CommandFailure) -> Result<(), RunError> {
+        // If the host cannot run the supervisor, the environment has failed, and not the server.
         if let CommandFailure::WritesNotReported(server) = failure {
             self.cluster.check_host_supervises(*server, &self.render(format_args!("simulate the disk of {server}")))?;
         }
@@ -326,7 +331,8 @@ impl Experiment {
 
     /// [Reports](Self::report_finding) a finding that consists of one problem.
     pub fn report_problem(&mut self, problem: Problem) -> Result<(), RunError> {
-        let (check, text) = (&self.current_name(), problem.text.clone());
+        let check = &self.current_name();
+        let text = problem.text.clone();
         let frozen = problem.frozen.clone().unwrap_or_else(|| text.clone());
         self.report(FailureReport { check, kind: FailureKind::Command, text, frozen, problems: &[problem] }, None)
     }
@@ -351,7 +357,8 @@ impl Experiment {
         let line = self.current_line();
         let (first, evidence) = text.split_once('\n').unwrap_or((text, ""));
         let evidence = evidence.lines().map(|line| line.strip_prefix("  ").unwrap_or(line).to_owned()).collect();
-        let (check, first) = (check.to_owned(), first.to_owned());
+        let check = check.to_owned();
+        let first = first.to_owned();
         let summary = problems.first().and_then(|problem| problem.summary.clone());
         let identifier = identifier_of(&frozen);
         let finding = ScriptFinding {
@@ -376,7 +383,7 @@ impl Experiment {
         Ok(())
     }
 
-    /// Reports a finding if the blockchain of a server is broken.
+    /// Reports a failure if the blockchain of a server is broken.
     pub fn verify_chain(&mut self, server: NodeName, blocks: &[BlockRecord]) -> Result<(), RunError> {
         match verify(blocks) {
             Ok(()) => Ok(()),

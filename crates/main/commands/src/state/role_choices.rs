@@ -75,10 +75,10 @@ impl RoleChoices {
     ) -> Option<(&RoleChoice, Contradiction)> {
         let old = self.0.iter().rfind(|old| seem_related(old, new, &condition))?;
         if old.role == new.role {
-            return (old.servers != new.servers).then_some((old, Contradiction::OtherServers));
+            return if old.servers == new.servers { None } else { Some((old, Contradiction::OtherServers)) };
         }
         let overlaps = old.servers.iter().any(|server| new.servers.contains(server));
-        overlaps.then_some((old, Contradiction::Overlap))
+        if overlaps { Some((old, Contradiction::Overlap)) } else { None }
     }
 }
 

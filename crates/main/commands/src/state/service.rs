@@ -70,6 +70,7 @@ impl Display for MissingService {
 }
 
 impl WorkloadRun {
+    /// Returns whether a request only reads. A transaction does if all of its micro-operations are reads.
     fn is_read(&self, call: &Call) -> bool {
         let steps = call.body()["txn"].as_array();
         self.workload.changes_nothing(call.body()) || steps.is_some_and(|steps| steps.iter().all(|step| step[0] == "r"))
@@ -80,12 +81,12 @@ impl WorkloadRun {
         self.clients[..self.pace.clients].iter().map(|client| client.server).collect()
     }
 
-    /// Returns the servers at which a read, or else a write, has succeeded among `operations[first..]`.
+    /// Returns the servers at which a read (a write, if `is_read` is false) has succeeded among `operations[first..]`.
     pub fn serving(&self, first: usize, is_read: bool) -> BTreeSet<NodeName> {
         self.served(first, is_read).map(Call::asked).collect()
     }
 
-    /// Returns the reads, or else the writes, that have succeeded among `operations[first..]`.
+    /// Returns the reads (the writes, if `is_read` is false) that have succeeded among `operations[first..]`.
     pub fn served(&self, first: usize, is_read: bool) -> impl Iterator<Item = &Call> {
         self.operations.iter().skip(first).filter(move |call| {
             // A server that cannot write may still refuse a compare-and-set.
@@ -96,36 +97,43 @@ impl WorkloadRun {
 
     /// Returns what `operations[first..]` lack for a goal, writes first.
     pub fn missing_service(&self, first: usize, goal: &ServiceGoal) -> Vec<MissingService> {
-        let servers = goal.servers.clone().map_or_else(|| self.servers(), BTreeSet::from_iter);
+        let servers = match &goal.servers {
+            Some(servers) => servers.iter().copied().collect(),
+            None => self.servers(),
+        };
         let mut missing = Vec::new();
         for is_read in [false, true] {
             let is_sent = self.operations.iter().any(|call| self.is_read(call) == is_read);
             if !is_sent && self.operations.len() >= SAMPLE {
                 continue;
             }
+            let each_must_serve = match goal.each {
+                Some(EachServes::All) => true,
+                Some(EachServes::Reads) => is_read,
+                Some(EachServes::Responses) | None => false,
+            };
             let serving = self.serving(first, is_read);
             if serving.is_disjoint(&servers) {
                 missing.push(MissingService { is_read: Some(is_read), server: None });
-            } else if goal.each == Some(EachServes::All) || goal.each == Some(EachServes::Reads) && is_read {
-                missing.extend(
-                    servers.difference(&serving).map(|it| MissingService { is_read: Some(is_read), server: Some(*it) }),
-                );
+            } else if each_must_serve {
+                for &server in servers.difference(&serving) {
+                    missing.push(MissingService { is_read: Some(is_read), server: Some(server) });
+                }
             }
         }
         if goal.each == Some(EachServes::Responses) {
-            let responds = |server| {
-                self.operations
-                    .iter()
-                    .skip(first)
-                    .any(|call| call.asked() == server && call.outcome != CallOutcome::Unknown)
-            };
-            missing.extend(
-                servers
-                    .iter()
-                    .filter(|it| !responds(**it))
-                    .map(|it| MissingService { is_read: None, server: Some(*it) }),
-            );
+            for &server in &servers {
+                if !self.has_responded(first, server) {
+                    missing.push(MissingService { is_read: None, server: Some(server) });
+                }
+            }
         }
         missing
+    }
+
+    /// Returns whether a server has served or rejected any of `operations[first..]`.
+    fn has_responded(&self, first: usize, server: NodeName) -> bool {
+        let mut calls = self.operations.iter().skip(first);
+        calls.any(|call| call.asked() == server && call.outcome != CallOutcome::Unknown)
     }
 }

@@ -70,13 +70,16 @@ impl Settings {
     /// Returns the default settings, with the seed and the protocol of the command line.
     pub fn new(seed: Option<u64>, protocol: Option<&'static Protocol>) -> Self {
         let first = protocol.unwrap_or(&PROTOCOLS[0]);
-        let (server_program, protocols) = (ServerProgram::Protocol(first), vec![first]);
+        let server_program = ServerProgram::Protocol(first);
+        let protocols = vec![first];
         Self { chosen_seed: seed, chosen_protocol: protocol, server_program, protocols, ..Self::default() }
     }
 
     /// Sets the protocols that the script lists. Has no effect if it lists none, or if the command line has one.
     pub fn set_protocols(&mut self, listed: &[&'static Protocol]) {
-        if let (None, [first, ..]) = (self.chosen_protocol, listed) {
+        if self.chosen_protocol.is_none()
+            && let Some(first) = listed.first()
+        {
             self.server_program = ServerProgram::Protocol(first);
             self.protocols = listed.to_vec();
         }
@@ -91,17 +94,20 @@ impl Settings {
     /// before it sends a message. Time limits are derived from it, so it is at least what `timeout` allows for.
     pub fn largest_delay(&self) -> Span {
         let allowed = Span(self.timeout.unwrap_or_default().0 / DELAYS_IN_A_TIMEOUT);
-        allowed.max(self.largest_link_delay.max(limits::DEFAULT_DELAY) + self.largest_disk_delay)
+        let link_delay = self.largest_link_delay.max(limits::DEFAULT_DELAY);
+        allowed.max(link_delay + self.largest_disk_delay)
     }
 
     /// Explains why a leader is replaced late, if delays have lengthened the timeouts.
     pub fn timeout_hint(&self) -> Option<String> {
-        let (actual, usual) = (self.timeouts().election, Timeouts::for_delay(Span(0)).election);
-        (self.timeout.is_none() && actual > usual).then(|| {
-            format!(
-                "\n  the script's delays have raised the election timeout to {actual}; give `cluster` `timeout={usual}`"
-            )
-        })
+        let actual = self.timeouts().election;
+        let usual = Timeouts::for_delay(Span(0)).election;
+        if self.timeout.is_some() || actual <= usual {
+            return None;
+        }
+        Some(format!(
+            "\n  the script's delays have raised the election timeout to {actual}; give `cluster` `timeout={usual}`"
+        ))
     }
 
     /// Returns the timeouts of a node that starts now.

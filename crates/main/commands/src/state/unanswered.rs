@@ -11,7 +11,7 @@ use splitbrain_core::base::counted;
 pub struct UnansweredOperations {
     /// The number of operations.
     pub count: u64,
-    /// The place of the first operation in the script: `quorum.txt:4`.
+    /// The file and line of the first operation: `quorum.txt:4`.
     pub first: String,
 }
 

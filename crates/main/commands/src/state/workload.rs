@@ -20,6 +20,9 @@ use splitbrain_orchestrator::{RequestKinds, RunError, SimulatedCluster};
 /// The most wrong answers of a workload that are reported. Further ones are only counted, because a faulty program
 /// repeats its error.
 const WRONG_ANSWERS_SHOWN: u64 = 3;
+/// How many times longer a client waits for a final request. That may ask for everything at once, and a server may need
+/// other nodes for each piece.
+const FINAL_TIMEOUT_FACTOR: u64 = 12;
 
 /// The requests of clients that the master itself runs: workloads and `call`.
 #[derive(Default)]
@@ -137,6 +140,7 @@ impl Pace {
 
     /// Returns the time of the next request. Intervals are uniform between 0 and twice their average.
     fn next_after(self, last: Time, rng: &mut Rng) -> Option<Time> {
+        // A rate of 1 is one request in 1,000 s. With a rate of 0 there is no next request.
         let average_us = 1_000_000_000_u64.checked_div(self.rate)?.max(1);
         Some(last + Span(rng.below(2 * average_us + 1)))
     }
@@ -196,48 +200,65 @@ impl WorkloadRun {
     pub fn set_load(&mut self, rate: Option<u64>, servers: Option<Vec<NodeName>>, timeout: Span, now: Time) {
         let mut servers = servers.unwrap_or_else(|| Vec::from_iter(self.servers()));
         // Frequent changes of the rate must not favor the first server.
-        let last_request =
-            |server| self.clients.iter().filter(|it| it.server == server).map(|it| it.last_request).max();
-        servers.sort_by_cached_key(|server| last_request(*server));
+        servers.sort_by_cached_key(|server| {
+            let clients = self.clients.iter().filter(|client| client.server == *server);
+            clients.map(|client| client.last_request).max()
+        });
         self.loaded = servers.into();
         let own = self.own_pace.take().unwrap_or(self.pace);
-        self.own_pace = rate.is_some().then_some(own);
+        if rate.is_some() {
+            self.own_pace = Some(own);
+        }
         self.pace = Pace { rate: rate.unwrap_or(own.rate), timeout, ..own };
-        self.next = self.pace.next_after(now, &mut self.rng).filter(|next| self.may_send_at(*next));
+        self.schedule_after(now);
     }
 
     /// Lets a rate that `load` has set end with the workload's time.
     pub fn end_load(&mut self, now: Time) {
-        if self.own_pace.take().is_some() && now >= self.until {
+        let was_under_load = self.own_pace.take().is_some();
+        if was_under_load && now >= self.until {
             self.next = None;
         }
     }
 
+    /// Returns whether the command `load` sets the rate.
+    fn is_under_load(&self) -> bool {
+        self.own_pace.is_some()
+    }
+
+    /// Chooses when the next request begins, unless the workload's time is over by then.
+    fn schedule_after(&mut self, last: Time) {
+        let next = self.pace.next_after(last, &mut self.rng);
+        self.next = next.filter(|next| self.may_send_at(*next));
+    }
+
     fn may_send_at(&self, time: Time) -> bool {
-        time < self.until || self.own_pace.is_some()
+        time < self.until || self.is_under_load()
     }
 
     /// Returns whether a client knows that its server is down. An adapter at a client node has to find that out.
     fn avoids_server(&self, cluster: &SimulatedCluster, client: usize) -> bool {
-        self.own_pace.is_some() && self.client_nodes.is_empty() && !cluster.is_alive(self.clients[client].server)
+        self.is_under_load() && self.client_nodes.is_empty() && !cluster.is_alive(self.clients[client].server)
     }
 
     /// Returns a free client of a server. Two take turns, and the others are used only while these wait, because each
     /// client costs a connection or a process.
     fn free_client_of(&self, server: NodeName) -> Option<usize> {
-        let free = self.clients[..self.pace.clients]
-            .iter()
-            .enumerate()
-            .filter(|(_, it)| it.server == server && it.pending.is_none());
-        free.take(2).min_by_key(|(_, client)| client.last_request).map(|(index, _)| index)
+        let free = self.free_clients().filter(|client| self.clients[*client].server == server);
+        free.take(2).min_by_key(|client| self.clients[*client].last_request)
+    }
+
+    /// Returns the indices of the clients that can send a request now, without those that only make final requests.
+    fn free_clients(&self) -> impl Iterator<Item = usize> {
+        (0..self.pace.clients).filter(|client| self.clients[*client].pending.is_none())
     }
 
     /// Returns the client that sends the next request. Under `load` the servers take turns, so that few requests reach
     /// them all.
     fn next_client(&mut self, cluster: &SimulatedCluster) -> Option<usize> {
-        if self.own_pace.is_none() {
-            let free: Vec<_> = (0..self.pace.clients).filter(|it| self.clients[*it].pending.is_none()).collect();
-            return (!free.is_empty()).then(|| self.rng.one_of(&free));
+        if !self.is_under_load() {
+            let free: Vec<_> = self.free_clients().collect();
+            return if free.is_empty() { None } else { Some(self.rng.one_of(&free)) };
         }
         for _ in 0..self.loaded.len() {
             let client = self.free_client_of(self.loaded[0]);
@@ -269,8 +290,8 @@ impl WorkloadRun {
         let deadlines =
             self.clients.iter().filter_map(|client| client.pending.as_ref().map(|pending| pending.deadline));
         // If all clients are busy, the next request has to wait for an answer or a timeout.
-        let has_free_client = self.clients[..self.pace.clients].iter().any(|client| client.pending.is_none());
-        if has_free_client || self.own_pace.is_some() { deadlines.chain(self.next).min() } else { deadlines.min() }
+        let has_free_client = self.free_clients().next().is_some();
+        if has_free_client || self.is_under_load() { deadlines.chain(self.next).min() } else { deadlines.min() }
     }
 
     /// Returns whether a client waits for an answer.
@@ -293,7 +314,8 @@ impl WorkloadRun {
                 has_acted |= self.take_answers(cluster, client);
             }
         }
-        Ok(self.begin_requests(cluster)? || has_acted)
+        has_acted |= self.begin_requests(cluster)?;
+        Ok(has_acted)
     }
 
     /// Takes the answer to the pending request of a client, or ends the request if it has timed out. Returns whether
@@ -303,39 +325,44 @@ impl WorkloadRun {
         let answers = cluster.take_answers(self.clients[client].name);
         // An answer that arrives after the timeout is ignored.
         let Some(pending) = &self.clients[client].pending else { return false };
-        let (index, msg_id) = (pending.index, pending.msg_id);
+        let PendingRequest { index, msg_id, deadline } = *pending;
         let WorkloadClient { name, server, .. } = self.clients[client];
-        // A response that has left before a crash is the most telling one.
-        let is_late =
-            pending.deadline <= now || self.avoids_server(cluster, client) && !cluster.is_in_flight(server, name);
-        let answer = answers.into_iter().find(|(_, body)| body["in_reply_to"] == msg_id);
+        // A response that left the server before its crash is awaited, because it may acknowledge a write that was lost.
+        let is_late = deadline <= now || (self.avoids_server(cluster, client) && !cluster.is_in_flight(server, name));
+        let answer = answers.into_iter().map(|(_, body)| body).find(|body| body["in_reply_to"] == msg_id);
         if answer.is_none() && !is_late {
             return false;
         }
-        let call = &self.operations[index];
-        let is_unknown = |body: &Json| body["type"] == "error" && error_code(body) == Some(ErrorCode::CRASH);
-        let failure = answer.as_ref().map(|(_, body)| body).filter(|body| self.has_adapters && is_unknown(body));
-        let failure = failure.map(|body| (call.body().clone(), body["text"].as_str().unwrap_or_default().to_owned()));
-        let is_answered = answer.is_some() && failure.is_none();
-        self.clients[client].adapter_failure = failure;
-        let error = answer
-            .as_ref()
-            .filter(|(_, body)| body["type"] == "error")
-            .map(|(_, body)| body["text"].as_str().map_or_else(|| body.to_string(), str::to_owned));
-        // A wrong answer does not show whether the request took effect, so its outcome is unknown.
-        let outcome = outcome_of(&*self.workload, call.body(), answer.map(|(_, body)| body)).unwrap_or_else(|reason| {
-            self.wrong_count += 1;
-            if self.wrong_count <= WRONG_ANSWERS_SHOWN {
-                let server = cluster.services.name_of(call.asked());
-                let text = format!("{server} sent an invalid response to {}: {reason}", call.body());
-                let frozen = format!("{} answers {} wrongly: {reason}", call.asked(), call.body());
-                self.wrong_answers.push(Problem::of([call.event], text).identified_as(frozen));
+        self.end_request(cluster, client, index, answer);
+        true
+    }
+
+    /// Ends `operations[index]`, the pending request of a client, with a response or without one.
+    fn end_request(&mut self, cluster: &SimulatedCluster, client: usize, index: usize, answer: Option<Json>) {
+        let mut error = None;
+        let mut adapter_failure = None;
+        if let Some(body) = &answer
+            && body["type"] == "error"
+        {
+            let text = body["text"].as_str();
+            error = Some(text.map_or_else(|| body.to_string(), str::to_owned));
+            // An adapter reports an unknown outcome even if its server has not responded at all.
+            if self.has_adapters && error_code(body) == Some(ErrorCode::CRASH) {
+                let request = self.operations[index].body().clone();
+                adapter_failure = Some((request, text.unwrap_or_default().to_owned()));
             }
-            CallOutcome::Unknown
-        });
-        let ended = self.moment(now);
+        }
+        let sender = &mut self.clients[client];
+        sender.pending = None;
+        sender.is_answered = answer.is_some() && adapter_failure.is_none();
+        sender.adapter_failure = adapter_failure;
+        let server = sender.server;
+
+        let outcome = self.check_response(cluster, index, answer);
+        let ended = self.moment(cluster.now());
         let call = &mut self.operations[index];
-        (call.outcome, call.ended) = (outcome, Some(ended));
+        call.outcome = outcome;
+        call.ended = Some(ended);
         if !call.shows_state() {
             match error {
                 Some(error) => self.last_errors.insert(server, error),
@@ -346,18 +373,33 @@ impl WorkloadRun {
             self.workload.note_answer(client, call.body(), answer);
             self.workload.absorb(call);
         }
-        self.clients[client].pending = None;
-        self.clients[client].is_answered = is_answered;
-        true
+    }
+
+    /// Returns the outcome of `operations[index]`, and notes an invalid response for the report.
+    fn check_response(&mut self, cluster: &SimulatedCluster, index: usize, answer: Option<Json>) -> CallOutcome {
+        let call = &self.operations[index];
+        let reason = match outcome_of(&*self.workload, call.body(), answer) {
+            Ok(outcome) => return outcome,
+            Err(reason) => reason,
+        };
+        self.wrong_count += 1;
+        if self.wrong_count <= WRONG_ANSWERS_SHOWN {
+            let server = cluster.services.name_of(call.asked());
+            let text = format!("{server} sent an invalid response to {}: {reason}", call.body());
+            let frozen = format!("{} answers {} wrongly: {reason}", call.asked(), call.body());
+            self.wrong_answers.push(Problem::of([call.event], text).identified_as(frozen));
+        }
+        // An invalid response does not show whether the request took effect.
+        CallOutcome::Unknown
     }
 
     /// Returns the servers that answered none of the requests that their clients sent last.
     pub fn silent_servers(&self) -> BTreeSet<NodeName> {
-        let servers = |is_answered: bool| {
-            let clients = self.clients.iter().filter(move |client| client.is_answered == is_answered);
-            clients.map(|client| client.server).collect::<BTreeSet<_>>()
-        };
-        &servers(false) - &servers(true)
+        let mut silent: BTreeSet<_> = self.clients.iter().map(|client| client.server).collect();
+        for client in self.clients.iter().filter(|client| client.is_answered) {
+            silent.remove(&client.server);
+        }
+        silent
     }
 
     /// Sends a request from a client to its server. `is_last` marks the final requests.
@@ -368,8 +410,7 @@ impl WorkloadRun {
         request: Json,
         is_last: bool,
     ) -> Result<(), RunError> {
-        // A last request may ask for everything at once, and a server may need other nodes for each piece of that.
-        let timeout = self.pace.timeout.times(if is_last { 12 } else { 1 });
+        let timeout = if is_last { self.pace.timeout.times(FINAL_TIMEOUT_FACTOR) } else { self.pace.timeout };
         self.send(cluster, client, request, is_last, timeout)
     }
 
@@ -377,9 +418,14 @@ impl WorkloadRun {
     pub fn repeat_failed(&mut self, cluster: &mut SimulatedCluster, first: usize) -> Result<bool, RunError> {
         let has_asked =
             |client: &WorkloadClient| self.operations[first..].iter().any(|call| call.client == client.name);
-        let failed = self.clients.iter().enumerate().filter(|(_, client)| has_asked(client));
-        let failed: Vec<_> =
-            failed.filter_map(|(index, client)| Some((index, client.adapter_failure.clone()?.0))).collect();
+        let mut failed = Vec::new();
+        for (index, client) in self.clients.iter().enumerate() {
+            if has_asked(client)
+                && let Some((request, _)) = &client.adapter_failure
+            {
+                failed.push((index, request.clone()));
+            }
+        }
         let were_any = !failed.is_empty();
         for (client, request) in failed {
             self.ask(cluster, client, request, true)?;
@@ -409,7 +455,8 @@ impl WorkloadRun {
         asking.last_request = Some(index);
         let msg_id = asking.requests;
         asking.pending = Some(PendingRequest { index, msg_id, deadline: begun.at + timeout });
-        let (name, server) = (asking.name, asking.server);
+        let name = asking.name;
+        let server = asking.server;
         let mut body = request.clone();
         body["msg_id"] = msg_id.into();
         self.operations.push(Call {
@@ -418,11 +465,13 @@ impl WorkloadRun {
             ..Call::of_message(name, server, request, begun)
         });
         let tag = WorkloadTag { is_last, timeout: Some(timeout), ..self.tag.clone() };
-        let client_node = client.checked_rem(self.client_nodes.len()).map(|index| self.client_nodes[index]);
-        if client_node.is_some() {
-            body[SERVER_FIELD] = server.to_string().into();
+        if self.client_nodes.is_empty() {
+            return cluster.call(name, server, &body, Some(&tag));
         }
-        cluster.call(name, client_node.unwrap_or(server), &body, Some(&tag))
+        // A client node has adapters for all servers, so the request must name its own.
+        body[SERVER_FIELD] = server.to_string().into();
+        let client_node = self.client_nodes[client % self.client_nodes.len()];
+        cluster.call(name, client_node, &body, Some(&tag))
     }
 
     /// Begins the requests that are due, as long as clients are free. Returns whether there were any.
@@ -433,17 +482,20 @@ impl WorkloadRun {
             // Requests that are overdue because servers were slow are not made up for.
             self.next = None;
         }
-        while let Some(next) = self.next.filter(|next| *next <= now) {
+        while let Some(next) = self.next
+            && next <= now
+        {
             if let Some(client) = self.next_client(cluster) {
                 let request = self.workload.next(client, &mut self.rng);
                 self.ask(cluster, client, request, false)?;
                 were_any = true;
-            } else if self.own_pace.is_none() {
+            } else if !self.is_under_load() {
+                // The request waits for a free client. Under `load` it is skipped.
                 break;
             }
             // The interval counts from the time at which this request was due. So a late begin does not reduce the
             // rate.
-            self.next = self.pace.next_after(next, &mut self.rng).filter(|next| self.may_send_at(*next));
+            self.schedule_after(next);
         }
         Ok(were_any)
     }

@@ -1,4 +1,4 @@
-//! Tests metrics against small runs that are counted by hand.
+//! Tests metrics against small runs with known results.
 
 use splitbrain_core::base::Incarnation;
 use splitbrain_core::machine::Payload;
@@ -13,7 +13,7 @@ const A: NodeName = NodeName::server(1);
 const B: NodeName = NodeName::server(2);
 
 /// An event or measure of a run.
-enum Told {
+enum Step {
     Start(NodeName),
     Begin(Operation),
     End(Option<ErrorCode>),
@@ -22,20 +22,20 @@ enum Told {
     Over,
 }
 
-fn figures(told: &[(u64, Told)]) -> Figures {
+fn figures(steps: &[(u64, Step)]) -> Figures {
     let mut statistics = Statistics::default();
-    for (at, told) in told {
+    for (at, step) in steps {
         let at = Time(*at);
         let mut observe = |event: &Event<'_>| statistics.observe(EventHeader { event: 1, at }, event).unwrap();
-        match told {
-            Told::Start(node) => {
+        match step {
+            Step::Start(node) => {
                 observe(&Event::Node(
                     *node,
                     NodeEvent::Started { incarnation: Incarnation(0), program: NodeProgram::Session(None) },
                 ));
             }
-            Told::Begin(operation) => observe(&Event::Operation(CLIENT, OperationEvent::Invoked(operation))),
-            Told::End(error) => {
+            Step::Begin(operation) => observe(&Event::Operation(CLIENT, OperationEvent::Invoked(operation))),
+            Step::End(error) => {
                 let completion = match error {
                     None => Completion::Ok(InvokeOk { in_reply_to: 1, value: None, stamp: None }),
                     Some(code) => Completion::Error(ErrorBody { in_reply_to: 1, code: *code, text: String::new() }),
@@ -43,15 +43,15 @@ fn figures(told: &[(u64, Told)]) -> Figures {
                 let requests = Requests::default();
                 observe(&Event::Operation(CLIENT, OperationEvent::Completed { completion: &completion, requests }));
             }
-            Told::Lead(leader) => {
+            Step::Lead(leader) => {
                 let leader = leader.map(|(server, term)| Leader { server, term: Some(term) });
                 statistics.measure(at, &Measure::Leads { leader });
             }
-            Told::Send(kind, body) => {
+            Step::Send(kind, body) => {
                 let message = MessageName { number: 1, from: A, to: B, kind };
                 statistics.measure(at, &Measure::Sent { message, body: &Payload::text(kind, body) });
             }
-            Told::Over => observe(&Event::End { counts: MessageCounts::default() }),
+            Step::Over => observe(&Event::End { counts: MessageCounts::default() }),
         }
     }
     statistics.figures()
@@ -68,47 +68,47 @@ fn put() -> Operation {
 #[test]
 fn time_without_a_leader_begins_with_the_first_server() {
     let figures = figures(&[
-        (5, Told::Start(CLIENT)),
-        (10, Told::Start(A)),
-        (20, Told::Start(B)),
-        (110, Told::Lead(Some((A, 1)))),
-        (200, Told::Lead(None)),
-        (230, Told::Lead(Some((B, 2)))),
-        (300, Told::Lead(None)),
-        (301, Told::Over),
-        (302, Told::Over),
+        (5, Step::Start(CLIENT)),
+        (10, Step::Start(A)),
+        (20, Step::Start(B)),
+        (110, Step::Lead(Some((A, 1)))),
+        (200, Step::Lead(None)),
+        (230, Step::Lead(Some((B, 2)))),
+        (300, Step::Lead(None)),
+        (301, Step::Over),
+        (302, Step::Over),
     ]);
     assert_eq!(figures.time_without_leader, Span(100 + 30 + 1));
     assert_eq!(figures.leader_changes, 1);
 }
 
 #[test]
-fn without_a_server_there_is_nobody_to_miss() {
-    assert_eq!(figures(&[(5, Told::Start(CLIENT)), (100, Told::Over)]).time_without_leader, Span(0));
+fn leaderless_time_is_zero_without_servers() {
+    assert_eq!(figures(&[(5, Step::Start(CLIENT)), (100, Step::Over)]).time_without_leader, Span(0));
 }
 
 #[test]
-fn a_change_is_another_server_or_a_greater_term() {
+fn new_server_or_higher_term_counts_as_leader_change() {
     let leaders = [(A, 1), (A, 1), (A, 3), (B, 3), (A, 2)];
-    let told = leaders.map(|leader| (1, Told::Lead(Some(leader))));
-    assert_eq!(figures(&told).leader_changes, 3);
+    let steps = leaders.map(|leader| (1, Step::Lead(Some(leader))));
+    assert_eq!(figures(&steps).leader_changes, 3);
 }
 
 #[test]
-fn an_answer_is_one_whatever_it_says_and_a_limit_is_none() {
+fn error_responses_count_as_answered_and_timeouts_as_unknown() {
     let figures = figures(&[
-        (0, Told::Begin(put())),
-        (4, Told::End(None)),
-        (4, Told::Begin(get())),
-        (6, Told::End(Some(ErrorCode::KEY_DOES_NOT_EXIST))),
-        (6, Told::Begin(put())),
-        (7, Told::End(Some(ErrorCode::PRECONDITION_FAILED))),
-        (7, Told::Begin(get())),
-        (99, Told::End(Some(ErrorCode::TIMEOUT))),
-        (99, Told::Begin(get())),
-        (99, Told::End(Some(ErrorCode::NO_SERVER))),
-        (99, Told::Begin(put())),
-        (100, Told::Over),
+        (0, Step::Begin(put())),
+        (4, Step::End(None)),
+        (4, Step::Begin(get())),
+        (6, Step::End(Some(ErrorCode::KEY_DOES_NOT_EXIST))),
+        (6, Step::Begin(put())),
+        (7, Step::End(Some(ErrorCode::PRECONDITION_FAILED))),
+        (7, Step::Begin(get())),
+        (99, Step::End(Some(ErrorCode::TIMEOUT))),
+        (99, Step::Begin(get())),
+        (99, Step::End(Some(ErrorCode::NO_SERVER))),
+        (99, Step::Begin(put())),
+        (100, Step::Over),
     ]);
     assert_eq!((figures.answered, figures.unknown, figures.without_server), (3, 2, 1));
     let percentiles = |latencies: &Latencies| [50, 90, 100].map(|percent| latencies.percentile(percent));
@@ -128,11 +128,11 @@ fn percentiles_are_nearest_ranks() {
 }
 
 #[test]
-fn what_is_sent_is_counted_by_type() {
+fn traffic_is_counted_by_message_type() {
     let figures = figures(&[
-        (0, Told::Send("b", "{\"c\":1}")),
-        (0, Told::Send("a", "{\"c\":1234}")),
-        (0, Told::Send("b", "{   }")),
+        (0, Step::Send("b", "{\"c\":1}")),
+        (0, Step::Send("a", "{\"c\":1234}")),
+        (0, Step::Send("b", "{   }")),
     ]);
     let traffic: Vec<_> = figures.traffic.iter().map(|(kind, of)| (kind.as_str(), of.messages, of.bytes)).collect();
     assert_eq!(traffic, [("a", 1, 10), ("b", 2, 12)]);

@@ -12,7 +12,7 @@ use splitbrain_core::gap::GapKind;
 use splitbrain_script::{Claim, ClaimSense, Diagnostic, Expectation, SourceSpan};
 
 use crate::claims::{CheckResult, check_claim, claim_holds, visible_state};
-use crate::commands::consoles::check_exit;
+use crate::commands::expectations::console_claims::check_exit;
 use crate::execution::{advance_or_idle, settle};
 use crate::state::Experiment;
 use splitbrain_orchestrator::RunError;
@@ -31,7 +31,8 @@ pub(super) fn argument_error(
         Some(Diagnostic::new(format!("`for` does not apply to `expect {form}`"), place).label(reason).help(help))
     };
     let is_negated = *sense == ClaimSense::HoldsNot;
-    let (stays_true, use_within) = ("once true, this stays true", "to wait for it, write `within` in place of `for`");
+    let stays_true = "once true, this stays true";
+    let use_within = "to wait for it, write `within` in place of `for`";
     let sampled = "it samples the state, and would miss a brief violation";
     match claim {
         Claim::Get { .. } => refuse(
@@ -76,7 +77,8 @@ pub(super) fn watch_claim(
     }
     let begin = experiment.cluster.now();
     let was_frozen = is_frozen(experiment, claim, servers, wanted);
-    let (watched, named) = (claim.clone(), servers.map(<[_]>::to_vec));
+    let watched = claim.clone();
+    let named = servers.map(<[_]>::to_vec);
     let mut before = None;
     let violation = watch(experiment, duration, move |experiment| {
         // A store may be large, so it is read again only if its digest has changed.

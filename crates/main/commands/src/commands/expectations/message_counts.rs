@@ -33,11 +33,13 @@ pub(super) fn argument_error(
 ) -> Option<Diagnostic> {
     let holds_at_once = claim.wanted.fits(0) == (sense == ClaimSense::Holds);
     if claim.since.is_some() {
-        return (within.is_some() && holds_at_once).then(|| {
-            Diagnostic::new("this count would pass before the messages are sent", place)
-                .label("`within` ends as soon as the condition holds")
-                .help("to limit the messages during that time, write `for` in place of `within`")
-        });
+        if within.is_none() || !holds_at_once {
+            return None;
+        }
+        let error = Diagnostic::new("this count would pass before the messages are sent", place)
+            .label("`within` ends as soon as the condition holds")
+            .help("to limit the messages during that time, write `for` in place of `within`");
+        return Some(error);
     }
     let (message, help) = match (within, duration) {
         (Some(_), Some(_)) => (
@@ -93,7 +95,8 @@ pub(super) fn check_messages(
     {
         let counter = counter.clone();
         let find = move |experiment: &mut Experiment| {
-            Ok(Some(counter.check(experiment)).filter(|result| result.holds != Some(wanted)))
+            let current = counter.check(experiment);
+            Ok(if current.holds == Some(wanted) { None } else { Some(current) })
         };
         result = watch(experiment, duration, find)?.unwrap_or(result);
     }
@@ -112,7 +115,8 @@ pub(super) fn check_messages(
 struct MessageCounter {
     filter: MessageFilter,
     /// The nodes at each end of the links. `None` stands for all, including the clients of workloads.
-    ends: [Option<BTreeSet<NodeName>>; 2],
+    from: Option<BTreeSet<NodeName>>,
+    to: Option<BTreeSet<NodeName>>,
     ways: LinkWays,
     wanted: NumberCondition,
     /// The number of messages before the count begins, and that point in words.
@@ -138,7 +142,8 @@ impl MessageCounter {
         }
         let mut counter = Self {
             filter: MessageFilter { kind: claim.kind.clone(), next: None },
-            ends: [None, None],
+            from: None,
+            to: None,
             ways: LinkWays::One,
             wanted: claim.wanted,
             earlier: 0,
@@ -165,10 +170,12 @@ impl MessageCounter {
         }
         counter.senders = senders;
         counter.ways = links.ways;
-        counter.ends = [&links.from, &links.to].map(|end| match end {
+        let nodes_at = |end: &LinkEnd| match end {
             LinkEnd::All => None,
             LinkEnd::Nodes(targets) => Some(targets.iter().flat_map(nodes_of).collect()),
-        });
+        };
+        counter.from = nodes_at(&links.from);
+        counter.to = nodes_at(&links.to);
         Ok(Ok(counter))
     }
 
@@ -187,17 +194,20 @@ impl MessageCounter {
             || self.count(sent) > self.earlier
     }
 
+    /// Returns how many messages of any type the nodes under test have sent.
     fn activity(&self, sent: &SentMessages) -> u64 {
         sent.count(|_| true, |(from, _)| self.senders.contains(&from))
     }
 
+    /// Returns how many messages have the type and the link of the claim.
     fn count(&self, sent: &SentMessages) -> u64 {
-        let is_at = |end: usize, node: NodeName| self.ends[end].as_ref().is_none_or(|nodes| nodes.contains(&node));
-        let leads = |from: NodeName, to: NodeName| is_at(0, from) && is_at(1, to);
-        sent.count(
-            |kind| self.filter.includes(kind),
-            |(from, to)| leads(from, to) || self.ways == LinkWays::Both && leads(to, from),
-        )
+        let is_sender = |node| self.from.as_ref().is_none_or(|nodes| nodes.contains(&node));
+        let is_recipient = |node| self.to.as_ref().is_none_or(|nodes| nodes.contains(&node));
+        let is_selected = |(from, to)| {
+            let is_forward = is_sender(from) && is_recipient(to);
+            is_forward || (self.ways == LinkWays::Both && is_sender(to) && is_recipient(from))
+        };
+        sent.count(|kind| self.filter.includes(kind), is_selected)
     }
 
     fn check(&self, experiment: &Experiment) -> CheckResult {

@@ -9,7 +9,7 @@ use splitbrain_core::wording::RunWarning;
 
 use crate::commands::verification::recovery::{CONVERGED, PROGRESS};
 use crate::commands::verification::{
-    ALL, Judgment, MESSAGES, RunCheck, cause_in_transcript, conclude, promised_checks, verdict_line,
+    ALL, MESSAGES, PropertyOutcome, RunCheck, cause_in_transcript, conclude, promised_checks, verdict_line,
 };
 use crate::state::{CheckOutcome, Evidence, Experiment, UndecidedCause};
 use splitbrain_orchestrator::RunError;
@@ -28,7 +28,7 @@ pub(super) fn verify_all(experiment: &mut Experiment, evidence: &Evidence) -> Re
     let program = experiment.settings.server_program.clone();
     let promises = &experiment.settings.promises;
     let checks = promised_checks(experiment);
-    // The network delivers messages even if servers answer nothing. That is enough only for who has asked for just that.
+    // The network delivers messages even if servers never respond. Checking it is enough only if the user asked for that.
     let wants_servers_checked = promises.get(MESSAGES) != Some(&true) && checks.len() > 1;
     // This is noted before `progress` adds operations of its own.
     let had_no_success = evidence.operations().is_empty() || has_only_failures(evidence);
@@ -38,9 +38,13 @@ pub(super) fn verify_all(experiment: &mut Experiment, evidence: &Evidence) -> Re
     if results.has_problem {
         // Each problem has been reported.
     } else if results.held.is_empty() {
-        conclude(experiment, ALL, Judgment::no_evidence("nothing happened that could be checked"))?;
+        conclude(experiment, ALL, PropertyOutcome::no_evidence("nothing happened that could be checked"))?;
     } else if has_only_checked_network && has_only_failures(evidence) {
-        conclude(experiment, ALL, Judgment::no_evidence("no operation succeeded, so only the network was checked"))?;
+        conclude(
+            experiment,
+            ALL,
+            PropertyOutcome::no_evidence("no operation succeeded, so only the network was checked"),
+        )?;
     } else {
         let count = counted(results.held.len() as u64, "check");
         let summary = format!("{count}; the run had {}", evidence.notes().exercised());
@@ -63,26 +67,30 @@ fn run_checks(experiment: &mut Experiment, evidence: &Evidence, checks: &[&RunCh
     let compares_again = checks.iter().any(|check| check.name == PROGRESS);
     let mut excused_divergence = None;
     for check in checks {
-        let judgment = match check.judge(experiment, evidence)? {
-            Judgment::Undecided(cause) if cause.kind == GapKind::NoEvidence => Judgment::NotApplicable(cause.text),
-            Judgment::Undecided(cause) if check.name == CONVERGED && compares_again && !experiment.has_lost_disks() => {
+        let outcome = match check.evaluate(experiment, evidence)? {
+            PropertyOutcome::Undecided(cause) if cause.kind == GapKind::NoEvidence => {
+                PropertyOutcome::NotApplicable(cause.text)
+            }
+            PropertyOutcome::Undecided(cause)
+                if check.name == CONVERGED && compares_again && !experiment.has_lost_disks() =>
+            {
                 excused_divergence = Some(cause);
                 continue;
             }
             other => other,
         };
-        match &judgment {
-            Judgment::Held(examined) => {
+        match &outcome {
+            PropertyOutcome::Held(examined) => {
                 results.held.push(check.name);
                 results.has_evidence_about_servers |= examined.is_sufficient();
             }
-            Judgment::Violated(_) | Judgment::Undecided(_) => results.has_problem = true,
-            Judgment::NotApplicable(reason) => {
+            PropertyOutcome::Violated(_) | PropertyOutcome::Undecided(_) => results.has_problem = true,
+            PropertyOutcome::NotApplicable(reason) => {
                 results.skipped.push(check.name);
                 experiment.reports.checks.note_omission(check.name, reason);
             }
         }
-        conclude(experiment, check.name, judgment)?;
+        conclude(experiment, check.name, outcome)?;
     }
     if let Some(cause) = excused_divergence {
         if results.held.contains(&PROGRESS) {
@@ -102,7 +110,7 @@ fn warn_of_late_convergence(experiment: &mut Experiment, cause: UndecidedCause) 
     experiment.conclude(CONVERGED, CheckOutcome::NotApplicable(cause.text))
 }
 
-/// Warns of skipped checks. This is no event, so that the transcripts of such scripts stay as they are.
+/// Warns of skipped checks. This is not an event, so that the transcripts of such scripts stay as they are.
 fn warn_of_skipped(experiment: &mut Experiment, introduction: &str, skipped: &[&str]) -> Result<(), RunError> {
     if skipped.is_empty() {
         return Ok(());

@@ -6,21 +6,21 @@ use splitbrain_checker::consistency::{
 use splitbrain_checker::history::{Call, CallOutcome};
 use splitbrain_core::base::Verdict;
 
-use crate::commands::verification::{Judgment, PropertyViolation};
+use crate::commands::verification::{PropertyOutcome, PropertyViolation};
 use crate::state::{Evidence, Experiment};
 use splitbrain_orchestrator::RunError;
 
 /// Checks whether the answers of clients satisfy `guarantee`.
-pub(super) fn judge_history(experiment: &mut Experiment, evidence: &Evidence, guarantee: Guarantee) -> Judgment {
-    experiment.reports.has_judged_answers = true;
+pub(super) fn check_history(experiment: &mut Experiment, evidence: &Evidence, guarantee: Guarantee) -> PropertyOutcome {
+    experiment.reports.has_checked_responses = true;
     let operations = evidence.operations();
     if operations.is_empty() {
-        return Judgment::no_evidence("no client has invoked an operation");
+        return PropertyOutcome::no_evidence("no client has invoked an operation");
     }
     // A refused compare-and-set shows that the key held another value.
     let results = operations.iter().filter(|call| call.succeeded().is_some() || call.is_mismatch()).count();
     if results == 0 {
-        return Judgment::no_evidence("no operation succeeded");
+        return PropertyOutcome::no_evidence("no operation succeeded");
     }
     // The search for a possible order may take very long. It stops when the run is interrupted or reaches its time
     // limit.
@@ -37,12 +37,12 @@ pub(super) fn judge_history(experiment: &mut Experiment, evidence: &Evidence, gu
         offer_drawing(&mut text);
     }
     match verdict {
-        Verdict::Passed => Judgment::held_for(results, "response").described_as(text),
+        Verdict::Passed => PropertyOutcome::held_for(results, "response").described_as(text),
         Verdict::Failed => {
             let precedes_damage = fails_before_damage(experiment, &operations, check);
             PropertyViolation { text, problems, kind: None, precedes_damage }.into()
         }
-        _ => Judgment::inconclusive(text),
+        _ => PropertyOutcome::inconclusive(text),
     }
 }
 
@@ -71,14 +71,14 @@ fn offer_drawing(text: &mut String) {
     *text = text.lines().map(replaced).collect::<Vec<_>>().join("\n");
 }
 
-pub(super) fn judge_clients(experiment: &mut Experiment, evidence: &Evidence) -> Result<Judgment, RunError> {
-    experiment.reports.has_judged_answers = true;
+pub(super) fn check_sessions(experiment: &mut Experiment, evidence: &Evidence) -> Result<PropertyOutcome, RunError> {
+    experiment.reports.has_checked_responses = true;
     let operations = evidence.operations();
     let HistoryVerdict { verdict, text, problems } = judge_sessions(&operations);
     Ok(match verdict {
         Verdict::Passed => {
             let responses = operations.iter().filter(|call| call.succeeded().is_some()).count();
-            Judgment::held_for(responses, "response").described_as(text)
+            PropertyOutcome::held_for(responses, "response").described_as(text)
         }
         Verdict::Failed => {
             let kind = problems.first().and_then(|problem| problem.kind.clone());
@@ -86,6 +86,6 @@ pub(super) fn judge_clients(experiment: &mut Experiment, evidence: &Evidence) ->
             PropertyViolation { text, problems, kind, precedes_damage }.into()
         }
         // This check has no limit, so it is undecided only if no response could be checked.
-        _ => Judgment::no_evidence(text),
+        _ => PropertyOutcome::no_evidence(text),
     })
 }

@@ -6,7 +6,7 @@ use splitbrain_core::ledger::BlockRecord;
 use splitbrain_core::ledger::chain::verify;
 use splitbrain_protocols::Consistency;
 
-use crate::commands::verification::{Judgment, PropertyViolation};
+use crate::commands::verification::{PropertyOutcome, PropertyViolation};
 use crate::inspection::{Inspected, inspect_all};
 use crate::state::{Evidence, Experiment};
 use splitbrain_orchestrator::{RequestKinds, RunError, SimulatedCluster};
@@ -16,38 +16,40 @@ fn labelled(block: &BlockRecord) -> String {
     format!("block {block}").replacen(&format!("{} ", block.height), &format!("{}: ", block.height), 1)
 }
 
-pub(super) fn judge_chains(experiment: &mut Experiment, _evidence: &Evidence) -> Result<Judgment, RunError> {
+pub(super) fn check_chains(experiment: &mut Experiment, _evidence: &Evidence) -> Result<PropertyOutcome, RunError> {
     let servers = experiment.servers_taking(RequestKinds::NodeProtocol);
     let inspected = inspect_all(experiment, &servers, SimulatedCluster::inspect_chain)?;
-    let shown = |(server, chain)| if let Inspected::Shown(blocks) = chain { Some((server, blocks)) } else { None };
-    let chains: Vec<(NodeName, Vec<BlockRecord>)> = inspected.into_iter().filter_map(shown).collect();
+    let mut chains: Vec<(NodeName, Vec<BlockRecord>)> = Vec::new();
+    for (server, chain) in inspected {
+        if let Inspected::Shown(blocks) = chain {
+            chains.push((server, blocks));
+        }
+    }
     for (server, blocks) in &chains {
         if let Err(violation) = verify(blocks) {
-            return Ok(PropertyViolation::new(format!(
-                "the blockchain of {} is broken: {violation}",
-                server.in_words()
-            ))
-            .into());
+            let text = format!("the blockchain of {} is broken: {violation}", server.in_words());
+            return Ok(PropertyViolation::new(text).into());
         }
     }
     let longest = chains.iter().max_by_key(|(_, blocks)| blocks.len());
     let Some((longest, blocks)) = longest.filter(|(_, blocks)| !blocks.is_empty()) else {
-        return Ok(Judgment::no_evidence("no server has a block"));
+        return Ok(PropertyOutcome::no_evidence("no server has a block"));
     };
     // Under consensus every chain must be the beginning of the longest one. Under gossip each server has a chain of its
     // own.
     if experiment.consistency() == Consistency::Consensus {
         for (server, others) in &chains {
             if let Some((one, other)) = blocks.iter().zip(others).find(|(one, other)| one != other) {
-                return Ok(PropertyViolation::new(format!(
+                let text = format!(
                     "{longest} and {server} have different blocks\n{longest} has {}\n{server} has {}",
                     labelled(one),
                     labelled(other)
-                ))
-                .into());
+                );
+                return Ok(PropertyViolation::new(text).into());
             }
         }
     }
-    let (count, servers) = (counted(blocks.len() as u64, "block"), counted(chains.len() as u64, "server"));
-    Ok(Judgment::held_for(blocks.len(), "block").described_as(format!("up to {count} on {servers}")))
+    let count = counted(blocks.len() as u64, "block");
+    let servers = counted(chains.len() as u64, "server");
+    Ok(PropertyOutcome::held_for(blocks.len(), "block").described_as(format!("up to {count} on {servers}")))
 }

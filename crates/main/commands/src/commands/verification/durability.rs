@@ -7,7 +7,7 @@ use splitbrain_core::base::{NodeName, Time, counted};
 use splitbrain_core::ledger::EntryRecord;
 use splitbrain_core::trace::{FailureKind, Problem};
 
-use crate::commands::verification::{Judgment, PropertyViolation};
+use crate::commands::verification::{PropertyOutcome, PropertyViolation};
 use crate::inspection::{names, quoted};
 use crate::state::{Evidence, Experiment};
 use splitbrain_orchestrator::{DurableLog, RunError, ServerProgram};
@@ -23,14 +23,14 @@ struct Disk {
     is_damaged: bool,
 }
 
-pub(super) fn judge_disks(experiment: &mut Experiment, evidence: &Evidence) -> Result<Judgment, RunError> {
+pub(super) fn check_durability(experiment: &mut Experiment, evidence: &Evidence) -> Result<PropertyOutcome, RunError> {
     let acknowledged = acknowledged_writes(&evidence.operations());
     if acknowledged.is_empty() {
-        return Ok(Judgment::no_evidence("no write was acknowledged"));
+        return Ok(PropertyOutcome::no_evidence("no write was acknowledged"));
     }
     let program = experiment.settings.server_program.clone();
     if !matches!(program, ServerProgram::Protocol(_)) {
-        return Ok(Judgment::inconclusive("this check can read only the disks of the built-in servers"));
+        return Ok(PropertyOutcome::inconclusive("this check can read only the disks of the built-in servers"));
     }
     let config = experiment.start_config();
     let mut disks = Vec::new();
@@ -47,7 +47,7 @@ pub(super) fn judge_disks(experiment: &mut Experiment, evidence: &Evidence) -> R
                 return Ok(PropertyViolation::of_kind(text, |reason| FailureKind::UnreadableLog { reason }).into());
             }
             DurableLog::NotKept => {
-                return Ok(Judgment::NotApplicable(format!(
+                return Ok(PropertyOutcome::NotApplicable(format!(
                     "{server} has no replicated log: without consensus, a single server acknowledges each write; use \
                      `verify linearizable` to find lost writes"
                 )));
@@ -59,18 +59,27 @@ pub(super) fn judge_disks(experiment: &mut Experiment, evidence: &Evidence) -> R
         }
         disks.push(Disk { server, writes: count_writes(entries), is_damaged });
     }
-    Ok(judge_writes(&acknowledged, &disks, config.members.len() / 2 + 1))
+    Ok(check_writes(&acknowledged, &disks, config.members.len() / 2 + 1))
 }
 
-/// How often a write was acknowledged; when that happened last, and the event in which that call began.
-type Acknowledgements = (u64, Time, u64);
+/// The acknowledgements of equal writes by one client.
+#[derive(Default)]
+struct Acknowledgements {
+    count: u64,
+    /// When the last one arrived.
+    at: Time,
+    /// The event in which the last acknowledged write began.
+    event: u64,
+}
 
 fn acknowledged_writes(calls: &[Call]) -> BTreeMap<WriteName, Acknowledgements> {
     let mut writes: BTreeMap<_, Acknowledgements> = BTreeMap::new();
     for call in calls.iter().filter(|call| call.written().is_some()) {
         if let Some(answered) = call.succeeded() {
-            let (count, at, event) = writes.entry((call.client, call.operation().to_string())).or_default();
-            (*count, *at, *event) = (*count + 1, answered.at, call.event);
+            let acknowledgements = writes.entry((call.client, call.operation().to_string())).or_default();
+            acknowledgements.count += 1;
+            acknowledgements.at = answered.at;
+            acknowledgements.event = call.event;
         }
     }
     writes
@@ -92,9 +101,14 @@ fn count_writes(entries: Vec<EntryRecord>) -> BTreeMap<WriteName, u64> {
 }
 
 /// Checks whether each acknowledged write is on a majority of the disks, as often as it was acknowledged.
-fn judge_writes(acknowledged: &BTreeMap<WriteName, Acknowledgements>, disks: &[Disk], majority: usize) -> Judgment {
-    let (mut missing, mut unclear) = (Vec::new(), Vec::new());
-    for (write @ (client, operation), (count, at, event)) in acknowledged {
+fn check_writes(
+    acknowledged: &BTreeMap<WriteName, Acknowledgements>,
+    disks: &[Disk],
+    majority: usize,
+) -> PropertyOutcome {
+    let mut missing = Vec::new();
+    let mut unclear = Vec::new();
+    for (write @ (client, operation), Acknowledgements { count, at, event }) in acknowledged {
         let has_it = |disk: &&Disk| disk.writes.get(write).is_some_and(|found| found >= count);
         let (with, without): (Vec<_>, Vec<_>) = disks.iter().partition(has_it);
         if with.len() >= majority {
@@ -117,13 +131,16 @@ fn judge_writes(acknowledged: &BTreeMap<WriteName, Acknowledgements>, disks: &[D
     }
     let count = counted(acknowledged.len() as u64, "acknowledged write");
     let exercised = format!("{count}, on {}", counted(disks.len() as u64, "disk"));
-    match (missing.is_empty(), unclear.is_empty()) {
-        (true, true) => Judgment::held_for(acknowledged.len(), "write").described_as(exercised),
-        (true, false) => Judgment::inconclusive(format!("{exercised}\n{}", unclear.join("\n"))),
-        (false, _) => {
-            let checked = format!("checked {count} on {}", counted(disks.len() as u64, "disk"));
-            let text = missing.iter().fold(checked, |text, problem| text + "\n" + &problem.text);
-            PropertyViolation { problems: missing, ..PropertyViolation::new(text) }.into()
+    if !missing.is_empty() {
+        let mut text = format!("checked {count} on {}", counted(disks.len() as u64, "disk"));
+        for problem in &missing {
+            text.push('\n');
+            text.push_str(&problem.text);
         }
+        return PropertyViolation { problems: missing, ..PropertyViolation::new(text) }.into();
     }
+    if !unclear.is_empty() {
+        return PropertyOutcome::inconclusive(format!("{exercised}\n{}", unclear.join("\n")));
+    }
+    PropertyOutcome::held_for(acknowledged.len(), "write").described_as(exercised)
 }

@@ -3,7 +3,7 @@
 use splitbrain_core::base::counted;
 use splitbrain_protocols::multi_paxos;
 
-use crate::commands::verification::{Judgment, PropertyViolation};
+use crate::commands::verification::{PropertyOutcome, PropertyViolation};
 use crate::state::{Evidence, Experiment};
 use splitbrain_orchestrator::{RunError, ServerProgram};
 
@@ -13,32 +13,36 @@ pub(super) fn has_exclusive_terms(program: &ServerProgram) -> bool {
     !matches!(program, ServerProgram::Protocol(protocol) if protocol.name == multi_paxos::PROTOCOL.name)
 }
 
-pub(super) fn judge_leaders(experiment: &mut Experiment, evidence: &Evidence) -> Result<Judgment, RunError> {
+pub(super) fn check_leaders(experiment: &mut Experiment, evidence: &Evidence) -> Result<PropertyOutcome, RunError> {
     if !has_exclusive_terms(&experiment.settings.server_program) {
         let text = "this check does not apply to Multi-Paxos, where two leaders can have the same ballot number";
-        return Ok(Judgment::inconclusive(text));
+        return Ok(PropertyOutcome::inconclusive(text));
     }
     let notes = evidence.notes();
-    Ok(match (notes.rival_leaders(), notes.leader_counts()) {
-        (Some(rivals), _) => {
-            let precedes_damage = rivals.at.is_some_and(|at| at < experiment.disks_intact_at.at);
-            PropertyViolation { precedes_damage, ..PropertyViolation::of_problem(rivals) }.into()
-        }
-        (None, (0, _)) => Judgment::no_evidence("no server reported being the leader of a term"),
-        (None, (terms, servers)) => {
-            let description =
-                format!("{}, led by {}", counted(terms as u64, "term"), counted(servers as u64, "server"));
-            Judgment::held_for(terms, "term").described_as(description)
-        }
-    })
+    if let Some(rivals) = notes.rival_leaders() {
+        let precedes_damage = rivals.at.is_some_and(|at| at < experiment.disks_intact_at.at);
+        return Ok(PropertyViolation { precedes_damage, ..PropertyViolation::of_problem(rivals) }.into());
+    }
+    let (terms, servers) = notes.leader_counts();
+    if terms == 0 {
+        return Ok(PropertyOutcome::no_evidence("no server reported being the leader of a term"));
+    }
+    let description = format!("{}, led by {}", counted(terms as u64, "term"), counted(servers as u64, "server"));
+    Ok(PropertyOutcome::held_for(terms, "term").described_as(description))
 }
 
-pub(super) fn judge_messages(experiment: &mut Experiment, evidence: &Evidence) -> Result<Judgment, RunError> {
+pub(super) fn check_message_counts(
+    experiment: &mut Experiment,
+    evidence: &Evidence,
+) -> Result<PropertyOutcome, RunError> {
     let counts = experiment.cluster.message_counts();
     let notes = evidence.notes();
-    Ok(match (notes.miscounted_messages(counts.in_flight + counts.held), notes.messages()) {
-        (Some(violation), _) => PropertyViolation::new(violation).into(),
-        (None, 0) => Judgment::no_evidence("no message was sent"),
-        (None, messages) => Judgment::held_for(messages as usize, "message").insufficient(),
+    if let Some(violation) = notes.miscounted_messages(counts.in_flight + counts.held) {
+        return Ok(PropertyViolation::new(violation).into());
+    }
+    Ok(match notes.messages() {
+        0 => PropertyOutcome::no_evidence("no message was sent"),
+        // This is evidence about the network, and not about the servers.
+        messages => PropertyOutcome::held_for(messages as usize, "message").insufficient(),
     })
 }

@@ -1,6 +1,6 @@
 //! `! verify`: a check that must find a violation.
 //!
-//! Only a violation that would fail the run passes. The violation is no finding, so no report shows it as a failure.
+//! Only a violation that would fail the run passes. The violation is not a failure, so no report shows it as a failure.
 //! Anything else that goes wrong during the check, such as the exit of a server, fails the run as usual.
 
 use splitbrain_core::base::{Verdict, counted};
@@ -10,7 +10,7 @@ use splitbrain_protocols::Consistency;
 
 use crate::command::Statement;
 use crate::commands::verification::{
-    ALL, Judgment, NO_HISTORY, Verify, WantedChecks, conclude, first_line, promised_checks, verdict_line,
+    ALL, NO_HISTORY, PropertyOutcome, Verify, WantedChecks, conclude, first_line, promised_checks, verdict_line,
 };
 use crate::state::{CheckOutcome, Experiment, UndecidedCause};
 use splitbrain_orchestrator::RunError;
@@ -33,7 +33,7 @@ impl Verify {
     /// Executes the check as the command after `!`. `statement` is that command.
     pub fn expect_violation(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let Some(evidence) = experiment.evidence.clone() else {
-            return conclude(experiment, "verify", Judgment::inconclusive(NO_HISTORY));
+            return conclude(experiment, "verify", PropertyOutcome::inconclusive(NO_HISTORY));
         };
         let checks = match self.check {
             WantedChecks::One(check) => vec![check],
@@ -41,17 +41,17 @@ impl Verify {
         };
         let mut results = Results::default();
         for check in checks {
-            let had_judged_answers = experiment.reports.has_judged_answers;
-            let judgment = check.judge(experiment, &evidence)?;
+            let had_checked_responses = experiment.reports.has_checked_responses;
+            let outcome = check.evaluate(experiment, &evidence)?;
             // A violation of what servers never promised must not turn off the automatic check of what they do promise.
             if experiment.consistency() == Consistency::Eventual && check.name != "sessions" {
-                experiment.reports.has_judged_answers = had_judged_answers;
+                experiment.reports.has_checked_responses = had_checked_responses;
             }
-            if matches!(judgment, Judgment::Violated(_)) {
+            if matches!(outcome, PropertyOutcome::Violated(_)) {
                 // The wording of the evidence is not frozen, so the transcript has only the name.
                 experiment.transcribe(&format!("{}: violated, as expected", check.name))?;
             }
-            results.add(check.name, judgment);
+            results.add(check.name, outcome);
         }
         if !results.violations.is_empty() {
             let count = results.violations.len();
@@ -59,14 +59,14 @@ impl Verify {
             return experiment.conclude("!", CheckOutcome::held_for(count, "violation").described_as(description));
         }
         if let Some((name, cause)) = results.inconclusive {
-            return conclude(experiment, name, Judgment::Undecided(cause));
+            return conclude(experiment, name, PropertyOutcome::Undecided(cause));
         }
         match self.check {
             WantedChecks::One(check) if results.held.is_empty() => {
-                conclude(experiment, check.name, Judgment::no_evidence(results.lack_of_evidence))
+                conclude(experiment, check.name, PropertyOutcome::no_evidence(results.lack_of_evidence))
             }
             WantedChecks::All if !results.has_evidence_about_servers => {
-                conclude(experiment, ALL, Judgment::no_evidence("nothing happened that could be checked"))
+                conclude(experiment, ALL, PropertyOutcome::no_evidence("nothing happened that could be checked"))
             }
             WantedChecks::One(_) | WantedChecks::All => {
                 experiment.conclude("!", CommandFailure::DidNotFail(statement.canonical(), results.held).into())
@@ -76,17 +76,19 @@ impl Verify {
 }
 
 impl Results {
-    fn add(&mut self, name: &'static str, judgment: Judgment) {
-        match judgment {
-            Judgment::Violated(violation) => self.violations.push(format!("{name}: {}", first_line(&violation.text))),
-            Judgment::Held(examined) => {
+    fn add(&mut self, name: &'static str, outcome: PropertyOutcome) {
+        match outcome {
+            PropertyOutcome::Violated(violation) => {
+                self.violations.push(format!("{name}: {}", first_line(&violation.text)))
+            }
+            PropertyOutcome::Held(examined) => {
                 self.held.push(verdict_line(name, Verdict::Passed, examined.description()));
                 self.has_evidence_about_servers |= examined.is_sufficient();
             }
-            Judgment::Undecided(cause) if cause.kind != GapKind::NoEvidence => {
+            PropertyOutcome::Undecided(cause) if cause.kind != GapKind::NoEvidence => {
                 self.inconclusive.get_or_insert((name, cause));
             }
-            Judgment::Undecided(UndecidedCause { text, .. }) | Judgment::NotApplicable(text) => {
+            PropertyOutcome::Undecided(UndecidedCause { text, .. }) | PropertyOutcome::NotApplicable(text) => {
                 self.lack_of_evidence = text;
             }
         }

@@ -11,9 +11,9 @@ use splitbrain_core::trace::{FailureKind, Problem};
 use splitbrain_core::wire::{Completion, ErrorCode, Stamp};
 use splitbrain_protocols::Consistency;
 
-use crate::commands::operations::{await_answer_until, submit, value_in_words};
+use crate::commands::operations::{await_answer_until, printed_value, submit};
 use crate::commands::stabilization::{Component, Stabilized, end_rounds, how_to_report_digest, let_servers_agree};
-use crate::commands::verification::{Judgment, PropertyViolation};
+use crate::commands::verification::{PropertyOutcome, PropertyViolation};
 use crate::excuses::{CheckScope, Excuse, FailedAttempts, find_excuse};
 use crate::execution::{restore_connections, settle};
 use crate::inspection::{Inspected, inspect, quoted};
@@ -30,10 +30,10 @@ fn are_comparable(experiment: &Experiment) -> bool {
     experiment.servers.iter().any(|server| experiment.cluster.digest(*server).is_some())
 }
 
-pub(super) fn judge_convergence(experiment: &mut Experiment, evidence: &Evidence) -> Result<Judgment, RunError> {
+pub(super) fn check_convergence(experiment: &mut Experiment, evidence: &Evidence) -> Result<PropertyOutcome, RunError> {
     if !are_comparable(experiment) {
         let how = how_to_report_digest(experiment);
-        return Ok(Judgment::no_evidence(format!(
+        return Ok(PropertyOutcome::no_evidence(format!(
             "no server reports its state for comparison; a server does so {how}"
         )));
     }
@@ -43,7 +43,7 @@ pub(super) fn judge_convergence(experiment: &mut Experiment, evidence: &Evidence
     end_rounds(experiment, &components)?;
     match difference {
         // Under consensus, servers promise nothing if no connected group has a majority.
-        Some(difference) if components.is_empty() => return Ok(Judgment::NotApplicable(difference.to_string())),
+        Some(difference) if components.is_empty() => return Ok(PropertyOutcome::NotApplicable(difference.to_string())),
         // Only different states are a violation. Operations that still wait to be decided are none.
         Some(difference) if !components.iter().all(|component| component.agrees(&experiment.cluster)) => {
             let text = format!("the servers did not converge within {limit}: {difference}");
@@ -58,35 +58,45 @@ pub(super) fn judge_convergence(experiment: &mut Experiment, evidence: &Evidence
     let operations = evidence.operations();
     let writes: Vec<_> = operations.iter().filter(|operation| operation.written().is_some()).collect();
     if !writes.iter().any(|write| write.succeeded().is_some()) {
-        return Ok(Judgment::no_evidence("no write was acknowledged"));
+        return Ok(PropertyOutcome::no_evidence("no write was acknowledged"));
     }
-    if experiment.consistency() == Consistency::Eventual {
-        for component in &components {
-            if let Some(violation) = older_value(experiment, component, &writes)? {
-                return Ok(PropertyViolation::of_problem(violation).into());
-            }
-        }
-        // A user's own program may order writes by other rules.
-        let is_built_in = matches!(experiment.settings.server_program, ServerProgram::Protocol(_));
-        if let Some(violation) = lost_to_older(experiment, &operations)
-            && is_built_in
-        {
-            return Ok(PropertyViolation::new(violation).into());
-        }
+    if experiment.consistency() == Consistency::Eventual
+        && let Some(violation) = lost_write(experiment, &components, &operations, &writes)?
+    {
+        return Ok(violation.into());
     }
     if components.is_empty() {
-        return Ok(Judgment::no_evidence("no server is running"));
+        return Ok(PropertyOutcome::no_evidence("no server is running"));
     }
     let sizes: Vec<_> = components.iter().map(|component| component.servers().len().to_string()).collect();
     let groups = counted(components.len() as u64, "connected group");
     let description = format!("{groups}, of {} servers", sizes.join(" and "));
-    let held = Judgment::held_for(components.len(), "group").described_as(description);
+    let held = PropertyOutcome::held_for(components.len(), "group").described_as(description);
     let are_all_apart = experiment.servers.len() > 1 && components.iter().all(|group| group.servers().len() == 1);
     Ok(if are_all_apart { held.insufficient() } else { held })
 }
 
+/// Under gossip, returns a violation if the servers agree, but on a value that should have lost to a later write.
+fn lost_write(
+    experiment: &mut Experiment,
+    components: &[Component],
+    operations: &[Call],
+    writes: &[&Call],
+) -> Result<Option<PropertyViolation>, RunError> {
+    for component in components {
+        if let Some(problem) = stale_value(experiment, component, writes)? {
+            return Ok(Some(PropertyViolation::of_problem(problem)));
+        }
+    }
+    // A user's own program may order writes by other rules.
+    if !matches!(experiment.settings.server_program, ServerProgram::Protocol(_)) {
+        return Ok(None);
+    }
+    Ok(misordered_write(experiment, operations).map(PropertyViolation::new))
+}
+
 /// Returns a key whose value at a connected group of servers is older than a write that one of them has acknowledged.
-fn older_value(
+fn stale_value(
     experiment: &mut Experiment,
     component: &Component,
     writes: &[&Call],
@@ -100,8 +110,10 @@ fn older_value(
     let is_intact = |server: &NodeName| servers.contains(server) && !experiment.cluster.has_damaged_disk(*server);
     let key_of = |write: &Call| write.operation().key().canonical().to_string();
     let mut newest: BTreeMap<String, (Stamp, &Call)> = BTreeMap::new();
-    let is_acknowledged = |write: &&&Call| write.succeeded().is_some() && write.server.as_ref().is_some_and(is_intact);
-    for write in writes.iter().filter(is_acknowledged) {
+    for write in writes {
+        if write.succeeded().is_none() || !write.server.as_ref().is_some_and(is_intact) {
+            continue;
+        }
         let Some(stamp) = write.stamp() else { continue };
         let known = newest.entry(key_of(write)).or_insert((stamp, write));
         if stamp > known.0 {
@@ -112,7 +124,7 @@ fn older_value(
         let found = held.get(&key);
         // The value that was found may come from this write or from a newer one, at any server. A write with an unknown
         // outcome has no stamp, and may be newer too.
-        let may_be = |write: &&&Call| {
+        let explains_value = |write: &Call| {
             let is_newer = match write.outcome {
                 CallOutcome::Answered(_) => write.stamp().is_none_or(|other| other >= stamp),
                 CallOutcome::Refused(_) => false,
@@ -120,9 +132,11 @@ fn older_value(
             };
             is_newer && key_of(write) == key && write.written() == found
         };
-        if !writes.iter().any(|write| may_be(&write)) {
-            let found = found.map(|value| quoted(&value.canonical().to_string()));
-            let found = found.map_or_else(|| "no value".to_owned(), |value| format!("the value `{value}`"));
+        if !writes.iter().copied().any(explains_value) {
+            let found = match found {
+                Some(value) => format!("the value `{}`", quoted(&value.canonical().to_string())),
+                None => "no value".to_owned(),
+            };
             let text = format!(
                 "on {first}, key `{}` has {found}, although the newer write `{}` was acknowledged at {} s",
                 quoted(&key),
@@ -135,49 +149,64 @@ fn older_value(
     Ok(None)
 }
 
+/// A successful operation, with the logical timestamp that its server gave it.
+struct StampedCall<'c> {
+    call: &'c Call,
+    answered: Moment,
+    server: NodeName,
+    stamp: Stamp,
+}
+
+impl<'c> StampedCall<'c> {
+    fn of(call: &'c Call) -> Option<Self> {
+        Some(Self { call, server: call.server?, answered: call.succeeded()?, stamp: call.stamp()? })
+    }
+}
+
 /// Returns a write that its server considers older than an operation that it had answered before the write began, in
 /// words. The server's logical clock has then not followed the stamps that the server has seen.
-fn lost_to_older(experiment: &Experiment, calls: &[Call]) -> Option<String> {
-    let mut answers: Vec<_> = calls
-        .iter()
-        .filter_map(|call| {
-            let server = call.server.filter(|server| !experiment.cluster.has_damaged_disk(*server))?;
-            Some((call, call.succeeded()?, server, call.stamp()?))
-        })
-        .collect();
-    answers.sort_by_key(|(_, answered, ..)| *answered);
+fn misordered_write(experiment: &Experiment, calls: &[Call]) -> Option<String> {
+    let mut responses: Vec<_> = calls.iter().filter_map(StampedCall::of).collect();
+    // A server with a damaged disk may have forgotten its clock.
+    responses.retain(|response| !experiment.cluster.has_damaged_disk(response.server));
+    responses.sort_by_key(|response| response.answered);
     // The newest stamp that each server had answered for each key, with an entry for each time at which it changed. The
     // entries are in the order of time, which the binary search below needs.
-    let mut newest: BTreeMap<_, Vec<(Stamp, Moment, &Call)>> = BTreeMap::new();
-    for (call, answered, server, stamp) in &answers {
-        let of_key = newest.entry((*server, call.operation().key())).or_default();
-        if of_key.last().is_none_or(|(last, ..)| last < stamp) {
-            of_key.push((*stamp, *answered, call));
+    let mut newest: BTreeMap<_, Vec<&StampedCall<'_>>> = BTreeMap::new();
+    for response in &responses {
+        let of_key = newest.entry((response.server, response.call.operation().key())).or_default();
+        if of_key.last().is_none_or(|last| last.stamp < response.stamp) {
+            of_key.push(response);
         }
     }
-    answers.iter().filter(|(call, ..)| call.written().is_some()).find_map(|(call, _, server, stamp)| {
-        let of_key = &newest[&(*server, call.operation().key())];
-        let before = of_key.partition_point(|(_, answered, _)| *answered < call.begun);
-        let (_, answered, known) = of_key[..before].last().filter(|(known, ..)| known >= stamp)?;
-        Some(format!(
-            "{server} ordered the write `{}` before an operation that it had already completed at {} s: `{}`",
-            quoted(&call.command()),
-            answered.at,
-            quoted(&known.command())
-        ))
-    })
+    for write in responses.iter().filter(|response| response.call.written().is_some()) {
+        let server = write.server;
+        let of_key = &newest[&(server, write.call.operation().key())];
+        let before = of_key.partition_point(|earlier| earlier.answered < write.call.begun);
+        if let Some(earlier) = of_key[..before].last()
+            && earlier.stamp >= write.stamp
+        {
+            return Some(format!(
+                "{server} ordered the write `{}` before an operation that it had already completed at {} s: `{}`",
+                quoted(&write.call.command()),
+                earlier.answered.at,
+                quoted(&earlier.call.command())
+            ));
+        }
+    }
+    None
 }
 
 /// The number of election timeouts within which clients must get answers.
 const ELECTIONS: u64 = 20;
 
 /// Returns the time within which clients must get answers.
-pub(super) fn limit_of_elections(experiment: &Experiment) -> Span {
+pub(super) fn progress_limit(experiment: &Experiment) -> Span {
     limits::election_after(experiment.settings.largest_delay()).times(ELECTIONS)
 }
 
-pub(super) fn judge_progress(experiment: &mut Experiment, evidence: &Evidence) -> Result<Judgment, RunError> {
-    let limit = limit_of_elections(experiment);
+pub(super) fn check_progress(experiment: &mut Experiment, evidence: &Evidence) -> Result<PropertyOutcome, RunError> {
+    let limit = progress_limit(experiment);
     let begin = experiment.cluster.now();
     clear_faults(experiment)?;
     // This wait would demand again what the user has switched off.
@@ -187,21 +216,17 @@ pub(super) fn judge_progress(experiment: &mut Experiment, evidence: &Evidence) -
         end_rounds(experiment, &components)?;
         if let Some(difference) = difference {
             let text = format!("the servers did not converge within {limit}: {difference}");
-            return Ok(unless_excused(
-                experiment,
-                evidence,
-                begin,
-                &experiment.servers(),
-                PropertyViolation::new(text),
-            ));
+            let violation = PropertyViolation::new(text);
+            return Ok(unless_excused(experiment, evidence, begin, &experiment.servers(), violation));
         }
     }
     let nodes = experiment.cluster.node_names();
     let clients: Vec<_> = nodes.into_iter().filter(|node| node.kind == NodeKind::Client).collect();
     if clients.is_empty() {
-        return Ok(Judgment::no_evidence("there is no client to send requests"));
+        return Ok(PropertyOutcome::no_evidence("there is no client to send requests"));
     }
-    if let Some(FailedProbe { operation, text, has_wrong_value }) = ask_clients(experiment, &clients, begin + limit)? {
+    if let Some(FailedProbe { operation, text, has_wrong_value }) = probe_clients(experiment, &clients, begin + limit)?
+    {
         let reason = format!("{text} (time limit: {limit})");
         let violation = PropertyViolation::of_kind(reason.clone(), |_| FailureKind::FailedProbe { reason, operation });
         // Faults can delay a response, but must not falsify it.
@@ -213,7 +238,7 @@ pub(super) fn judge_progress(experiment: &mut Experiment, evidence: &Evidence) -
     let took = Time(0) + (experiment.cluster.now() - begin);
     let description =
         format!("{} answered {took} s after all faults were lifted", counted(clients.len() as u64, "client"));
-    Ok(Judgment::held_for(clients.len(), "client").described_as(description))
+    Ok(PropertyOutcome::held_for(clients.len(), "client").described_as(description))
 }
 
 /// Returns a violation by these nodes, which is inconclusive if a fault could explain it. `begin` is the time at which
@@ -224,11 +249,13 @@ fn unless_excused(
     begin: Time,
     nodes: &[NodeName],
     violation: PropertyViolation,
-) -> Judgment {
+) -> PropertyOutcome {
     let links = |from, to| is_link_needed(&experiment.cluster, nodes, from, to);
     let scope = CheckScope { nodes, links: Some(&links), since: begin, attempts: FailedAttempts::Many };
     match find_excuse(experiment, scope).or_else(|| unfinished_work(experiment, evidence, begin)) {
-        Some(excuse) => Judgment::inconclusive(format!("{}; this is inconclusive because {excuse}", violation.text)),
+        Some(excuse) => {
+            PropertyOutcome::inconclusive(format!("{}; this is inconclusive because {excuse}", violation.text))
+        }
         None => violation.into(),
     }
 }
@@ -255,10 +282,10 @@ fn unfinished_work(experiment: &Experiment, evidence: &Evidence, begin: Time) ->
     if experiment.operations.last_of_first_client().is_some() && evidence.operations().iter().any(is_answered) {
         return Some(Excuse::PendingOperations);
     }
-    (experiment.members().len() > experiment.servers.len()).then_some(Excuse::MissingMembers)
+    if experiment.members().len() > experiment.servers.len() { Some(Excuse::MissingMembers) } else { None }
 }
 
-/// An operation of [`ask_clients`] that did not get the right response.
+/// An operation of [`probe_clients`] that did not get the right response.
 pub(super) struct FailedProbe {
     pub operation: String,
     /// The operation, and what is wrong with its response.
@@ -268,7 +295,7 @@ pub(super) struct FailedProbe {
 
 /// Lets each client put a new value, and get it again. Returns the first operation whose answer is wrong, or missing at
 /// `deadline`.
-pub(super) fn ask_clients(
+pub(super) fn probe_clients(
     experiment: &mut Experiment,
     clients: &[NodeName],
     deadline: Time,
@@ -285,18 +312,7 @@ pub(super) fn ask_clients(
         }
         for (client, ticket) in tickets {
             let completion = await_answer_until(experiment, ticket, deadline)?;
-            let violation = match &completion {
-                None => Some("got no response".to_owned()),
-                // Under gossip a server may lack a write that the client has seen at another one. It reports this,
-                // which is a correct answer.
-                Some(Completion::Error(error)) if error.code == ErrorCode::DEPENDENCIES_NOT_SATISFIED => None,
-                Some(completion @ Completion::Error(_)) => Some(format!("failed: {}", value_in_words(completion))),
-                Some(Completion::Ok(ok)) => {
-                    let wrong = ok.value.as_ref().filter(|read| **read != value);
-                    wrong.map(|read| format!("returned the wrong value {}", quoted(&read.canonical().to_string())))
-                }
-            };
-            if let Some(violation) = violation {
+            if let Some(violation) = probe_violation(completion.as_ref(), &value) {
                 let operation = operation(client).to_string();
                 let text = format!("`{operation}` from {client} {violation}");
                 let has_wrong_value = matches!(completion, Some(Completion::Ok(_)));
@@ -307,7 +323,26 @@ pub(super) fn ask_clients(
     Ok(None)
 }
 
-/// Heals the links and disks, calls off crashes, restarts dead servers and resumes paused ones. Delays, rates and
+/// Returns what is wrong with the response to a put or a get of `value`.
+fn probe_violation(completion: Option<&Completion>, value: &Value) -> Option<String> {
+    match completion {
+        None => Some("got no response".to_owned()),
+        // Under gossip a server may lack a write that the client has seen at another one. It reports this,
+        // which is a correct answer.
+        Some(Completion::Error(error)) if error.code == ErrorCode::DEPENDENCIES_NOT_SATISFIED => None,
+        Some(completion @ Completion::Error(_)) => Some(format!("failed: {}", printed_value(completion))),
+        Some(Completion::Ok(ok)) => {
+            // The response to a put has no value.
+            let read = ok.value.as_ref()?;
+            if read == value {
+                return None;
+            }
+            Some(format!("returned the wrong value {}", quoted(&read.canonical().to_string())))
+        }
+    }
+}
+
+/// Heals the links and disks, cancels crashes, restarts dead servers and resumes paused ones. Delays, rates and
 /// clocks stay as they are.
 fn clear_faults(experiment: &mut Experiment) -> Result<(), RunError> {
     experiment.cluster.heal()?;
@@ -327,8 +362,9 @@ fn clear_faults(experiment: &mut Experiment) -> Result<(), RunError> {
     }
     // Under gossip a client loses its server when the server dies, and does not get it back when the server restarts.
     let servers = experiment.servers_taking(RequestKinds::NodeProtocol);
-    let clients = experiment.cluster.node_names().into_iter().filter(|node| node.kind == NodeKind::Client);
-    for (client, server) in clients.collect::<Vec<_>>().into_iter().zip(servers.iter().cycle()) {
+    let mut clients = experiment.cluster.node_names();
+    clients.retain(|node| node.kind == NodeKind::Client);
+    for (client, server) in clients.into_iter().zip(servers.iter().cycle()) {
         if experiment.servers_of(client).is_empty() {
             experiment.join(client, *server)?;
         }

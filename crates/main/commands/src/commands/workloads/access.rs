@@ -1,9 +1,57 @@
 //! Tells which servers the requests of a workload can reach.
 
 use splitbrain_core::base::NodeName;
+use splitbrain_core::gateway::Access;
 
+use crate::command::NodeNeeds;
 use crate::state::{Experiment, WorkloadRun};
 use splitbrain_orchestrator::RequestKinds;
+
+/// How the requests of a workload reach its servers.
+pub(super) struct WorkloadRoute {
+    /// The servers that the script names, if it does.
+    pub targets: Option<Vec<NodeName>>,
+    /// What a server must take to be addressed.
+    pub request_kinds: RequestKinds,
+    /// The servers that get requests.
+    pub servers: Vec<NodeName>,
+    /// The live client nodes that run the adapters. Empty without `at=clients`.
+    pub client_nodes: Vec<NodeName>,
+    pub has_adapters: bool,
+    /// Whether compare-and-set requests can reach all servers.
+    pub has_cas: bool,
+}
+
+impl WorkloadRoute {
+    pub fn new(experiment: &Experiment, needs: NodeNeeds, targets: Option<Vec<NodeName>>) -> Self {
+        let NodeNeeds { requests, client_adapters: at_clients, .. } = needs;
+        let access_of = |node: &NodeName| experiment.cluster.spec_of(*node)?.access.as_ref();
+        let has_adapter = |node: &NodeName| matches!(access_of(node), Some(Access::Adapter(_)));
+        // If only client nodes have an adapter, it is meant for all servers.
+        let is_for_all = at_clients && !experiment.servers.iter().any(has_adapter);
+        let request_kinds = if is_for_all { RequestKinds::Nothing } else { requests };
+        let servers = addressed_servers(experiment, request_kinds, at_clients, targets.as_deref());
+        let has_adapters = at_clients || servers.iter().any(has_adapter);
+        // The commands `read` and `write` cannot express compare-and-set.
+        let has_cas =
+            at_clients || !servers.iter().any(|server| matches!(access_of(server), Some(Access::Commands(_))));
+        // The clients of another service have that service's adapter.
+        let fits = |client: &NodeName| {
+            targets.is_none() || is_for_all || servers.iter().any(|server| access_of(server) == access_of(client))
+        };
+        let mut client_nodes = Vec::new();
+        if at_clients {
+            client_nodes.extend(&experiment.settings.clients);
+            client_nodes.retain(|node| has_adapter(node) && fits(node) && experiment.cluster.is_alive(*node));
+        }
+        Self { targets, request_kinds, servers, client_nodes, has_adapters, has_cas }
+    }
+
+    /// Returns a server that the script names, but that cannot take the requests.
+    pub fn unreachable_target(&self) -> Option<NodeName> {
+        self.targets.as_ref()?.iter().copied().find(|target| !self.servers.contains(target))
+    }
+}
 
 /// Returns the servers that a workload with these requests can address. Adapters at client nodes reach only hosts.
 pub(super) fn addressed_servers(

@@ -42,7 +42,7 @@ pub(super) fn run_to_end(experiment: &mut Experiment) -> Result<(WorkloadRun, u6
 fn make_final_requests(experiment: &mut Experiment, recovery: Span) -> Result<(), RunError> {
     for round in 0.. {
         let first = experiment.workloads.running.as_ref().map_or(0, |run| run.operations.len());
-        if !ask_last(experiment, round, recovery)? {
+        if !send_final_round(experiment, round, recovery)? {
             break;
         }
         await_answers(experiment)?;
@@ -66,13 +66,19 @@ fn await_answers(experiment: &mut Experiment) -> Result<(), RunError> {
 }
 
 /// Lets each client make its final request of this round. Returns whether any client made one.
-fn ask_last(experiment: &mut Experiment, round: u32, recovery: Span) -> Result<bool, RunError> {
+fn send_final_round(experiment: &mut Experiment, round: u32, recovery: Span) -> Result<bool, RunError> {
     let Some(run) = &mut experiment.workloads.running else { return Ok(false) };
     // A server that did not answer in the last round would cost a timeout in each.
     let cluster = &experiment.cluster;
     let may_answer = |client: &WorkloadClient| cluster.is_running(client.server) && (round == 0 || client.is_answered);
-    let asking = (0..run.clients.len()).filter(|client| may_answer(&run.clients[*client]));
-    let requests: Vec<_> = asking.filter_map(|client| Some((client, run.workload.last(client, round)?))).collect();
+    let mut requests = Vec::new();
+    for (index, client) in run.clients.iter().enumerate() {
+        if may_answer(client)
+            && let Some(request) = run.workload.last(index, round)
+        {
+            requests.push((index, request));
+        }
+    }
     if requests.is_empty() {
         return Ok(false);
     }
@@ -95,19 +101,15 @@ fn read_back(experiment: &mut Experiment, recovery: Span) -> Result<(), RunError
     }
     wait(experiment, recovery)?;
     let run = experiment.workloads.running.as_ref().expect("it still runs");
-    let mut servers =
-        addressed_servers(experiment, run.request_kinds, !run.client_nodes.is_empty(), run.targets.as_deref());
-    // An adapter at a client node still reaches a server whose program has changed.
-    servers.extend(run.clients.iter().map(|client| client.server).filter(|it| !has_lost_access(experiment, run, *it)));
-    servers.sort_unstable();
-    servers.dedup();
-    servers.retain(|server| experiment.cluster.is_running(*server));
+    let servers = servers_to_read(experiment, run);
     let mut plan = ReadBack::new(&servers, requests.len(), experiment.cluster.now());
     plan.waits_for_every_server = run.workload.waits_for_every_server();
+    let client_count = add_readers(experiment, &servers);
     // For each client, its read and the index of that read among the operations.
-    let mut open: Vec<Option<(PlannedRead, usize)>> = vec![None; add_readers(experiment, &servers)];
+    let mut open: Vec<Option<(PlannedRead, usize)>> = vec![None; client_count];
     loop {
-        let (run, now) = (experiment.workloads.running.as_mut().expect("it still runs"), experiment.cluster.now());
+        let run = experiment.workloads.running.as_mut().expect("it still runs");
+        let now = experiment.cluster.now();
         for (client, open) in open.iter_mut().enumerate() {
             let server = run.clients[client].server;
             match open.take_if(|(_, index)| run.operations[*index].ended.is_some()) {
@@ -118,12 +120,14 @@ fn read_back(experiment: &mut Experiment, recovery: Span) -> Result<(), RunError
             if open.is_none()
                 && let Some(read) = plan.take(server, now)
             {
-                *open = Some((read, run.read_back(&mut experiment.cluster, client, requests[read.key].clone())?));
+                let index = run.read_back(&mut experiment.cluster, client, requests[read.key].clone())?;
+                *open = Some((read, index));
             }
         }
         let idle = run.clients.iter().zip(&open).filter(|(_, open)| open.is_none());
         let until = match idle.filter_map(|(client, _)| plan.next_due(client.server)).min() {
             Some(due) => due,
+            // A response or a timeout ends this wait.
             None if run.is_waiting() => Time(u64::MAX),
             None => return Ok(()),
         };
@@ -131,12 +135,29 @@ fn read_back(experiment: &mut Experiment, recovery: Span) -> Result<(), RunError
     }
 }
 
+/// Returns the running servers that the workload can reach now, including those that have joined since it began.
+fn servers_to_read(experiment: &Experiment, run: &WorkloadRun) -> Vec<NodeName> {
+    let at_clients = !run.client_nodes.is_empty();
+    let mut servers = addressed_servers(experiment, run.request_kinds, at_clients, run.targets.as_deref());
+    // An adapter at a client node still reaches a server whose program has changed.
+    for client in &run.clients {
+        if !has_lost_access(experiment, run, client.server) {
+            servers.push(client.server);
+        }
+    }
+    servers.sort_unstable();
+    servers.dedup();
+    servers.retain(|server| experiment.cluster.is_running(*server));
+    servers
+}
+
 /// Gives each of these servers at least [`READERS`] clients, also one that has joined during the workload. Returns the
 /// number of all clients.
 fn add_readers(experiment: &mut Experiment, servers: &[NodeName]) -> usize {
     let clients = &mut experiment.workloads.running.as_mut().expect("it still runs").clients;
     for &server in servers {
-        for _ in clients.iter().filter(|client| client.server == server).count()..READERS {
+        let existing = clients.iter().filter(|client| client.server == server).count();
+        for _ in existing..READERS {
             clients.push(WorkloadClient::new(experiment.cluster.add_caller(&experiment.settings.clients), server));
         }
     }

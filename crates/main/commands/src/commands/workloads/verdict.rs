@@ -23,7 +23,7 @@ const MORE_REQUESTS: &str = "increase `rate` or `time`";
 const MORE_SUCCESSES: &str = "increase `rate` or `time`, and check that the servers respond once the faults are over";
 
 /// Checks a workload that has ended, during which servers sent `messages` to each other.
-pub(super) fn judge_workload(experiment: &mut Experiment, mut run: WorkloadRun, messages: u64) -> Result<(), RunError> {
+pub(super) fn check_workload(experiment: &mut Experiment, mut run: WorkloadRun, messages: u64) -> Result<(), RunError> {
     let name = run.kind.name;
     let others = calls_of_others(experiment);
     run.workload.note_others(&others);
@@ -40,7 +40,9 @@ pub(super) fn judge_workload(experiment: &mut Experiment, mut run: WorkloadRun, 
     if report.unknown.is_empty() && has_only_failed_reads(&run.operations) {
         report.unknown.push(NO_SUCCESSFUL_READ.to_owned());
     }
-    gaps.extend(too_few_requests(&run, writes));
+    if let Some(gap) = too_few_requests(&run, writes) {
+        gaps.push(gap);
+    }
     let responses = count_responses(&run.operations);
     print_report(experiment, &run, &report, messages)?;
     experiment.workloads.other_calls.append(&mut run.operations);
@@ -59,12 +61,15 @@ pub(super) fn judge_workload(experiment: &mut Experiment, mut run: WorkloadRun, 
     Ok(())
 }
 
-/// Reports a finding if the running workload has got an answer that is impossible whatever follows. Requests without an
+/// Reports a failure if the running workload has got an answer that is impossible whatever follows. Requests without an
 /// answer may have taken effect or not.
-pub fn judge_so_far(experiment: &mut Experiment) -> Result<(), RunError> {
+pub fn check_so_far(experiment: &mut Experiment) -> Result<(), RunError> {
     let others = calls_of_others(experiment);
-    let running = experiment.workloads.running.as_mut();
-    let Some(run) = running.filter(|run| !run.workload.measures_the_end()) else { return Ok(()) };
+    let Some(run) = &mut experiment.workloads.running else { return Ok(()) };
+    // Such a workload can be checked only with its final reads.
+    if run.workload.measures_the_end() {
+        return Ok(());
+    }
     run.workload.note_others(&others);
     let name = run.kind.name;
     let problems = experiment.settings.services.describe(|| run.workload.check(&run.operations).problems);
@@ -74,7 +79,7 @@ pub fn judge_so_far(experiment: &mut Experiment) -> Result<(), RunError> {
     if run.operations.iter().any(|call| call.succeeded().is_some()) {
         experiment.reports.passed_checks.insert(name);
     }
-    // The end of the workload would be no judgment without both of these.
+    // The check holds only with the evidence that the end of the workload would require.
     if WriteEvidence::of(&*run.workload, &run.operations, &others) == WriteEvidence::Acknowledged
         && what_never_succeeded(&run.operations).is_empty()
         && !has_only_failed_reads(&run.operations)
@@ -161,9 +166,13 @@ fn add_possible_causes(experiment: &Experiment, run: &WorkloadRun, report: &mut 
     let adapter_failure = || experiment.settings.services.describe(|| last_adapter_failure(run));
     if !report.problems.is_empty() {
         report.problems.extend(remaining_faults(experiment, run).into_iter().map(Problem::from));
-        report.problems.extend(adapter_failure().map(Problem::from));
-    } else if !report.unknown.is_empty() {
-        report.unknown.extend(adapter_failure());
+        if let Some(failure) = adapter_failure() {
+            report.problems.push(failure.into());
+        }
+    } else if !report.unknown.is_empty()
+        && let Some(failure) = adapter_failure()
+    {
+        report.unknown.push(failure);
     }
 }
 
@@ -185,7 +194,7 @@ fn remaining_faults(experiment: &Experiment, run: &WorkloadRun) -> Vec<String> {
     causes
 }
 
-/// Returns a gap if a workload that is valid proves little. It is no event, so that transcripts do not depend on it.
+/// Returns a gap if a workload that is valid proves little. It is not an event, so that transcripts do not depend on it.
 fn too_few_requests(run: &WorkloadRun, writes: WriteEvidence) -> Option<Gap> {
     let what = if run.operations.iter().all(|call| call.is_last) {
         "sent only its final requests"
@@ -206,10 +215,12 @@ fn print_report(
     messages: u64,
 ) -> Result<(), RunError> {
     let name = run.kind.name;
-    let verdict = match (report.problems.is_empty(), report.unknown.is_empty()) {
-        (false, _) => "not valid",
-        (true, false) => "undecided",
-        (true, true) => "valid",
+    let verdict = if !report.problems.is_empty() {
+        "not valid"
+    } else if !report.unknown.is_empty() {
+        "undecided"
+    } else {
+        "valid"
     };
     experiment.print(&format!("{name}: {verdict}"))?;
     let common = common_figures(&*run.workload, &run.operations, messages);
@@ -247,7 +258,10 @@ fn count_responses(calls: &[Call]) -> usize {
 
 /// Returns the gap for a running server that has stopped responding. Without an `excuse`, its adapter may be the cause.
 fn excused_silence(server: NodeName, excuse: Option<Excuse>) -> Gap {
-    let cause = excuse.map_or_else(|| "its adapter may not have reached it".to_owned(), |excuse| excuse.to_string());
+    let cause = match excuse {
+        Some(excuse) => excuse.to_string(),
+        None => "its adapter may not have reached it".to_owned(),
+    };
     let message = format!(
         "{server} did not respond to the last requests of the workload, which is inconclusive because {cause}; \
          {REMEDIES}"
@@ -262,11 +276,15 @@ fn calls_of_others(experiment: &Experiment) -> Vec<Call> {
     others
 }
 
+/// Describes the error of the first client whose adapter has failed in its last request.
 fn last_adapter_failure(run: &WorkloadRun) -> Option<String> {
-    let (server, (_, text)) =
-        run.clients.iter().find_map(|client| Some((client.server, client.adapter_failure.as_ref()?)))?;
-    let text = on_one_line(&beginning(text, 2 * limits::QUOTED_BYTES)).into_owned();
-    Some(format!("the last request for {server} failed in its adapter: {text}"))
+    for client in &run.clients {
+        if let Some((_, text)) = &client.adapter_failure {
+            let text = on_one_line(&beginning(text, 2 * limits::QUOTED_BYTES)).into_owned();
+            return Some(format!("the last request for {} failed in its adapter: {text}", client.server));
+        }
+    }
+    None
 }
 
 /// Returns `1 response was`, `7 responses were` and so on.
@@ -284,9 +302,12 @@ fn describe_problems(name: &str, problems: Vec<Problem>) -> CheckOutcome {
 
 /// Returns the text of the finding for these problems, of which only the first are shown.
 fn in_lines(name: &str, problems: &[Problem]) -> String {
-    let shown =
-        problems.iter().take(Problem::MAX_SHOWN).map(|problem| format!("\n  {}", problem.text.replace('\n', "\n  ")));
-    let more = problems.len().saturating_sub(Problem::MAX_SHOWN);
-    let more = if more > 0 { format!("\n  and {more} more") } else { String::new() };
-    format!("{name} is not valid:{}{more}", shown.collect::<String>())
+    let mut text = format!("{name} is not valid:");
+    for problem in problems.iter().take(Problem::MAX_SHOWN) {
+        text += &format!("\n  {}", problem.text.replace('\n', "\n  "));
+    }
+    if problems.len() > Problem::MAX_SHOWN {
+        text += &format!("\n  and {} more", problems.len() - Problem::MAX_SHOWN);
+    }
+    text
 }

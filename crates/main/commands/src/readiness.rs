@@ -21,17 +21,19 @@ fn has_readiness_conditions(experiment: &mut Experiment) -> bool {
 }
 
 /// Lets time pass until every node is ready: it has answered `init`, or has given the signs that `run` names. If a node
-/// does not answer `init` in time, or does not give its signs, that is a finding. `limit` is the time that the script
+/// does not answer `init` in time, or does not give its signs, that is a failure. `limit` is the time that the script
 /// gives them, if it does.
 pub fn await_startup(experiment: &mut Experiment, limit: Option<Span>) -> Result<(), RunError> {
-    let usual = if has_readiness_conditions(experiment) { limits::LISTENING } else { limits::INIT_TIMEOUT };
-    let limit = limit.unwrap_or(usual);
+    let default_limit = if has_readiness_conditions(experiment) { limits::LISTENING } else { limits::INIT_TIMEOUT };
+    let limit = limit.unwrap_or(default_limit);
     let deadline = experiment.cluster.now() + limit;
-    let mut hidden = BTreeMap::new();
+    let mut loopback_since = BTreeMap::new();
+    // The node that progress notices name, with the guard that keeps it there.
     let mut awaited = None;
     let mut next_poll = experiment.cluster.now() + limits::LISTENER_POLL;
     loop {
-        let mut until = report_hidden_servers(experiment, &mut hidden)?.map_or(deadline, |next| next.min(deadline));
+        let next_report = report_loopback_listeners(experiment, &mut loopback_since)?;
+        let mut until = next_report.unwrap_or(deadline).min(deadline);
         let Some(&node) = experiment.cluster.unready_nodes().first() else { return Ok(()) };
         if awaited.as_ref().is_none_or(|(known, _)| *known != node) {
             let what = if experiment.cluster.readiness(node).is_some() { "be ready" } else { "respond to `init`" };
@@ -46,7 +48,8 @@ pub fn await_startup(experiment: &mut Experiment, limit: Option<Span>) -> Result
             }
             until = until.min(next_poll);
         }
-        if advance_or_idle(experiment, until)? || until < deadline {
+        let has_run = advance_or_idle(experiment, until)?;
+        if has_run || until < deadline {
             continue;
         }
         if experiment.cluster.readiness(node).is_none() {
@@ -54,6 +57,7 @@ pub fn await_startup(experiment: &mut Experiment, limit: Option<Span>) -> Result
             let silent = experiment.cluster.unready_nodes();
             return experiment.report_finding(&CommandFailure::InitUnanswered(limit, silent));
         }
+        // A reported server counts as ready, so the loop ends.
         let late = format!(" within {limit}");
         for server in experiment.servers() {
             report_unready(experiment, server, &late)?;
@@ -61,25 +65,28 @@ pub fn await_startup(experiment: &mut Experiment, limit: Option<Span>) -> Result
     }
 }
 
-/// Reports the servers that other nodes have not reached for [`limits::LISTENING_FOR_ITSELF`], because they listen on
-/// the loopback device only. `hidden` holds since when each does. Returns when the next one is to be reported.
-fn report_hidden_servers(
+/// Reports the servers that have listened only on the loopback device for [`limits::LISTENING_FOR_ITSELF`]. No other
+/// node can reach them. `loopback_since` holds since when each does. Returns when the next one is to be reported.
+fn report_loopback_listeners(
     experiment: &mut Experiment,
-    hidden: &mut BTreeMap<NodeName, Time>,
+    loopback_since: &mut BTreeMap<NodeName, Time>,
 ) -> Result<Option<Time>, RunError> {
     let now = experiment.cluster.now();
     for server in experiment.servers() {
         if !experiment.cluster.readiness(server).is_some_and(|readiness| readiness.listens_for_itself()) {
-            hidden.remove(&server);
-        } else if *hidden.entry(server).or_insert(now) + limits::LISTENING_FOR_ITSELF <= now {
+            loopback_since.remove(&server);
+            continue;
+        }
+        let since = *loopback_since.entry(server).or_insert(now);
+        if since + limits::LISTENING_FOR_ITSELF <= now {
             report_unready(experiment, server, "")?;
-            hidden.remove(&server);
+            loopback_since.remove(&server);
         }
     }
-    Ok(hidden.values().min().map(|since| *since + limits::LISTENING_FOR_ITSELF))
+    Ok(loopback_since.values().min().map(|since| *since + limits::LISTENING_FOR_ITSELF))
 }
 
-/// Reports a finding if a server has not given all signs of being ready. The finding includes the end of the server's
+/// Reports a failure if a server has not given all signs of being ready. The finding includes the end of the server's
 /// log. The run fails at its end, and until then continues with the server as it is.
 fn report_unready(experiment: &mut Experiment, server: NodeName, late: &str) -> Result<(), RunError> {
     let Some(readiness) = experiment.cluster.readiness(server) else { return Ok(()) };
@@ -87,7 +94,8 @@ fn report_unready(experiment: &mut Experiment, server: NodeName, late: &str) -> 
     if readiness.is_ready() {
         return Ok(());
     }
-    let (missing, advice) = (format!("{}{late}", readiness.awaited), readiness.advice());
+    let missing = format!("{}{late}", readiness.awaited);
+    let advice = readiness.advice();
     let problem = readiness.problem(late);
     readiness.awaited = ReadinessSigns::default();
     let log = experiment.cluster.log_since_start(server);

@@ -1,0 +1,92 @@
+//! `expect get`: reads a key through a client, and retries until it has the wanted value.
+
+use splitbrain_core::base::{NodeName, Span, Time};
+use splitbrain_core::store::{Operation, Value};
+use splitbrain_core::wire::{Completion, ErrorCode};
+use splitbrain_script::without_punctuation;
+
+use crate::claims::CheckResult;
+use crate::commands::operations::{await_answer, await_answer_until, misquoted_word, printed_value, submit};
+use crate::execution::{settle, wait};
+use crate::inspection::quoted;
+use crate::state::Experiment;
+use splitbrain_orchestrator::RunError;
+
+/// Lets a client ask for a key, and ask again after a wrong answer. The last attempt starts so late that its answer
+/// arrives at the deadline if it takes as long as the one before.
+pub(super) fn await_value(
+    experiment: &mut Experiment,
+    client: NodeName,
+    key: &str,
+    value: &str,
+    wanted: bool,
+    deadline: Option<Time>,
+    interval: Span,
+) -> Result<CheckResult, RunError> {
+    let mut wrong = None;
+    loop {
+        let asked = experiment.cluster.now();
+        let ticket = submit(experiment, client, Operation::Get { key: Value::text(key) })?;
+        let completion = match deadline {
+            None => Some(await_answer(experiment, ticket)?),
+            Some(deadline) => await_answer_until(experiment, ticket, deadline)?,
+        };
+        let Some(completion) = completion else {
+            return Ok(wrong.unwrap_or_else(|| CheckResult::unknown("that no server responded within the time limit")));
+        };
+        let result = check_response(experiment, &completion, key, value, wanted);
+        if result.holds == Some(wanted) {
+            return Ok(result);
+        }
+        let Some(deadline) = deadline else { return Ok(result) };
+        let now = experiment.cluster.now();
+        // The next attempt may take as long as this one, so it must begin that much before `deadline`.
+        let latest = asked + (deadline - now);
+        let again = latest.min(now + interval);
+        if again <= now {
+            return Ok(result);
+        }
+        wrong = Some(result);
+        wait(experiment, again - now)?;
+        settle(experiment)?;
+    }
+}
+
+/// Checks whether a get of `key` has returned `value`.
+fn check_response(
+    experiment: &Experiment,
+    completion: &Completion,
+    key: &str,
+    value: &str,
+    wanted: bool,
+) -> CheckResult {
+    let found = printed_value(completion);
+    let shown = match completion {
+        Completion::Ok(ok) if ok.value.is_some() => format!("the value `{}`", quoted(&found)),
+        Completion::Ok(_) | Completion::Error(_) => format!("the error {found}"),
+    };
+    let is_equal = found == value;
+    if !is_equal && !rules_out(completion, value) {
+        return CheckResult::unknown(shown);
+    }
+    // The check must not pass only because the script has quotes that are not part of the key or the value.
+    if is_equal == wanted {
+        if misquoted_word(experiment, &Operation::Get { key: Value::text(key) }).is_some() {
+            return CheckResult::depending_on_quotes(key);
+        }
+        if !wanted && found == without_punctuation(value) {
+            return CheckResult::depending_on_quotes(value);
+        }
+    }
+    CheckResult::new(is_equal, shown)
+}
+
+/// Returns whether a response other than `value` proves that a get does not return `value`. A timeout or an error
+/// such as "temporarily unavailable" says nothing about the key, so it must not satisfy `expect not`.
+fn rules_out(completion: &Completion, value: &str) -> bool {
+    let Completion::Error(error) = completion else { return true };
+    // With `ERR_DEP` a server rightly withholds a stale value.
+    let is_about_key = [ErrorCode::KEY_DOES_NOT_EXIST, ErrorCode::DEPENDENCIES_NOT_SATISFIED].contains(&error.code);
+    let claims_silence = [ErrorCode::TIMEOUT, ErrorCode::NO_SERVER].iter().any(|code| code.err_name() == value);
+    is_about_key || claims_silence && completion.is_answered()
+}

@@ -1,0 +1,100 @@
+//! Ends a run: waits for what the script has left unfinished, reports the last gaps, and stops the nodes.
+
+use splitbrain_core::base::Verdict;
+use splitbrain_core::fault::UnusedFault;
+use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::wording::NoEffect;
+
+use crate::commands::concurrency::{end_operations, run_block};
+use crate::commands::workloads::finish_workload;
+use crate::execution::{await_compared_outputs, await_consoles, report_held_exits};
+use crate::final_gaps::{moved_file_gaps, report_final_gaps};
+use crate::inspection::names;
+use crate::run::Runner;
+use crate::state::{Experiment, PendingWhen};
+use splitbrain_orchestrator::RunError;
+
+impl Runner {
+    /// Waits for all operations and the workload, warns of faults without effect, and ends all nodes and the trace.
+    ///
+    /// # Errors
+    /// If the run cannot continue, or if a user's program had died unnoticed or did not exit as it should.
+    pub fn end(&mut self) -> Result<(), RunError> {
+        self.with_reruns(Self::end_attempt)
+    }
+
+    fn end_attempt(&mut self) -> Result<(), RunError> {
+        let experiment = &mut self.experiment;
+        let _wait = experiment.cluster.interruption.begin_wait(|| match &experiment.workloads.running {
+            Some(run) => {
+                format!("the workload {}: requests until {} s, final requests, check", run.kind.name, run.until)
+            }
+            None => "the last operations to finish and the nodes to exit".to_owned(),
+        });
+        experiment.set_current(None);
+        experiment.begin()?;
+        await_unfinished_work(experiment)?;
+        // Faults may have an effect until the last operation ends, so they are checked after it.
+        warn_of_unused_faults(experiment)?;
+        report_final_gaps(experiment)?;
+        let hints = experiment.hints.take_rest(&experiment.cluster);
+        experiment.report_gaps(hints)?;
+        warn_of_unanswered_init(experiment)?;
+        experiment.report_last_gaps()?;
+        // An undecided run has saved no stacks yet, and a process may have crashed since the last finding.
+        if self.verdict() != Verdict::Passed {
+            self.experiment.print_stacks("", false);
+        }
+        self.shut_down()?;
+        let moved_files = moved_file_gaps(&self.experiment);
+        self.experiment.report_gaps(moved_files)?;
+        // Programs may have written more while they exited.
+        self.experiment.report_sanitizer_gaps()
+    }
+
+    /// Ends all nodes and the trace, without waiting for anything.
+    ///
+    /// # Errors
+    /// If a user's program had died unnoticed or did not exit as it should.
+    pub fn shut_down(&mut self) -> Result<(), RunError> {
+        self.experiment.cluster.shut_down()
+    }
+}
+
+fn await_unfinished_work(experiment: &mut Experiment) -> Result<(), RunError> {
+    // The input at a prompt may end inside a `par` block.
+    if experiment.block.is_some() {
+        run_block(experiment)?;
+    }
+    await_consoles(experiment)?;
+    await_compared_outputs(experiment)?;
+    end_operations(experiment)?;
+    finish_workload(experiment)?;
+    report_held_exits(experiment)
+}
+
+/// Warns of faults and `when` commands without effect, in the order of their lines.
+fn warn_of_unused_faults(experiment: &mut Experiment) -> Result<(), RunError> {
+    let mut unused = unused_conditions(experiment);
+    unused.extend(experiment.cluster.unused_faults());
+    unused.sort_by_key(|unused| unused.line);
+    experiment.warn_of_unused(unused)
+}
+
+/// Returns a warning for each `when` command whose condition was never true.
+fn unused_conditions(experiment: &Experiment) -> Vec<UnusedFault> {
+    let unused = |when: &PendingWhen| {
+        UnusedFault::new(when.statement.place.line, "when", NoEffect::NeverTrue(when.condition.to_string()))
+    };
+    experiment.conditions.values().map(unused).collect()
+}
+
+fn warn_of_unanswered_init(experiment: &mut Experiment) -> Result<(), RunError> {
+    let silent = experiment.cluster.confirm_starts()?;
+    if !silent.is_empty() {
+        let silent = experiment.settings.services.describe(|| names(&silent));
+        let text = format!("the run ended without a response to `init` from {silent}");
+        experiment.report_gap(Gap::warning(GapKind::Other, text))?;
+    }
+    Ok(())
+}

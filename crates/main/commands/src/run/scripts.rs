@@ -1,0 +1,130 @@
+//! Runs a whole script, from its first command to its outcome.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::trace::{Observer, Sink};
+use splitbrain_core::wire::control::Revision;
+
+use crate::command::{Script, Statement};
+use crate::run::Runner;
+use crate::run::options::{OnFinding, RunOptions};
+use crate::run::outcome::ScriptOutcome;
+use crate::state::Experiment;
+use splitbrain_orchestrator::{RunError, ServerProgram};
+
+/// The most nodes that are started together if each joins by a command of its own.
+const MAX_JOINS_TOGETHER: usize = 16;
+
+/// Runs a whole script, and reports every error to the user. `observers` also get the events of the trace.
+pub fn run_script(script: &Script, options: RunOptions, observers: Vec<Box<dyn Observer>>) -> ScriptOutcome {
+    run_script_with_promises(script, options, observers, BTreeMap::new())
+}
+
+/// Runs a whole script as [`run_script`] does, with [other checks](Runner::set_promises) in `verify all`.
+pub fn run_script_with_promises(
+    script: &Script,
+    options: RunOptions,
+    observers: Vec<Box<dyn Observer>>,
+    promises: BTreeMap<&'static str, bool>,
+) -> ScriptOutcome {
+    run_configured(script, options, observers, move |runner| runner.set_promises(&promises))
+}
+
+/// Runs a whole script as [`run_script`] does, with the rules of `revision` in the built-in servers. The trace of an
+/// earlier revision cannot be replayed.
+pub fn run_script_in_revision(
+    script: &Script,
+    options: RunOptions,
+    observers: Vec<Box<dyn Observer>>,
+    revision: Revision,
+) -> ScriptOutcome {
+    run_configured(script, options, observers, |runner| runner.experiment.cluster.revision = revision)
+}
+
+fn run_configured(
+    script: &Script,
+    options: RunOptions,
+    observers: Vec<Box<dyn Observer>>,
+    configure: impl FnOnce(&mut Runner),
+) -> ScriptOutcome {
+    let err = options.err.clone();
+    let on_finding = options.on_finding;
+    let mut runner = Runner::new(options, &script.source_name);
+    configure(&mut runner);
+    for observer in observers {
+        runner.add_observer(observer);
+    }
+    run_to_end(runner, script, on_finding, &err)
+}
+
+fn run_to_end(mut runner: Runner, script: &Script, on_finding: OnFinding, err: &Sink) -> ScriptOutcome {
+    let _run = runner.cluster().interruption.waits().begin_run();
+    let result = runner.with_reruns(|runner| {
+        runner.prepare(&script.statements);
+        runner.run_all(script, on_finding)?;
+        runner.end()
+    });
+    // As in `master < script | head`, a closed pipe needs no message.
+    let has_reader_left = matches!(&result, Err(RunError::System(error)) if error.is_closed_output());
+    let outcome = runner.outcome(&result);
+    if !has_reader_left && let Some(reason) = outcome.stopped.as_ref() {
+        // An error is ignored here: if standard error is closed, nobody can be told.
+        let _ = err.line(format_args!("error: {reason}"));
+    }
+    if let Err(error) = &result {
+        runner.print_stacks(error);
+    }
+    outcome
+}
+
+impl Runner {
+    /// Executes all commands. With [`OnFinding::SkipRest`] it stops after the first finding.
+    fn run_all(&mut self, script: &Script, on_finding: OnFinding) -> Result<(), RunError> {
+        let statements = &script.statements;
+        self.report_gaps(script.warnings.gaps())?;
+        if statements.is_empty() {
+            self.report_gaps([Gap::warning(GapKind::NoEvidence, "the script contains no commands")])?;
+        }
+        // The index of the first command that `start_together` has not examined yet.
+        let mut unseen = 0;
+        for (index, statement) in statements.iter().enumerate() {
+            if index == unseen {
+                unseen += self.start_together(&statements[index..]).max(1);
+            }
+            let next = statements.get(index + 1);
+            self.run_followed_by(statement, next)?;
+            if on_finding == OnFinding::SkipRest
+                && self.has_findings()
+                && let Some(next) = next
+            {
+                if let Some((err, script)) = self.experiment.error_output() {
+                    let line = next.place.line;
+                    err.line(format_args!("stopped: {script}:{line}: skipping the rest of the script (--fail-fast)"))?;
+                }
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Starts the processes of several nodes at once, if `statements` begins with commands that each join a node.
+    /// Returns the number of these commands, at most [`MAX_JOINS_TOGETHER`].
+    ///
+    /// Only included protocols start early. User programs start when they join, because they may build
+    /// themselves at their start, or share a resource.
+    fn start_together(&mut self, statements: &[Statement]) -> usize {
+        let joining = statements.iter().map_while(|statement| statement.action.facts().joins).take(MAX_JOINS_TOGETHER);
+        let joining: Vec<_> = joining.collect();
+        let Experiment { cluster, settings, .. } = &mut self.experiment;
+        let known = cluster.node_names();
+        let new: BTreeSet<_> = joining.iter().copied().filter(|name| !known.contains(name)).collect();
+        if new.len() > 1
+            && let program @ ServerProgram::Protocol(_) = &settings.server_program
+        {
+            // An error is ignored here, because the command that joins the node runs into it again.
+            let _ = cluster.prepare(&Vec::from_iter(new), program);
+        }
+        joining.len()
+    }
+}
