@@ -23,20 +23,22 @@ impl ScriptRun {
     }
 
     fn diagram(&self, is_same: &dyn Fn(&str) -> bool) -> Diagram {
-        let (trace, broken) = (Memory::default(), FirstFailure::default());
+        let trace = Memory::default();
+        let broken = FirstFailure::default();
         let lines = TraceLines::new(Sink::new("memory", BoundedTrace(trace.clone()))).expect("memory takes everything");
         let outcome = catch_quietly(|| self.execute(&broken, Some(Box::new(lines))));
         let trace = trace.text();
         let mut diagram = read_diagram(trace.as_bytes())
             .unwrap_or_else(|error| Diagram { missing: Some(error.to_string()), ..Diagram::default() });
-        if let Some((at, flaw)) = broken.time().zip(broken.take()) {
-            diagram.add_finding(at, &flaw.text);
+        if let Some((at, finding)) = broken.time().zip(broken.take()) {
+            diagram.add_finding(at, &finding.text);
         }
         match &outcome {
             Err(panic) => diagram.add_finding(diagram.end, &format!("a server panicked: {panic}")),
             Ok(outcome) if !is_same(&outcome.transcript) => {
                 let text = "the run diverged when it was repeated for the diagram: a server is not deterministic";
-                (diagram.failed_test, diagram.missing) = (Some(text.to_owned()), Some(text.to_owned()));
+                diagram.failed_test = Some(text.to_owned());
+                diagram.missing = Some(text.to_owned());
             }
             // The trace lacks the reason if the script has an error, or if the run is too long.
             Ok(outcome) if outcome.verdict > Verdict::Undecided => {

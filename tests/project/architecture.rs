@@ -39,13 +39,15 @@ const LAYERS: &[(&str, Layers)] = &[
     (
         "crates/tools/explore/src",
         &[
-            &["switches", "planted"],
+            &["switches", "planted", "error"],
             &["action"],
             &["plan"],
             &["run"],
+            &["faults"],
             &["nemesis"],
             &["episodes"],
             &["shrink"],
+            &["views"],
             &["search", "scope"],
             &["invariant_tests"],
         ],

@@ -28,9 +28,10 @@ use crate::action::{Action, ClusterSetup};
 use crate::nemesis::machines::{draw_cluster, draw_schedule};
 use crate::plan::Plan;
 use crate::planted::{BUGS, COUNTS_LEARNERS};
-use crate::run::failure::{FirstFailure, Flaw};
+use crate::run::finding::{FailureCause, Finding, FirstFailure};
 use crate::run::{ScheduleOutcome, ServersUnderTest, run_watched_schedule};
-use crate::shrink::{Counterexample, FailingSchedule};
+use crate::shrink::Counterexample;
+use crate::views::FailingSchedule;
 
 /// How many schedules of each protocol are run, unless `SPLITBRAIN_SCHEDULES` is set.
 const SCHEDULES: u64 = 1_000;
@@ -117,7 +118,7 @@ impl<S: ProtocolUnderTest> InvariantChecker<S> {
         }
         if let Err(InvariantViolation { invariant, found }) = check(self) {
             self.has_stopped = true;
-            self.found.note_at(Time(0), Flaw { kind: format!("{invariant:?}"), text: found });
+            self.found.note_at(Time(0), Finding::new(FailureCause::Check, &format!("{invariant:?}"), found));
         }
     }
 

@@ -6,18 +6,22 @@
 //! Each module imports only from those before it:
 //!
 //! 1. `switches` says which faults and checks are on for state machines. `planted` has clusters with known bugs.
-//! 2. `action` has the commands that a search generates.
+//!    `error` says why a search cannot begin.
+//! 2. `action` has the commands that a search generates, each with its heal.
 //! 3. `plan` compiles a user's script, finds its fault windows, and fills them.
 //! 4. `run` executes a plan, or records one while it is generated, and classifies its failure.
-//! 5. `nemesis` generates rapid faults that aim at messages. `episodes` generates lasting faults for programs.
-//! 6. `shrink` removes what a failing plan does not need.
-//! 7. `search` runs many seeds and reports on them. `scope` is a bounded model checker.
+//! 5. `faults` defines each fault, for both generators.
+//! 6. `nemesis` generates rapid faults that aim at messages. `episodes` generates lasting faults for programs.
+//! 7. `shrink` removes what a failing plan does not need.
+//! 8. `views` has the forms in which users of the library get a [`Finding`].
+//! 9. `search` runs many seeds and reports on them. `scope` is a bounded model checker.
 //!
 //! Deliberately missing: guidance by coverage for state machines. Schedules that continued earlier ones found bugs no sooner.
 
 mod action;
-#[cfg(feature = "processes")]
 mod episodes;
+mod error;
+mod faults;
 #[cfg(test)]
 mod invariant_tests;
 mod nemesis;
@@ -28,19 +32,21 @@ mod scope;
 mod search;
 mod shrink;
 mod switches;
+mod views;
 
 pub use action::{CrashTrigger, SelectedNodes, ServerAction};
 #[cfg(feature = "processes")]
 pub use episodes::schedule::Liveness;
+pub use error::SearchSetupError;
+pub use faults::kinds::{FaultKind, FaultKinds};
 pub use nemesis::machines::{draw_schedule, script_of_seed};
 pub use nemesis::program::{ProgramSchedule, replay_prefix};
-pub use nemesis::table::{FaultKind, FaultKinds};
 pub use plan::{Plan, PlanLine, is_check};
-pub use run::failure::{FailureCause, FirstFailure, Flaw, KIND_LIMIT_REACHED, KIND_NODE_FAULT, RunFailure};
+pub use run::finding::{FailureCause, Finding, FirstFailure, KIND_LIMIT_REACHED, KIND_NODE_FAULT};
 pub use run::gaps::SearchGap;
 pub use run::live::{LiveRun, RunEnd};
 pub use run::load::{ExaminedData, LoadCounts};
-pub use run::panics::catch_quietly;
+pub use run::panics::{CaughtPanic, catch_quietly};
 pub use run::server_invariant::ServerInvariant;
 pub use run::tally::{NOTHING_JUDGED, SearchEvidence, Tally, TypeTally};
 pub use run::{ScheduleOutcome, ServersUnderTest, drive_schedule, run_schedule, run_watched_schedule};
@@ -49,10 +55,12 @@ pub use search::{Search, SeedRange, search};
 #[cfg(feature = "processes")]
 pub use search::{
     campaign::{Campaign, CampaignEvent, SearchError, SearchSubject},
+    merge_error::{ShardFileError, ShardMergeError},
     processes::is_same_on_processes,
     program::ProgramSearch,
     report::{ReportedSchedule, SearchReport, SearchedPart, merge},
     saving::{file_name, save_new, summary_of},
 };
-pub use shrink::{Counterexample, FailingSchedule};
+pub use shrink::Counterexample;
 pub use switches::{ScheduleCheck, ScheduleFault, SearchSwitches};
+pub use views::{FailingSchedule, Flaw};

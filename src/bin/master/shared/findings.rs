@@ -56,38 +56,45 @@ fn verdict_in_words(report: &SearchReport) -> String {
 
 fn statistics(report: &SearchReport) -> String {
     let SearchReport { schedules, states, digest, .. } = report;
-    let tally =
-        report.tried.as_ref().filter(|_| *schedules > 0).map(|tally| format!("\n{tally}\n")).unwrap_or_default();
+    let tally = match &report.tried {
+        Some(tally) if *schedules > 0 => format!("\n{tally}\n"),
+        _ => String::new(),
+    };
     let is_early = *schedules < report.seeds() && report.found.len() < report.findings;
     let of_all = if is_early { format!(" of {}", report.seeds()) } else { String::new() };
     let found = report.found.len() + report.found_later.len();
     format!("{tally}schedules: {schedules}{of_all}, found: {found}, states: {states}\ndigest: {digest}\n")
 }
 
-/// Returns what is wrong behind `label`, the script that shows it, and the commands that repeat it.
+/// Returns `label` and what is wrong, the script that shows it, and the commands that repeat it.
 pub fn text_of_finding(label: &str, found: &ReportedSchedule) -> String {
-    let ReportedSchedule { text, script, repeated, saved, plant, .. } = found;
-    let repeated =
-        repeated.map(|count| format!("The script failed in {count}; results vary because it runs in real time.\n"));
-    let repeated = repeated.unwrap_or_default();
-    let hint = if found.kills_program {
-        "The script kills servers. If the program does not persist its state, use `--faults network`.\n"
-    } else {
-        ""
-    };
-    let body = |text: &str| {
-        format!("{}\n\n{script}\n{}", prose(&format!("{label}{text}")), prose(&format!("{repeated}{hint}")))
-    };
-    let Some(path) = saved else { return body(text) };
-    let show = ShellCommand::new("master show").optional("--plant", *plant).path(path);
+    let Some(path) = &found.saved else { return description(label, &found.text, found) };
+    let show = ShellCommand::new("master show").optional("--plant", found.plant).path(path);
+    // The evidence of an impossible response names the command that shows what led to it.
+    let evidence = found.text.replace(&format!("{SHOW_ANY_SCRIPT} --why "), &format!("{show} --why "));
+    let mut text = description(label, &evidence, found);
+    text += &format!("saved: {}\n", shell_word(path));
     // `master` runs the correct servers, which pass the script of a planted bug.
-    let repeat = format!("repeat: {}\n", ShellCommand::new("master -v").script(path));
-    let repeat = if plant.is_none() { repeat.as_str() } else { "" };
-    let debug = format!("debug: {}\n", ShellCommand::new("master debug").path(path));
-    let debug = if found.is_debuggable { debug.as_str() } else { "" };
-    // The evidence of an impossible answer names the command that shows what led to it.
-    let text = text.replace(&format!("{SHOW_ANY_SCRIPT} --why "), &format!("{show} --why "));
-    format!("{}saved: {}\n{repeat}{debug}show: {show}\n\n", body(&text), shell_word(path))
+    if found.plant.is_none() {
+        text += &format!("repeat: {}\n", ShellCommand::new("master -v").script(path));
+    }
+    if found.is_debuggable {
+        text += &format!("debug: {}\n", ShellCommand::new("master debug").path(path));
+    }
+    text + &format!("show: {show}\n\n")
+}
+
+/// Returns the evidence of a finding, its script, and the notes on that script.
+fn description(label: &str, evidence: &str, found: &ReportedSchedule) -> String {
+    let mut notes = String::new();
+    if let Some(count) = found.repeated {
+        notes += &format!("The script failed in {count}; results vary because it runs in real time.\n");
+    }
+    if found.kills_program {
+        notes += "The script kills servers. If the program does not persist its state, use `--faults network`.\n";
+    }
+    let heading = prose(&format!("{label}{evidence}"));
+    format!("{heading}\n\n{}\n{}", found.script, prose(&notes))
 }
 
 /// Returns an error if the directory for found scripts is a file.

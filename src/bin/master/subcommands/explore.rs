@@ -10,7 +10,8 @@ use splitbrain_commands::{Script, check, parse_checked};
 use splitbrain_container::Orphans;
 use splitbrain_core::base::{Shard, ShellCommand, ToolError, Verdict, limits};
 use splitbrain_explore::{
-    Campaign, FaultKinds, Liveness, ProgramSchedule, ProgramSearch, SearchError, SearchSubject, SearchedPart, SeedRange,
+    Campaign, FaultKinds, Liveness, ProgramSchedule, ProgramSearch, SearchError, SearchSetupError, SearchSubject,
+    SearchedPart, SeedRange,
 };
 use splitbrain_process::{WallLimit, listen_for_signals};
 use splitbrain_script::Assignment;
@@ -38,7 +39,7 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, ToolError> {
     let _limit = arguments.wall_limit.map(|seconds| WallLimit::start(seconds, &interruption)).transpose()?;
     let (directory, removal) = scratch_directory(&interruption)?;
     let script = arguments.script.as_deref().map(|path| read_script(path, &arguments.set)).transpose()?;
-    let subject = subject_of(arguments, script.as_ref()).map_err(SearchError::Invalid)?;
+    let subject = subject_of(arguments, script.as_ref()).map_err(SearchError::from)?;
     warn_of_useless(arguments, &subject);
     let part = searched_part(arguments, &subject, script.as_ref());
     let progress = SearchProgress::begin(part.seeds.count(), arguments.wall_limit);
@@ -69,7 +70,8 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, ToolError> {
     if has_ended_early && report.schedules == 0 && !interruption.happened() {
         tell("warning: no schedule finished within --wall-limit, so there is no result; raise the limit");
     } else if has_ended_early && arguments.shard.is_none() && report.schedules < report.seeds() {
-        let (next, last) = (report.first + report.schedules, report.last);
+        let next = report.first + report.schedules;
+        let last = report.last;
         tell(format_args!("notice: the search stopped early; continue it with `--seeds {next}..{last}`"));
     }
     Ok(match verdict_of(&report, arguments.warnings) {
@@ -117,7 +119,7 @@ fn read_script(path: &Path, assignments: &[Assignment]) -> Result<Script, ToolEr
     Ok(script)
 }
 
-fn subject_of(arguments: &ExploreArguments, script: Option<&Script>) -> Result<SearchSubject, String> {
+fn subject_of(arguments: &ExploreArguments, script: Option<&Script>) -> Result<SearchSubject, SearchSetupError> {
     let kinds = FaultKinds::of(&arguments.faults);
     let liveness = Liveness {
         limit: arguments.recovery_limit,
@@ -132,8 +134,10 @@ fn subject_of(arguments: &ExploreArguments, script: Option<&Script>) -> Result<S
         return ProgramSchedule::of_script(script, kinds).and_then(subject);
     }
     let Some(run) = &arguments.run else { return Ok(SearchSubject::Protocol(arguments.built_in_servers())) };
-    let gateway = arguments.gateway.as_ref().map(|name| format!(" gateway={name}"));
-    let line = run_statement(run) + gateway.as_deref().unwrap_or_default();
+    let mut line = run_statement(run);
+    if let Some(gateway) = &arguments.gateway {
+        line += &format!(" gateway={gateway}");
+    }
     let (servers, workload) = arguments.servers_and_workload();
     ProgramSchedule::of_program(&line, servers as u32, workload, kinds).and_then(subject)
 }

@@ -4,7 +4,9 @@
 //! [statements](Action::User).
 
 mod network;
+mod selection;
 mod server;
+pub mod simpler;
 #[cfg(test)]
 pub mod tests;
 
@@ -13,13 +15,15 @@ use std::sync::Arc;
 
 use splitbrain_commands::{EachServes, ServiceGoal, Statement, joined_nodes};
 use splitbrain_core::base::{NodeName, Span};
-use splitbrain_core::fault::{DiskFault, StallCommand};
+use splitbrain_core::fault::StallCommand;
 use splitbrain_orchestrator::NodeSpec;
 
 use crate::switches::ScheduleCheck;
 
-pub use network::{LinkAction, SelectedLinks, SelectedMessages, SelectedNodes};
+pub use network::LinkAction;
+pub use selection::{SelectedLinks, SelectedMessages, SelectedNodes};
 pub use server::{CrashTrigger, ServerAction};
+pub(crate) use server::{Impairment, ProcessAfter};
 
 /// One line of a schedule.
 #[derive(Clone, Debug, PartialEq)]
@@ -92,24 +96,34 @@ impl Action {
 
     /// Returns whether the search injects a fault with this action.
     pub fn is_fault(&self) -> bool {
-        use LinkAction::{DropNext, DuplicateNext, HoldNext, Rate, ResetConnections};
-        use ServerAction::{Crash, CrashAt, Disk, Kill, Stop};
-        self.undo().is_some()
-            || matches!(
-                self,
-                Self::Link(DropNext(_) | HoldNext(_) | DuplicateNext { .. } | Rate { .. } | ResetConnections(_))
-                    | Self::Server(Crash(_) | CrashAt(..) | Kill(_) | Stop { .. })
-                    | Self::Server(Disk(_, DiskFault::Flip { .. } | DiskFault::Wipe))
-            )
+        self.counted_as().is_some()
+    }
+
+    /// Returns the name under which a report counts this fault. `None` if the action is no fault.
+    pub fn counted_as(&self) -> Option<&'static str> {
+        match self {
+            Self::Link(action) => action.facts().counted_as,
+            Self::Server(action) => action.facts().counted_as,
+            _ => None,
+        }
     }
 
     /// Returns whether the action sets the speed of links or disks.
     pub fn only_slows_down(&self) -> bool {
-        matches!(
-            self,
-            Self::Link(LinkAction::Delay { .. } | LinkAction::Rate { .. })
-                | Self::Server(ServerAction::Disk(_, DiskFault::Slow { .. }))
-        )
+        match self {
+            Self::Link(action) => action.facts().only_slows_down,
+            Self::Server(action) => action.facts().only_slows_down,
+            _ => false,
+        }
+    }
+
+    /// Returns whether shrinking tries a schedule that has only this action.
+    pub fn is_tried_alone(&self) -> bool {
+        match self {
+            Self::Link(action) => action.facts().is_tried_alone,
+            Self::Server(action) => action.facts().is_tried_alone,
+            _ => false,
+        }
     }
 
     /// Returns the name of the command.
@@ -129,8 +143,8 @@ impl Action {
             Self::Operation(operation) => operation.request.command(),
             Self::Join(..) => "joinClient",
             Self::Connect(..) => "createConnection",
-            Self::Link(action) => action.command(),
-            Self::Server(action) => action.command(),
+            Self::Link(action) => action.facts().command,
+            Self::Server(action) => action.facts().command,
             Self::Verify(_) | Self::VerifyAll => "verify",
             Self::Stabilize => "stabilize",
             Self::User(user) => user.statement.typed_name,
@@ -159,7 +173,9 @@ impl Action {
     pub fn joined_nodes(&self) -> Vec<NodeName> {
         match self {
             Self::Cluster(ClusterSetup { servers, clients, .. }) => {
-                (1..=*servers).map(NodeName::server).chain((1..=clients.unwrap_or(0)).map(NodeName::client)).collect()
+                let servers = (1..=*servers).map(NodeName::server);
+                let clients = (1..=clients.unwrap_or(0)).map(NodeName::client);
+                servers.chain(clients).collect()
             }
             Self::Nodes(count) => (0..*count).map(NodeName::node).collect(),
             Self::User(user) => joined_nodes(std::slice::from_ref(&user.statement)),
@@ -256,7 +272,10 @@ pub struct LoadSetting {
 }
 
 fn write_option(f: &mut Formatter<'_>, key: &str, value: Option<impl Display>) -> fmt::Result {
-    value.map_or(Ok(()), |value| write!(f, " {key}={value}"))
+    match value {
+        Some(value) => write!(f, " {key}={value}"),
+        None => Ok(()),
+    }
 }
 
 /// An operation of a client on one key: `put c1 x v7`.

@@ -1,9 +1,14 @@
-//! The actions that inject and heal network faults, and the links and messages that they select.
+//! The commands that inject and heal network faults.
+//!
+//! This file has all that generators and shrinkers know about such a command: its text, its [facts](LinkFacts), its
+//! heal and its simpler forms. At the end of a schedule, `network reset` heals whatever is left.
 
 use std::fmt::{self, Display, Formatter};
-use std::sync::Arc;
 
-use splitbrain_core::base::{NodeName, Span};
+use splitbrain_core::base::Span;
+
+use crate::action::selection::{SelectedLinks, SelectedMessages, SelectedNodes};
+use crate::action::simpler::{absent_or, fewer_links, fewer_messages, shorter};
 
 /// The delay of a link without a fault.
 const DEFAULT_DELAY: Span = Span::milliseconds(1);
@@ -45,7 +50,64 @@ pub enum LinkAction {
     Reset,
 }
 
+/// How generators and shrinkers treat a [`LinkAction`].
+#[derive(Clone, Copy)]
+pub(crate) struct LinkFacts {
+    /// The name of the command.
+    pub command: &'static str,
+    /// The name under which a report counts the fault. `None` if the action is no fault.
+    pub counted_as: Option<&'static str>,
+    /// Whether shrinking tries a schedule that has only this action.
+    pub is_tried_alone: bool,
+    /// Whether it decides when messages arrive. Such actions need each other, so shrinking removes them together.
+    pub times_delivery: bool,
+    /// Whether it only sets the speed of links.
+    pub only_slows_down: bool,
+}
+
+impl LinkFacts {
+    fn heal(command: &'static str) -> Self {
+        Self { command, counted_as: None, is_tried_alone: false, times_delivery: false, only_slows_down: false }
+    }
+
+    fn fault(command: &'static str, counted_as: &'static str) -> Self {
+        Self { counted_as: Some(counted_as), is_tried_alone: true, ..Self::heal(command) }
+    }
+
+    /// Describes a command that sets the quality of links. It heals them if it sets the default.
+    fn quality(command: &'static str, is_default: bool) -> Self {
+        let fault = Self::fault(command, "slow or lossy links");
+        if is_default { Self { counted_as: None, ..fault } } else { fault }
+    }
+}
+
 impl LinkAction {
+    pub(crate) fn facts(&self) -> LinkFacts {
+        match self {
+            Self::Cut(_) => LinkFacts::fault("cut", "partitions"),
+            Self::Mend(_) => LinkFacts::heal("mend"),
+            Self::Drop(_) | Self::DropNext(_) => LinkFacts::fault("drop", "slow or lossy links"),
+            Self::Deliver(_) | Self::DeliverNext { .. } => {
+                LinkFacts { times_delivery: true, ..LinkFacts::heal("deliver") }
+            }
+            Self::Hold(_) | Self::HoldNext(_) => {
+                LinkFacts { times_delivery: true, ..LinkFacts::fault("hold", "held links") }
+            }
+            Self::Release(_) => LinkFacts { times_delivery: true, ..LinkFacts::heal("release") },
+            Self::DuplicateNext { .. } => LinkFacts::fault("duplicate", "slow or lossy links"),
+            Self::Loss { percent } => LinkFacts::quality("loss", *percent == 0),
+            Self::Duplicate { percent, .. } => LinkFacts::quality("duplicate", *percent == 0),
+            Self::Delay { delay, jitter, .. } => {
+                let is_default = *delay == DEFAULT_DELAY && jitter.is_none();
+                LinkFacts { times_delivery: true, only_slows_down: true, ..LinkFacts::quality("delay", is_default) }
+            }
+            Self::Rate { .. } => LinkFacts { only_slows_down: true, ..LinkFacts::fault("rate", "slow or lossy links") },
+            Self::ResetConnections(_) => LinkFacts::fault("reset", "connection resets"),
+            Self::Reset => LinkFacts::heal("network"),
+        }
+    }
+
+    /// Returns the action that heals this fault and no other.
     pub(super) fn undo(&self) -> Option<Self> {
         match self {
             Self::Cut(links) => Some(Self::Mend(links.clone())),
@@ -66,27 +128,38 @@ impl LinkAction {
         }
     }
 
-    pub(super) fn command(&self) -> &'static str {
+    /// Returns what shrinking tries in place of the action, the simplest first.
+    pub(crate) fn simpler(&self) -> Vec<Self> {
+        use LinkAction::*;
         match self {
-            Self::Cut(_) => "cut",
-            Self::Mend(_) => "mend",
-            Self::Drop(_) | Self::DropNext(_) => "drop",
-            Self::Deliver(_) | Self::DeliverNext { .. } => "deliver",
-            Self::Hold(_) | Self::HoldNext(_) => "hold",
-            Self::Release(_) => "release",
-            Self::Loss { .. } => "loss",
-            Self::Duplicate { .. } | Self::DuplicateNext { .. } => "duplicate",
-            Self::Delay { .. } => "delay",
-            Self::ResetConnections(_) => "reset",
-            Self::Rate { .. } => "rate",
-            Self::Reset => "network",
+            Cut(links) => fewer_links(links).map(Cut).collect(),
+            Mend(links) => fewer_links(links).map(Mend).collect(),
+            ResetConnections(links) => fewer_links(links).map(ResetConnections).collect(),
+            Drop(messages) => fewer_messages(messages).map(Drop).collect(),
+            Deliver(messages) => fewer_messages(messages).map(Deliver).collect(),
+            Hold(messages) => fewer_messages(messages).map(Hold).collect(),
+            Release(messages) => fewer_messages(messages).map(Release).collect(),
+            // Each of these names at most one node at either end.
+            DropNext(_) | HoldNext(_) | DeliverNext { .. } => Vec::new(),
+            DuplicateNext { messages, lag } => {
+                absent_or(*lag, shorter).map(|lag| DuplicateNext { messages: messages.clone(), lag }).collect()
+            }
+            Duplicate { percent, lag } => {
+                absent_or(*lag, shorter).map(|lag| Duplicate { percent: *percent, lag }).collect()
+            }
+            Delay { nodes, delay, jitter } => {
+                let with = |delay, jitter| Delay { nodes: nodes.clone(), delay, jitter };
+                let less_jitter = jitter.iter().copied().flat_map(shorter).map(|jitter| with(*delay, Some(jitter)));
+                shorter(*delay).map(|delay| with(delay, *jitter)).chain(less_jitter).collect()
+            }
+            Loss { .. } | Rate { .. } | Reset => Vec::new(),
         }
     }
 }
 
 impl Display for LinkAction {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        f.write_str(self.command())?;
+        f.write_str(self.facts().command)?;
         match self {
             Self::Cut(links) | Self::Mend(links) | Self::ResetConnections(links) => write!(f, " {links}"),
             Self::Drop(messages) | Self::Deliver(messages) | Self::Hold(messages) | Self::Release(messages) => {
@@ -100,101 +173,18 @@ impl Display for LinkAction {
             Self::Duplicate { percent, lag: Some(lag) } => write!(f, " * * {percent}% after {lag}"),
             Self::Delay { nodes, delay, jitter } => {
                 // `Span` would write zero as `0s`.
-                if *delay == Span(0) { write!(f, " {nodes} * 0ms") } else { write!(f, " {nodes} * {delay}") }?;
-                jitter.map_or(Ok(()), |jitter| write!(f, " jitter {jitter} order any"))
+                if *delay == Span(0) {
+                    write!(f, " {nodes} * 0ms")?;
+                } else {
+                    write!(f, " {nodes} * {delay}")?;
+                }
+                if let Some(jitter) = jitter {
+                    write!(f, " jitter {jitter} order any")?;
+                }
+                Ok(())
             }
             Self::Rate { megabits } => write!(f, " * * {megabits}mbit"),
             Self::Reset => f.write_str(" reset"),
         }
-    }
-}
-
-/// The messages on some links: `vote s1 -> *`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SelectedMessages {
-    /// The message type. `None` selects all types.
-    pub kind: Option<Arc<str>>,
-    pub links: SelectedLinks,
-}
-
-/// Selects all messages on the links.
-impl From<SelectedLinks> for SelectedMessages {
-    fn from(links: SelectedLinks) -> Self {
-        Self { kind: None, links }
-    }
-}
-
-impl Display for SelectedMessages {
-    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        if let Some(kind) = &self.kind {
-            write!(f, "{kind} ")?;
-        }
-        self.links.fmt(f)
-    }
-}
-
-/// The links between two sets of nodes: `s1 s2,s3` in both directions, `s1 -> s2,s3` in one.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SelectedLinks {
-    pub from: SelectedNodes,
-    pub to: SelectedNodes,
-    pub is_one_way: bool,
-}
-
-impl SelectedLinks {
-    pub fn one_way(from: impl Into<SelectedNodes>, to: impl Into<SelectedNodes>) -> Self {
-        Self { from: from.into(), to: to.into(), is_one_way: true }
-    }
-
-    pub fn both_ways(from: impl Into<SelectedNodes>, to: impl Into<SelectedNodes>) -> Self {
-        Self { from: from.into(), to: to.into(), is_one_way: false }
-    }
-}
-
-impl Display for SelectedLinks {
-    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        write!(f, "{}{}{}", self.from, if self.is_one_way { " -> " } else { " " }, self.to)
-    }
-}
-
-/// One end of some links, or the servers that an action applies to.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum SelectedNodes {
-    /// `*` for links, and `all` for servers.
-    All,
-    /// `s1,s3`
-    Only(Vec<NodeName>),
-}
-
-impl SelectedNodes {
-    /// Returns the nodes, given all of them.
-    #[must_use]
-    pub fn among(self, all: &[NodeName]) -> Vec<NodeName> {
-        match self {
-            Self::All => all.to_vec(),
-            Self::Only(nodes) => nodes,
-        }
-    }
-}
-
-impl From<NodeName> for SelectedNodes {
-    fn from(node: NodeName) -> Self {
-        Self::Only(vec![node])
-    }
-}
-
-impl From<Vec<NodeName>> for SelectedNodes {
-    fn from(nodes: Vec<NodeName>) -> Self {
-        Self::Only(nodes)
-    }
-}
-
-impl Display for SelectedNodes {
-    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let Self::Only(nodes) = self else { return f.write_str("*") };
-        for (index, node) in nodes.iter().enumerate() {
-            write!(f, "{}{node}", if index > 0 { "," } else { "" })?;
-        }
-        Ok(())
     }
 }

@@ -22,7 +22,8 @@ pub fn wait_ms(time: u64) -> Action {
 
 #[test]
 fn a_lasting_fault_has_an_action_that_heals_it() {
-    let (s1, time) = (NodeName::server(1), Span::milliseconds(5));
+    let s1 = NodeName::server(1);
+    let time = Span::milliseconds(5);
     let votes = SelectedMessages { kind: Some("vote".into()), links: SelectedLinks::one_way(s1, SelectedNodes::All) };
     for (fault, line) in [
         (between(LinkAction::Cut, 1, 2), "mend s1 s2"),

@@ -8,8 +8,9 @@ use splitbrain_commands::{EachServes, ServiceGoal};
 use splitbrain_core::base::{NodeName, Span};
 
 use crate::action::{Action, LinkAction, LoadSetting, SelectedLinks};
-use crate::episodes::activity::{ActivityNotes, ActivityObserver};
-use crate::episodes::stage::rounded;
+use crate::faults::activity::{ActivityNotes, ActivityObserver};
+use crate::faults::load::MAX_COMPACTION_REQUESTS;
+use crate::faults::stage::rounded;
 use crate::run::live::{LiveRun, RunEnd};
 
 /// How long the first service is awaited, and a failover.
@@ -21,8 +22,6 @@ const MIN_FAILOVER: Span = Span::milliseconds(60);
 const MAX_ISOLATED: usize = 5;
 /// After a long cut, TCP retransmits only this often.
 const MAX_BACKOFF: Span = Span::seconds(120);
-/// The most requests that are sent to make servers compact their files.
-pub const MAX_COMPACTION_REQUESTS: u64 = 1_000;
 
 /// What a calibration run has measured.
 #[derive(Clone, Debug, Default)]
@@ -36,6 +35,7 @@ pub struct Calibration {
     pub failover: Option<Span>,
     /// Whether a burst of requests has made a server compact its files.
     pub compacts: bool,
+    #[cfg_attr(not(feature = "processes"), allow(dead_code, reason = "only programs have episodes"))]
     pub activity: ActivityNotes,
 }
 
@@ -63,7 +63,8 @@ impl Calibration {
             if without(&self.addressed).is_empty() || servers.len() == 1 {
                 continue;
             }
-            let (links, begin) = (SelectedLinks::both_ways(server, without(servers)), run.cluster().now());
+            let links = SelectedLinks::both_ways(server, without(servers));
+            let begin = run.cluster().now();
             run.perform(LinkAction::Cut(links.clone()))?;
             let others = ServiceGoal { servers: Some(without(&self.addressed)), each: None };
             let has_failed_over = run.runner.await_service(&others, FAILOVER_LIMIT)?;

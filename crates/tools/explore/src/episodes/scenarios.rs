@@ -5,10 +5,11 @@
 
 use splitbrain_core::base::{NodeName, Span};
 
-use crate::episodes::faults::{self, Effect, FaultDeck};
-use crate::episodes::restarts;
-use crate::episodes::stage::{Halt, Stage};
-use crate::nemesis::table::{CLOCKS, DISKS, NETWORK, PACKETS};
+use crate::episodes::deck::FaultDeck;
+use crate::faults::definition::Effect;
+use crate::faults::kinds::{CLOCKS, DISKS, NETWORK, PACKETS};
+use crate::faults::stage::{Halt, Stage};
+use crate::faults::{clocks, disks, leaders, network, power, restarts};
 use crate::run::traffic::Cue;
 
 /// The most faults that follow each other without a rest.
@@ -121,7 +122,8 @@ impl Episode<'_, '_> {
     /// Separates the leader from the others until they take writes, and asks both sides. Finds stale reads, missing
     /// fencing, and requests of the old leader that end wrongly.
     fn depose_leader(&mut self) -> Result<(), Halt> {
-        let (leader, stage) = (self.leader()?, &mut *self.stage);
+        let leader = self.leader()?;
+        let stage = &mut *self.stage;
         let others = stage.others(leader);
         // A stuck write may tell the leader of its isolation, or block the reads behind it.
         let has_stuck_writes = stage.rng.one_in(2);
@@ -130,7 +132,7 @@ impl Episode<'_, '_> {
         } else {
             stage.drain()?;
         }
-        faults::silence(stage, leader, has_stuck_writes)?;
+        leaders::silence(stage, leader, has_stuck_writes)?;
         stage.address(&others);
         self.disturb_failover(leader, has_stuck_writes)?;
         let stage = &mut *self.stage;
@@ -158,7 +160,7 @@ impl Episode<'_, '_> {
         let stage = &mut *self.stage;
         let others = stage.others(leader);
         if stage.kinds.contains(&CLOCKS) && stage.rng.one_in(3) {
-            faults::skew_clocks(stage, leader)?;
+            clocks::skew_clocks(stage, leader)?;
         }
         match stage.rng.below(12) {
             0..=2 if has_stuck_writes => restarts::shut_down(stage, leader),
@@ -200,9 +202,10 @@ impl Episode<'_, '_> {
         self.stage.address(&others);
         self.stage.await_write()?;
         self.stage.send_rounds(2)?;
-        let (leader, stage) = (self.leader()?, &mut *self.stage);
+        let leader = self.leader()?;
+        let stage = &mut *self.stage;
         if stage.rng.one_in(3) {
-            faults::slow_down_syncs(stage, others.clone().into())?;
+            power::slow_down_syncs(stage, others.clone().into())?;
         }
         stage.await_requests_in_flight()?;
         let last = if leader == absent || stage.rng.one_in(5) { stage.rng.one_of(&others) } else { leader };
@@ -215,7 +218,8 @@ impl Episode<'_, '_> {
 
     /// Lets a follower miss a few writes.
     fn leave_follower_behind(&mut self) -> Result<(), Halt> {
-        let (leader, target) = (self.leader()?, self.follower()?);
+        let leader = self.leader()?;
+        let target = self.follower()?;
         self.take_away(target)?;
         self.stage.address(&[leader]);
         self.interrupt_catch_up(target)
@@ -238,15 +242,15 @@ impl Episode<'_, '_> {
             }
         }
         let stage = &mut *self.stage;
-        let (present, kept) =
-            (absent.map_or_else(|| stage.shape.servers.clone(), |it| stage.others(it)), stage.active.len());
+        let present = absent.map_or_else(|| stage.shape.servers.clone(), |it| stage.others(it));
+        let kept = stage.active.len();
         stage.address(&[leader]);
         if stage.kinds.contains(&DISKS) && stage.rng.one_in(2) {
-            faults::fail_compaction(stage, &present)?;
+            disks::fail_compaction(stage, &present)?;
             stage.await_compaction()?;
             stage.send_rounds(3)?;
         } else {
-            faults::slow_down_syncs(stage, present.clone().into())?;
+            power::slow_down_syncs(stage, present.clone().into())?;
             if let Some(server) = stage.await_compaction()? {
                 stage.await_some_disk_calls(server)?;
             }
@@ -268,7 +272,7 @@ impl Episode<'_, '_> {
         let leader = self.leader()?;
         for _ in 0..self.stage.rng.weighted(&[(1, 0), (2, 1), (2, 2), (1, 3)]) {
             self.stage.heal_all()?;
-            faults::slow_down_syncs(self.stage, target.into())?;
+            power::slow_down_syncs(self.stage, target.into())?;
             self.stage.await_catch_up(target)?;
             restarts::interrupt(self.stage, target)?;
         }
@@ -299,9 +303,10 @@ impl Episode<'_, '_> {
 
     /// Lets requests take effect while their responses are held. Finds wrong retries, and mixed-up responses.
     fn delay_responses(&mut self) -> Result<(), Halt> {
-        let (leader, stage) = (self.leader()?, &mut *self.stage);
+        let leader = self.leader()?;
+        let stage = &mut *self.stage;
         stage.await_requests_in_flight()?;
-        let links = faults::hold_one_direction(stage, leader)?;
+        let links = network::hold_one_direction(stage, leader)?;
         stage.send_rounds(3)?;
         if !stage.rng.one_in(3) {
             let time = stage.draw_time(Span(stage.scale.0 / 3), stage.scale.times(3));
@@ -315,7 +320,7 @@ impl Episode<'_, '_> {
     /// work that goes on after a failover.
     fn stall_leader(&mut self) -> Result<(), Halt> {
         let leader = self.leader()?;
-        faults::stall_disk(self.stage, leader)?;
+        disks::episode_stalled_disk(self.stage, leader)?;
         self.stage.idle(self.stage.scale)?;
         self.serve_under_faults()
     }
@@ -332,7 +337,8 @@ impl Episode<'_, '_> {
 
     /// Takes a server away for much longer than a failover takes.
     fn cause_long_outage(&mut self) -> Result<(), Halt> {
-        let (target, stage) = (self.draw_target(None)?, &mut *self.stage);
+        let target = self.draw_target(None)?;
+        let stage = &mut *self.stage;
         let (min, max) = match stage.time_left() {
             Some(left) => (Span(left.0 / 3), left),
             None => {
@@ -396,7 +402,8 @@ impl Episode<'_, '_> {
 
     /// Draws a server of a cluster that does not lead. One that stores data is more likely than a witness.
     fn follower(&mut self) -> Result<NodeName, Halt> {
-        let (leader, stage) = (self.leader()?, &mut *self.stage);
+        let leader = self.leader()?;
+        let stage = &mut *self.stage;
         let weight = |server| if stage.observer.stores_data(server) { 4 } else { 1 };
         let peers = stage.shape.peers(leader);
         let followers = if peers.is_empty() { stage.others(leader) } else { peers };
@@ -405,7 +412,8 @@ impl Episode<'_, '_> {
     }
 
     fn draw_target(&mut self, last: Option<NodeName>) -> Result<NodeName, Halt> {
-        let (leader, stage) = (self.leader()?, &mut *self.stage);
+        let leader = self.leader()?;
+        let stage = &mut *self.stage;
         let any = stage.rng.one_of(&stage.shape.servers);
         Ok(stage.rng.weighted(&[(5, leader), (3, last.unwrap_or(any)), (2, any)]))
     }

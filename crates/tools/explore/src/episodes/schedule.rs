@@ -7,13 +7,14 @@ use splitbrain_core::base::{Draw, NodeName, Rng, Span};
 use splitbrain_core::gap::{Gap, GapKind, Impact};
 
 use crate::action::{Action, LinkAction, SelectedLinks, ServerAction, WorkloadSetup};
-use crate::episodes::activity::ActivityObserver;
 use crate::episodes::calibration::{Calibration, STARTUP_LIMIT};
-use crate::episodes::faults::{self, FaultDeck};
+use crate::episodes::deck::FaultDeck;
+use crate::episodes::environment::draw_environment;
 use crate::episodes::series;
-use crate::episodes::stage::{Halt, MILLISECOND, Stage, SteeredLoad};
+use crate::faults::activity::ActivityObserver;
+use crate::faults::kinds::{DISKS, NETWORK, PROCESSES};
+use crate::faults::stage::{Halt, MILLISECOND, Stage, SteeredLoad};
 use crate::nemesis::program::ProgramSchedule;
-use crate::nemesis::table::{DATA_LOSS, DISKS, NETWORK, POWER, PROCESSES, STOPS};
 use crate::plan::Plan;
 use crate::plan::recovery::EpisodeRecovery;
 use crate::plan::windows::{FaultWindow, WindowKind};
@@ -61,6 +62,7 @@ pub struct EpisodeRun<'e> {
 }
 
 /// Executes the calibration run. Its seed is fixed, so that all shards measure the same.
+#[cfg_attr(not(feature = "processes"), allow(dead_code, reason = "only programs have episodes"))]
 pub fn calibrate(
     schedule: &ProgramSchedule,
     run: &mut LiveRun,
@@ -83,13 +85,16 @@ fn with_workload(schedule: &ProgramSchedule, mut plan: Plan, rate: u32, clients_
 
 impl EpisodeRun<'_> {
     /// Executes the schedule.
+    #[cfg_attr(not(feature = "processes"), allow(dead_code, reason = "only programs have episodes"))]
     pub fn drive(&self, run: &mut LiveRun, traffic: TrafficObserver) -> Result<(), RunEnd> {
-        let (schedule, mut rng) = (self.schedule, Rng::new(Draw::of(self.seed).named("episodes")));
+        let schedule = self.schedule;
+        let mut rng = Rng::new(Draw::of(self.seed).named("episodes"));
         // Each restart hides what a server has leaked.
         let spares_servers =
             self.seed % SPARING_EVERY == 4 && schedule.cluster.servers.len() > 1 && schedule.kinds.contains(&NETWORK);
-        let spared: &[_] = if spares_servers { &[&PROCESSES, &POWER, &STOPS, &DISKS, &DATA_LOSS] } else { &[] };
-        let (rate, clients) = (rng.one_of(&[200, 500]), if spares_servers { 20 } else { 8 });
+        let kinds = if spares_servers { schedule.kinds.sparing_servers() } else { schedule.kinds.clone() };
+        let rate = rng.one_of(&[200, 500]);
+        let clients = if spares_servers { 20 } else { 8 };
         let plan = if self.has_faults { schedule.plan_for_seed(self.seed) } else { schedule.plan.with_seed(self.seed) };
         let mut plan = with_workload(schedule, plan, rate, clients);
         plan.recovery = Some(Box::new(self.recovery(&mut rng)));
@@ -107,7 +112,7 @@ impl EpisodeRun<'_> {
             run,
             plan: &plan,
             shape: &schedule.cluster,
-            kinds: schedule.kinds.without(spared),
+            kinds,
             compacts: self.calibration.compacts,
             trigger: None,
             has_role_named_leader: None,
@@ -211,7 +216,8 @@ impl EpisodeRun<'_> {
             && stage.plan.has_steered_workload()
         {
             let busy_rate = workload.pace.rate;
-            stage.load = (busy_rate > 0).then_some(SteeredLoad { busy_rate, addressed: None, current: None });
+            let load = SteeredLoad { busy_rate, addressed: None, current: None };
+            stage.load = if busy_rate > 0 { Some(load) } else { None };
             stage.lower_load()?;
         }
         // A system need not survive faults before it has formed.
@@ -221,7 +227,7 @@ impl EpisodeRun<'_> {
             stage.perform(Action::Probe(goal, STARTUP_LIMIT.max(self.calibration.recovery_limit())))?;
         }
         if self.has_faults {
-            faults::draw_environment(stage)?;
+            draw_environment(stage)?;
             if let Some(faults) = FaultDeck::new(stage) {
                 return series::run(stage, faults, self.seed);
             }

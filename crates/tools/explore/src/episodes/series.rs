@@ -2,10 +2,10 @@
 
 use splitbrain_core::base::Time;
 
-use crate::episodes::faults::FaultDeck;
-use crate::episodes::restarts;
+use crate::episodes::deck::FaultDeck;
 use crate::episodes::scenarios::{Episode, LONG_OUTAGE, SCENARIOS, Scenario};
-use crate::episodes::stage::{EventTrigger, Halt, Stage};
+use crate::faults::restarts;
+use crate::faults::stage::{EventTrigger, Halt, Stage};
 
 /// The number of episodes with a rest, in a window whose time the script does not set.
 const EPISODES: u64 = 6;

@@ -5,18 +5,19 @@
 //! instead demand answers while the leader receives no messages.
 
 use splitbrain_core::base::{Draw, NodeName, Rng, Span, limits};
-use splitbrain_core::fault::DiskFault;
 use splitbrain_orchestrator::{InMemory, Interruption, SimulatedCluster};
 use splitbrain_protocols::{Consistency, Protocol};
 
 use crate::action::{
-    Action, ClusterSetup, KeyOperation, KeyRequest, LinkAction, SelectedLinks, SelectedNodes, ServerAction,
+    Action, ClusterSetup, Impairment, KeyOperation, KeyRequest, LinkAction, SelectedLinks, SelectedNodes, ServerAction,
 };
+use crate::faults::clocks::FAST_CLOCK;
+use crate::faults::kinds::FaultKinds;
+use crate::faults::rapid_faults;
+use crate::faults::shape::ClusterShape;
+use crate::faults::testbed::Testbed;
 use crate::nemesis::Nemesis;
-use crate::nemesis::faults::{FAST_CLOCK, heal_active_faults};
-use crate::nemesis::table::{FaultKinds, faults_for};
-use crate::nemesis::testbed::{ClusterShape, Testbed};
-use crate::run::failure::{FirstFailure, RunFailure};
+use crate::run::finding::FirstFailure;
 use crate::run::live::{LiveRun, RunEnd};
 use crate::run::traffic::TrafficObserver;
 use crate::run::{ScheduleOutcome, ServersUnderTest, Watch};
@@ -44,10 +45,11 @@ pub fn draw_schedule(
     interruption: &Interruption,
     watch: &Watch<'_>,
 ) -> ScheduleOutcome {
-    let (servers, seen) = (servers.into(), FirstFailure::default());
+    let servers = servers.into();
+    let seen = FirstFailure::default();
     let driver = |run: &mut LiveRun, traffic| drive(run, servers, seed, traffic);
     let outcome = servers.config(Box::new(InMemory), interruption).draw(&driver, watch(&seen));
-    ScheduleOutcome { failure: seen.take().map(RunFailure::from).or(outcome.failure), ..outcome }
+    ScheduleOutcome { failure: seen.take().or(outcome.failure), ..outcome }
 }
 
 /// Returns the script of the random schedule of a seed under a protocol.
@@ -74,7 +76,7 @@ fn drive(run: &mut LiveRun, servers: ServersUnderTest, seed: u64, traffic: Traff
         run.perform(Action::Wait(Span::milliseconds(rng.one_of(&[1, 10, 10]))))?;
     }
     let target = ClusterShape { servers, clients, has_consensus, machines: Some(switches), ..ClusterShape::default() };
-    let faults = faults_for(&target, &FaultKinds::of(&[]));
+    let faults = rapid_faults(&target, &FaultKinds::of(&[]));
     let mut nemesis = Nemesis::new(Testbed::new(run, target, limits::election_after(Span(0)), traffic, rng), faults);
     for _ in 0..turns {
         take_turn(&mut nemesis)?;
@@ -109,17 +111,13 @@ fn heal_all(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     // Only clocks have no command that heals the whole cluster.
     testbed.pending_heals.retain(|heal| matches!(heal, Action::Server(ServerAction::Clock(..))));
     testbed.pending_heals.push(Action::RESET_NETWORK);
-    let for_all_servers: [(fn(&_, _) -> bool, _); 3] = [
-        (SimulatedCluster::has_pending_crash, ServerAction::CancelCrash(SelectedNodes::All)),
-        (SimulatedCluster::has_disk_fault, ServerAction::Disk(SelectedNodes::All, DiskFault::Heal)),
-        (SimulatedCluster::is_paused, ServerAction::Resume(SelectedNodes::All)),
-    ];
-    for (has_fault, heal) in for_all_servers {
-        if !testbed.servers_with(has_fault).is_empty() {
-            testbed.pending_heals.push(heal.into());
+    for impairment in Impairment::ALL {
+        let impaired = testbed.servers_with(|cluster, server| impairment.affects(cluster, server));
+        if !impaired.is_empty() {
+            testbed.pending_heals.push(impairment.heal(SelectedNodes::All).into());
         }
     }
-    heal_active_faults(testbed)?;
+    testbed.heal_active_faults()?;
     if testbed.servers_with(SimulatedCluster::is_alive) != testbed.target.servers {
         testbed.perform(ServerAction::Restart(SelectedNodes::All))?;
     }

@@ -9,21 +9,17 @@
 //!
 //! Deliberately missing: learning from earlier schedules. A seed names its schedule.
 
-mod faults;
 pub mod machines;
 mod operations;
-mod power;
 pub mod program;
-pub mod table;
-pub mod testbed;
 
 use splitbrain_core::base::{NodeName, Rng, Span, Time};
 use splitbrain_orchestrator::SimulatedCluster;
 
 use crate::action::{LinkAction, SelectedLinks, SelectedMessages};
+use crate::faults::definition::RapidInjector;
+use crate::faults::testbed::Testbed;
 use crate::nemesis::operations::OperationWriter;
-use crate::nemesis::table::Fault;
-use crate::nemesis::testbed::Testbed;
 use crate::run::live::RunEnd;
 use crate::run::traffic::{Cue, MessageHeader, TypeIndex};
 use crate::switches::ScheduleFault;
@@ -35,7 +31,7 @@ const MAX_ACTIONS: usize = 4;
 pub struct Nemesis<'r> {
     pub testbed: Testbed<'r>,
     /// The faults that may be drawn, with their usual weights.
-    faults: Vec<(u64, Fault)>,
+    faults: Vec<(u64, RapidInjector)>,
     profile: Profile,
     operations: OperationWriter,
     /// The servers that were alive when the last wait began.
@@ -45,7 +41,7 @@ pub struct Nemesis<'r> {
 /// How often a schedule does what. The numbers are weights.
 #[derive(Clone)]
 struct Profile {
-    faults: Vec<(u64, Fault)>,
+    faults: Vec<(u64, RapidInjector)>,
     waits: [(u64, WaitKind); 5],
     operation: u64,
     fault: u64,
@@ -73,10 +69,15 @@ enum Choice {
 }
 
 impl Profile {
-    fn draw(usual: &[(u64, Fault)], rng: &mut Rng) -> Self {
+    fn draw(usual: &[(u64, RapidInjector)], rng: &mut Rng) -> Self {
         // Half of the kinds are off, and one in six is four times as frequent as usual.
-        let faults = usual.iter().map(|(weight, fault)| (weight * rng.one_of(&[0, 0, 0, 1, 1, 4]), *fault));
-        let faults: Vec<_> = faults.filter(|(weight, _)| *weight > 0).collect();
+        let mut faults = Vec::new();
+        for &(weight, fault) in usual {
+            let weight = weight * rng.one_of(&[0, 0, 0, 1, 1, 4]);
+            if weight > 0 {
+                faults.push((weight, fault));
+            }
+        }
         let mut varied = |weight: u64| weight * rng.one_of(&[1, 2, 4]);
         Self {
             faults: if faults.is_empty() { usual.to_vec() } else { faults },
@@ -96,8 +97,9 @@ impl Profile {
 }
 
 impl<'r> Nemesis<'r> {
-    pub fn new(mut testbed: Testbed<'r>, faults: Vec<(u64, Fault)>) -> Self {
-        let (profile, operations) = (Profile::draw(&faults, &mut testbed.rng), OperationWriter::draw(&mut testbed));
+    pub fn new(mut testbed: Testbed<'r>, faults: Vec<(u64, RapidInjector)>) -> Self {
+        let profile = Profile::draw(&faults, &mut testbed.rng);
+        let operations = OperationWriter::draw(&mut testbed);
         Self { testbed, faults, profile, operations, alive: Vec::new() }
     }
 
@@ -139,7 +141,8 @@ impl<'r> Nemesis<'r> {
         let questions = answers.into_iter().map(|(answer, question)| (answer.to, question)).collect();
         let Testbed { run, timeout, traffic, rng, .. } = &mut self.testbed;
         // Servers notice a fault after one or two timeouts.
-        let (timeout, reaction) = (*timeout, timeout.times(3));
+        let timeout = *timeout;
+        let reaction = timeout.times(3);
         let (cue, limit) = match rng.weighted(&self.profile.waits) {
             WaitKind::NextRound => (Cue::NovelRounds(1), reaction),
             WaitKind::SeveralRounds => (Cue::NovelRounds(2 + rng.below(5)), timeout),
@@ -154,7 +157,8 @@ impl<'r> Nemesis<'r> {
     }
 
     fn take_action(&mut self) -> Result<(), RunEnd> {
-        let (testbed, profile) = (&mut self.testbed, &self.profile);
+        let testbed = &mut self.testbed;
+        let profile = &self.profile;
         let dead = testbed.servers_with(|cluster, server| !cluster.runs_program(server));
         let held = testbed.targetable(testbed.cluster().held_messages());
         let active = testbed.pending_heals.len() + dead.len();
@@ -169,7 +173,10 @@ impl<'r> Nemesis<'r> {
             // A workload makes its own operations, and needs the time for them.
             Choice::Operation if testbed.target.clients.is_empty() => Ok(()),
             Choice::Operation => self.operations.execute_next(testbed),
-            Choice::Fault => testbed.rng.weighted(&profile.faults)(testbed),
+            Choice::Fault => {
+                let inject = testbed.rng.weighted(&profile.faults);
+                inject(testbed)
+            }
             Choice::Heal => {
                 let drawn = testbed.rng.index(active);
                 if let Some(server) = dead.get(drawn) {

@@ -4,7 +4,7 @@ use splitbrain_core::base::NodeName;
 use splitbrain_orchestrator::SimulatedCluster;
 
 use crate::action::{Action, KeyOperation, KeyRequest, LinkAction};
-use crate::nemesis::testbed::Testbed;
+use crate::faults::testbed::Testbed;
 use crate::run::live::RunEnd;
 use crate::switches::ScheduleCheck;
 
@@ -57,7 +57,8 @@ impl OperationWriter {
         let clients = testbed.target.clients.iter().copied();
         let idle: Vec<_> = clients.filter(|client| !testbed.run.runner.is_busy(*client)).collect();
         let Some(client) = testbed.rng.any_of(&idle) else {
-            let (client, server) = (testbed.rng.one_of(&testbed.target.clients), testbed.draw_target_server());
+            let client = testbed.rng.one_of(&testbed.target.clients);
+            let server = testbed.draw_target_server();
             return move_client(testbed, client, server);
         };
         let kind = testbed.rng.weighted(&self.kinds);

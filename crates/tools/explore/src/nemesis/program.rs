@@ -4,15 +4,18 @@ use std::collections::BTreeSet;
 
 use splitbrain_commands::{Script, TABLE, ThreadMode, client_programs, networked_program};
 use splitbrain_core::base::{Draw, NodeName, Rng, Span};
-use splitbrain_script::{Phase, Source, parse};
+use splitbrain_script::{Source, parse};
 
 use crate::action::{Action, ClusterSetup, ServerAction, WorkloadSetup};
+use crate::error::SearchSetupError;
+use crate::faults::kinds::{FaultKinds, POWER, THREADS};
+use crate::faults::rapid_faults;
+use crate::faults::shape::ClusterShape;
+use crate::faults::testbed::Testbed;
 use crate::nemesis::Nemesis;
-use crate::nemesis::table::{FaultKinds, POWER, THREADS, faults_for};
-use crate::nemesis::testbed::{ClusterShape, Testbed};
 use crate::plan::windows::{DEFAULT_FAULT_TIME, RECOVERY_TIME, SlotFaults, WindowKind};
-use crate::plan::{Origin, Plan, PlanLine};
-use crate::run::failure::{FailureCause, RunFailure};
+use crate::plan::{Origin, Plan, PlanLine, takes_time};
+use crate::run::finding::{FailureCause, Finding};
 use crate::run::live::{LiveRun, RunEnd, SCRIPT_NAME};
 use crate::run::traffic::TrafficObserver;
 
@@ -38,12 +41,12 @@ impl ProgramSchedule {
     ///
     /// # Errors
     /// The line is invalid, or rules out one of the kinds.
-    pub fn of_program(run: &str, servers: u32, workload: &str, kinds: FaultKinds) -> Result<Self, String> {
+    pub fn of_program(run: &str, servers: u32, workload: &str, kinds: FaultKinds) -> Result<Self, SearchSetupError> {
         let mut source = Source::empty(SCRIPT_NAME);
         // Errors show the line as a schedule has it.
         source.push_line(&Action::Seed(1).to_string());
         source.push_line(run);
-        let script = parse(&TABLE, &source).map_err(|errors| errors.to_string())?;
+        let script = parse(&TABLE, &source).map_err(|errors| SearchSetupError::InvalidRunLine(errors.to_string()))?;
         let start = start_servers(servers, networked_program(&script.statements).is_some());
         // Each seed draws its own rate and clients.
         let time = DEFAULT_FAULT_TIME + RECOVERY_TIME;
@@ -57,11 +60,11 @@ impl ProgramSchedule {
     ///
     /// # Errors
     /// The script starts no servers before the faults, or rules out one of the kinds.
-    pub fn of_script(script: &Script, kinds: FaultKinds) -> Result<Self, String> {
+    pub fn of_script(script: &Script, kinds: FaultKinds) -> Result<Self, SearchSetupError> {
         Self::new(Plan::compile(script), kinds)
     }
 
-    fn new(plan: Plan, kinds: FaultKinds) -> Result<Self, String> {
+    fn new(plan: Plan, kinds: FaultKinds) -> Result<Self, SearchSetupError> {
         let plan = plan.with_windows()?;
         let nodes: BTreeSet<_> =
             plan.actions().take(plan.first_slot().position).flat_map(Action::joined_nodes).collect();
@@ -88,7 +91,7 @@ impl ProgramSchedule {
     /// Returns whether the nemesis has a fault of the selected kinds.
     #[must_use]
     pub fn has_rapid_faults(&self) -> bool {
-        !faults_for(&self.cluster, &self.kinds).is_empty()
+        !rapid_faults(&self.cluster, &self.kinds).is_empty()
     }
 
     /// Returns a word that names the files of findings.
@@ -143,7 +146,7 @@ impl ProgramSchedule {
     /// Returns the line of a failure, from 1, if a restart by the nemesis has waited there in vain for one of several
     /// servers. Other faults may cut the server off from its peers, so it need not become ready yet.
     #[must_use]
-    pub fn premature_wait(&self, executed: &Plan, failure: &RunFailure) -> Option<usize> {
+    pub fn premature_wait(&self, executed: &Plan, failure: &Finding) -> Option<usize> {
         let FailureCause::NotReady { line } = failure.cause else { return None };
         let PlanLine { origin, action } = executed.lines.get(line.checked_sub(1)?)?;
         let is_drawn_restart = *origin == Origin::Fault && matches!(action, Action::Server(ServerAction::Restart(_)));
@@ -158,7 +161,8 @@ impl ProgramSchedule {
         traffic: TrafficObserver,
         no_waits_from_line: Option<usize>,
     ) -> Result<(), RunEnd> {
-        let (mut plan, mut rng) = (self.plan_for_seed(seed), Rng::new(Draw::of(seed).named("program")));
+        let mut plan = self.plan_for_seed(seed);
+        let mut rng = Rng::new(Draw::of(seed).named("program"));
         self.draw_load(&mut plan, &mut rng);
         self.begin(run, &plan)?;
         // The end of a workload takes most of the time, and adds little to the responses that are checked already.
@@ -169,7 +173,7 @@ impl ProgramSchedule {
         let timeout = Span::milliseconds(rng.one_of(&[200, 400, 1_000]));
         let mut testbed = Testbed::new(run, self.cluster.clone(), timeout, traffic, rng);
         testbed.no_waits_from_line = no_waits_from_line;
-        fill_windows(&mut Nemesis::new(testbed, faults_for(&self.cluster, &self.kinds)), &plan)?;
+        fill_windows(&mut Nemesis::new(testbed, rapid_faults(&self.cluster, &self.kinds)), &plan)?;
         if ends_early { check_tail(run, TAILS[1]) } else { Ok(()) }
     }
 
@@ -280,14 +284,10 @@ fn fill_windows(nemesis: &mut Nemesis<'_>, plan: &Plan) -> Result<(), RunEnd> {
     nemesis.testbed.run.perform_lines(&plan.lines[next..])
 }
 
-/// Returns whether a user line may let time pass.
-pub fn takes_time(line: &PlanLine) -> bool {
-    line.statement().is_some_and(|it| matches!(it.command.phase, Phase::Operation | Phase::TakesTime | Phase::Block))
-}
-
 /// Lets the nemesis take turns until `time` has passed, or until a response is impossible.
 fn take_turns(nemesis: &mut Nemesis<'_>, time: Span) -> Result<(), RunEnd> {
-    let (mut checked, until) = (nemesis.now(), nemesis.now() + time);
+    let mut checked = nemesis.now();
+    let until = nemesis.now() + time;
     while nemesis.now() < until {
         nemesis.await_cue(until - nemesis.now())?;
         if nemesis.now() >= checked + CHECK_INTERVAL {
@@ -349,7 +349,7 @@ mod tests {
     fn premature_waits(schedule: &ProgramSchedule) -> Vec<String> {
         let faults = vec![ServerAction::Kill(SelectedNodes::All).into(), on(ServerAction::Restart, 2)];
         let plan = schedule.plan.with_faults(&[(schedule.plan.first_slot().position, faults)].into());
-        let failure = |line| RunFailure::new(FailureCause::NotReady { line }, "not ready", String::new());
+        let failure = |line| Finding::new(FailureCause::NotReady { line }, "not ready", String::new());
         let lines = (0..=plan.lines.len()).filter_map(|line| schedule.premature_wait(&plan, &failure(line)));
         lines.map(|line| plan.lines[line - 1].to_string()).collect()
     }

@@ -171,7 +171,8 @@ impl Plan {
 
     /// Returns for each node how many `run` lines precede its first start. The last of them has its program.
     pub(crate) fn run_numbers(&self) -> BTreeMap<NodeName, usize> {
-        let (mut numbers, mut runs) = (BTreeMap::new(), 0);
+        let mut numbers = BTreeMap::new();
+        let mut runs = 0;
         for line in &self.lines {
             runs += usize::from(line.is_run());
             for node in line.action.joined_nodes() {
@@ -183,7 +184,8 @@ impl Plan {
 
     /// Returns a filled plan with these stalls in place of its random ones. Each follows the `run` line of its node.
     pub(crate) fn with_stalls(&self, stalls: &[StallCommand], run_numbers: &BTreeMap<NodeName, usize>) -> Self {
-        let (mut lines, mut runs) = (Vec::new(), 0);
+        let mut lines = Vec::new();
+        let mut runs = 0;
         for mut line in self.lines.iter().cloned() {
             runs += usize::from(line.is_run());
             if line.threads() != Some(ThreadMode::Random) {
@@ -208,6 +210,11 @@ pub fn is_check(statement: &Statement, is_in_period: bool) -> bool {
         let is_compared = statement.command.is_check && statement.action.facts().snapshot_name.is_none();
         is_compared || statement.command.must_succeed || is_exec(statement) && !is_in_period
     })
+}
+
+/// Returns whether a user line may let time pass.
+pub fn takes_time(line: &PlanLine) -> bool {
+    line.statement().is_some_and(|it| matches!(it.command.phase, Phase::Operation | Phase::TakesTime | Phase::Block))
 }
 
 pub(crate) fn is_exec(statement: &Statement) -> bool {

@@ -3,13 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{ClockRate, NodeName, Offset, Span};
-use splitbrain_core::fault::{ClockFault, DiskFault};
+use splitbrain_core::fault::ClockFault;
 
-use crate::action::{Action, SelectedNodes, ServerAction};
+use crate::action::{Action, Impairment, ProcessAfter, SelectedNodes, ServerAction};
 use crate::plan::{Origin, Plan, PlanLine};
-
-/// How long a server may take to exit after an error of its disk.
-const EXIT_TIME: Span = Span::seconds(5);
 
 /// What follows the heals of a window of episodes.
 #[derive(Clone, Debug)]
@@ -25,13 +22,8 @@ pub struct EpisodeRecovery {
 impl Plan {
     /// Returns whether a correct server may stop serving after a fault, until it is restarted.
     pub(crate) fn permits_hang_after(&self, fault: &ServerAction) -> bool {
-        match fault {
-            ServerAction::Disk(_, DiskFault::Fail(_)) | ServerAction::FailFiles(..) => true,
-            ServerAction::Disk(_, DiskFault::Full) => {
-                self.recovery.as_ref().is_some_and(|it| it.restarts_after_full_disk)
-            }
-            _ => false,
-        }
+        let restarts_after_full_disk = self.recovery.as_ref().is_some_and(|recovery| recovery.restarts_after_full_disk);
+        fault.fails_disk_calls() || (fault.fills_disk() && restarts_after_full_disk)
     }
 
     /// Returns whether a server may start on the page cache that a failed sync has left. A correct one can then lose
@@ -39,7 +31,8 @@ impl Plan {
     #[cfg(feature = "processes")]
     pub(crate) fn lacks_reboot(&self) -> bool {
         use ServerAction::*;
-        let (mut failing, mut unsynced) = (ServerSet::default(), ServerSet::default());
+        let mut failing = ServerSet::default();
+        let mut unsynced = ServerSet::default();
         for action in self.actions() {
             let Action::Server(action) = action else { continue };
             let servers = &action.targets();
@@ -48,7 +41,7 @@ impl Plan {
                     failing.add(servers);
                     unsynced.add(servers);
                 }
-                Disk(_, DiskFault::Heal) => failing.remove(servers),
+                _ if action.facts().heals == Some(Impairment::FaultyDisk) => failing.remove(servers),
                 Crash(_) => unsynced.remove(servers),
                 Kill(_) | RestartWithoutWait(_) if !unsynced.among(servers).is_empty() => return true,
                 RestartWithoutWait(_) => unsynced.named.extend(failing.among(servers)),
@@ -59,7 +52,6 @@ impl Plan {
     }
 
     /// Returns whether the user has lines other than waits between the first and the last fault.
-    #[cfg(feature = "processes")]
     pub(crate) fn acts_between_faults(&self) -> bool {
         let last = self.windows.iter().flat_map(|window| &window.slots).map(|slot| slot.position).max();
         let first = self.first_slot().position;
@@ -85,8 +77,11 @@ impl Plan {
         if window.iter().any(|line| matches!(line.action, Action::Load(_))) {
             actions.push(Action::Load(None));
         }
-        actions.extend(damage.heals(self.recovery.as_ref().map(|recovery| recovery.limit)));
-        actions.extend(self.recovery.iter().flat_map(|recovery| recovery.checks.clone()));
+        let restart_limit = self.recovery.as_ref().map(|recovery| recovery.limit);
+        actions.extend(damage.heals(restart_limit));
+        if let Some(recovery) = &self.recovery {
+            actions.extend_from_slice(&recovery.checks);
+        }
         actions.into_iter().map(|action| PlanLine { origin: Origin::Recovery, action }).collect()
     }
 }
@@ -95,19 +90,18 @@ impl Plan {
 /// happened, so both cases are healed.
 #[derive(Default)]
 struct Damage {
-    paused: ServerSet,
-    dead: ServerSet,
-    doomed: ServerSet,
-    faulty_disks: ServerSet,
+    impaired: BTreeMap<Impairment, ServerSet>,
+    /// The servers that may be dead, or not ready yet.
+    down: ServerSet,
     /// The servers that may have got `EIO` since their start. They need not serve again without a restart.
     needs_restart: BTreeSet<NodeName>,
     /// The servers that were killed or crashed, and not restarted yet.
     ended: BTreeSet<NodeName>,
     /// After a failed sync, only a reboot makes the page cache agree with the disk.
     needs_reboot: BTreeSet<NodeName>,
-    /// For each disk fault that is not healed: how long after its heal a sync may still block, or a server may exit.
-    lingering: Vec<(SelectedNodes, Span)>,
-    /// What remains of that time for the healed ones.
+    /// The faults whose impairment is not healed yet.
+    unhealed: Vec<ServerAction>,
+    /// What remains of the longest aftermath of the healed faults.
     aftermath: Span,
     /// The sum of the jumps of each clock, in microseconds.
     offsets: BTreeMap<NodeName, i64>,
@@ -116,101 +110,130 @@ struct Damage {
 
 impl Damage {
     fn note(&mut self, action: &ServerAction) {
-        use ServerAction::*;
+        let facts = action.facts();
         let servers = &action.targets();
-        if matches!(action, Restart(_) | RestartWithoutWait(_)) {
-            for server in servers.clone().among(&Vec::from_iter(self.ended.clone())) {
-                if self.ended.remove(&server) && !self.faulty_disks.named.contains(&server) {
-                    self.needs_restart.remove(&server);
-                    self.needs_reboot.remove(&server);
-                }
-            }
+        if let Some(impairment) = facts.causes {
+            self.impaired.entry(impairment).or_default().add(servers);
+            self.unhealed.push(action.clone());
+        }
+        if let Some(impairment) = facts.heals {
+            self.note_heal(impairment, servers);
+        }
+        match facts.process {
+            ProcessAfter::Unchanged => {}
+            ProcessAfter::Dead => self.note_death(servers),
+            ProcessAfter::MaybeDown => self.down.add(servers),
+            ProcessAfter::Ready => self.down.remove(servers),
+        }
+        if action.fails_syncs() {
+            self.needs_reboot.extend(servers.clone().among(&[]));
         }
         match action {
-            Pause(_) => self.paused.add(servers),
-            Resume(_) => self.paused.remove(servers),
-            Kill(_) | Crash(_) => {
-                self.dead.add(servers);
-                self.ended.extend(servers.clone().among(&Vec::from_iter(self.needs_restart.clone())));
-            }
-            Restart(_) | RestartWithin(_) => self.dead.remove(servers),
-            // The final `restart` waits until these servers are ready.
-            Stop { .. } | RestartWithoutWait(_) => self.dead.add(servers),
-            CrashAt(..) => self.doomed.add(servers),
-            CancelCrash(_) => {
-                self.doomed.remove(servers);
-                self.dead.add(servers);
-            }
-            Disk(_, DiskFault::Heal) => {
-                self.faulty_disks.remove(servers);
-                for (_, time) in
-                    self.lingering.extract_if(.., |(hit, _)| hit == servers || *servers == SelectedNodes::All)
-                {
-                    self.aftermath = self.aftermath.max(time);
-                }
-            }
-            Disk(_, DiskFault::Slow { by }) => {
-                self.faulty_disks.add(servers);
-                // The syncs of several threads may be queued.
-                self.lingering.push((servers.clone(), by.times(3)));
-            }
-            Disk(_, DiskFault::Full | DiskFault::Lie) => {
-                self.faulty_disks.add(servers);
-                self.dead.add(servers);
-                self.lingering.push((servers.clone(), EXIT_TIME));
-            }
-            Disk(_, DiskFault::Fail(_)) | FailFiles(..) => {
-                self.faulty_disks.add(servers);
-                if action.fails_syncs() {
-                    self.needs_reboot.extend(servers.clone().among(&[]));
-                }
-            }
-            Clock(node, ClockFault::Jump { offset }) => {
-                *self.offsets.entry(*node).or_default() += match offset {
-                    Offset::Ahead(span) => span.0 as i64,
-                    Offset::Back(span) => -(span.0 as i64),
-                };
-            }
-            Clock(node, ClockFault::Rate { rate }) => {
-                self.rates.insert(*node, *rate);
-            }
-            Nominate(_) | Disk(_, DiskFault::Torn | DiskFault::Flip { .. } | DiskFault::Wipe) => {}
+            ServerAction::Restart(_) | ServerAction::RestartWithoutWait(_) => self.note_restart(servers),
+            ServerAction::Clock(node, fault) => self.note_clock(*node, *fault),
+            _ => {}
         }
     }
 
-    /// Returns the heals. Only episodes have a `limit`, and faults with an aftermath that matters.
-    fn heals(self, limit: Option<Span>) -> Vec<Action> {
-        use ServerAction::*;
-        let lasting = [
-            (&self.doomed, CancelCrash(SelectedNodes::All)),
-            (&self.faulty_disks, Disk(SelectedNodes::All, DiskFault::Heal)),
-            (&self.paused, Resume(SelectedNodes::All)),
-        ];
-        let mut heals: Vec<Action> =
-            lasting.into_iter().filter(|(servers, _)| !servers.is_empty()).map(|(_, heal)| heal.into()).collect();
-        for (node, sum) in self.offsets.into_iter().filter(|(_, sum)| *sum != 0) {
-            let distance = Span(sum.unsigned_abs());
-            let offset = if sum > 0 { Offset::Back(distance) } else { Offset::Ahead(distance) };
-            heals.push(Clock(node, ClockFault::Jump { offset }).into());
+    fn note_heal(&mut self, impairment: Impairment, servers: &SelectedNodes) {
+        self.impaired.entry(impairment).or_default().remove(servers);
+        let is_healed = |fault: &mut ServerAction| {
+            let is_selected = *servers == SelectedNodes::All || *servers == fault.targets();
+            is_selected && fault.facts().causes == Some(impairment)
+        };
+        for fault in self.unhealed.extract_if(.., is_healed) {
+            self.aftermath = self.aftermath.max(fault.facts().aftermath);
         }
-        for (node, _) in self.rates.into_iter().filter(|(_, rate)| *rate != ClockRate::TRUE) {
-            heals.push(Clock(node, ClockFault::Rate { rate: ClockRate::TRUE }).into());
+    }
+
+    fn note_death(&mut self, servers: &SelectedNodes) {
+        self.down.add(servers);
+        // The size of the cluster is unknown, so `all` stands for the servers whose end matters.
+        let awaiting_restart = Vec::from_iter(self.needs_restart.clone());
+        self.ended.extend(servers.clone().among(&awaiting_restart));
+    }
+
+    /// A restart clears earlier disk errors only if it starts a new process, on a healed disk.
+    fn note_restart(&mut self, servers: &SelectedNodes) {
+        let ended = Vec::from_iter(self.ended.clone());
+        let faulty_disks = self.impaired.entry(Impairment::FaultyDisk).or_default();
+        for server in servers.clone().among(&ended) {
+            let is_new_process = self.ended.remove(&server);
+            if is_new_process && !faulty_disks.named.contains(&server) {
+                self.needs_restart.remove(&server);
+                self.needs_reboot.remove(&server);
+            }
         }
-        let aftermath = self.lingering.iter().map(|(_, time)| *time).fold(self.aftermath, Span::max);
-        if limit.is_some() && aftermath > Span(0) {
+    }
+
+    fn note_clock(&mut self, node: NodeName, fault: ClockFault) {
+        match fault {
+            ClockFault::Jump { offset: Offset::Ahead(span) } => *self.offsets.entry(node).or_default() += span.0 as i64,
+            ClockFault::Jump { offset: Offset::Back(span) } => *self.offsets.entry(node).or_default() -= span.0 as i64,
+            ClockFault::Rate { rate } => {
+                self.rates.insert(node, rate);
+            }
+        }
+    }
+
+    fn has(&self, impairment: Impairment) -> bool {
+        self.impaired.get(&impairment).is_some_and(|servers| !servers.is_empty())
+    }
+
+    /// Returns the heals. Only episodes have a `restart_limit`, and faults with an aftermath that matters.
+    fn heals(&self, restart_limit: Option<Span>) -> Vec<Action> {
+        let mut heals = Vec::new();
+        for &impairment in Impairment::ALL {
+            if self.has(impairment) {
+                heals.push(impairment.heal(SelectedNodes::All).into());
+            }
+        }
+        heals.extend(self.clock_heals());
+        let aftermath = self.unhealed.iter().map(|fault| fault.facts().aftermath).fold(self.aftermath, Span::max);
+        if restart_limit.is_some() && aftermath > Span(0) {
             heals.push(Action::Wait(aftermath));
         }
-        let killed = &self.needs_restart - &self.needs_reboot;
-        if !killed.is_empty() {
-            heals.push(Kill(Vec::from_iter(killed).into()).into());
+        heals.extend(self.restarts(restart_limit));
+        heals
+    }
+
+    /// Returns the actions that give each clock its true date and rate.
+    fn clock_heals(&self) -> Vec<Action> {
+        let mut heals = Vec::new();
+        for (&node, &sum) in &self.offsets {
+            if sum != 0 {
+                let distance = Span(sum.unsigned_abs());
+                let offset = if sum > 0 { Offset::Back(distance) } else { Offset::Ahead(distance) };
+                heals.push(ServerAction::Clock(node, ClockFault::Jump { offset }).into());
+            }
         }
-        if !self.needs_reboot.is_empty() {
-            heals.push(Crash(Vec::from_iter(self.needs_reboot).into()).into());
-        }
-        if !self.dead.is_empty() || !self.needs_restart.is_empty() || !self.doomed.is_empty() {
-            heals.push(limit.map_or(Restart(SelectedNodes::All), RestartWithin).into());
+        for (&node, &rate) in &self.rates {
+            if rate != ClockRate::TRUE {
+                heals.push(ServerAction::Clock(node, ClockFault::Rate { rate: ClockRate::TRUE }).into());
+            }
         }
         heals
+    }
+
+    /// Returns the actions that end the servers which may hang after a disk error, and then start all that are down.
+    fn restarts(&self, limit: Option<Span>) -> Vec<Action> {
+        let mut actions = Vec::new();
+        let killed = Vec::from_iter(&self.needs_restart - &self.needs_reboot);
+        if !killed.is_empty() {
+            actions.push(ServerAction::Kill(killed.into()).into());
+        }
+        let rebooted = Vec::from_iter(self.needs_reboot.clone());
+        if !rebooted.is_empty() {
+            actions.push(ServerAction::Crash(rebooted.into()).into());
+        }
+        if !self.down.is_empty() || !self.needs_restart.is_empty() || self.has(Impairment::PendingCrash) {
+            let restart = match limit {
+                Some(limit) => ServerAction::RestartWithin(limit),
+                None => ServerAction::Restart(SelectedNodes::All),
+            };
+            actions.push(restart.into());
+        }
+        actions
     }
 }
 
@@ -252,7 +275,7 @@ impl ServerSet {
 
 #[cfg(test)]
 mod tests {
-    use splitbrain_core::fault::DiskAccess;
+    use splitbrain_core::fault::{DiskAccess, DiskFault};
 
     use super::*;
     use crate::action::CrashTrigger;

@@ -13,6 +13,7 @@ use splitbrain_core::base::Span;
 use splitbrain_script::{Nested, Phase};
 
 use crate::action::{Action, total_wait};
+use crate::error::SearchSetupError;
 use crate::plan::{Origin, Plan, PlanLine, is_check, is_exec};
 
 /// How long faults last if the script does not say.
@@ -57,7 +58,7 @@ impl Plan {
     ///
     /// # Errors
     /// No server starts before the first window.
-    pub(crate) fn with_windows(mut self) -> Result<Self, String> {
+    pub(crate) fn with_windows(mut self) -> Result<Self, SearchSetupError> {
         // Faults and their recovery may follow the last line.
         self.lines.pop_if(|line| line.statement().is_some_and(|statement| statement.command.phase == Phase::End));
         let mut plan = self.with_periods();
@@ -65,20 +66,21 @@ impl Plan {
             plan.windows.push(plan.unmarked_window());
         }
         if plan.startup().is_empty() {
-            let place = match plan.windows[0].kind {
-                WindowKind::Period => " before its first `nemesis` line",
-                WindowKind::Workload => " before its `workload` line",
-                WindowKind::Default => "",
-            };
-            return Err(format!("the script starts no servers{place}; add a line such as `cluster servers=3`"));
+            return Err(match plan.windows[0].kind {
+                WindowKind::Period => SearchSetupError::NoServersBefore("first `nemesis`"),
+                WindowKind::Workload => SearchSetupError::NoServersBefore("`workload`"),
+                WindowKind::Default => SearchSetupError::NoServers,
+            });
         }
         Ok(plan)
     }
 
     fn with_periods(self) -> Self {
-        let (mut lines, mut windows) = (Vec::new(), Vec::new());
+        let mut lines = Vec::new();
+        let mut windows = Vec::new();
         // The slots of the open period, if there is one.
-        let (mut slots, mut is_in_block) = (Vec::<FaultSlot>::new(), false);
+        let mut slots = Vec::<FaultSlot>::new();
+        let mut is_in_block = false;
         for line in self.lines {
             if let Some(mark) = line.statement().and_then(|statement| statement.action.facts().fault_mark) {
                 if mark != FaultMark::End {
@@ -122,7 +124,6 @@ impl Plan {
     }
 
     /// Returns whether one workload runs during all windows, so that a search can set its rate and probe with it.
-    #[cfg(feature = "processes")]
     pub(crate) fn has_steered_workload(&self) -> bool {
         let end = self.windows.iter().flat_map(|window| &window.slots).last().map_or(0, |slot| slot.position);
         let ends_workload = |line: &PlanLine| line.statement().is_some_and(|it| it.action.facts().ends_workload);
@@ -174,7 +175,8 @@ impl Plan {
 
     /// Returns the plan with these faults in its windows, and with their recovery.
     pub(crate) fn with_faults(&self, faults: &SlotFaults) -> Self {
-        let (mut lines, mut next) = (Vec::new(), 0);
+        let mut lines = Vec::new();
+        let mut next = 0;
         for window in &self.windows {
             let begin = lines.len();
             for slot in &window.slots {
@@ -198,7 +200,8 @@ impl Plan {
 
     /// Returns the faults of a filled plan, or of the part of one that a run has reached.
     pub(crate) fn faults(&self) -> SlotFaults {
-        let (mut faults, mut position) = (SlotFaults::new(), 0);
+        let mut faults = SlotFaults::new();
+        let mut position = 0;
         let mut has_recovered = false;
         for line in &self.lines {
             match line.origin {

@@ -1,7 +1,7 @@
 //! Executes one script, or the lines that a driver chooses, and returns the failure of the run.
 
 mod effects;
-pub mod failure;
+pub mod finding;
 pub mod gaps;
 mod headline;
 pub mod live;
@@ -23,7 +23,7 @@ use splitbrain_protocols::Protocol;
 
 use crate::plan::Plan;
 use crate::planted::PlantedBug;
-use crate::run::failure::{FailureCause, FirstFailure, KIND_PANIC, RunFailure};
+use crate::run::finding::{FailureCause, Finding, FirstFailure, KIND_PANIC};
 use crate::run::gaps::SearchGap;
 use crate::run::headline::HeadlineRecorder;
 use crate::run::live::{LiveRun, RunEnd, SCRIPT_NAME, may_flood, parse_schedule};
@@ -75,7 +75,7 @@ pub struct ScheduleOutcome {
     /// The lines that were executed. They repeat the run.
     pub plan: Plan,
     /// What is wrong with the run, if anything is.
-    pub failure: Option<RunFailure>,
+    pub failure: Option<Finding>,
     /// How many steps the nodes took.
     pub steps: u64,
     /// The abstract states that the servers have reached.
@@ -102,7 +102,7 @@ pub struct ScheduleOutcome {
 /// The outcome if a file or process of this machine has failed.
 impl From<SystemError> for ScheduleOutcome {
     fn from(error: SystemError) -> Self {
-        let failure = RunFailure::new(FailureCause::Environment, Verdict::Environment.name(), error.to_string());
+        let failure = Finding::new(FailureCause::Environment, Verdict::Environment.name(), error.to_string());
         Self { failure: Some(failure), ..Self::default() }
     }
 }
@@ -126,10 +126,11 @@ pub type Driver<'d> = dyn FnMut(&mut LiveRun) -> Result<(), RunEnd> + 'd;
 impl RunConfig {
     /// Executes a script. A script with an error is a failure too, because it would prove nothing.
     pub fn run_script(self, text: &str, mut observers: Vec<Box<dyn Observer>>) -> Replay {
-        let (protocol, interruption) = (self.options.protocol, &self.options.interruption.clone());
+        let protocol = self.options.protocol;
+        let interruption = &self.options.interruption.clone();
         let script = match parse_schedule(text, protocol) {
             Ok(script) => script,
-            Err(errors) => return Replay::failed(RunFailure::invalid_script(errors)),
+            Err(errors) => return Replay::failed(Finding::invalid_script(errors)),
         };
         let recorder = HeadlineRecorder::attach(&mut observers);
         let run = || {
@@ -142,7 +143,8 @@ impl RunConfig {
 
     /// Executes the lines that `driver` chooses.
     pub fn drive(self, driver: &mut Driver<'_>, mut observers: Vec<Box<dyn Observer>>) -> ScheduleOutcome {
-        let (protocol, interruption) = (self.options.protocol, &self.options.interruption.clone());
+        let protocol = self.options.protocol;
+        let interruption = &self.options.interruption.clone();
         // In memory a recorder would slow down the search, and findings are soon executed again with one.
         let recorder = if protocol.is_none() { Some(HeadlineRecorder::attach(&mut observers)) } else { None };
         let mut runner = Runner::new(self.options, SCRIPT_NAME);
@@ -164,7 +166,7 @@ impl RunConfig {
                 Err(RunEnd::Abandoned) if protocol.is_none() => runner.shut_down(),
                 Err(RunEnd::Finding | RunEnd::Abandoned) => Ok(()),
                 Err(RunEnd::Error(error)) => Err(error),
-                Err(RunEnd::Invalid(text)) => return Some(RunFailure::invalid_script(text)),
+                Err(RunEnd::Invalid(text)) => return Some(Finding::invalid_script(text)),
             };
             if let Err(RunError::Node(failure)) = &result {
                 let is_timeout = matches!(failure.error, ProtocolError::StepTimeout { .. });
@@ -172,9 +174,15 @@ impl RunConfig {
             }
             failure_of(&runner.outcome(&result), recorder.as_ref(), may_flood, interruption)
         };
-        let failure = end.and_then(|end| catching_panics(protocol, || finish(end))).unwrap_or_else(Some);
+        // Servers still take steps while a run ends, so they may panic there too.
+        let finished = end.and_then(|end| catching_panics(protocol, || finish(end)));
+        let failure = match finished {
+            Ok(failure) => failure,
+            Err(panic) => Some(panic),
+        };
         let checks = runner.passed_checks().map(|name| (name.to_owned(), 1)).collect();
-        let (steps, uses_wall_clock) = (runner.events(), runner.cluster().goes_by_wall_clock());
+        let steps = runner.events();
+        let uses_wall_clock = runner.cluster().goes_by_wall_clock();
         let assertions = &runner.cluster().assertions;
         let is_unjudged = failure.is_none() && runner.judgments() <= early_judgments && !assertions.can_fail();
         let mut gaps: Vec<_> = runner.gaps().iter().filter_map(|gap| SearchGap::of_run(gap.clone(), &plan)).collect();
@@ -209,7 +217,8 @@ impl RunConfig {
 
     /// Executes a random schedule, whose lines `driver` chooses.
     pub fn draw(self, driver: &RandomDriver<'_>, watch: Option<Box<dyn Observer>>) -> ScheduleOutcome {
-        let (traffic, states) = (TrafficObserver::default(), StateObserver::default());
+        let traffic = TrafficObserver::default();
+        let states = StateObserver::default();
         let load = LoadObserver::default();
         let observers: [Box<dyn Observer>; 3] =
             [Box::new(traffic.clone()), Box::new(states.clone()), Box::new(load.clone())];
@@ -246,13 +255,13 @@ type RandomDriver<'d> = dyn Fn(&mut LiveRun, TrafficObserver) -> Result<(), RunE
 /// The result of executing a script.
 pub struct Replay {
     /// What is wrong with the run, if anything is.
-    pub failure: Option<RunFailure>,
+    pub failure: Option<Finding>,
     /// Whether the run has passed. One without a failure may be undecided.
     pub has_passed: bool,
 }
 
 impl Replay {
-    fn failed(failure: RunFailure) -> Self {
+    fn failed(failure: Finding) -> Self {
         Self { failure: Some(failure), has_passed: false }
     }
 }
@@ -263,20 +272,20 @@ fn failure_of(
     recorder: Option<&HeadlineRecorder>,
     may_flood: bool,
     interruption: &Interruption,
-) -> Option<RunFailure> {
+) -> Option<Finding> {
     // If a time limit ended the run early, it has reached no limit of its own.
     let is_excused = outcome.verdict == Verdict::Undecided && (may_flood || interruption.early_end().is_some());
     if is_excused {
         return None;
     }
-    Some(RunFailure { is_debuggable: outcome.is_debuggable, ..RunFailure::of(outcome, recorder)? })
+    Some(Finding { is_debuggable: outcome.is_debuggable, ..Finding::of(outcome, recorder)? })
 }
 
 /// Calls `run`, and returns a panic as a failure: in memory, a server that panics unwinds into this thread.
-fn catching_panics<T>(protocol: Option<&Protocol>, run: impl FnOnce() -> T) -> Result<T, RunFailure> {
-    catch_quietly(run).map_err(|text| {
+fn catching_panics<T>(protocol: Option<&Protocol>, run: impl FnOnce() -> T) -> Result<T, Finding> {
+    catch_quietly(run).map_err(|panic| {
         let who = if protocol.is_some() { "a server" } else { "splitbrain" };
-        RunFailure::new(FailureCause::Panic, KIND_PANIC, format!("{who} panicked: {text}"))
+        Finding::new(FailureCause::Panic, KIND_PANIC, format!("{who} panicked: {panic}"))
     })
 }
 
@@ -300,7 +309,10 @@ pub fn run_watched_schedule(
 ) -> Replay {
     let seen = FirstFailure::default();
     let replay = servers.into().config(Box::new(InMemory), interruption).run_script(text, Vec::from_iter(watch(&seen)));
-    seen.take().map(RunFailure::from).map_or(replay, Replay::failed)
+    match seen.take() {
+        Some(finding) => Replay::failed(finding),
+        None => replay,
+    }
 }
 
 /// Executes the lines that `driver` chooses with servers in memory. Returns them, and the failure of the run.
@@ -309,8 +321,8 @@ pub fn drive_schedule(
     servers: impl Into<ServersUnderTest>,
     interruption: &Interruption,
     watch: &Watch<'_>,
-) -> (Plan, Option<RunFailure>) {
+) -> (Plan, Option<Finding>) {
     let seen = FirstFailure::default();
     let outcome = servers.into().config(Box::new(InMemory), interruption).drive(driver, Vec::from_iter(watch(&seen)));
-    (outcome.plan, seen.take().map(RunFailure::from).or(outcome.failure))
+    (outcome.plan, seen.take().or(outcome.failure))
 }

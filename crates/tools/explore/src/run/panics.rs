@@ -12,11 +12,16 @@ thread_local! {
     static IS_CATCHING: Cell<bool> = const { Cell::new(false) };
 }
 
+/// A panic. Displayed, it is its message.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct CaughtPanic(String);
+
 /// Calls `run`. If that panics, prints nothing.
 ///
 /// # Errors
-/// The message of the panic.
-pub fn catch_quietly<T>(run: impl FnOnce() -> T) -> Result<T, String> {
+/// If `run` panics.
+pub fn catch_quietly<T>(run: impl FnOnce() -> T) -> Result<T, CaughtPanic> {
     static WRAPPING: Once = Once::new();
     // A thread that panics may not change the hook. And if a panic aborts, the hook prints its only trace.
     if cfg!(panic = "unwind") && !thread::panicking() {
@@ -26,8 +31,9 @@ pub fn catch_quietly<T>(run: impl FnOnce() -> T) -> Result<T, String> {
     let result = panic::catch_unwind(AssertUnwindSafe(run));
     IS_CATCHING.set(was_catching);
     result.map_err(|panic| {
-        let text = panic.downcast_ref::<String>().map(String::as_str);
-        text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no panic message").to_owned()
+        let formatted = panic.downcast_ref::<String>().map(String::as_str);
+        let literal = panic.downcast_ref::<&str>().copied();
+        CaughtPanic(formatted.or(literal).unwrap_or("no panic message").to_owned())
     })
 }
 

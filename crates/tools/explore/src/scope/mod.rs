@@ -54,7 +54,7 @@ use std::str::FromStr;
 use serde::Serialize;
 use splitbrain_core::base::{Verdict, counted, grouped};
 
-use crate::shrink::FailingSchedule;
+use crate::views::FailingSchedule;
 
 pub use script::{ScopeSubject, StateView};
 pub use walk::{ScopeSearch, search_scope};

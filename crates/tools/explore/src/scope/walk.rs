@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use splitbrain_core::checks::CheckCounts;
 
 use crate::plan::Plan;
-use crate::run::failure::FailureCause;
+use crate::run::finding::FailureCause;
 use crate::run::tally::NOTHING_JUDGED;
 use crate::scope::model::{GlobalState, LinkSet, ScopeModel};
 use crate::scope::script::{Epilogue, FailedScript, ScopeAction, ScopeSubject, Slot, Transition};

@@ -6,14 +6,16 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use splitbrain_core::base::log_target::SEARCH;
 use splitbrain_core::base::{SystemError, ToolError};
 use splitbrain_orchestrator::Interruption;
 use splitbrain_os::temporary::TemporaryDirectory;
 use splitbrain_process::Processes;
 
+use crate::error::SearchSetupError;
 use crate::nemesis::machines::draw_schedule;
 use crate::nemesis::program::ProgramSchedule;
-use crate::run::failure::FailureCause;
+use crate::run::finding::FailureCause;
 use crate::run::gaps::SearchGap;
 use crate::run::tally::Tally;
 use crate::run::{ScheduleOutcome, ServersUnderTest, run_schedule};
@@ -21,7 +23,7 @@ use crate::search::baseline::Baseline;
 use crate::search::coverage::Coverage;
 use crate::search::processes::{ProgramRunner, is_same_on_processes};
 use crate::search::program::ProgramSearch;
-use crate::search::report::{ReportedSchedule, SearchReport, SearchedPart, kills_program};
+use crate::search::report::{ReportedSchedule, SearchReport, SearchedPart};
 use crate::search::saving::file_name;
 use crate::search::{ScheduleRunner, Search, search};
 use crate::shrink::Counterexample;
@@ -81,6 +83,12 @@ pub enum SearchError {
     Environment(#[from] SystemError),
 }
 
+impl From<SearchSetupError> for SearchError {
+    fn from(error: SearchSetupError) -> Self {
+        Self::Invalid(error.to_string())
+    }
+}
+
 impl From<SearchError> for ToolError {
     fn from(error: SearchError) -> Self {
         match error {
@@ -123,7 +131,9 @@ impl Campaign<'_> {
             keep: &|found| self.keep(found),
             is_over: &|| self.is_over(),
         };
-        let (mut coverage, mut tally, mut supports_power_loss) = (Coverage::default(), Tally::default(), false);
+        let mut coverage = Coverage::default();
+        let mut tally = Tally::default();
+        let mut supports_power_loss = false;
         let (found, schedules) = search(&options, &mut |seed, outcome| {
             coverage.add(seed, &outcome.states);
             tally.add(&outcome.tally);
@@ -200,9 +210,7 @@ impl Campaign<'_> {
                 (format!("{}-{seed}.txt", search.schedule.name()), None)
             }
         };
-        let (kills_program, is_debuggable) = (kills_program(&found.plan), found.failure.is_debuggable);
-        let mut reported =
-            ReportedSchedule { repeated, kills_program, is_debuggable, ..ReportedSchedule::new(found.into(), plant) };
+        let mut reported = ReportedSchedule::of(found, plant, repeated);
         if let Err(error) = reported.save(self.out, Path::new(&name)) {
             self.warn(format!("the script for seed {seed} was not saved: {error}"));
         }
@@ -258,18 +266,28 @@ impl Campaign<'_> {
             let (shorter, count) = found.repeated(schedule, &|plan| {
                 on_attempt();
                 // The attempts run in parallel, so each needs a runner of its own.
-                let failure = self.program_runner().ok()?.run(plan, None);
+                let runner = match self.program_runner() {
+                    Ok(runner) => runner,
+                    Err(error) => {
+                        log::debug!(target: SEARCH, "an attempt has not run, and does not count: {error}");
+                        return None;
+                    }
+                };
+                let failure = runner.run(plan, None);
                 if failure.is_none() && self.is_over() { None } else { Some(failure) }
             });
             return Ok((shorter, Some(count)));
         }
-        let limit = search.shrink_limit.or(found.plan.recovery.is_some().then_some(SHRINK_SECONDS));
+        let has_episodes = found.plan.recovery.is_some();
+        let default_limit = if has_episodes { Some(SHRINK_SECONDS) } else { None };
+        let limit = search.shrink_limit.or(default_limit);
         let (shorter, is_cut_short) = self.program_runner()?.shrink(found, schedule, limit, &on_attempt);
         if is_cut_short {
             self.warn(format!("the script for seed {} is not fully shrunk; raise --shrink-limit", found.seed));
         }
         if shorter.is_none() && !self.is_over() {
-            let (seed, may_be_timeout) = (found.seed, found.failure.cause == FailureCause::NodeFault);
+            let seed = found.seed;
+            let may_be_timeout = found.failure.cause == FailureCause::NodeFault;
             let other = if may_be_timeout { ", or the machine was too busy for --step-limit" } else { "" };
             self.warn(format!("seed {seed} failed once but not when rerun: the program is nondeterministic{other}"));
         }

@@ -7,6 +7,8 @@ pub mod campaign;
 #[cfg(feature = "processes")]
 pub mod coverage;
 #[cfg(feature = "processes")]
+pub mod merge_error;
+#[cfg(feature = "processes")]
 pub mod processes;
 #[cfg(feature = "processes")]
 pub mod program;

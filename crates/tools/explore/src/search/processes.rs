@@ -14,7 +14,7 @@ use splitbrain_process::Processes;
 
 use crate::nemesis::program::{ProgramSchedule, replay_prefix};
 use crate::plan::Plan;
-use crate::run::failure::{FailureCause, RunFailure};
+use crate::run::finding::{FailureCause, Finding};
 use crate::run::{RunConfig, ScheduleOutcome, ServersUnderTest};
 use crate::shrink::Counterexample;
 use crate::switches::SearchSwitches;
@@ -36,7 +36,7 @@ pub fn is_same_on_processes(
     let in_memory = hashed(servers.config(Box::new(InMemory), interruption));
     let on_processes = hashed(servers.config(Box::new(processes), interruption));
     // The two texts differ if a server fails: one is a panic message, and the other is about a process that exited.
-    let fails = |(failure, _): &(Option<RunFailure>, _)| {
+    let fails = |(failure, _): &(Option<Finding>, _)| {
         failure.as_ref().is_some_and(|failure| matches!(failure.cause, FailureCause::Panic | FailureCause::NodeFault))
     };
     in_memory == on_processes || fails(&in_memory) && fails(&on_processes)
@@ -73,7 +73,7 @@ impl ProgramRunner {
     }
 
     /// Executes a plan. With `tail`, it ends at the first impossible response, or that long after its last line.
-    pub fn run(&self, plan: &Plan, tail: Option<Span>) -> Option<RunFailure> {
+    pub fn run(&self, plan: &Plan, tail: Option<Span>) -> Option<Finding> {
         self.confirm_on_new_processes(&mut |run| replay(run, plan, tail, Vec::new())).failure
     }
 
@@ -176,7 +176,7 @@ mod tests {
             let runs = Cell::new(0);
             let outcome = runner.confirm_on_new_processes(&mut |_| {
                 runs.set(runs.get() + 1);
-                let flaw = RunFailure::new(FailureCause::NodeFault, "timeout", String::new());
+                let flaw = Finding::new(FailureCause::NodeFault, "timeout", String::new());
                 let failure = (runs.get() <= failing_runs).then_some(flaw);
                 ScheduleOutcome { failure, is_supervised_timeout, ..Default::default() }
             });

@@ -3,17 +3,17 @@
 use std::sync::OnceLock;
 
 use splitbrain_core::base::log_target::SEARCH;
-use splitbrain_core::fault::{ClockFault, DiskFault};
 use splitbrain_core::gap::GapKind;
 
-use crate::action::{Action, ServerAction};
-use crate::episodes::activity::ActivityObserver;
+use crate::action::Action;
 use crate::episodes::calibration::Calibration;
 use crate::episodes::schedule::{EpisodeRun, Liveness, calibrate};
+use crate::error::SearchSetupError;
+use crate::faults::activity::ActivityObserver;
+use crate::faults::kinds::DISKS;
 use crate::nemesis::program::ProgramSchedule;
-use crate::nemesis::table::DISKS;
 use crate::run::ScheduleOutcome;
-use crate::run::failure::FailureCause;
+use crate::run::finding::FailureCause;
 use crate::run::gaps::SearchGap;
 use crate::search::baseline::Baseline;
 use crate::search::processes::ProgramRunner;
@@ -38,27 +38,21 @@ impl ProgramSearch {
     ///
     /// # Errors
     /// The liveness that is asked for cannot be checked.
-    pub fn new(mut schedule: ProgramSchedule, liveness: Liveness, shrink_limit: Option<u64>) -> Result<Self, String> {
+    pub fn new(
+        mut schedule: ProgramSchedule,
+        liveness: Liveness,
+        shrink_limit: Option<u64>,
+    ) -> Result<Self, SearchSetupError> {
         if liveness.restarts_after_full_disk && !schedule.kinds.contains(&DISKS) {
-            return Err("--restart-after-full-disk requires `--faults survivable` or `--faults disks`".to_owned());
+            return Err(SearchSetupError::NoFullDisks);
         }
         if liveness.is_requested() {
             let option = if liveness.of_majority { "--majority-serves" } else { "--recovery-limit" };
             if !schedule.plan.has_steered_workload() {
-                return Err(format!(
-                    "{option} requires a `workload` line, and no `nemesis` line before it or `require` before the faults end"
-                ));
+                return Err(SearchSetupError::NoWorkload(option));
             }
-            if liveness.of_majority && schedule.cluster.servers.len() < 3 {
-                return Err(format!("{option} requires at least three servers"));
-            }
-            if liveness.of_majority && schedule.cluster.replica_groups().is_empty() {
-                return Err(format!("{option} requires a service with at least three servers"));
-            }
-            if liveness.of_majority && schedule.plan.acts_between_faults() {
-                return Err(format!(
-                    "{option} allows only `wait` between the first and the last fault, because other lines may take servers away"
-                ));
+            if liveness.of_majority {
+                check_majority_can_serve(&schedule)?;
             }
             schedule.needs_supervisor.get_or_insert_with(|| option.to_owned());
         }
@@ -83,15 +77,10 @@ impl ProgramSearch {
     pub(super) fn caveat(&self, found: &Counterexample) -> Option<&'static str> {
         let may_be_by_design = found.failure.cause == FailureCause::Outage && !self.liveness.restarts_after_full_disk;
         found.plan.actions().find_map(|action| match action {
-            Action::Server(ServerAction::Disk(_, DiskFault::Full)) if may_be_by_design => {
+            Action::Server(action) if action.fills_disk() && may_be_by_design => {
                 Some("if the servers need a restart after a full disk by design, add --restart-after-full-disk")
             }
-            Action::Server(ServerAction::Disk(_, DiskFault::Lie | DiskFault::Wipe)) => {
-                Some("a disk has lost data, which a correct system may not survive")
-            }
-            Action::Server(ServerAction::Clock(_, ClockFault::Rate { .. })) => {
-                Some("a clock has drifted, which a correct system may not survive")
-            }
+            Action::Server(action) => action.facts().caveat,
             _ => None,
         })
     }
@@ -146,7 +135,8 @@ impl ProgramSearch {
     }
 
     fn drive_episodes(&self, runner: &ProgramRunner, seed: u64, has_faults: bool) -> ScheduleOutcome {
-        let (schedule, liveness) = (&self.schedule, self.liveness);
+        let schedule = &self.schedule;
+        let liveness = self.liveness;
         let calibration = self.calibration(runner);
         let outcome = runner.confirm_on_new_processes(&mut |config| {
             let observer = ActivityObserver::knowing(&calibration.activity);
@@ -176,6 +166,20 @@ impl ProgramSearch {
         log::debug!(target: SEARCH, "{calibration:?}");
         calibration
     }
+}
+
+/// Returns an error unless a majority remains when the search takes a minority away.
+fn check_majority_can_serve(schedule: &ProgramSchedule) -> Result<(), SearchSetupError> {
+    if schedule.cluster.servers.len() < 3 {
+        return Err(SearchSetupError::TooFewServers);
+    }
+    if schedule.cluster.replica_groups().is_empty() {
+        return Err(SearchSetupError::TooFewReplicas);
+    }
+    if schedule.plan.acts_between_faults() {
+        return Err(SearchSetupError::LinesBetweenFaults);
+    }
+    Ok(())
 }
 
 /// Returns the outcome of a seed whose first run has not failed. The seed lacks evidence or faults only if both runs do.

@@ -18,14 +18,15 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 use crate::nemesis::machines::script_of_seed;
 use crate::plan::{Plan, PlanLine};
 use crate::planted::{BUGS, PlantedBug};
-use crate::run::failure::Flaw;
 use crate::run::gaps::SearchGap;
 use crate::run::live::parse_schedule;
 use crate::run::tally::{NOTHING_JUDGED, Tally};
 use crate::search::SeedRange;
 use crate::search::coverage::Coverage;
-use crate::shrink::FailingSchedule;
+use crate::search::merge_error::{ShardFileError, ShardMergeError};
+use crate::shrink::Counterexample;
 use crate::shrink::repeat::FailureCount;
+use crate::views::{FailingSchedule, Flaw};
 
 /// The version of the format.
 const REPORT_VERSION: u64 = 1;
@@ -101,7 +102,7 @@ pub enum UndecidedSearch {
     NoEvidenceWithoutFaults,
 }
 
-/// A schedule that failed.
+/// A [`Counterexample`] as the JSON report has it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReportedSchedule {
     /// The seed of the schedule.
@@ -129,6 +130,13 @@ pub struct ReportedSchedule {
 }
 
 impl ReportedSchedule {
+    /// Creates the entry of a counterexample that is not saved yet.
+    pub(super) fn of(found: Counterexample, plant: Option<&'static str>, repeated: Option<FailureCount>) -> Self {
+        let kills_program = kills_program(&found.plan);
+        let is_debuggable = found.failure.is_debuggable;
+        Self { repeated, kills_program, is_debuggable, ..Self::new(found.into(), plant) }
+    }
+
     /// Creates the entry of a schedule that is not saved yet.
     #[must_use]
     pub fn new(found: FailingSchedule, plant: Option<&'static str>) -> Self {
@@ -148,7 +156,7 @@ impl ReportedSchedule {
 }
 
 /// Compares names, because a plan that is read from a stored report has only user lines.
-pub(super) fn kills_program(plan: &Plan) -> bool {
+fn kills_program(plan: &Plan) -> bool {
     let has = |command| plan.actions().any(|action| action.command() == command);
     // The hint is about lost state, and most findings of episodes have a `kill` for other reasons.
     plan.lines.iter().any(PlanLine::is_run) && has("kill") && !has("probe")
@@ -199,7 +207,7 @@ impl SearchReport {
         coverage: Coverage,
     ) -> Self {
         let SearchedPart { search, script_digest, seeds: SeedRange { first, last, shard }, findings } = part;
-        let shard = Some(shard).filter(|shard| *shard != Shard::WHOLE).map(|shard| shard.to_string());
+        let shard = if shard == Shard::WHOLE { None } else { Some(shard.to_string()) };
         Self {
             version: REPORT_VERSION,
             release,
@@ -263,7 +271,10 @@ impl SearchReport {
     #[must_use]
     pub fn grounds(&self) -> Option<String> {
         let evidence = self.tried.as_ref()?.evidence.as_ref()?;
-        (self.verdict() == Verdict::Passed).then(|| format!("{}, {evidence}", counted(self.schedules, "seed")))
+        if self.verdict() != Verdict::Passed {
+            return None;
+        }
+        Some(format!("{}, {evidence}", counted(self.schedules, "seed")))
     }
 
     /// Returns how many seeds were to be tried.
@@ -321,56 +332,30 @@ impl SearchReport {
     }
 }
 
-/// How many missing shards a message names at most.
-const NAMED: usize = 10;
-
-/// Describes which shards are missing, of which there is at least one, and how to run the first of them.
-fn missing_shards(search: &str, shards: &[Shard]) -> String {
-    let names: Vec<_> = shards.iter().take(NAMED).map(Shard::to_string).collect();
-    let more = if shards.len() > NAMED { format!(" and {} more", shards.len() - NAMED) } else { String::new() };
-    let (noun, is) = if shards.len() == 1 { ("shard", "is") } else { ("shards", "are") };
-    let name = &names[0];
-    let file = shards[0].index();
-    format!(
-        "{noun} {}{more} {is} missing; run this command and save its output in the same directory, for example as \
-         {file}.json:\n  {search} --shard {name} --format json",
-        names.join(", ")
-    )
-}
-
-/// Parses a result, and checks its digest. `file` is the name of the file in messages.
-fn read(file: &str, text: &str) -> Result<(Shard, SearchReport), String> {
+/// Parses a result, and checks its digest.
+fn read(text: &str) -> Result<(Shard, SearchReport), ShardFileError> {
     #[derive(Deserialize)]
     struct Version {
         version: Option<u64>,
     }
-    let refuse = |why: &str| Err(format!("{file} {why}"));
-    let unreadable = |reason: &dyn Display| {
-        format!(
-            "{file} is not a report from `master explore --format json`: {reason}; rerun its shard, or remove the file"
-        )
-    };
+    let unreadable = |reason: &dyn Display| ShardFileError::Unreadable(reason.to_string());
     if text.trim().is_empty() {
-        return refuse("is empty: its shard is still running or was killed; wait for it, or rerun it");
+        return Err(ShardFileError::Empty);
     }
     // The version is read first: another version may lack fields, and would only be called unreadable.
     let Version { version } = serde_json::from_str(text).map_err(|error| unreadable(&error))?;
     let version = version.ok_or_else(|| unreadable(&"missing field `version`"))?;
     if version != REPORT_VERSION {
-        return refuse(&format!(
-            "has format version {version}, but this master reads version {REPORT_VERSION}; run all shards with the \
-             same release"
-        ));
+        return Err(ShardFileError::Version { found: version, expected: REPORT_VERSION });
     }
     let mut report: SearchReport = serde_json::from_str(text).map_err(|error| unreadable(&error))?;
     if report.digest != report.computed_digest() {
-        return refuse("is corrupt: its digest does not match its contents; copy it again, or rerun its shard");
+        return Err(ShardFileError::Corrupt);
     }
     report.restore_unstored_fields();
-    match &report.shard {
-        None => refuse("is the report of a whole search, not of a shard, and needs no merging; remove it"),
-        Some(shard) => Ok((shard.parse().map_err(|error| unreadable(&error))?, report)),
-    }
+    let shard = report.shard.as_ref().ok_or(ShardFileError::WholeSearch)?;
+    let shard = shard.parse().map_err(|error| unreadable(&error))?;
+    Ok((shard, report))
 }
 
 /// Joins the results of all shards of a search. Each is given with the name of its file. The result equals that of one
@@ -378,53 +363,53 @@ fn read(file: &str, text: &str) -> Result<(Shard, SearchReport), String> {
 ///
 /// # Errors
 /// If a file is no result of a shard, or belongs to another search, or if a shard is missing or occurs twice.
-pub fn merge(files: &[(String, String)]) -> Result<SearchReport, String> {
+pub fn merge(files: &[(String, String)]) -> Result<SearchReport, ShardMergeError> {
     let mut shards = BTreeMap::<Shard, (&str, SearchReport)>::new();
     for (file, text) in files {
-        let (shard, report) = read(file, text)?;
+        let (shard, report) = read(text).map_err(|reason| ShardMergeError::File { file: file.clone(), reason })?;
         if let Some((other, first)) = shards.values().next() {
             check_same_search(file, &report, other, first)?;
         }
         if let Some((other, _)) = shards.insert(shard, (file, report)) {
-            return Err(format!("{file} and {other} are both shard {shard}; remove one of them"));
+            return Err(ShardMergeError::Duplicate { file: file.clone(), other: other.to_owned(), shard });
         }
     }
     let Some((any, (_, first))) = shards.first_key_value() else {
-        let hint = "save the output of `master explore --shard 1/N --format json` in a .json file";
-        return Err(format!("no shard reports found; {hint}"));
+        return Err(ShardMergeError::NoReports);
     };
     let missing: Vec<_> = any.all().filter(|shard| !shards.contains_key(shard)).collect();
     if !missing.is_empty() {
-        return Err(missing_shards(&first.search, &missing));
+        return Err(ShardMergeError::Missing { search: first.search.clone(), shards: missing });
     }
     Ok(joined(&shards.into_values().map(|(_, report)| report).collect::<Vec<_>>()))
 }
 
-fn check_same_search(file: &str, one: &SearchReport, other: &str, first: &SearchReport) -> Result<(), String> {
+fn check_same_search(file: &str, one: &SearchReport, other: &str, first: &SearchReport) -> Result<(), ShardMergeError> {
+    let file = file.to_owned();
+    let other = other.to_owned();
     if one.search != first.search {
-        return Err(format!(
-            "{file} and {other} are from different searches; use one directory per search\n  {file}: {}\n  {other}: {}",
-            one.search, first.search
-        ));
+        return Err(ShardMergeError::OtherSearch {
+            file,
+            other,
+            search: one.search.clone(),
+            other_search: first.search.clone(),
+        });
     }
     if one.release != first.release {
-        return Err(format!(
-            "{file} is from master {}, but {other} is from master {}, which generates different schedules from the \
-             same seeds; run all shards with the same release",
-            one.release, first.release
-        ));
+        return Err(ShardMergeError::OtherRelease {
+            file,
+            other,
+            release: one.release.clone(),
+            other_release: first.release.clone(),
+        });
     }
     if one.script_digest != first.script_digest {
-        return Err(format!(
-            "{file} and {other} are from different versions of the script; run all shards with the same script and \
-             release"
-        ));
+        return Err(ShardMergeError::OtherScript { file, other });
     }
-    let (shard, other_shard) = (one.range().shard, first.range().shard);
+    let shard = one.range().shard;
+    let other_shard = first.range().shard;
     if shard.count() != other_shard.count() {
-        return Err(format!(
-            "{file} is shard {shard}, but {other} is shard {other_shard}; the number of shards must be the same"
-        ));
+        return Err(ShardMergeError::OtherShardCount { file, other, shard, other_shard });
     }
     Ok(())
 }
@@ -469,13 +454,14 @@ fn joined(shards: &[SearchReport]) -> SearchReport {
 
 /// Returns whether some shards have tried later seeds while others have left out earlier ones.
 fn has_gaps(counts: &[u64]) -> bool {
-    let (all, shards) = (counts.iter().sum::<u64>(), counts.len() as u64);
+    let all = counts.iter().sum::<u64>();
+    let shards = counts.len() as u64;
     (0..).zip(counts).any(|(index, count)| *count != all.saturating_sub(index).div_ceil(shards))
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::{ScheduleOutcome, Search, search};
+    use crate::{FailureCause, Finding, ScheduleOutcome, Search, search};
 
     use super::*;
 
@@ -492,10 +478,10 @@ mod tests {
             findings,
             runner: &|_| {
                 Box::new(|seed| {
-                    let flaw = Flaw { kind: "odd".to_owned(), text: format!("{seed} is odd") };
+                    let finding = Finding::new(FailureCause::Check, "odd", format!("{seed} is odd"));
                     let states = [0, 1, 2].map(|part| u32::try_from(seed * part / 3).unwrap()).into();
                     ScheduleOutcome {
-                        failure: failing.contains(&seed).then(|| flaw.into()),
+                        failure: failing.contains(&seed).then_some(finding),
                         states,
                         ..ScheduleOutcome::default()
                     }
@@ -539,7 +525,7 @@ mod tests {
     }
 
     #[test]
-    fn what_shards_have_found_that_ended_early_is_kept() {
+    fn merge_keeps_findings_of_interrupted_shards() {
         let early = |shard: Shard| report(shard, 9, &[3, 8], if shard.index() == 1 { 4 } else { u64::MAX });
         let files: Vec<_> = shards(3).map(|shard| file(&early(shard))).collect();
         let merged = merge(&files).unwrap();
@@ -554,7 +540,7 @@ mod tests {
     #[test]
     fn what_cannot_be_joined_says_what_would_be_right() {
         let one = |shard: &str| report(shard.parse().unwrap(), 1, &[], u64::MAX);
-        let refused = |files: &[(String, String)]| merge(files).unwrap_err();
+        let refused = |files: &[(String, String)]| merge(files).unwrap_err().to_string();
         let [first, second] = ["1/3", "2/3"].map(one);
         let other = SearchReport { search: "explore --plant x".to_owned(), ..second.clone() }.with_digest();
         let later = SearchReport { release: "2".to_owned(), ..second.clone() }.with_digest();

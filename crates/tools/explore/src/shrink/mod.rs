@@ -12,20 +12,17 @@ mod stalls;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::fmt::{self, Display, Formatter};
-
-use splitbrain_diagram::{Drawing, DrawingSource};
 
 use crate::plan::Plan;
-use crate::run::failure::{FailureCause, Flaw, RunFailure};
+use crate::run::finding::{FailureCause, Finding};
 
 /// How many shorter plans are tried at most if each run lasts until it reaches a limit.
 const MAX_ATTEMPTS_AT_LIMIT: usize = 30;
 
 /// A function that executes a plan, and returns its failure.
-pub type Rerun<'r> = dyn Fn(&Plan) -> Option<RunFailure> + 'r;
+pub type Rerun<'r> = dyn Fn(&Plan) -> Option<Finding> + 'r;
 
-/// A plan that fails. Users get it as a [`FailingSchedule`].
+/// A [`Finding`], and the plan that reproduces it.
 #[derive(Clone, Debug)]
 pub struct Counterexample {
     /// The seed that has generated the plan.
@@ -33,7 +30,7 @@ pub struct Counterexample {
     /// The plan, at least up to its failure.
     pub plan: Plan,
     /// What is wrong with its run.
-    pub failure: RunFailure,
+    pub failure: Finding,
     /// Whether a program ran in real time, so that the plan may not fail again.
     pub uses_wall_clock: bool,
 }
@@ -41,7 +38,7 @@ pub struct Counterexample {
 impl Counterexample {
     /// Returns a counterexample in virtual time.
     #[must_use]
-    pub fn new(seed: u64, plan: Plan, failure: RunFailure) -> Self {
+    pub fn new(seed: u64, plan: Plan, failure: Finding) -> Self {
         Self { seed, plan, failure, uses_wall_clock: false }
     }
 
@@ -52,13 +49,13 @@ impl Counterexample {
 
 /// Runs shorter plans, and caches the results: none is run twice, and after the deadline none can be run again.
 struct Attempts<'a> {
-    original: &'a RunFailure,
+    original: &'a Finding,
     run: &'a Rerun<'a>,
-    by_script: RefCell<BTreeMap<String, Option<RunFailure>>>,
+    by_script: RefCell<BTreeMap<String, Option<Finding>>>,
 }
 
 impl<'a> Attempts<'a> {
-    fn new(original: &'a RunFailure, run: &'a Rerun<'a>) -> Self {
+    fn new(original: &'a Finding, run: &'a Rerun<'a>) -> Self {
         Self { original, run, by_script: RefCell::default() }
     }
 
@@ -70,44 +67,10 @@ impl<'a> Attempts<'a> {
     }
 
     /// Returns the failure of the shortest plan, which is the original one unless that plan was tried.
-    fn failure_of(self, plan: &Plan) -> RunFailure {
-        self.by_script.take().remove(&plan.to_string()).flatten().unwrap_or_else(|| self.original.clone())
-    }
-}
-
-/// A schedule that failed. Displayed, it is its seed, its failure and its script.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FailingSchedule {
-    /// The seed of the schedule.
-    pub seed: u64,
-    /// The script of the schedule.
-    pub script: String,
-    /// What is wrong with its run.
-    pub flaw: Flaw,
-    /// Whether a program ran in real time, so that the script may not fail again.
-    #[doc(hidden)]
-    pub uses_wall_clock: bool,
-    #[doc(hidden)]
-    pub source: DrawingSource,
-}
-
-impl FailingSchedule {
-    /// Runs the script again, on the servers that it failed with, and draws the run.
-    #[must_use]
-    pub fn drawing(&self) -> Drawing {
-        self.source.draw()
-    }
-}
-
-impl Display for FailingSchedule {
-    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        write!(f, "seed {}: {}\n\n{}", self.seed, self.flaw.text, self.script)
-    }
-}
-
-#[doc(hidden)]
-impl From<Counterexample> for FailingSchedule {
-    fn from(Counterexample { seed, plan, failure, uses_wall_clock }: Counterexample) -> Self {
-        Self { seed, script: plan.to_string(), flaw: failure.into(), uses_wall_clock, source: DrawingSource::default() }
+    fn failure_of(self, plan: &Plan) -> Finding {
+        match self.by_script.take().remove(&plan.to_string()) {
+            Some(Some(finding)) => finding,
+            Some(None) | None => self.original.clone(),
+        }
     }
 }

@@ -7,7 +7,7 @@ use crate::action::{Action, SelectedNodes, ServerAction, WorkloadSetup, total_wa
 use crate::nemesis::program::{ProgramSchedule, TAILS};
 use crate::plan::windows::{RECOVERY_TIME, SlotFaults};
 use crate::plan::{Origin, Plan};
-use crate::run::failure::RunFailure;
+use crate::run::finding::Finding;
 use crate::shrink::shrinker::{ShrinkableLine, Shrinker};
 use crate::shrink::simplification::single_faults;
 use crate::shrink::stalls::{fewest_stalls, without_incarnations};
@@ -26,7 +26,7 @@ impl Counterexample {
     pub fn shrunk_for_program(
         &self,
         schedule: &ProgramSchedule,
-        run: &dyn Fn(&Plan, Option<Span>) -> Option<RunFailure>,
+        run: &dyn Fn(&Plan, Option<Span>) -> Option<Finding>,
         stalls_of: &dyn Fn(&Plan, Option<Span>) -> Vec<StallCommand>,
     ) -> Option<Self> {
         let whole = self.completed(schedule).plan;
@@ -120,8 +120,7 @@ fn is_restart(action: &Action) -> bool {
 }
 
 fn uses_disks(action: &Action) -> bool {
-    use ServerAction::{CancelCrash, Crash, CrashAt, Disk, FailFiles};
-    matches!(action, Action::Server(Crash(_) | CrashAt(..) | CancelCrash(_) | Disk(..) | FailFiles(..)))
+    matches!(action, Action::Server(action) if action.facts().uses_disks)
 }
 
 /// Returns whether an action starts the servers or the workload for a user who has no script.
@@ -312,14 +311,14 @@ mod tests {
     use crate::action::LinkAction::{Cut, Mend};
     use crate::action::script_of;
     use crate::action::tests::{between, on, wait_ms};
-    use crate::nemesis::table::{FaultKinds, POWER};
-    use crate::run::failure::FailureCause;
+    use crate::faults::kinds::{FaultKinds, POWER};
+    use crate::run::finding::FailureCause;
     use crate::run::live::parse_schedule;
 
     fn completed(schedule: &ProgramSchedule, faults: &[Action]) -> String {
         let slot = schedule.plan.first_slot().position;
         let plan = schedule.plan.with_faults(&[(slot, faults.to_vec())].into());
-        let found = Counterexample::new(1, plan, RunFailure::new(FailureCause::Check, "stale", String::new()));
+        let found = Counterexample::new(1, plan, Finding::new(FailureCause::Check, "stale", String::new()));
         script_of(&found.completed(schedule).plan.faults()[&slot])
     }
 

@@ -1,9 +1,9 @@
-//! Classifies the failure of a run.
+//! The finding of a run: the one form in which searches and shrinkers pass on what has gone wrong.
 
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use splitbrain_commands::{ProgramFailure, ScriptOutcome};
+use splitbrain_commands::{ProgramFailure, ScriptFinding, ScriptOutcome};
 use splitbrain_core::base::{Time, Verdict};
 
 use crate::run::headline::{HeadlineRecorder, headline_of_death};
@@ -17,12 +17,12 @@ pub const KIND_NODE_FAULT: &str = "a server fails";
 /// The kind of a failure if a run reaches a limit instead of its end.
 pub const KIND_LIMIT_REACHED: &str = "the run has no end";
 
-/// A [`Flaw`] with its cause.
+/// What is wrong with a run, whether a check, an invariant or the end of a server has shown it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RunFailure {
+pub struct Finding {
     /// What decides how a search treats the failure.
     pub cause: FailureCause,
-    /// See [`Flaw::kind`]. It is only compared with the kinds of other failures.
+    /// See [`Flaw::kind`](crate::Flaw::kind). It is only compared with the kinds of other failures.
     pub kind: String,
     /// The evidence.
     pub text: String,
@@ -56,7 +56,7 @@ pub enum FailureCause {
     Environment,
 }
 
-impl RunFailure {
+impl Finding {
     pub(crate) fn new(cause: FailureCause, kind: &str, text: String) -> Self {
         Self { cause, kind: kind.to_owned(), text, is_debuggable: false }
     }
@@ -65,21 +65,26 @@ impl RunFailure {
         Self::new(FailureCause::InvalidScript, Verdict::Mistake.name(), text)
     }
 
-    /// Returns why a run did not pass: what stopped it, or else its first finding, after what a user would see of that.
+    /// Classifies a failed check. Its text begins with a headline, if the recorder has one.
+    fn of_check(failed: &ScriptFinding, recorder: Option<&HeadlineRecorder>) -> Self {
+        let cause = match failed.program {
+            Some(ProgramFailure::Exited) => FailureCause::Exit,
+            Some(ProgramFailure::NotReady) => FailureCause::NotReady { line: failed.line },
+            None if failed.check == "probe" => FailureCause::Outage,
+            None => FailureCause::Check,
+        };
+        let text = match recorder.and_then(|recorder| recorder.headline(failed)) {
+            Some(headline) => format!("{headline}\n{failed}"),
+            None => failed.to_string(),
+        };
+        Self::new(cause, &failed.identifier, text)
+    }
+
+    /// Returns why a run did not pass: what stopped it, or else its first failed check.
     pub(super) fn of(outcome: &ScriptOutcome, recorder: Option<&HeadlineRecorder>) -> Option<Self> {
         let stopped = |cause, kind| Some(Self::new(cause, kind, outcome.stopped.clone()?));
         match outcome.verdict {
-            Verdict::Failed => {
-                let finding = outcome.findings.first()?;
-                let cause = match finding.program {
-                    Some(ProgramFailure::Exited) => FailureCause::Exit,
-                    Some(ProgramFailure::NotReady) => FailureCause::NotReady { line: finding.line },
-                    None if finding.check == "probe" => FailureCause::Outage,
-                    None => FailureCause::Check,
-                };
-                let headline = recorder.and_then(|recorder| recorder.headline(finding)).map(|line| line + "\n");
-                Some(Self::new(cause, &finding.identifier, format!("{}{finding}", headline.unwrap_or_default())))
-            }
+            Verdict::Failed => Some(Self::of_check(outcome.findings.first()?, recorder)),
             Verdict::NodeFault => {
                 let mut failure = stopped(FailureCause::NodeFault, KIND_NODE_FAULT)?;
                 if let Some(headline) = headline_of_death(outcome) {
@@ -96,46 +101,13 @@ impl RunFailure {
     }
 }
 
-/// The failure of an invariant.
-#[doc(hidden)]
-impl From<Flaw> for RunFailure {
-    fn from(Flaw { kind, text }: Flaw) -> Self {
-        Self { cause: FailureCause::Check, kind, text, is_debuggable: false }
-    }
-}
-
-#[doc(hidden)]
-impl From<RunFailure> for Flaw {
-    fn from(RunFailure { kind, text, .. }: RunFailure) -> Self {
-        Self { kind, text }
-    }
-}
-
-/// What is wrong with a run.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Flaw {
-    /// What is broken: the name of a check or of an invariant, `a server fails`, `a server panics`,
-    /// `the run has no end`, or the first words of another finding. Two runs with failures of the same kind probably
-    /// fail for the same reason.
-    pub kind: String,
-    /// The evidence. It may have several lines.
-    pub text: String,
-}
-
-impl Flaw {
-    #[doc(hidden)]
-    pub fn is_panic(&self) -> bool {
-        self.kind == KIND_PANIC
-    }
-}
-
 /// The first failure that an observer of servers has found. Clones share it.
 #[derive(Clone, Debug, Default)]
-pub struct FirstFailure(Rc<RefCell<Option<(Flaw, Time)>>>);
+pub struct FirstFailure(Rc<RefCell<Option<(Finding, Time)>>>);
 
 impl FirstFailure {
     /// Records a failure with its time, unless there was an earlier one.
-    pub fn note_at(&self, at: Time, failure: Flaw) {
+    pub fn note_at(&self, at: Time, failure: Finding) {
         self.0.borrow_mut().get_or_insert((failure, at));
     }
 
@@ -147,7 +119,7 @@ impl FirstFailure {
 
     /// Takes the failure out, if one was found.
     #[must_use]
-    pub fn take(&self) -> Option<Flaw> {
+    pub fn take(&self) -> Option<Finding> {
         self.0.take().map(|(failure, _)| failure)
     }
 }

@@ -79,81 +79,85 @@ impl Templates {
 
 impl ActivityObserver {
     /// Returns an observer that knows what an earlier run has done.
+    #[cfg(feature = "processes")]
     pub fn knowing(notes: &ActivityNotes) -> Self {
         Self(Rc::new(RefCell::new(ActivityNotes { recipients: VecDeque::new(), ..notes.clone() })))
     }
 
+    #[cfg(feature = "processes")]
     pub fn notes(&self) -> ActivityNotes {
         self.0.borrow().clone()
     }
 
     /// Marks the start of a load without faults, under which rare disk calls are those of a compaction.
-    pub(super) fn begin_compaction(&self) {
+    pub fn begin_compaction(&self) {
         self.0.borrow_mut().rare_files.clear();
     }
 
     /// Marks the end of that load.
-    pub(super) fn end_compaction(&self) {
+    pub fn end_compaction(&self) {
         let notes = &mut *self.0.borrow_mut();
         notes.compaction_files = std::mem::take(&mut notes.rare_files);
     }
 
-    pub(super) fn rare_disk_calls(&self) -> u64 {
+    pub fn rare_disk_calls(&self) -> u64 {
         self.0.borrow().rare_disk_calls
     }
 
-    pub(super) fn last_rare_caller(&self) -> Option<NodeName> {
+    pub fn last_rare_caller(&self) -> Option<NodeName> {
         self.0.borrow().last_rare_caller
     }
 
     /// Returns at how many instants a server has done something for the first time.
-    pub(super) fn new_events(&self) -> usize {
+    pub fn new_events(&self) -> usize {
         self.0.borrow().new_events.len()
     }
 
-    pub(super) fn server_of_new_event(&self, index: usize) -> Option<NodeName> {
+    pub fn server_of_new_event(&self, index: usize) -> Option<NodeName> {
         self.0.borrow().new_events.get(index).map(|(_, server)| *server)
     }
 
     /// Returns whether a server uses its disk about as much as any other, unlike a witness or a cache.
-    pub(super) fn stores_data(&self, server: NodeName) -> bool {
+    pub fn stores_data(&self, server: NodeName) -> bool {
         let calls = &self.0.borrow().disk_calls_of;
         calls.get(&server).is_some_and(|own| calls.values().all(|other| own * 4 >= *other))
     }
 
     /// Returns how many disk calls and messages of clients there have been.
-    pub(super) fn activity(&self) -> u64 {
+    pub fn activity(&self) -> u64 {
         self.0.borrow().activity
     }
 
     /// Returns how many messages a server has received from the others.
-    pub(super) fn arrivals_at(&self, server: NodeName) -> u64 {
+    pub fn arrivals_at(&self, server: NodeName) -> u64 {
         self.0.borrow().arrivals.get(&server).copied().unwrap_or(0)
     }
 
     /// Returns at how many instants a server has done something rare.
-    pub(super) fn rare_events(&self) -> u64 {
+    pub fn rare_events(&self) -> u64 {
         self.0.borrow().rare_events
     }
 
     /// Returns the server that has lately received most messages from the others, as a leader does.
-    pub(super) fn busiest(&self, servers: &[NodeName]) -> Option<NodeName> {
+    pub fn busiest(&self, servers: &[NodeName]) -> Option<NodeName> {
         let recipients = &self.0.borrow().recipients;
         let count = |server: &NodeName| recipients.iter().filter(|recipient| *recipient == server).count();
         servers.iter().copied().max_by_key(count).filter(|server| count(server) > 0)
     }
 
     /// Draws a pattern that matches some of the files of servers.
-    pub(super) fn draw_files(&self, rng: &mut Rng, of_compaction: bool) -> Option<Arc<str>> {
+    pub fn draw_files(&self, rng: &mut Rng, of_compaction: bool) -> Option<Arc<str>> {
         let notes = self.0.borrow();
         let is_any = notes.compaction_files.is_empty() || !of_compaction;
-        rng.any_of(&Vec::from_iter(if is_any { &notes.files } else { &notes.compaction_files })).cloned()
+        let patterns = if is_any { &notes.files } else { &notes.compaction_files };
+        rng.any_of(&Vec::from_iter(patterns)).cloned()
     }
 }
 
 impl ActivityNotes {
     fn note(&mut self, frequency: Frequency, server: NodeName, at: Time) {
-        if frequency != Frequency::Common && self.last_rare_at.replace(at) != Some(at) {
+        if frequency != Frequency::Common && self.last_rare_at != Some(at) {
+            self.last_rare_at = Some(at);
             self.rare_events += 1;
         }
         if frequency == Frequency::New && self.new_events.last() != Some(&(at, server)) {

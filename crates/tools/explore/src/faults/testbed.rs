@@ -2,57 +2,21 @@
 
 use std::sync::Arc;
 
-use splitbrain_core::base::{NamedServices, NodeName, Rng, Span};
+use splitbrain_core::base::{NodeName, Rng, Span};
 use splitbrain_core::fault::DiskFault;
 use splitbrain_core::trace::MessageName;
 use splitbrain_core::wire::ServerRole;
 use splitbrain_orchestrator::SimulatedCluster;
 
 use crate::action::{Action, LinkAction, SelectedLinks, SelectedMessages, SelectedNodes, ServerAction};
+use crate::faults::shape::ClusterShape;
 use crate::run::live::{LiveRun, RunEnd};
 use crate::run::traffic::{MessageHeader, TrafficObserver, TypeIndex};
-use crate::switches::{ScheduleCheck, ScheduleFault, SearchSwitches};
+use crate::switches::{ScheduleCheck, ScheduleFault};
 
 /// The longest delay of a link, and of a disk. Together they stay below 50 ms, from where on timeouts would follow
 /// them. Timeouts are fixed when nodes start, before the nemesis has chosen its faults.
 pub const MAX_DELAY: Span = Span::milliseconds(20);
-
-/// The cluster that a nemesis works on.
-#[derive(Clone, Debug, Default)]
-pub struct ClusterShape {
-    pub servers: Vec<NodeName>,
-    /// The named services. Each has its own leader and majority.
-    #[cfg_attr(not(feature = "processes"), expect(dead_code, reason = "only episodes read it"))]
-    pub services: NamedServices,
-    /// The clients that get their operations from the nemesis. Empty beside a workload.
-    pub clients: Vec<NodeName>,
-    /// The clients whose links have faults, although the nemesis gives them no operations.
-    pub client_hosts: Vec<NodeName>,
-    /// The switches, if servers are state machines, whose disks and clocks the master simulates.
-    pub machines: Option<SearchSwitches>,
-    /// Whether the state machines decide by consensus, and have a leader.
-    pub has_consensus: bool,
-    /// Whether messages are IP packets, which have no types.
-    pub has_packets: bool,
-    /// Whether a run has shown that the servers of a program have simulated disks.
-    pub can_lose_power: bool,
-}
-
-#[cfg(feature = "processes")]
-impl ClusterShape {
-    /// Returns the servers of each service that keeps a majority without one of them.
-    pub fn replica_groups(&self) -> Vec<Vec<NodeName>> {
-        let mut groups = self.services.groups(self.servers.iter().copied());
-        groups.retain(|group| group.len() >= 3);
-        groups
-    }
-
-    /// Returns the other servers of a server's service.
-    pub fn peers(&self, one: NodeName) -> Vec<NodeName> {
-        let is_peer = |other: &NodeName| *other != one && self.services.of(*other) == self.services.of(one);
-        self.servers.iter().copied().filter(is_peer).collect()
-    }
-}
 
 /// A run, with the RNG that chooses its next actions.
 pub struct Testbed<'r> {
@@ -113,9 +77,20 @@ impl<'r> Testbed<'r> {
     /// Executes a fault, which stays active until the nemesis executes its [undo](Action::undo).
     pub fn inject(&mut self, fault: impl Into<Action>) -> Result<(), RunEnd> {
         let fault = fault.into();
-        let heal = fault.undo().filter(|heal| !self.pending_heals.contains(heal));
-        self.pending_heals.extend(heal);
+        if let Some(heal) = fault.undo()
+            && !self.pending_heals.contains(&heal)
+        {
+            self.pending_heals.push(heal);
+        }
         self.perform(fault)
+    }
+
+    /// Heals the active faults, oldest first. Dead servers stay dead.
+    pub fn heal_active_faults(&mut self) -> Result<(), RunEnd> {
+        for heal in std::mem::take(&mut self.pending_heals) {
+            self.perform(heal)?;
+        }
+        Ok(())
     }
 
     /// Restarts dead servers. Programs first get their fast disks back, because a recovery with thousands of slow syncs
@@ -169,10 +144,13 @@ impl<'r> Testbed<'r> {
 
     /// Draws a server: mostly one that is busy with the focus, or that says it leads.
     pub fn draw_target_server(&mut self) -> NodeName {
-        let (sender, recipient) = self.focus.map(|focus| (focus.from, focus.to)).unzip();
+        let sender = self.focus.map(|focus| focus.from);
+        let recipient = self.focus.map(|focus| focus.to);
         let candidates = [(3, sender), (2, recipient), (3, self.draw_claimed_leader()), (2, None)];
-        let drawn = self.rng.weighted(&candidates);
-        drawn.filter(|node| node.is_server()).unwrap_or_else(|| self.rng.one_of(&self.target.servers))
+        match self.rng.weighted(&candidates) {
+            Some(node) if node.is_server() => node,
+            _ => self.rng.one_of(&self.target.servers),
+        }
     }
 
     /// Draws one of the servers that say they lead. Some may have been deposed.
@@ -184,8 +162,10 @@ impl<'r> Testbed<'r> {
 
     /// Returns the server that leads in the greatest term. Programs do not say who leads, so there it is a guess.
     pub fn current_leader(&self) -> Option<NodeName> {
-        let guess = || self.traffic.broadcaster().filter(|server| self.target.servers.contains(server));
-        if self.target.machines.is_some() { self.cluster().leader() } else { guess() }
+        if self.target.machines.is_some() {
+            return self.cluster().leader();
+        }
+        self.traffic.broadcaster().filter(|server| self.target.servers.contains(server))
     }
 
     /// Draws a server that runs, and knows less than another: it has an older term. One that still leads is preferred.
@@ -201,7 +181,7 @@ impl<'r> Testbed<'r> {
         self.target.servers.iter().copied().filter(|server| is_meant(self.cluster(), *server)).collect()
     }
 
-    /// Draws a server beside this one; that one itself if there is no other.
+    /// Draws a server other than this one, or returns this one if there is no other.
     pub fn other_server(&mut self, one: NodeName) -> NodeName {
         let others = self.servers_with(|_, server| server != one);
         self.rng.any_of(&others).unwrap_or(one)

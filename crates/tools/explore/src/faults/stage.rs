@@ -4,22 +4,22 @@ use std::collections::BTreeSet;
 
 use splitbrain_commands::{ServiceGoal, WaitEnd};
 use splitbrain_core::base::{NodeName, Rng, Span, Time};
-use splitbrain_core::fault::DiskFault;
 use splitbrain_orchestrator::SimulatedCluster;
 
 use crate::action::{Action, LinkAction, LoadSetting, SelectedLinks, ServerAction};
-use crate::episodes::activity::ActivityObserver;
-use crate::nemesis::program::takes_time;
-use crate::nemesis::table::{FaultKinds, RESETS};
-use crate::nemesis::testbed::ClusterShape;
-use crate::plan::Plan;
+use crate::faults::activity::ActivityObserver;
+use crate::faults::kinds::{FaultKinds, RESETS};
+use crate::faults::shape::ClusterShape;
 use crate::plan::windows::FaultSlot;
+use crate::plan::{Plan, takes_time};
 use crate::run::live::{LiveRun, RunEnd};
 use crate::run::traffic::TrafficObserver;
 
 pub const MILLISECOND: Span = Span::milliseconds(1);
 /// How long a sync takes while a fault is meant to come between the steps of a write.
 pub const SLOW_SYNC: Span = Span::milliseconds(10);
+/// With its jitter, a longer delay would lengthen the timeouts of clients in a saved script, but not in the search.
+pub const MAX_EPISODE_DELAY: Span = Span::milliseconds(250);
 
 /// Why an episode ends early.
 pub enum Halt {
@@ -115,8 +115,11 @@ impl Stage<'_> {
     pub fn draw_time(&mut self, min: Span, max: Span) -> Span {
         let min = min.max(MILLISECOND).0;
         let max = max.0.max(min + 1);
-        let from = min << self.rng.below(u64::from(((max - 1) / min).ilog2()) + 1);
-        rounded(Span(from + self.rng.below(from.min(max - from))))
+        // Each doubling of `min` is equally likely, and so is each time within it.
+        let doublings = u64::from(((max - 1) / min).ilog2());
+        let from = min << self.rng.below(doublings + 1);
+        let width = from.min(max - from);
+        rounded(Span(from + self.rng.below(width)))
     }
 
     pub fn wait(&mut self, time: Span) -> Result<(), Halt> {
@@ -128,7 +131,10 @@ impl Stage<'_> {
         let until = self.now() + rounded(longest);
         while self.now() < until && !is_reached(self.run.cluster()) {
             let begin = self.now();
-            let time = self.slots.first().map_or(until - begin, |slot| slot.time.min(until - begin));
+            let mut time = until - begin;
+            if let Some(slot) = self.slots.first() {
+                time = time.min(slot.time);
+            }
             if time == Span(0) {
                 // A period without waits would otherwise pass within one fault.
                 if self.enter_next_slot()? && self.rng.one_in(2) {
@@ -136,7 +142,8 @@ impl Stage<'_> {
                 }
                 continue;
             }
-            let (trigger, observer) = (self.trigger, &self.observer);
+            let trigger = self.trigger;
+            let observer = &self.observer;
             let target = |cluster: &SimulatedCluster| trigger?.target(observer, cluster);
             self.run.wait_until(time, &mut |cluster| is_reached(cluster) || target(cluster).is_some())?;
             let waited = self.now() - begin;
@@ -184,14 +191,11 @@ impl Stage<'_> {
             if action.fails_syncs() {
                 self.needs_reboot.extend(&servers);
             }
-            if !matches!(
-                action,
-                ServerAction::Clock(..) | ServerAction::Pause(_) | ServerAction::Disk(_, DiskFault::Slow { .. })
-            ) {
+            if action.facts().may_end_server {
                 self.hit.extend(servers.into_iter().filter(|server| self.run.cluster().is_alive(*server)));
             }
         }
-        self.run.count(counted_as(&fault));
+        self.run.count(fault.counted_as().expect("only faults are injected"));
         if fault.undo().is_some() || matches!(fault, Action::Server(ServerAction::CrashAt(..))) {
             self.active.push(fault.clone());
         }
@@ -199,10 +203,9 @@ impl Stage<'_> {
     }
 
     pub fn has_disk_error(&self) -> bool {
-        use ServerAction::{Disk, FailFiles};
         self.active
             .iter()
-            .any(|it| matches!(it, Action::Server(Disk(_, DiskFault::Full | DiskFault::Fail(_)) | FailFiles(..))))
+            .any(|fault| matches!(fault, Action::Server(fault) if fault.fills_disk() || fault.fails_disk_calls()))
     }
 
     /// Heals the active faults, and restarts the servers that faults have ended.
@@ -221,7 +224,8 @@ impl Stage<'_> {
 
     /// Heals `active[index]`.
     pub fn heal(&mut self, index: usize) -> Result<(), Halt> {
-        let (fault, cluster) = (self.active.remove(index), self.run.cluster());
+        let fault = self.active.remove(index);
+        let cluster = self.run.cluster();
         match &fault {
             Action::Server(ServerAction::Pause(paused))
                 if !paused.clone().among(&self.shape.servers).iter().any(|server| cluster.is_paused(*server)) =>
@@ -242,7 +246,10 @@ impl Stage<'_> {
             Action::Link(LinkAction::Cut(links)) if self.rng.one_in(2) => self.reset_connections(links)?,
             _ => {}
         }
-        fault.undo().map_or(Ok(()), |heal| self.perform(heal))
+        if let Some(heal) = fault.undo() {
+            self.perform(heal)?;
+        }
+        Ok(())
     }
 
     /// Resets the TCP connections on these links, if the search may.
@@ -266,7 +273,9 @@ impl Stage<'_> {
             }
         }
         // A script does not show that a server has exited, so its recovery would restart it once more.
-        self.kill(&Vec::from_iter(servers.iter().copied().filter(|server| self.needs_restart.contains(server))))?;
+        let mut with_disk_error = servers.clone();
+        with_disk_error.retain(|server| self.needs_restart.contains(server));
+        self.kill(&with_disk_error)?;
         if !self.has_disk_error() {
             self.needs_restart.retain(|server| !servers.contains(server));
             self.needs_reboot.retain(|server| !servers.contains(server));
@@ -293,31 +302,13 @@ impl Stage<'_> {
     }
 }
 
-/// Returns what the report of a search counts a fault as.
-fn counted_as(fault: &Action) -> &'static str {
-    use ServerAction::*;
-    match fault {
-        Action::Link(LinkAction::Cut(_)) => "partitions",
-        Action::Link(LinkAction::Hold(_)) => "held links",
-        Action::Link(_) => "slow or lossy links",
-        Action::Server(Kill(_)) => "kills",
-        Action::Server(Stop { .. }) => "stops",
-        Action::Server(Pause(_)) => "suspensions",
-        Action::Server(Crash(_) | CrashAt(..)) => "power failures",
-        Action::Server(Disk(_, DiskFault::Full)) => "full disks",
-        Action::Server(Disk(_, DiskFault::Slow { .. })) => "slow disks",
-        Action::Server(Disk(_, DiskFault::Lie | DiskFault::Wipe)) => "lost disks",
-        Action::Server(Disk(..) | FailFiles(..)) => "failing disks",
-        Action::Server(Clock(..)) => "wrong clocks",
-        _ => unreachable!("episodes inject no `{fault}`"),
-    }
-}
-
 /// Rounds a time to whole milliseconds and two digits, which keeps scripts readable.
 pub fn rounded(time: Span) -> Span {
     Span::milliseconds(two_digits(time.0.div_ceil(MILLISECOND.0)))
 }
 
+/// Rounds a number down to two significant digits.
 pub fn two_digits(number: u64) -> u64 {
-    number - number % 10_u64.pow(number.max(10).ilog10() - 1)
+    let dropped_digits = number.max(10).ilog10() - 1;
+    number - number % 10_u64.pow(dropped_digits)
 }

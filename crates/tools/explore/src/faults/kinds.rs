@@ -1,20 +1,13 @@
-//! The kinds of faults, and the faults of each kind. The values of `--faults`, its help, its errors and the notice about
-//! untried kinds are derived from here.
-//!
-//! The order and the weights of the faults decide what each seed draws. So a new fault goes at the end, and belongs to a
-//! new kind unless released seeds may change.
+//! The kinds of faults. The values of `--faults`, its help, its errors and the notice about untried kinds are derived
+//! from here.
 
 use std::fmt::{self, Display, Formatter};
 
 use splitbrain_commands::ThreadMode;
 
-use crate::nemesis::testbed::{ClusterShape, Testbed};
-use crate::nemesis::{faults, power};
+use crate::error::SearchSetupError;
+use crate::faults::shape::{ClusterShape, always, has_client_hosts, has_links, has_sockets};
 use crate::plan::{Plan, PlanLine};
-use crate::run::live::RunEnd;
-use crate::switches::ScheduleFault::{
-    self, Clocks, Crashes, Delays, Duplicates, Losses, Nominations, Partitions, Pauses, SlowDisks,
-};
 
 /// A kind of faults for programs: one value of `--faults`.
 #[derive(Debug)]
@@ -31,9 +24,21 @@ pub struct FaultKind {
     is_suggested: fn(&ClusterShape) -> bool,
     /// Why the kind cannot be selected, as a sentence without its subject.
     obstacle: fn(&Plan, &ClusterShape) -> Option<&'static str>,
+    traits: &'static [KindTrait],
 }
 
-static KINDS: &[&FaultKind] = &[
+/// What a search must know about all faults of a kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum KindTrait {
+    /// Selecting the kind makes episodes the main generator.
+    NeedsEpisodes,
+    /// The servers need simulated disks.
+    NeedsDisks,
+    HitsNetwork,
+    EndsServers,
+}
+
+pub(super) static KINDS: &[&FaultKind] = &[
     &NETWORK,
     &PROCESSES,
     &RESETS,
@@ -47,8 +52,6 @@ static KINDS: &[&FaultKind] = &[
     &DRIFT,
     &DATA_LOSS,
 ];
-/// The kinds that only episodes have.
-static EPISODE_KINDS: &[&FaultKind] = &[&PACKETS, &STOPS, &DISKS, &CLOCKS, &DRIFT, &DATA_LOSS];
 
 pub static NETWORK: FaultKind = FaultKind {
     name: "network",
@@ -57,6 +60,7 @@ pub static NETWORK: FaultKind = FaultKind {
     description: "network faults",
     is_suggested: |cluster| has_links(cluster) || has_client_hosts(cluster),
     obstacle: |_, _| None,
+    traits: &[KindTrait::HitsNetwork],
 };
 pub static PROCESSES: FaultKind = FaultKind {
     name: "all",
@@ -65,6 +69,7 @@ pub static PROCESSES: FaultKind = FaultKind {
     description: "kills and pauses",
     is_suggested: always,
     obstacle: |_, _| None,
+    traits: &[KindTrait::EndsServers],
 };
 pub static RESETS: FaultKind = FaultKind {
     name: "resets",
@@ -73,6 +78,7 @@ pub static RESETS: FaultKind = FaultKind {
     description: "connection resets",
     is_suggested: |cluster| cluster.has_packets && (NETWORK.is_suggested)(cluster),
     obstacle: requires_sockets,
+    traits: &[KindTrait::HitsNetwork],
 };
 pub static POWER: FaultKind = FaultKind {
     name: "power",
@@ -81,8 +87,9 @@ pub static POWER: FaultKind = FaultKind {
     description: "power loss and slow disks",
     is_suggested: |cluster| cluster.can_lose_power,
     obstacle: |_, _| None,
+    traits: &[KindTrait::NeedsDisks, KindTrait::EndsServers],
 };
-/// The supervisor injects these, so no row of [`FAULTS`] has this kind.
+/// The supervisor injects these, so no `Fault` has this kind.
 pub static THREADS: FaultKind = FaultKind {
     name: "threads",
     includes: &[],
@@ -91,6 +98,7 @@ pub static THREADS: FaultKind = FaultKind {
     // Stalls test a program's threads and not its fault tolerance.
     is_suggested: |_| false,
     obstacle: obstacle_to_stalls,
+    traits: &[],
 };
 pub static PACKETS: FaultKind = FaultKind {
     name: "packets",
@@ -99,6 +107,7 @@ pub static PACKETS: FaultKind = FaultKind {
     description: "late and split packets",
     is_suggested: |cluster| has_sockets(cluster) && (NETWORK.is_suggested)(cluster),
     obstacle: |_, _| None,
+    traits: &[KindTrait::NeedsEpisodes, KindTrait::HitsNetwork],
 };
 pub static STOPS: FaultKind = FaultKind {
     name: "stops",
@@ -107,6 +116,7 @@ pub static STOPS: FaultKind = FaultKind {
     description: "shutdowns",
     is_suggested: has_sockets,
     obstacle: requires_sockets,
+    traits: &[KindTrait::NeedsEpisodes, KindTrait::EndsServers],
 };
 pub static DISKS: FaultKind = FaultKind {
     name: "disks",
@@ -115,6 +125,7 @@ pub static DISKS: FaultKind = FaultKind {
     description: "disk errors",
     is_suggested: has_sockets,
     obstacle: |_, _| None,
+    traits: &[KindTrait::NeedsEpisodes, KindTrait::NeedsDisks, KindTrait::EndsServers],
 };
 pub static CLOCKS: FaultKind = FaultKind {
     name: "clocks",
@@ -123,6 +134,7 @@ pub static CLOCKS: FaultKind = FaultKind {
     description: "clock jumps",
     is_suggested: has_sockets,
     obstacle: |_, _| None,
+    traits: &[KindTrait::NeedsEpisodes],
 };
 pub static SURVIVABLE: FaultKind = FaultKind {
     name: "survivable",
@@ -131,6 +143,7 @@ pub static SURVIVABLE: FaultKind = FaultKind {
     description: "survivable faults",
     is_suggested: |_| false,
     obstacle: |_, _| None,
+    traits: &[],
 };
 pub static DRIFT: FaultKind = FaultKind {
     name: "drift",
@@ -139,6 +152,7 @@ pub static DRIFT: FaultKind = FaultKind {
     description: "clock drift",
     is_suggested: |_| false,
     obstacle: |_, _| None,
+    traits: &[KindTrait::NeedsEpisodes],
 };
 pub static DATA_LOSS: FaultKind = FaultKind {
     name: "data-loss",
@@ -147,77 +161,8 @@ pub static DATA_LOSS: FaultKind = FaultKind {
     description: "lost disks",
     is_suggested: |_| false,
     obstacle: |_, _| None,
+    traits: &[KindTrait::NeedsEpisodes, KindTrait::NeedsDisks, KindTrait::EndsServers],
 };
-
-/// A function that draws the details of a fault, and executes it.
-pub type Fault = fn(&mut Testbed<'_>) -> Result<(), RunEnd>;
-
-struct FaultRow {
-    inject: Fault,
-    /// How often the fault is drawn, relative to the others.
-    weight: u64,
-    applies_to: fn(&ClusterShape) -> bool,
-    /// The kind that selects the fault for programs.
-    kind: Option<&'static FaultKind>,
-    /// For state machines, one of these must be on. A fault that executes further ones checks those itself.
-    switches: &'static [ScheduleFault],
-}
-
-static FAULTS: &[FaultRow] = &[
-    row(faults::drop_messages, 8, has_typed_messages, Some(&NETWORK), &[Losses]),
-    row(faults::hold_messages, 12, has_typed_messages, Some(&NETWORK), &[Delays]),
-    row(faults::duplicate_message, 6, has_typed_messages, Some(&NETWORK), &[Duplicates]),
-    row(faults::partition, 16, has_links, Some(&NETWORK), &[Partitions]),
-    row(faults::disturb_links, 2, has_links, Some(&NETWORK), &[Losses, Delays, Duplicates]),
-    row(faults::crash_server, 8, always, Some(&PROCESSES), &[Crashes]),
-    row(faults::crash_all_servers, 2, always, Some(&PROCESSES), &[Crashes]),
-    row(faults::pause, 2, always, Some(&PROCESSES), &[Pauses]),
-    row(faults::crash_within_step, 8, always, None, &[Crashes]),
-    row(faults::change_clock, 3, always, None, &[Clocks]),
-    row(faults::slow_down_disk, 2, always, None, &[SlowDisks]),
-    row(faults::break_disk, 1, always, None, &[Crashes]),
-    row(faults::wipe_disk, 1, |cluster| cluster.has_consensus, None, &[Crashes]),
-    row(faults::nominate, 12, |cluster| cluster.has_consensus, None, &[Nominations]),
-    row(faults::depose, 12, has_links, Some(&NETWORK), &[Partitions]),
-    row(faults::reset_connections, 16, |cluster| cluster.has_packets, Some(&RESETS), &[]),
-    row(faults::disturb_client, 10, has_client_hosts, Some(&NETWORK), &[]),
-    row(power::crash_server, 8, always, Some(&POWER), &[]),
-    row(power::crash_all_servers, 8, always, Some(&POWER), &[]),
-    row(power::crash_at_disk_call, 6, always, Some(&POWER), &[]),
-    row(power::crash_during_sync, 6, always, Some(&POWER), &[]),
-    row(power::slow_down_disk, 2, always, Some(&POWER), &[]),
-];
-
-const fn row(
-    inject: Fault,
-    weight: u64,
-    applies_to: fn(&ClusterShape) -> bool,
-    kind: Option<&'static FaultKind>,
-    switches: &'static [ScheduleFault],
-) -> FaultRow {
-    FaultRow { inject, weight, applies_to, kind, switches }
-}
-
-/// Servers with sockets can lose power only under the supervisor.
-fn has_sockets(cluster: &ClusterShape) -> bool {
-    cluster.has_packets && cluster.can_lose_power
-}
-
-pub fn always(_: &ClusterShape) -> bool {
-    true
-}
-
-pub fn has_links(cluster: &ClusterShape) -> bool {
-    cluster.servers.len() > 1
-}
-
-fn has_typed_messages(cluster: &ClusterShape) -> bool {
-    has_links(cluster) && !cluster.has_packets
-}
-
-pub fn has_client_hosts(cluster: &ClusterShape) -> bool {
-    !cluster.client_hosts.is_empty()
-}
 
 fn requires_sockets(_: &Plan, cluster: &ClusterShape) -> Option<&'static str> {
     let text = "requires servers that use TCP; add --gateway to --run, or `network=ip` to the script's `run` command";
@@ -232,16 +177,6 @@ fn obstacle_to_stalls(plan: &Plan, _: &ClusterShape) -> Option<&'static str> {
         return Some("conflicts with `threads=scripted` in the script; remove that option and the `stall` lines");
     }
     if lines().any(PlanLine::is_run) { None } else { Some("requires a program; add a `run` command to the script") }
-}
-
-/// Returns the faults for a cluster, with their weights. `kinds` selects those of a program.
-pub fn faults_for(cluster: &ClusterShape, kinds: &FaultKinds) -> Vec<(u64, Fault)> {
-    let is_selected = |row: &FaultRow| match cluster.machines {
-        None => row.kind.is_some_and(|kind| kinds.contains(kind)),
-        Some(switches) => row.switches.iter().any(|switch| switches.draws(*switch)),
-    };
-    let rows = FAULTS.iter().filter(|row| is_selected(row) && (row.applies_to)(cluster));
-    rows.map(|row| (row.weight, row.inject)).collect()
 }
 
 impl PartialEq for FaultKind {
@@ -289,23 +224,29 @@ impl FaultKinds {
         self.0.contains(&kind)
     }
 
-    #[cfg(feature = "processes")]
-    pub(crate) fn without(&self, kinds: &[&FaultKind]) -> Self {
-        Self(self.0.iter().copied().filter(|kind| !kinds.contains(kind)).collect())
+    fn any_has(&self, wanted: KindTrait) -> bool {
+        self.0.iter().any(|kind| kind.traits.contains(&wanted))
+    }
+
+    /// Returns those of the kinds that end no server.
+    pub(crate) fn sparing_servers(&self) -> Self {
+        let mut kinds = self.0.clone();
+        kinds.retain(|kind| !kind.traits.contains(&KindTrait::EndsServers));
+        Self(kinds)
     }
 
     /// Returns whether one of the kinds is drawn only in episodes.
     #[must_use]
     pub fn needs_episodes(&self) -> bool {
-        EPISODE_KINDS.iter().any(|kind| self.contains(kind))
+        self.any_has(KindTrait::NeedsEpisodes)
     }
 
     pub(crate) fn has_network_faults(&self) -> bool {
-        [&NETWORK, &RESETS, &PACKETS].iter().any(|kind| self.contains(kind))
+        self.any_has(KindTrait::HitsNetwork)
     }
 
     pub(crate) fn needs_disks(&self) -> bool {
-        [&POWER, &DISKS, &DATA_LOSS].iter().any(|kind| self.contains(kind))
+        self.any_has(KindTrait::NeedsDisks)
     }
 
     /// Returns the kinds that no other one includes.
@@ -319,17 +260,17 @@ impl FaultKinds {
     }
 
     /// Returns an error if a plan rules out one of the kinds.
-    pub(super) fn check(&self, plan: &Plan, cluster: &ClusterShape) -> Result<(), String> {
+    pub(crate) fn check(&self, plan: &Plan, cluster: &ClusterShape) -> Result<(), SearchSetupError> {
         for kind in self.named() {
             if let Some(obstacle) = (kind.obstacle)(plan, cluster) {
-                return Err(format!("`--faults {}` {obstacle}", kind.name));
+                return Err(SearchSetupError::UnusableKind { kind: kind.name, obstacle });
             }
         }
         Ok(())
     }
 
     /// Returns a notice about the other kinds that apply to a cluster, if there are any.
-    pub(super) fn untried_notice(&self, cluster: &ClusterShape) -> Option<String> {
+    pub(crate) fn untried_notice(&self, cluster: &ClusterShape) -> Option<String> {
         let mut untried = KINDS.to_vec();
         untried.retain(|kind| !self.contains(kind) && (kind.is_suggested)(cluster));
         if untried.is_empty() {
@@ -361,6 +302,7 @@ mod tests {
     use splitbrain_core::base::NodeName;
 
     use super::*;
+    use crate::faults::rapid_faults;
 
     #[test]
     fn a_selection_has_one_spelling() {
@@ -369,16 +311,9 @@ mod tests {
     }
 
     #[test]
-    fn every_fault_can_be_selected() {
-        for (index, row) in FAULTS.iter().enumerate() {
-            assert!(row.kind.map_or(!row.switches.is_empty(), |kind| KINDS.contains(&kind)), "row {index}");
-        }
-    }
-
-    #[test]
     fn a_single_server_gets_no_network_faults_and_no_notice_of_them() {
         let cluster = ClusterShape { servers: vec![NodeName::server(1)], has_packets: true, ..Default::default() };
-        assert!(faults_for(&cluster, &FaultKinds::of(&[&NETWORK])).is_empty());
+        assert!(rapid_faults(&cluster, &FaultKinds::of(&[&NETWORK])).is_empty());
         assert_eq!(FaultKinds::default().untried_notice(&cluster), None);
         let notice = FaultKinds::of(&[&POWER]).untried_notice(&cluster).unwrap();
         assert!(notice.ends_with("`--faults all,power`") && !notice.contains(NETWORK.description), "{notice}");

@@ -9,10 +9,11 @@ use splitbrain_checker::history::Call;
 use splitbrain_core::base::{NodeName, Span};
 
 use crate::action::{Action, LoadSetting};
-use crate::episodes::calibration::MAX_COMPACTION_REQUESTS;
-use crate::episodes::stage::{Halt, SLOW_SYNC, Stage, two_digits};
+use crate::faults::stage::{Halt, SLOW_SYNC, Stage, two_digits};
 use crate::run::traffic::Cue;
 
+/// The most requests that are sent to make servers compact their files.
+pub const MAX_COMPACTION_REQUESTS: u64 = 1_000;
 /// The requests in one failover time while nothing is awaited.
 const IDLE_REQUESTS: u64 = 3;
 /// The requests that each server gets in one failover time while its service is awaited. Half of them are writes.
@@ -20,10 +21,12 @@ const POLL_REQUESTS: u64 = 8;
 
 /// Requests.
 impl Stage<'_> {
+    /// Sets the rate, in thousandths of a request per second, but at most to the high rate.
     fn set_rate(&mut self, rate: u64) -> Result<(), Halt> {
         let Some(load) = &mut self.load else { return Ok(()) };
         let setting = LoadSetting { rate: two_digits(rate).clamp(1, load.busy_rate), servers: load.addressed.clone() };
-        if load.current.replace(setting.clone()).as_ref() != Some(&setting) {
+        if load.current.as_ref() != Some(&setting) {
+            load.current = Some(setting.clone());
             self.run.perform(Action::Load(Some(setting)))?;
         }
         Ok(())
@@ -34,7 +37,8 @@ impl Stage<'_> {
         if let (Some(load), Some(workload)) = (&mut self.load, self.run.runner.workload()) {
             let mut addressed = Vec::from_iter(workload.servers());
             addressed.retain(|server| servers.contains(server));
-            load.addressed = (!addressed.is_empty() && addressed.len() < workload.servers().len()).then_some(addressed);
+            let is_subset = !addressed.is_empty() && addressed.len() < workload.servers().len();
+            load.addressed = if is_subset { Some(addressed) } else { None };
         }
     }
 
@@ -59,14 +63,19 @@ impl Stage<'_> {
 
     /// Returns how long so many requests take at the high rate. Other load gets a share of a failover time.
     pub fn time_for(&self, requests: u64) -> Span {
-        Span(self.load.as_ref().map_or(self.scale.0 / 100, |load| 1_000_000_000 / load.busy_rate) * requests)
+        let interval_us = match &self.load {
+            Some(load) => 1_000_000_000 / load.busy_rate,
+            None => self.scale.0 / 100,
+        };
+        Span(interval_us * requests)
     }
 
     /// Sends about so many requests at the high rate.
     pub fn burst(&mut self, requests: u64) -> Result<(), Halt> {
         self.set_rate(u64::MAX)?;
         // A user's low rate must not make every fault a long one.
-        self.wait(self.time_for(requests).min(self.scale.times(4).max(Span::seconds(2))))
+        let limit = self.scale.times(4).max(Span::seconds(2));
+        self.wait(self.time_for(requests).min(limit))
     }
 
     /// Sends each addressed server about so many reads, and as many writes.
@@ -99,7 +108,8 @@ impl Stage<'_> {
 impl Stage<'_> {
     /// Raises the load, and waits for a moment at which a request is being executed.
     pub fn await_requests_in_flight(&mut self) -> Result<(), Halt> {
-        let (requests, observer) = (2 + self.rng.below(5), self.observer.clone());
+        let requests = 2 + self.rng.below(5);
+        let observer = self.observer.clone();
         self.burst(requests)?;
         let before = observer.activity();
         self.wait_until(self.time_for(20).min(self.scale), &mut |_| observer.activity() > before)?;
@@ -200,7 +210,8 @@ impl Stage<'_> {
 
     /// Waits until a new write succeeds, which shows the end of a failover. Returns whether one has.
     pub fn await_write(&mut self) -> Result<bool, Halt> {
-        let (first, begin) = (self.sent_requests(), self.now());
+        let first = self.sent_requests();
+        let begin = self.now();
         while self.now() - begin < self.scale.times(2) + self.startup {
             self.poll(self.now() - begin)?;
             if self.has_written(first) {
@@ -214,7 +225,8 @@ impl Stage<'_> {
     /// Waits until the servers serve as they do without faults, and returns whether they do. TCP's backoff may take as
     /// long again as the faults have.
     pub fn rest(&mut self, fault_time: Span) -> Result<bool, Halt> {
-        let (first, begin) = (self.sent_requests(), self.now());
+        let first = self.sent_requests();
+        let begin = self.now();
         let limit = (self.scale + self.startup).times(4) + fault_time + Span::seconds(5);
         // These requests meet servers that have not caught up yet.
         self.address_all();
@@ -225,7 +237,8 @@ impl Stage<'_> {
                 self.idle(time)?;
                 break true;
             };
-            let (missing, waited) = (workload.missing_service(first, goal), self.now() - begin);
+            let missing = workload.missing_service(first, goal);
+            let waited = self.now() - begin;
             if missing.is_empty() || waited > limit {
                 break missing.is_empty();
             }
@@ -254,8 +267,7 @@ impl Stage<'_> {
         Ok(is_served)
     }
 
-    /// Returns the leader that `role` names. Without it, this is the server that has lately acknowledged writes fastest,
-    /// because it forwards none, or else the busiest one.
+    /// Returns the leader that `role` names, or else a guess.
     pub fn find_leader(&mut self) -> Result<Option<NodeName>, Halt> {
         let mut statements = self.run.plan.lines.iter().filter_map(|line| line.statement());
         // The command of `role` may block until its time limit at a faulty server.
@@ -268,6 +280,11 @@ impl Stage<'_> {
                 return Ok(leader);
             }
         }
+        Ok(self.guess_leader())
+    }
+
+    /// Returns the server that has lately acknowledged writes fastest, because it forwards none, or else the busiest one.
+    fn guess_leader(&self) -> Option<NodeName> {
         let mut by_latency = BTreeMap::<Span, Vec<NodeName>>::new();
         if let Some(workload) = self.run.runner.workload() {
             let first = self.sent_requests().saturating_sub(8 * self.shape.servers.len());
@@ -276,9 +293,9 @@ impl Stage<'_> {
                 by_latency.entry(latency).or_default().push(call.asked());
             }
         }
-        Ok(match by_latency.values().next() {
+        match by_latency.values().next() {
             Some(fastest) => self.observer.busiest(fastest).or(fastest.last().copied()),
             None => self.observer.busiest(&self.shape.servers),
-        })
+        }
     }
 }

@@ -4,8 +4,8 @@ use splitbrain_core::base::NodeName;
 use splitbrain_core::fault::DiskFault;
 
 use crate::action::{SelectedLinks, SelectedNodes, ServerAction};
-use crate::episodes::stage::{Halt, Stage};
-use crate::nemesis::table::{POWER, PROCESSES, STOPS};
+use crate::faults::kinds::{POWER, PROCESSES, STOPS};
+use crate::faults::stage::{Halt, Stage};
 
 /// Ends and restarts all servers, so that they must serve from what they have stored.
 pub fn restart_cluster(stage: &mut Stage<'_>) -> Result<(), Halt> {
@@ -99,4 +99,19 @@ pub fn end(stage: &mut Stage<'_>, ending: ServerAction) -> Result<(), Halt> {
         _ => {}
     }
     stage.inject(ending)
+}
+
+/// Ends servers. One time in four they return at once, while the messages of their last round are still in flight.
+pub fn end_servers(stage: &mut Stage<'_>, ending: ServerAction) -> Result<(), Halt> {
+    let servers = ending.targets().among(&stage.shape.servers);
+    end(stage, ending)?;
+    if servers.len() > 1 {
+        // The others must manage without the one that returns last.
+        let last = stage.rng.one_of(&servers);
+        stage.restart(stage.others(last))
+    } else if stage.rng.one_in(4) {
+        stage.restart(servers)
+    } else {
+        Ok(())
+    }
 }

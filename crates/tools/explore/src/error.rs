@@ -1,0 +1,40 @@
+//! The reasons why the search of a program cannot begin.
+
+/// The script or the options of a search are invalid.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum SearchSetupError {
+    /// The `run` line does not parse. The text has the parser's diagnostics.
+    #[error("{0}")]
+    InvalidRunLine(String),
+    /// The script has no servers.
+    #[error("the script starts no servers; add a line such as `cluster servers=3`")]
+    NoServers,
+    /// No server starts before the described line, at which the faults begin.
+    #[error("the script starts no servers before its {0} line; add a line such as `cluster servers=3`")]
+    NoServersBefore(&'static str),
+    /// The script rules out a kind of faults.
+    #[error("`--faults {kind}` {obstacle}")]
+    UnusableKind {
+        /// The value of `--faults`.
+        kind: &'static str,
+        /// The reason, as a sentence without its subject.
+        obstacle: &'static str,
+    },
+    /// No selected fault fills a disk.
+    #[error("--restart-after-full-disk requires `--faults survivable` or `--faults disks`")]
+    NoFullDisks,
+    /// This option checks liveness, but no workload runs during all faults.
+    #[error("{0} requires a `workload` line, and no `nemesis` line before it or `require` before the faults end")]
+    NoWorkload(&'static str),
+    /// The cluster has no majority without one of its servers.
+    #[error("--majority-serves requires at least three servers")]
+    TooFewServers,
+    /// No service has a majority without one of its servers.
+    #[error("--majority-serves requires a service with at least three servers")]
+    TooFewReplicas,
+    /// The user's lines may leave less than a majority.
+    #[error(
+        "--majority-serves allows only `wait` between the first and the last fault, because other lines may take servers away"
+    )]
+    LinesBetweenFaults,
+}

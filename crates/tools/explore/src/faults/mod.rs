@@ -1,0 +1,106 @@
+//! The faults of both generators, each defined once.
+//!
+//! A [`Fault`] is in the file of its topic, followed by the functions that inject it. Its rapid form acts on a
+//! [testbed], and its form for episodes on a [stage]. The generators only decide when to draw a fault, and when to heal
+//! it.
+//!
+//! Ranks and weights decide what each seed draws. So a new fault belongs to a new [kind](kinds), unless released seeds
+//! may change.
+
+pub mod definition;
+pub mod kinds;
+pub mod shape;
+
+// The faults, by topic.
+pub mod clocks;
+pub mod disks;
+pub mod leaders;
+mod messages;
+pub mod network;
+pub mod power;
+mod processes;
+
+// What rapid faults act on.
+mod aim;
+pub mod testbed;
+
+// What the faults of episodes act on.
+pub mod activity;
+pub mod load;
+pub mod restarts;
+pub mod stage;
+
+use crate::faults::definition::{EpisodeForm, Fault, RapidInjector};
+use crate::faults::kinds::FaultKinds;
+use crate::faults::shape::ClusterShape;
+
+fn all_faults() -> impl Iterator<Item = &'static Fault> {
+    let topics = [
+        messages::FAULTS,
+        network::FAULTS,
+        leaders::FAULTS,
+        processes::FAULTS,
+        power::FAULTS,
+        disks::FAULTS,
+        clocks::FAULTS,
+    ];
+    topics.into_iter().flatten()
+}
+
+/// Returns the rapid faults for a cluster, with their weights. `kinds` selects those of a program.
+pub fn rapid_faults(cluster: &ClusterShape, kinds: &FaultKinds) -> Vec<(u64, RapidInjector)> {
+    let mut forms = Vec::new();
+    for fault in all_faults() {
+        let Some(form) = &fault.rapid else { continue };
+        let is_selected = match cluster.machines {
+            None => fault.is_selected_by(kinds),
+            Some(switches) => form.switches.iter().any(|switch| switches.draws(*switch)),
+        };
+        if is_selected && (form.applies_to)(cluster) {
+            forms.push(form);
+        }
+    }
+    forms.sort_by_key(|form| form.rank);
+    forms.iter().map(|form| (form.weight, form.inject)).collect()
+}
+
+/// Returns the faults of these kinds that episodes can inject into a cluster.
+pub fn episode_faults(cluster: &ClusterShape, kinds: &FaultKinds) -> Vec<&'static EpisodeForm> {
+    let mut forms = Vec::new();
+    for fault in all_faults() {
+        let Some(form) = &fault.episode else { continue };
+        if fault.is_selected_by(kinds) && (form.applies_to)(cluster) {
+            forms.push(form);
+        }
+    }
+    forms.sort_by_key(|form| form.rank);
+    forms
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_fault_can_be_selected() {
+        for (index, fault) in all_faults().enumerate() {
+            assert!(fault.rapid.is_some() || fault.episode.is_some(), "fault {index}");
+            if let Some(kind) = fault.kind {
+                assert!(kinds::KINDS.contains(&kind), "fault {index}");
+            } else {
+                assert!(fault.episode.is_none(), "fault {index}");
+                assert!(!fault.rapid.as_ref().unwrap().switches.is_empty(), "fault {index}");
+            }
+        }
+    }
+
+    #[test]
+    fn ranks_of_each_generator_are_consecutive() {
+        let rapid: Vec<_> = all_faults().filter_map(|fault| Some(fault.rapid.as_ref()?.rank)).collect();
+        let episodes: Vec<_> = all_faults().filter_map(|fault| Some(fault.episode.as_ref()?.rank)).collect();
+        for mut ranks in [rapid, episodes] {
+            ranks.sort_unstable();
+            assert_eq!(ranks, Vec::from_iter(1..=ranks.len()), "a new fault gets the rank {}", ranks.len());
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! The released forms of a [`Finding`] and of a [`Counterexample`]. A search converts to them only when it returns.
+
+use std::fmt::{self, Display, Formatter};
+
+use splitbrain_diagram::{Drawing, DrawingSource};
+
+use crate::run::finding::{Finding, KIND_PANIC};
+use crate::shrink::Counterexample;
+
+/// What is wrong with a run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Flaw {
+    /// What is broken: the name of a check or of an invariant, `a server fails`, `a server panics`,
+    /// `the run has no end`, or the first words of another finding. Two runs with failures of the same kind probably
+    /// fail for the same reason.
+    pub kind: String,
+    /// The evidence. It may have several lines.
+    pub text: String,
+}
+
+impl Flaw {
+    #[doc(hidden)]
+    pub fn is_panic(&self) -> bool {
+        self.kind == KIND_PANIC
+    }
+}
+
+#[doc(hidden)]
+impl From<Finding> for Flaw {
+    fn from(Finding { kind, text, .. }: Finding) -> Self {
+        Self { kind, text }
+    }
+}
+
+/// A schedule that failed. Displayed, it is its seed, its failure and its script.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FailingSchedule {
+    /// The seed of the schedule.
+    pub seed: u64,
+    /// The script of the schedule.
+    pub script: String,
+    /// What is wrong with its run.
+    pub flaw: Flaw,
+    /// Whether a program ran in real time, so that the script may not fail again.
+    #[doc(hidden)]
+    pub uses_wall_clock: bool,
+    #[doc(hidden)]
+    pub source: DrawingSource,
+}
+
+impl FailingSchedule {
+    /// Runs the script again, on the servers that it failed with, and draws the run.
+    #[must_use]
+    pub fn drawing(&self) -> Drawing {
+        self.source.draw()
+    }
+}
+
+impl Display for FailingSchedule {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        write!(f, "seed {}: {}\n\n{}", self.seed, self.flaw.text, self.script)
+    }
+}
+
+#[doc(hidden)]
+impl From<Counterexample> for FailingSchedule {
+    fn from(Counterexample { seed, plan, failure, uses_wall_clock }: Counterexample) -> Self {
+        Self { seed, script: plan.to_string(), flaw: failure.into(), uses_wall_clock, source: DrawingSource::default() }
+    }
+}
