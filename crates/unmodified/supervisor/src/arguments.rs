@@ -34,6 +34,13 @@ impl Deref for Syscall {
 pub struct RawArgs(std::array::IntoIter<u64, 6>);
 
 impl RawArgs {
+    /// Skips the next argument, and returns its index, by which a handler can replace it.
+    pub fn take_index(&mut self) -> usize {
+        let index = 6 - self.0.len();
+        self.0.next();
+        index
+    }
+
     /// Decodes the next argument.
     pub fn take<T: FromArgs>(&mut self) -> T {
         T::from_args(self)

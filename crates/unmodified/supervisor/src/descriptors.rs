@@ -16,6 +16,7 @@ use rustix::fs::{OFlags, fcntl_getfl};
 use splitbrain_disk::HostInode;
 use splitbrain_tcpip::SocketId;
 
+use crate::disk::descriptor_state::DescriptorOnDisk;
 use crate::epolls::EpollId;
 use crate::ids::{Fd, Tid};
 use crate::machine::virtual_files::Substitute;
@@ -47,10 +48,7 @@ pub struct Descriptor {
     pub epoll_id: OnceCell<Option<EpollId>>,
     /// The entries of a directory that is being read.
     pub listing: RefCell<Option<Listing>>,
-    /// Its path in the data directory if it is there, as of a number of renames.
-    pub name_on_disk: RefCell<Option<(u64, Option<Rc<str>>)>>,
-    /// Whether its next sync must report that writeback has failed.
-    pub has_sync_error: Cell<bool>,
+    pub on_disk: DescriptorOnDisk,
     /// Whether it has `O_PATH`, once a sync has asked. That flag never changes.
     pub is_path_only: OnceCell<bool>,
 }

@@ -40,7 +40,7 @@ impl Supervisor {
     /// programs that have inherited the filter.
     pub fn must_see_netpoll(&self, tid: Tid) -> bool {
         self.may_need_netpoll(tid)
-            && self.network.as_ref().is_some_and(|network| network.epolls.is_any_ready(&network.stack))
+            && self.network.as_ref().is_some_and(|network| network.epolls().is_any_ready(network.stack()))
     }
 
     /// Returns whether [`Self::must_see_netpoll`] depends on the sockets.

@@ -63,7 +63,7 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         let Some(step) = step else {
             let events = match src {
                 DISK => supervisor.on_disk_order(serde_json::from_str(body)?),
-                PORTS => supervisor.on_port_order(serde_json::from_str(body)?),
+                PORTS => supervisor.network_mut().on_port_order(serde_json::from_str(body)?),
                 _ => {
                     output.reject_query(body)?;
                     Vec::new()
@@ -98,11 +98,11 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
             output.events([SupervisorEvent::HostRefused(why.to_owned())]);
             return output.send().map(|()| ExitCode::FAILURE);
         }
-        let calls = supervisor.disk.iter_mut().flat_map(|disk| disk.unreported_calls.drain(..));
+        let calls = supervisor.disk.iter_mut().flat_map(Disk::take_calls);
         output.events(calls.map(SupervisorEvent::DiskCall));
         let loops = supervisor.spin.take_observations();
         let stalls = supervisor.stalls.iter_mut().flat_map(Stalls::take_observations);
-        let gaps = supervisor.disk.iter_mut().flat_map(|disk| disk.unreported_gaps.drain(..)).map(Observation::Gap);
+        let gaps = supervisor.disk.iter_mut().flat_map(Disk::take_gaps).map(Observation::Gap);
         let gaps = gaps.chain(supervisor.sanitizers.unreported.drain(..).map(Observation::Gap));
         let gaps = gaps.chain(supervisor.host_entries.unreported_gap.take().map(Observation::Gap));
         let observations = loops.chain(stalls).chain(gaps).chain(supervisor.assertions.take_observations());
@@ -113,7 +113,9 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
             // The gateway passes on a response that the program has written before the power failed.
             supervisor.receive_packets();
         }
-        supervisor.log_late_output()?;
+        if let Some(network) = &mut supervisor.network {
+            network.log_late_output(&supervisor.tasks)?;
+        }
         supervisor.report_program_exit();
         if supervisor.end.is_some() || supervisor.has_lost_power() {
             // What the program wrote before it ended still has to be sent.
@@ -127,7 +129,9 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         if !has_started && output.bytes.len() >= MAX_STARTUP_OUTPUT_BYTES {
             return output.report_unsupported("it writes without end, and virtual time never passes");
         }
-        supervisor.report_port_changes();
+        if let Some(network) = &mut supervisor.network {
+            network.report_port_changes();
+        }
         output.report_events(&mut supervisor);
         let is_idle = supervisor.end.is_none() && !supervisor.run_queue.is_busy();
         if is_idle && !output.bytes.ends_with(b"\n") && !output.bytes.is_empty() {

@@ -14,6 +14,7 @@ use rustix::net::sockopt::socket_cookie;
 use splitbrain_disk::HostInode;
 
 use crate::descriptors::{Descriptor, FileKind, fd_link};
+use crate::disk::descriptor_state::DescriptorOnDisk;
 use crate::ids::{Fd, Tid};
 use crate::state::Supervisor;
 
@@ -51,8 +52,7 @@ impl Supervisor {
             eventfd_id: OnceCell::new(),
             epoll_id: OnceCell::new(),
             listing: RefCell::new(None),
-            name_on_disk: RefCell::new(None),
-            has_sync_error: Cell::new(false),
+            on_disk: DescriptorOnDisk::default(),
             is_path_only: OnceCell::new(),
         })
     }
@@ -85,7 +85,7 @@ impl Supervisor {
             kind if kind.is_socket() => {
                 let cookie = dup.and_then(|dup| socket_cookie(dup).ok());
                 let socket =
-                    self.network.as_ref().zip(cookie).and_then(|(it, cookie)| it.tokens.socket_with_cookie(cookie));
+                    self.network.as_ref().zip(cookie).and_then(|(it, cookie)| it.tokens().socket_with_cookie(cookie));
                 socket.map_or(FileKind::Socket { cookie }, FileKind::IpSocket)
             }
             kind if kind.is_char_device() && libc::major(file.rdev()) == MEMORY_DEVICES => FileKind::MemoryDevice,

@@ -97,7 +97,7 @@ impl Supervisor {
             crash_signal = Some(signal.0);
             self.program.crash = ShutdownCrash::Reported;
         }
-        self.network_mut().events.push(SupervisorEvent::ProgramExited { wait_status, is_expected, crash_signal });
+        self.network_mut().report(SupervisorEvent::ProgramExited { wait_status, is_expected, crash_signal });
         self.program.unreported_end = None;
     }
 }

@@ -57,7 +57,7 @@ impl Supervisor {
         let mut closed = Vec::new();
         self.poller.collect(|id| {
             self.tasks.waiters.notify(&Channel::File(id));
-            closed.extend(self.network.as_mut().and_then(|network| network.tokens.take_closed(id)));
+            closed.extend(self.network.as_mut().and_then(|network| network.tokens_mut().take_closed(id)));
         });
         self.has_closed_fds = false;
         // The order in which an exiting process closes its files depends on the kernel.
@@ -162,7 +162,7 @@ impl Supervisor {
     fn socket_events(&mut self, file: &Descriptor, wanted: PollFlags) -> PollFlags {
         match (&file.kind, self.epoll_id(file)) {
             (FileKind::IpSocket(socket), _) => self.stack().poll(*socket) & (wanted | PollFlags::ERR | PollFlags::HUP),
-            (_, Some(id)) if self.network().epolls.is_ready(id, &self.network().stack) => {
+            (_, Some(id)) if self.network().epolls().is_ready(id, self.network().stack()) => {
                 wanted & (PollFlags::IN | PollFlags::RDNORM)
             }
             _ => PollFlags::empty(),

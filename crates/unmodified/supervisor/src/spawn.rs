@@ -131,7 +131,7 @@ impl Supervisor {
     /// # Errors
     /// The kernel refuses, for example to allow ptrace.
     pub fn start_program(&mut self, argv: &[String], [stdin, stdout]: [OwnedFd; 2]) -> io::Result<()> {
-        let directory = self.network.as_ref().and_then(|network| network.config.working_directory.clone());
+        let directory = self.network.as_ref().and_then(|network| network.config().working_directory.clone());
         let stderr = io::stderr().as_fd().try_clone_to_owned()?;
         let pid = self.spawn(argv, [stdin, stdout, stderr], self.program.virtual_pid, directory)?;
         (self.program.pid, self.program.pgid) = (Some(pid), Some(pid));
@@ -146,7 +146,7 @@ impl Supervisor {
         virtual_pid: VirtualPid,
         directory: Option<RawPath>,
     ) -> io::Result<Pid> {
-        let directory = directory.or_else(|| self.network.as_ref()?.config.project_directory.clone());
+        let directory = directory.or_else(|| self.network.as_ref()?.config().project_directory.clone());
         let executable = argv.first().and_then(|name| self.find_executable(name, directory.as_deref()));
         let profile = Profile {
             is_foreign: executable.as_deref().is_some_and(is_foreign_program),
@@ -159,7 +159,7 @@ impl Supervisor {
             notes_refusals: self.stacks.is_some(),
             has_stalls: self.stalls.is_some(),
             disk: match &self.disk {
-                Some(disk) if disk.may_fail_reads => DiskStops::Reads,
+                Some(disk) if disk.may_fail_reads() => DiskStops::Reads,
                 Some(_) => DiskStops::Changes,
                 None => DiskStops::None,
             },

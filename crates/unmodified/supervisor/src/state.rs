@@ -195,13 +195,13 @@ impl Supervisor {
 
     /// Returns whether a scheduled crash has stopped the node in this step.
     pub fn has_lost_power(&self) -> bool {
-        self.disk.as_ref().is_some_and(|disk| disk.has_lost_power)
+        self.disk.as_ref().is_some_and(Disk::has_lost_power)
     }
 
     /// Without a network of its own a node uses the host's resolver, which does not know its name.
     pub fn hostname(&self) -> &str {
-        let network = self.network.as_ref().filter(|network| !network.config.is_on_localhost());
-        network.map_or("localhost", |network| &network.config.hostname)
+        let network = self.network.as_ref().filter(|network| !network.config().is_on_localhost());
+        network.map_or("localhost", |network| &network.config().hostname)
     }
 
     /// Returns the date that directories, devices and pipes have until a node changes them.

@@ -1,15 +1,30 @@
 //! The simulated disk of a node: numbers the calls in the data directory, applies faults to them, and keeps the undo log.
 //!
-//! The handlers of file syscalls pass their calls to `writes.rs`, `names.rs`, `mappings.rs` and `syncs.rs`. `orders.rs` serves the master.
-//! `outside.rs` watches the other files, and `gaps.rs` words what a crash could not test.
-//! A node has a disk only if the script can use it, and these functions do nothing otherwise.
+//! A node has a [`Disk`] only if the script can use it. The supervisor calls it through `hooks.rs`:
+//!
+//! | event | hooks | logic |
+//! |---|---|---|
+//! | a write or read | `begin_disk_write`, `finish_disk_write`, `check_disk_read` | `writes.rs` |
+//! | a change of a length | `begin_truncate`, `begin_allocate`, `finish_change` | `lengths.rs` |
+//! | a change of a name | `begin_name_change`, `finish_change` | `names.rs` |
+//! | a shared mapping | `map_on_disk`, `sync_mapping` | `mappings.rs` |
+//! | a sync | `sync_open_file`, `sync_file_system`, `sync_everything` | `syncs.rs` |
+//! | a use of another file | `follow_if_outside`, `note_outside_*` | `outside.rs` |
+//! | a control message | `on_disk_order` | `orders.rs` |
+//!
+//! `gaps.rs` words what a crash could not test.
 
+pub mod descriptor_state;
 mod gaps;
+mod hooks;
+mod lengths;
 mod mappings;
 pub mod names;
 mod orders;
 mod outside;
 pub mod syncs;
+#[cfg(test)]
+mod tests;
 pub mod writes;
 
 use std::collections::{BTreeSet, VecDeque};
@@ -25,10 +40,15 @@ use splitbrain_core::base::Draw;
 use splitbrain_core::fault::DiskAccess;
 use splitbrain_core::gap::Gap;
 use splitbrain_core::wire::program_disk::{ActiveDiskFaults, CallFault, DiskCall, DiskOperation, DiskSetup};
-use splitbrain_disk::{CallLabel, FileNotes, LogLimit, OutsideUse, PreparedChange, Space, StartedSync, UndoLog};
+use splitbrain_disk::{
+    CallLabel, FileNotes, HostInode, LogLimit, OutsideUse, PreparedChange, Space, StartedSync, UndoLog,
+};
 
 use crate::descriptors::{Descriptor, FileKind, fd_link};
 use crate::ids::Tid;
+use crate::machine::inodes::Inodes;
+use crate::namespaces::state::EmulatedNamespaces;
+use crate::tasks::Tasks;
 use crate::time::Nanoseconds;
 
 /// The name of the data directory itself.
@@ -38,6 +58,7 @@ const UNNAMED: char = '#';
 /// The file of the [`FileNotes`], next to that of the undo log.
 const NOTES_FILE: &str = "notes";
 
+/// The disk that holds the data directory of a node.
 pub struct Disk {
     /// The name of the node in messages.
     node_name: String,
@@ -45,24 +66,39 @@ pub struct Disk {
     root: PathBuf,
     log_file: PathBuf,
     log: UndoLog,
-    pub notes: FileNotes,
+    notes: FileNotes,
     faults: ActiveDiskFaults,
-    pub may_fail_reads: bool,
+    may_fail_reads: bool,
     /// The number of the last call.
     calls: u64,
     /// The calls of this step, for the master.
-    pub unreported_calls: Vec<DiskCall>,
-    pub unreported_gaps: Vec<Gap>,
+    unreported_calls: Vec<DiskCall>,
+    unreported_gaps: Vec<Gap>,
     reported_uses: BTreeSet<OutsideUse>,
-    /// The syncs of a slow disk, by their ends. One that saves nothing still takes its time.
-    running_syncs: VecDeque<(Nanoseconds, Option<StartedSync>)>,
+    /// The syncs of a slow disk, in the order of their ends.
+    running_syncs: VecDeque<RunningSync>,
     /// How often a file was mapped for writing.
     mappings: u64,
     /// Counts renames, after which open files may have other paths.
     renames: u64,
     tearing: Draw,
     /// Once this is set, no thread runs any more.
-    pub has_lost_power: bool,
+    has_lost_power: bool,
+}
+
+struct RunningSync {
+    end: Nanoseconds,
+    /// What becomes durable at the end. A sync that saves nothing still takes its time.
+    saves: Option<StartedSync>,
+}
+
+/// What the disk may read of the rest of the node.
+#[derive(Clone, Copy)]
+struct DiskContext<'a> {
+    now: Nanoseconds,
+    tasks: &'a Tasks,
+    inodes: &'a Inodes,
+    namespaces: Option<&'a EmulatedNamespaces>,
 }
 
 /// Returns a call that has no number and no details yet.
@@ -88,6 +124,7 @@ fn shown(path: &Path) -> String {
 }
 
 impl Disk {
+    /// Opens the disk, with what the node's last incarnation has saved. `tearing` decides what a torn crash keeps.
     pub fn open(node_name: String, config: &DiskConfig, data: PathBuf, tearing: Draw) -> io::Result<Self> {
         let DiskSetup { model, may_fail_reads, calls, continues_log, faults } = config.setup.clone();
         let log_file = config.log_file.to_path_buf();
@@ -99,13 +136,17 @@ impl Disk {
             }
         }
         let notes_file = log_file.with_file_name(NOTES_FILE);
-        let mut notes =
-            fs::read(&notes_file).map_or_else(|_| Ok(FileNotes::default()), |bytes| FileNotes::load(&bytes))?;
+        let mut notes = match fs::read(&notes_file) {
+            Ok(bytes) => FileNotes::load(&bytes)?,
+            // The first incarnation has no notes.
+            Err(_) => FileNotes::default(),
+        };
         if fs::read_dir(&data).is_ok_and(|mut entries| entries.next().is_none()) {
             // The directory may have been wiped.
             notes.space = Space::default();
         }
         for file in [&log_file, &notes_file] {
+            // A later incarnation must not load stale state. The file may not exist.
             let _ = fs::remove_file(file);
         }
         Ok(Self {
@@ -128,6 +169,31 @@ impl Disk {
         })
     }
 
+    /// Returns whether a scheduled crash has happened.
+    pub fn has_lost_power(&self) -> bool {
+        self.has_lost_power
+    }
+
+    /// Returns whether the script can make reads fail, so that they have to stop.
+    pub fn may_fail_reads(&self) -> bool {
+        self.may_fail_reads
+    }
+
+    /// Takes the calls that the master has not seen.
+    pub fn take_calls(&mut self) -> impl Iterator<Item = DiskCall> {
+        self.unreported_calls.drain(..)
+    }
+
+    /// Takes the gaps that the master has not seen.
+    pub fn take_gaps(&mut self) -> impl Iterator<Item = Gap> {
+        self.unreported_gaps.drain(..)
+    }
+
+    /// Notes a new file. The host may have given it the inode of a deleted one, whose notes no longer apply.
+    pub fn note_created(&mut self, inode: HostInode) {
+        self.notes.forget(inode);
+    }
+
     /// Numbers a call, and reports it with its fault. Fails if the call must not take effect.
     fn begin_call(&mut self, mut call: DiskCall) -> Result<CallLabel, Errno> {
         if self.has_lost_power {
@@ -137,7 +203,8 @@ impl Disk {
         self.calls += 1;
         call.number = Some(self.calls);
         if self.faults.crash_at.is_some_and(|number| number <= self.calls) {
-            (self.has_lost_power, call.fault) = (true, Some(CallFault::Crash));
+            self.has_lost_power = true;
+            call.fault = Some(CallFault::Crash);
         }
         let result = match (call.fault, call.operation) {
             (Some(CallFault::Full), _) => Err(Errno::NOSPC),
@@ -183,7 +250,7 @@ impl Disk {
         Some(if without_number.ends_with(UNNAMED) { without_number } else { deleted }.to_owned())
     }
 
-    /// Follows all links.
+    /// Returns the name in the data directory of the file to which a path leads, after all symbolic links.
     fn name_at(&self, path: &Path) -> Option<String> {
         self.name_of_real(&real_path(path)?)
     }
@@ -194,13 +261,14 @@ impl Disk {
         Some(shown(real.strip_prefix(&self.root).ok()?))
     }
 
+    /// Returns the name of an open file in the data directory; `None` if it is outside.
     fn name_of_open(&self, tid: Tid, file: &Descriptor) -> Option<Rc<str>> {
         if !matches!(file.kind, FileKind::Regular | FileKind::Directory) {
             return None;
         }
-        let mut known = file.name_on_disk.borrow_mut();
-        known.take_if(|(renames, _)| *renames != self.renames);
-        let find = || self.name_of_real(&fs::read_link(fd_link(tid, file.fd)).ok()?).map(Rc::from);
-        known.get_or_insert_with(|| (self.renames, find())).1.clone()
+        file.on_disk.cached_name(self.renames, || {
+            let real = fs::read_link(fd_link(tid, file.fd)).ok()?;
+            self.name_of_real(&real).map(Rc::from)
+        })
     }
 }

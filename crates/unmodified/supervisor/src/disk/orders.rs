@@ -1,17 +1,50 @@
-//! Executes the master's orders for the disk. All threads are stopped meanwhile.
+//! Executes the master's control messages for the disk. All threads are stopped meanwhile.
 
 use std::{fs, io};
 
 use splitbrain_core::gap::Gap;
 use splitbrain_core::wire::program_disk::{DiskOrder, KeptChanges};
 use splitbrain_core::wire::supervisor::{Observation, SupervisorEvent};
-use splitbrain_disk::{HostInode, UndoLog};
+use splitbrain_disk::{HostInode, PowerLoss, UndoLog};
 
-use crate::disk::{Disk, NOTES_FILE, gaps};
-use crate::state::Supervisor;
+use crate::disk::{Disk, DiskContext, NOTES_FILE, gaps};
 use crate::time::Nanoseconds;
 
 impl Disk {
+    /// Executes a control message. If that is a power loss, adds its gaps to `events`, and returns what it has undone.
+    pub(super) fn execute(
+        &mut self,
+        context: DiskContext<'_>,
+        order: DiskOrder,
+        events: &mut Vec<SupervisorEvent>,
+    ) -> io::Result<Option<PowerLoss>> {
+        self.note_closed_files(context.tasks);
+        self.finish_syncs(context.now);
+        match order {
+            DiskOrder::Begin(setup) => self.faults = setup.faults,
+            DiskOrder::Faults(faults) => self.faults = faults,
+            DiskOrder::Save => self.save(context.now)?,
+            DiskOrder::Flipped { file, offset } => {
+                if let Ok(file) = &fs::metadata(self.root.join(file)) {
+                    self.log.note_flip(HostInode::of(file), offset);
+                }
+            }
+            DiskOrder::Forget => drop(self.take_log()),
+            DiskOrder::LosePower { is_torn, keeps } => {
+                self.log.keep(keeps.unwrap_or(KeptChanges::Nothing));
+                let pids: Vec<_> = context.tasks.processes().map(|(_, process)| process.virtual_pid.0).collect();
+                for gap in self.gaps_of_power_loss(&pids)? {
+                    events.push(SupervisorEvent::Observed(Observation::Gap(gap)));
+                }
+                let tearing = is_torn.then(|| self.tearing.numbered(self.calls));
+                let loss = self.take_log().lose_power(&self.root, tearing)?;
+                return Ok(Some(loss));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Takes the undo log, and abandons the running syncs, which refer to it.
     fn take_log(&mut self) -> UndoLog {
         let empty = UndoLog::new(self.log.model());
         self.running_syncs.clear();
@@ -26,7 +59,7 @@ impl Disk {
         self.save_notes()
     }
 
-    fn save_notes(&self) -> io::Result<()> {
+    pub(super) fn save_notes(&self) -> io::Result<()> {
         fs::write(self.log_file.with_file_name(NOTES_FILE), self.notes.save()?)
     }
 
@@ -39,52 +72,5 @@ impl Disk {
             self.report_outside_file(usage, &path);
         }
         Ok(std::mem::take(&mut self.unreported_gaps))
-    }
-}
-
-impl Supervisor {
-    /// Returns the answer to an order.
-    pub fn on_disk_order(&mut self, order: DiskOrder) -> Vec<SupervisorEvent> {
-        let mut answer = Vec::new();
-        let result = self.execute_disk_order(order, &mut answer);
-        let (had_unsynced_changes, error) = (matches!(result, Ok(true)), result.err().map(|error| error.to_string()));
-        answer.push(SupervisorEvent::DiskOrderDone { had_unsynced_changes, error });
-        answer
-    }
-
-    /// Returns whether a power loss has found unsynced changes.
-    fn execute_disk_order(&mut self, order: DiskOrder, answer: &mut Vec<SupervisorEvent>) -> io::Result<bool> {
-        self.note_closed_files();
-        let now = self.clock.now();
-        let pids: Vec<_> = self.tasks.processes().map(|(_, process)| process.virtual_pid.0).collect();
-        let disk = self.disk_at_present().ok_or_else(|| io::Error::other("the node has no simulated disk"))?;
-        match order {
-            DiskOrder::Begin(setup) => disk.faults = setup.faults,
-            DiskOrder::Faults(faults) => disk.faults = faults,
-            DiskOrder::Save => disk.save(now)?,
-            DiskOrder::Flipped { file, offset } => {
-                if let Ok(file) = &fs::metadata(disk.root.join(file)) {
-                    disk.log.note_flip(HostInode::of(file), offset);
-                }
-            }
-            DiskOrder::Forget => drop(disk.take_log()),
-            DiskOrder::LosePower { is_torn, keeps } => {
-                disk.log.keep(keeps.unwrap_or(KeptChanges::Nothing));
-                let gaps = disk.gaps_of_power_loss(&pids)?;
-                answer.extend(gaps.into_iter().map(Observation::Gap).map(SupervisorEvent::Observed));
-                let tearing = is_torn.then(|| disk.tearing.numbered(disk.calls));
-                let loss = disk.take_log().lose_power(&disk.root, tearing)?;
-                for inode in loss.restored {
-                    self.note_created(inode);
-                }
-                self.inodes.end_step();
-                if let Some(disk) = &self.disk {
-                    disk.save_notes()?;
-                }
-                answer.extend(loss.losses.into_iter().map(SupervisorEvent::DiskLoss));
-                return Ok(loss.had_unsynced_changes);
-            }
-        }
-        Ok(false)
     }
 }

@@ -9,13 +9,13 @@ use splitbrain_disk::{HostInode, StartedSync, SyncTarget};
 
 use crate::action::Handled;
 use crate::action::SyscallAction::{Block, Return};
-use crate::descriptors::{Descriptor, FileKind, fd_link, open_fds};
+use crate::descriptors::{Descriptor, FileKind, fd_link};
 use crate::disk::mappings::is_mapped_by;
-use crate::disk::{Disk, ROOT, UNNAMED, call_on};
-use crate::ids::{Fd, Tid};
+use crate::disk::{Disk, DiskContext, ROOT, RunningSync, UNNAMED, call_on};
+use crate::ids::Tid;
 use crate::machine::mounts::{self, Mount};
 use crate::registers::failure;
-use crate::state::Supervisor;
+use crate::tasks::Tasks;
 use crate::time::{MICROSECOND, Nanoseconds};
 use crate::wait::WaitReason;
 
@@ -39,11 +39,22 @@ impl SyncEnd {
     }
 }
 
+/// What the disk has decided about a sync.
+#[derive(Default)]
+#[must_use]
+pub(super) struct SyncOutcome {
+    pub end: SyncEnd,
+    /// What it has failed to write. Linux reports that to everybody who has such a file open.
+    pub failed: Vec<SyncTarget>,
+    /// Whether it also reports, and clears, an error that is pending on its fd.
+    pub checks_descriptor: bool,
+}
+
 impl Disk {
     /// Lets the syncs take effect that have ended by `now`.
     pub(super) fn finish_syncs(&mut self, now: Nanoseconds) {
-        let count = self.running_syncs.partition_point(|(end, _)| *end <= now);
-        for sync in self.running_syncs.drain(..count).filter_map(|(_, sync)| sync) {
+        let count = self.running_syncs.partition_point(|sync| sync.end <= now);
+        for sync in self.running_syncs.drain(..count).filter_map(|sync| sync.saves) {
             self.log.finish_sync(sync);
         }
     }
@@ -55,7 +66,7 @@ impl Disk {
             return Vec::new();
         }
         // Syncs that have begun before the fault will report success, so their data must not be dropped.
-        for sync in self.running_syncs.iter_mut().filter_map(|(_, sync)| sync.take()) {
+        for sync in self.running_syncs.iter_mut().filter_map(|sync| sync.saves.take()) {
             self.log.finish_sync(sync);
         }
         if target != SyncTarget::Everything {
@@ -68,17 +79,25 @@ impl Disk {
         failing.map(|(inode, _)| SyncTarget::File(inode)).collect()
     }
 
-    /// Returns the end of the sync, and what it has failed to write.
-    fn sync(&mut self, target: SyncTarget, name: &str, now: Nanoseconds) -> (SyncEnd, Vec<SyncTarget>) {
+    /// Syncs a part of this disk, which is called `name` in reports and in the patterns of faults.
+    pub(super) fn sync(&mut self, context: DiskContext<'_>, target: SyncTarget, name: &str) -> SyncOutcome {
+        self.note_closed_files(context.tasks);
+        self.log.forget_uncopied_mappings(is_mapped_by(context.tasks));
+        self.finish_syncs(context.now);
+
         let sync = self.log.start_sync(target);
         let failing = self.failing_in(sync, target, name);
-        let fault = match () {
-            () if !failing.is_empty() => Some(CallFault::Fail),
-            () if self.faults.lies => Some(CallFault::Lie),
-            () => self.faults.sync_time.map(|_| CallFault::Slow),
+        let fault = if !failing.is_empty() {
+            Some(CallFault::Fail)
+        } else if self.faults.lies {
+            Some(CallFault::Lie)
+        } else if self.faults.sync_time.is_some() {
+            Some(CallFault::Slow)
+        } else {
+            None
         };
         if let Err(error) = self.begin_call(DiskCall { fault, ..call_on(DiskOperation::Sync, name) }) {
-            return (SyncEnd { error: Some(error), time: None }, Vec::new());
+            return SyncOutcome { end: SyncEnd { error: Some(error), time: None }, ..SyncOutcome::default() };
         }
         for failed in &failing {
             let sync = self.log.start_sync(*failed);
@@ -86,106 +105,82 @@ impl Disk {
         }
         let had_error = target.file().is_some_and(|inode| self.log.take_error(inode));
         let saves = !self.faults.lies && !failing.contains(&target);
+        let time = self.queue_sync(saves.then_some(sync), context.now);
+        let error = if had_error || !failing.is_empty() { Some(Errno::IO) } else { None };
+        SyncOutcome { end: SyncEnd { error, time }, failed: failing, checks_descriptor: false }
+    }
+
+    /// Queues a sync, and returns when it will end; `None` if it has ended at once.
+    fn queue_sync(&mut self, saves: Option<StartedSync>, now: Nanoseconds) -> Option<Nanoseconds> {
         // Syncs run one at a time, also those that come when the disk is no longer slow.
-        let start = self.running_syncs.back().map_or(now, |(end, _)| *end);
-        let end = start.saturating_add(self.faults.sync_time.map_or(0, |time| time.0.saturating_mul(MICROSECOND)));
-        self.running_syncs.push_back((end, saves.then_some(sync)));
+        let start = self.running_syncs.back().map_or(now, |last| last.end);
+        let duration = self.faults.sync_time.map_or(0, |time| time.0.saturating_mul(MICROSECOND));
+        let end = start.saturating_add(duration);
+        self.running_syncs.push_back(RunningSync { end, saves });
         self.finish_syncs(now);
-        let error = (had_error || !failing.is_empty()).then_some(Errno::IO);
-        (SyncEnd { error, time: (end > now).then_some(end) }, failing)
-    }
-}
-
-impl Supervisor {
-    /// Returns the disk, after the syncs that have ended have taken effect.
-    pub(super) fn disk_at_present(&mut self) -> Option<&mut Disk> {
-        let disk = self.disk.as_mut()?;
-        disk.finish_syncs(self.clock.now());
-        Some(disk)
+        (end > now).then_some(end)
     }
 
-    /// A file that a process has written to stays in its descriptor table until it is closed.
-    pub(super) fn note_closed_files(&mut self) {
+    /// Tells the log which files are closed. A file that a process has written to stays in its descriptor table until then.
+    pub(super) fn note_closed_files(&mut self, tasks: &Tasks) {
         let is_open = |inode| {
-            let mut processes = self.tasks.processes().filter(|(_, process)| !process.is_zombie);
-            processes.any(|(_, it)| it.descriptors.entries().iter().any(|file| file.inode == inode))
+            let mut processes = tasks.processes().filter(|(_, process)| !process.is_zombie);
+            processes.any(|(_, process)| process.descriptors.entries().iter().any(|file| file.inode == inode))
         };
-        if let Some(disk) = &mut self.disk {
-            disk.log.note_closed(is_open);
-        }
+        self.log.note_closed(is_open);
     }
 
-    pub fn sync_disk(&mut self, target: SyncTarget, name: &str) -> SyncEnd {
-        self.note_closed_files();
-        if let Some(disk) = &mut self.disk {
-            disk.log.forget_uncopied_mappings(is_mapped_by(&self.tasks));
-        }
-        let now = self.clock.now();
-        let (end, failed) = self.disk_at_present().map(|disk| disk.sync(target, name, now)).unwrap_or_default();
-        for inode in failed.into_iter().filter_map(SyncTarget::file) {
-            self.tell_open_files(inode);
-        }
-        end
-    }
-
-    pub fn sync_everything(&mut self) -> SyncEnd {
-        let end = self.sync_disk(SyncTarget::Everything, ROOT);
-        if end.error.is_none() {
+    /// Syncs this disk and the files outside it.
+    pub(super) fn sync_everything(&mut self, context: DiskContext<'_>) -> SyncOutcome {
+        let outcome = self.sync(context, SyncTarget::Everything, ROOT);
+        if outcome.end.error.is_none() {
             self.note_outside_sync(SyncTarget::Everything);
         }
-        end
+        outcome
     }
 
     /// Syncs the file system of a file. The node's own mount table decides which that is.
-    pub fn sync_file_system(&mut self, tid: Tid, file: &Descriptor) -> SyncEnd {
+    pub(super) fn sync_file_system(&mut self, context: DiskContext<'_>, tid: Tid, file: &Descriptor) -> SyncOutcome {
         let is_memfd =
             || fs::read_link(fd_link(tid, file.fd)).is_ok_and(|path| path.to_string_lossy().starts_with("/memfd:"));
         let mount = match &file.kind {
-            FileKind::Unknown => return self.sync_everything(),
+            FileKind::Unknown => return self.sync_everything(context),
             FileKind::Substitute(substitute) => Mount::of_path(&substitute.file.path),
-            FileKind::Regular | FileKind::Directory | FileKind::Pipe if !is_memfd() => self.inodes.mount_of(file.inode),
-            _ => return SyncEnd::default(),
+            FileKind::Regular | FileKind::Directory | FileKind::Pipe if !is_memfd() => {
+                context.inodes.mount_of(file.inode)
+            }
+            _ => return SyncOutcome::default(),
         };
-        let data = self.disk.as_ref().and_then(|disk| fs::metadata(&disk.root).ok());
-        if mount == data.map_or(&mounts::ROOT, |data| self.inodes.mount_of(HostInode::of(&data))) {
-            return self.sync_everything();
+        let data_mount = match fs::metadata(&self.root) {
+            Ok(data) => context.inodes.mount_of(HostInode::of(&data)),
+            // The node has removed its data directory.
+            Err(_) => &mounts::ROOT,
+        };
+        if mount == data_mount {
+            return self.sync_everything(context);
         }
         if mount.is_persistent() {
             self.note_outside_sync(SyncTarget::Everything);
         }
-        SyncEnd::default()
+        SyncOutcome::default()
     }
 
-    pub fn sync_open_file(&mut self, tid: Tid, file: &Descriptor) -> SyncEnd {
-        let inode = file.inode;
-        let is_directory = matches!(file.kind, FileKind::Directory);
-        self.sync_through(tid, file, if is_directory { SyncTarget::Directory(inode) } else { SyncTarget::File(inode) })
-    }
-
-    /// Syncs an open file, or a part of it.
-    pub(super) fn sync_through(&mut self, tid: Tid, file: &Descriptor, target: SyncTarget) -> SyncEnd {
-        match (&file.kind, self.disk.as_ref().and_then(|disk| disk.name_of_open(tid, file))) {
+    /// Syncs an open file, or the part of it that `target` names.
+    pub(super) fn sync_through(
+        &mut self,
+        context: DiskContext<'_>,
+        tid: Tid,
+        file: &Descriptor,
+        target: SyncTarget,
+    ) -> SyncOutcome {
+        if matches!(file.kind, FileKind::Unknown) {
             // A sync that is missed would make a correct program lose data.
-            (FileKind::Unknown, _) => self.sync_everything(),
-            (_, Some(name)) => {
-                let end = self.sync_disk(target, &name);
-                end.and(SyncEnd { error: file.has_sync_error.take().then_some(Errno::IO), time: None })
-            }
-            (_, None) => {
-                self.note_outside_sync(target);
-                SyncEnd::default()
-            }
+            return self.sync_everything(context);
         }
-    }
-
-    /// Linux reports a failed writeback to everybody who has the file open.
-    fn tell_open_files(&self, file: HostInode) {
-        for tid in self.tasks.processes().filter_map(|(_, process)| process.threads.first().copied()) {
-            let is_of_file = |fd: &Fd| fs::metadata(fd_link(tid, *fd)).is_ok_and(|it| HostInode::of(&it) == file);
-            let files = open_fds(tid).into_iter().filter(is_of_file).filter_map(|fd| self.descriptor(tid, fd).ok());
-            for file in files {
-                file.has_sync_error.set(true);
-            }
-        }
+        let Some(name) = self.name_of_open(tid, file) else {
+            self.note_outside_sync(target);
+            return SyncOutcome::default();
+        };
+        SyncOutcome { checks_descriptor: true, ..self.sync(context, target, &name) }
     }
 }

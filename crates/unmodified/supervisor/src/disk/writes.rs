@@ -1,6 +1,7 @@
-//! The disk calls that change the content or length of a file, and reads that fail.
+//! The disk calls that change the content of a file, and reads that fail.
 
 use std::fs::{self, File, Metadata};
+use std::ops::Range;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::rc::Rc;
@@ -10,19 +11,14 @@ use rustix::fs::{OFlags, fcntl_getfl, tell};
 use rustix::io::Errno;
 use splitbrain_core::fault::DiskAccess;
 use splitbrain_core::wire::program_disk::{CallFault, DiskCall, DiskOperation};
-use splitbrain_disk::{CallLabel, FileChange, HostInode, LogLimit, PreparedChange, SpaceChange, SyncTarget};
+use splitbrain_disk::{CallLabel, FileChange, HostInode, LogLimit, PreparedChange, SpaceChange};
 
-use crate::action::SyscallAction::{self, Execute, PassThrough};
-use crate::action::{Handled, OnExit, execute};
 use crate::descriptors::{Descriptor, FileKind, fd_link};
-use crate::disk::names::DiskChange;
-use crate::disk::syncs::SyncEnd;
-use crate::disk::{Disk, call_on};
+use crate::disk::{Disk, DiskContext, call_on};
 use crate::ids::{Fd, Tid};
 use crate::process::{fdinfo, field_in};
-use crate::registers::Registers;
-use crate::run_queue::STOP_COST;
-use crate::state::Supervisor;
+use crate::tasks::Tasks;
+use crate::time::Nanoseconds;
 
 const RWF_NOAPPEND: i32 = 0x20;
 /// The most that Linux writes in one call.
@@ -41,6 +37,20 @@ impl RequestedWrite {
     pub(super) fn asks_for_sync(&self) -> bool {
         self.flags & (libc::RWF_SYNC | libc::RWF_DSYNC) != 0
     }
+
+    /// Returns the bytes of the file that this changes; `None` if there are none, or the kernel will refuse it.
+    pub(super) fn range_in(&self, file: &OpenFile) -> Option<Range<u64>> {
+        let is_writable = file.flags & OFlags::ACCMODE != OFlags::RDONLY && file.metadata.is_file();
+        if self.length == 0 || !is_writable {
+            return None;
+        }
+        // On Linux, `O_APPEND` overrides even the offset of `pwrite`.
+        let file_appends = file.flags.contains(OFlags::APPEND) && self.flags & RWF_NOAPPEND == 0;
+        let appends = file_appends || self.flags & libc::RWF_APPEND != 0;
+        let start = if appends { file.metadata.len() } else { self.offset.unwrap_or(file.position) };
+        let end = start.checked_add(self.length.min(MAX_WRITE_BYTES))?;
+        i64::try_from(end).is_ok().then_some(start..end)
+    }
 }
 
 /// A write to the disk that has begun.
@@ -48,11 +58,12 @@ pub struct DiskWrite {
     /// `None` if the file is deleted.
     change: Option<PreparedChange>,
     label: CallLabel,
-    writer: (Tid, Fd),
+    tid: Tid,
+    fd: Fd,
     /// The earlier state of the file.
     metadata: Metadata,
     start: u64,
-    length: u64,
+    pub(super) length: u64,
     is_synchronous: bool,
 }
 
@@ -60,193 +71,131 @@ pub struct DiskWrite {
 pub struct OpenFile {
     pub metadata: Metadata,
     pub position: u64,
-    flags: OFlags,
+    pub(super) flags: OFlags,
+}
+
+impl OpenFile {
+    /// Asks the kernel about an fd of a thread. Returns `None` if the process does not reveal it.
+    pub(super) fn of(tasks: &Tasks, tid: Tid, fd: Fd) -> Option<Self> {
+        if let Ok(dup) = tasks.process_of(tid).getfd(fd).map(File::from) {
+            let position = tell(&dup).ok()?;
+            let flags = fcntl_getfl(&dup).ok()?;
+            return Some(Self { metadata: dup.metadata().ok()?, position, flags });
+        }
+        // Some hosts forbid `pidfd_getfd`.
+        let info = fdinfo(tid, fd);
+        let position = field_in(&info, "pos:")?.parse().ok()?;
+        let flags = u32::from_str_radix(field_in(&info, "flags:")?, 8).ok()?;
+        let metadata = fs::metadata(fd_link(tid, fd)).ok()?;
+        Some(Self { metadata, position, flags: OFlags::from_bits_retain(flags) })
+    }
+}
+
+/// Where a write goes, if it matters to a crash.
+pub(super) enum WriteDestination {
+    /// To the file with this name in the data directory.
+    Disk(Rc<str>),
+    /// To a file outside it that the disk follows.
+    Outside,
+}
+
+/// The sync with which a synchronous write ends.
+pub(super) struct DueSync {
+    pub tid: Tid,
+    pub fd: Fd,
+    pub range: Range<u64>,
 }
 
 impl Disk {
-    fn lacks_space(&self, change: &SpaceChange, file: &Path, metadata: &Metadata) -> bool {
+    /// Returns whether a change needs new blocks while the disk is full.
+    pub(super) fn lacks_space(&self, change: &SpaceChange, file: &Path, metadata: &Metadata) -> bool {
         self.faults.is_full && self.notes.space.is_needed_for(change, file, metadata)
     }
-}
 
-impl Supervisor {
-    pub fn open_file(&self, tid: Tid, file: &Descriptor) -> Option<OpenFile> {
-        if let Ok(dup) = self.tasks.process_of(tid).getfd(file.fd).map(File::from) {
-            let (position, flags) = (tell(&dup).ok()?, fcntl_getfl(&dup).ok()?);
-            return Some(OpenFile { metadata: dup.metadata().ok()?, position, flags });
+    pub(super) fn destination_of(&self, tid: Tid, file: &Descriptor) -> Option<WriteDestination> {
+        match self.name_of_open(tid, file) {
+            Some(name) => Some(WriteDestination::Disk(name)),
+            None if self.notes.outside.follows(file.inode) => Some(WriteDestination::Outside),
+            None => None,
         }
-        let info = fdinfo(tid, file.fd);
-        let position = field_in(&info, "pos:")?.parse().ok()?;
-        let flags = OFlags::from_bits_retain(u32::from_str_radix(field_in(&info, "flags:")?, 8).ok()?);
-        Some(OpenFile { metadata: fs::metadata(fd_link(tid, file.fd)).ok()?, position, flags })
     }
 
-    fn name_on_disk(&self, tid: Tid, file: &Descriptor) -> Option<Rc<str>> {
-        self.disk.as_ref()?.name_of_open(tid, file)
-    }
-
-    /// Extends the action for a syscall, so that it finishes the write that has begun.
-    pub fn with_disk_write(&mut self, syscall: &Registers, write: Option<DiskWrite>, action: SyscallAction) -> Handled {
-        let Some(write) = write else { return Ok(action) };
-        let is_mapped = self.disk.as_ref().is_some_and(|disk| disk.log.is_mapped(HostInode::of(&write.metadata)));
-        let (rewritten, on_exit): (_, OnExit) = match action {
-            Execute(rewritten, on_exit) => (rewritten, on_exit),
-            PassThrough if write.is_synchronous || is_mapped => {
-                // Stops end turns, and so the disk must add none to the count.
-                let cost = self.run_queue.cost;
-                let on_exit = move |supervisor: &mut Self, _| {
-                    supervisor.run_queue.cost = cost;
-                    Ok(PassThrough)
-                };
-                (*syscall, Box::new(on_exit))
-            }
-            // Such a write is short only if it has a bad pointer, which is not worth a second stop for all others.
-            PassThrough => {
-                let length = write.length;
-                self.finish_disk_write(write, length);
-                return Ok(PassThrough);
-            }
-            other => return Ok(other),
-        };
-        execute(rewritten, move |supervisor, result| {
-            let action = on_exit(supervisor, result);
-            let end = u64::try_from(result).ok().and_then(|written| supervisor.finish_disk_write(write, written));
-            end.map_or(action, |end| end.action(result))
-        })
-    }
-
-    /// Returns `None` if the write is no disk call. `request` returns `None` if the syscall will write nothing.
-    pub fn begin_disk_write(
+    /// Numbers a write to the file `name`, and saves what it will overwrite. Returns `None` if it will change nothing.
+    pub(super) fn begin_write(
         &mut self,
+        context: DiskContext<'_>,
         tid: Tid,
-        file: &Descriptor,
-        request: &dyn Fn(&Self) -> Option<RequestedWrite>,
+        fd: Fd,
+        name: &str,
+        request: &RequestedWrite,
     ) -> Result<Option<DiskWrite>, Errno> {
-        if self.follows_outside(file.inode) && self.name_on_disk(tid, file).is_none() {
-            if let Some(request) = request(self) {
-                self.note_outside_write(tid, file, &request);
-            }
-            return Ok(None);
-        }
-        let facts = || Some((self.name_on_disk(tid, file)?, request(self)?, self.open_file(tid, file)?));
-        let Some((name, request, OpenFile { metadata, position, flags })) = facts() else { return Ok(None) };
-        let appends = flags.contains(OFlags::APPEND) && request.flags & RWF_NOAPPEND == 0;
-        let appends = appends || request.flags & libc::RWF_APPEND != 0;
-        let start = if appends { metadata.len() } else { request.offset.unwrap_or(position) };
-        let length = request.length.min(MAX_WRITE_BYTES);
-        let is_valid = length > 0 && flags & OFlags::ACCMODE != OFlags::RDONLY && metadata.is_file();
-        let end = start.checked_add(length).filter(|end| is_valid && i64::try_from(*end).is_ok());
-        let (Some(end), Some(disk)) = (end, self.disk_at_present()) else { return Ok(None) };
-        let link = fd_link(tid, file.fd);
-        let fault = if disk.fails(DiskAccess::Writes, &name) {
+        let Some(file) = OpenFile::of(context.tasks, tid, fd) else { return Ok(None) };
+        self.finish_syncs(context.now);
+        let Some(Range { start, end }) = request.range_in(&file) else { return Ok(None) };
+        let OpenFile { metadata, flags, .. } = file;
+        let length = end - start;
+        let link = fd_link(tid, fd);
+
+        let fault = if self.fails(DiskAccess::Writes, name) {
             Some(CallFault::Fail)
+        } else if self.lacks_space(&SpaceChange::Fill(start..end), link.as_ref(), &metadata) {
+            Some(CallFault::Full)
         } else {
-            disk.lacks_space(&SpaceChange::Fill(start..end), link.as_ref(), &metadata).then_some(CallFault::Full)
+            None
         };
-        let call = DiskCall { offset: Some(start), bytes: Some(length), fault, ..call_on(DiskOperation::Write, &name) };
-        let label = disk.begin_call(call)?;
-        let change = (metadata.nlink() > 0 || flags.contains(OFlags::TMPFILE)).then(|| {
-            disk.log.prepare(FileChange::Write { file: link.as_ref(), metadata: &metadata, range: start..end })
-        });
+        let call = DiskCall { offset: Some(start), bytes: Some(length), fault, ..call_on(DiskOperation::Write, name) };
+        let label = self.begin_call(call)?;
+
+        // A file from `O_TMPFILE` can still get a name.
+        let can_survive = metadata.nlink() > 0 || flags.contains(OFlags::TMPFILE);
+        let change = if can_survive {
+            Some(self.log.prepare(FileChange::Write { file: link.as_ref(), metadata: &metadata, range: start..end }))
+        } else {
+            None
+        };
         // `O_SYNC` includes this bit.
         let is_synchronous = flags.bits().cast_signed() & libc::O_DSYNC != 0 || request.asks_for_sync();
-        Ok(Some(DiskWrite { change, label, writer: (tid, file.fd), metadata, start, length, is_synchronous }))
+        Ok(Some(DiskWrite { change, label, tid, fd, metadata, start, length, is_synchronous }))
     }
 
-    /// Logs a write. Returns the end of its sync, if it is synchronous.
-    pub fn finish_disk_write(&mut self, write: DiskWrite, written: u64) -> Option<SyncEnd> {
-        let DiskWrite { change, label, writer: (tid, fd), metadata, start, is_synchronous, .. } = write;
-        let (disk, end) = (self.disk.as_mut()?, start + written);
-        disk.notes.space.record(&SpaceChange::Fill(start..end), &metadata);
-        if let Some(mut change) = change {
+    /// Returns whether a write can be logged only after the kernel has executed it.
+    pub(super) fn needs_exit_stop(&self, write: &DiskWrite) -> bool {
+        write.is_synchronous || self.log.is_mapped(HostInode::of(&write.metadata))
+    }
+
+    /// Logs the first `written` bytes of a write.
+    pub(super) fn finish_write(&mut self, write: DiskWrite, written: u64) -> Option<DueSync> {
+        let range = write.start..write.start + written;
+        self.notes.space.record(&SpaceChange::Fill(range.clone()), &write.metadata);
+        if let Some(mut change) = write.change {
             change.limit_to(written);
-            disk.record(change, label);
+            self.record(change, write.label);
         }
-        let file = is_synchronous.then(|| self.descriptor(tid, fd))?.ok()?;
-        Some(self.sync_through(tid, &file, SyncTarget::FileRange { file: file.inode, start, end }))
+        write.is_synchronous.then_some(DueSync { tid: write.tid, fd: write.fd, range })
     }
 
     /// Notes a write of a process that does not reveal its files. Its standard streams are taken for what they were.
-    pub fn note_hidden_write(&mut self, file: &Descriptor) {
-        if matches!(file.kind, FileKind::Unknown)
-            && file.fd.0 > libc::STDERR_FILENO
-            && let Some(disk) = self.disk_at_present()
-        {
-            disk.log.note_unknown_change(LogLimit::HiddenProcess);
+    pub(super) fn note_hidden_write(&mut self, file: &Descriptor, now: Nanoseconds) {
+        if matches!(file.kind, FileKind::Unknown) && file.fd.0 > libc::STDERR_FILENO {
+            self.finish_syncs(now);
+            self.log.note_unknown_change(LogLimit::HiddenProcess);
         }
     }
 
-    /// Begins `truncate`, or an `open` for writing. `length` is `None` if that does not truncate.
-    pub fn begin_truncate(
-        &mut self,
-        file: &Path,
-        metadata: &Metadata,
-        length: Option<u64>,
-    ) -> Result<DiskChange, Errno> {
-        self.note_closed_files();
-        let mut change = DiskChange::default();
-        let (Some(disk), Some(length)) = (self.disk_at_present(), length) else { return Ok(change) };
-        if metadata.is_file()
-            && length != metadata.len()
-            && i64::try_from(length).is_ok()
-            && let Some(name) = disk.name_at(file)
-        {
-            let call = DiskCall { bytes: Some(length), ..call_on(DiskOperation::Resize, &name) };
-            change = disk.begin_change(call, vec![FileChange::Resize { file, metadata, length }])?;
+    /// Notes a read, and fails if a fault covers reads of the file.
+    pub(super) fn check_read(&mut self, tasks: &Tasks, tid: Tid, file: &Descriptor) -> Result<(), Errno> {
+        if self.notes.outside.follows(file.inode) {
+            self.note_outside_read(tasks, tid, file.inode, fd_link(tid, file.fd).as_ref());
         }
-        Ok(DiskChange { space: Some((SpaceChange::Truncate(length), metadata.clone())), ..change })
-    }
-
-    /// Begins `fallocate`.
-    pub fn begin_allocate(
-        &mut self,
-        file: &Path,
-        metadata: &Metadata,
-        syscall: &Registers,
-    ) -> Result<DiskChange, Errno> {
-        const ZEROES: i32 = libc::FALLOC_FL_PUNCH_HOLE | libc::FALLOC_FL_ZERO_RANGE;
-        let [_, mode, start, length, ..] = syscall.args();
-        let (mode, end) = (mode as i32, start.saturating_add(length));
-        let is_valid = metadata.is_file() && length > 0 && i64::try_from(end).is_ok();
-        let disk = match self.disk_at_present() {
-            Some(disk) if is_valid => disk,
-            _ => return Ok(DiskChange::default()),
-        };
-        let Some(name) = disk.name_at(file) else { return Ok(DiskChange::default()) };
-        let space = match mode & !libc::FALLOC_FL_ZERO_RANGE {
-            0 => SpaceChange::Fill(start..end),
-            libc::FALLOC_FL_KEEP_SIZE => SpaceChange::Reserve(start..end),
-            mode if mode & libc::FALLOC_FL_PUNCH_HOLE != 0 => SpaceChange::Punch(start..end),
-            _ => SpaceChange::Shift,
-        };
-        let fault = disk.lacks_space(&space, file, metadata).then_some(CallFault::Full);
-        let new_length = if mode & libc::FALLOC_FL_KEEP_SIZE == 0 { end.max(metadata.len()) } else { metadata.len() };
-        let resize = FileChange::Resize { file, metadata, length: new_length };
-        let call = DiskCall { bytes: Some(new_length), fault, ..call_on(DiskOperation::Resize, &name) };
-        let change = match mode & !libc::FALLOC_FL_KEEP_SIZE {
-            0 => disk.begin_change(call, vec![resize]),
-            mode if mode & !ZEROES == 0 => {
-                let call =
-                    DiskCall { operation: DiskOperation::Write, offset: Some(start), bytes: Some(length), ..call };
-                disk.begin_change(call, vec![FileChange::PunchHole { file, metadata, range: start..end }, resize])
-            }
-            _ => disk.begin_irreversible(call, resize, LogLimit::ShiftedRange),
-        };
-        Ok(DiskChange { space: Some((space, metadata.clone())), ..change? })
-    }
-
-    /// Notes a read, and fails if reads of the file fail.
-    pub fn check_disk_read(&mut self, tid: Tid, file: &Descriptor) -> Result<(), Errno> {
-        if self.follows_outside(file.inode) {
-            self.note_outside_read(tid, file.inode, fd_link(tid, file.fd).as_ref());
-        }
-        let Some(disk) = self.disk.as_mut().filter(|disk| !disk.faults.failing.is_empty()) else { return Ok(()) };
-        let Some(name) = disk.name_of_open(tid, file).filter(|name| disk.fails(DiskAccess::Reads, name)) else {
+        // Finding the name may cost a syscall.
+        if self.faults.failing.is_empty() {
             return Ok(());
-        };
-        disk.unreported_calls.push(DiskCall { fault: Some(CallFault::Fail), ..call_on(DiskOperation::Read, &name) });
-        // Otherwise a thread that retries would never end its turn, and the fault could not be healed.
-        self.count_stop(tid, STOP_COST);
+        }
+        let Some(name) = self.name_of_open(tid, file) else { return Ok(()) };
+        if !self.fails(DiskAccess::Reads, &name) {
+            return Ok(());
+        }
+        self.unreported_calls.push(DiskCall { fault: Some(CallFault::Fail), ..call_on(DiskOperation::Read, &name) });
         Err(Errno::IO)
     }
 }

@@ -38,7 +38,7 @@ impl Supervisor {
     pub fn note_created(&mut self, key: HostInode) {
         self.host_entries.note_created(key);
         if let Some(disk) = &mut self.disk {
-            disk.notes.forget(key);
+            disk.note_created(key);
         }
         let times = FileTimes::all(self.clock.read(ClockId::REALTIME).cast_signed());
         self.inodes.last_created += 1;

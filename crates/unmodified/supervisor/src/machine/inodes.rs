@@ -103,6 +103,11 @@ impl Inodes {
         *record.number.insert(number)
     }
 
+    /// Returns the inode number of a socket. Socket tables have room for 32 bits.
+    pub fn number_of_socket(&mut self, key: HostInode) -> u64 {
+        self.number(key, || "socket".to_owned()) & u64::from(u32::MAX >> 1)
+    }
+
     pub fn known_number(&mut self, key: HostInode) -> Option<u64> {
         Some(self.record(key)).filter(|record| !record.is_deleted)?.number
     }

@@ -36,7 +36,7 @@ impl Supervisor {
             return false;
         }
         let in_node = |path: &Path| Some(self.path_in_node(fs::canonicalize(path).ok()?));
-        let start = self.network().config.working_directory.as_ref();
+        let start = self.network().config().working_directory.as_ref();
         let start = start.and_then(|path| in_node(&self.path_on_host(path, LastLink::Follow)));
         let fixed = PRIVATE_DIRECTORIES.into_iter().chain(["/dev"]).map(Into::into);
         let mut own = fixed.chain(env::current_dir()).chain(start);

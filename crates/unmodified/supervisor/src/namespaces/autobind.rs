@@ -14,6 +14,7 @@ use crate::arguments::{BindArgs, MmsgArgs};
 use crate::descriptors::FileKind;
 use crate::ids::Tid;
 use crate::namespaces::staging::KernelCall;
+use crate::network::Network;
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
 use crate::syscalls::unix_sockets::{AddressBuffer, FAMILY};
@@ -25,8 +26,8 @@ const ADDRESS_BYTES: usize = ABSTRACT.len() + 5;
 impl Supervisor {
     /// Translates the autobound names in what the handler of a syscall has left to the kernel.
     pub fn translate_autobound(&mut self, tid: Tid, syscall: &Registers, action: SyscallAction) -> SyscallAction {
-        let Some(names) = self.network.as_ref().map(|network| &network.autobound) else { return action };
-        if names.is_empty() && !names.has_used_passcred && syscall.number() != libc::SYS_bind {
+        let Some(names) = self.network.as_ref().map(Network::autobound) else { return action };
+        if names.is_empty() && !names.has_used_passcred() && syscall.number() != libc::SYS_bind {
             return action;
         }
         let Some(mut call) = KernelCall::of(tid, syscall, &action) else { return action };
@@ -48,7 +49,7 @@ fn note_new_name(supervisor: &Supervisor, call: &mut KernelCall) {
         | libc::SYS_writev
         | libc::SYS_sendto
         | libc::SYS_sendmsg
-        | libc::SYS_sendmmsg => supervisor.network().autobound.has_used_passcred,
+        | libc::SYS_sendmmsg => supervisor.network().autobound().has_used_passcred(),
         _ => false,
     };
     if !may_bind {
@@ -69,14 +70,14 @@ fn note_new_name(supervisor: &Supervisor, call: &mut KernelCall) {
                 && let Ok(address) = SocketAddrUnix::try_from(address)
                 && let Some(name) = address.abstract_name()
             {
-                supervisor.network_mut().autobound.add(name);
+                supervisor.network_mut().autobound_mut().add(name);
             }
         });
     }
 }
 
 fn show_aliases(supervisor: &Supervisor, call: &mut KernelCall) {
-    if supervisor.network().autobound.is_empty() {
+    if supervisor.network().autobound().is_empty() {
         return;
     }
     let tid = call.tid;
@@ -93,7 +94,7 @@ fn show_aliases(supervisor: &Supervisor, call: &mut KernelCall) {
     call.at_exit(move |supervisor, result| {
         let Ok(count) = usize::try_from(result) else { return };
         let memory = supervisor.memory(tid);
-        let names = &supervisor.network().autobound;
+        let names = supervisor.network().autobound();
         for buffer in buffers.iter().take(if is_batch { count } else { 1 }).flatten() {
             if let Ok((address, ADDRESS_BYTES)) = buffer.read(memory)
                 && let Some(alias) = address.strip_prefix(&ABSTRACT).and_then(|real| names.alias_of(real))
@@ -140,7 +141,7 @@ fn real_address(supervisor: &Supervisor, tid: Tid, address: Address, length: u32
         return None;
     }
     let given = supervisor.memory(tid).read_bytes(address, ADDRESS_BYTES).ok()?;
-    Some([&ABSTRACT, supervisor.network().autobound.real_name_of(given.strip_prefix(&ABSTRACT)?)?].concat())
+    Some([&ABSTRACT, supervisor.network().autobound().real_name_of(given.strip_prefix(&ABSTRACT)?)?].concat())
 }
 
 /// Returns where each `msghdr` of a `sendmsg`, `sendmmsg` or `recvmmsg` is.

@@ -63,7 +63,7 @@ struct Adapter {
 /// A request of a client, as the adapter gets it.
 pub(super) struct AdapterRequest {
     client: String,
-    pub server: String,
+    server: String,
     msg_id: u64,
     body: Json,
 }
@@ -108,6 +108,16 @@ impl Adapters {
         Some(AdapterRequest { client: client.to_owned(), server, msg_id, body })
     }
 
+    /// Returns the argv of the adapter for a request. If its server has none, ends the run.
+    pub fn command_for(&mut self, request: &AdapterRequest) -> Option<Vec<String>> {
+        let words = self.commands.get(&request.server).cloned();
+        if words.is_none() {
+            let reason = format!("has no adapter for {}, which joined after it", request.server);
+            self.give_up(reason, "join all servers before the first client".to_owned());
+        }
+        words
+    }
+
     /// Forgets the adapter of a request if it is still busy with an earlier one. Returns the id of its command, which
     /// the caller must kill.
     pub fn abandon_busy(&mut self, request: &AdapterRequest) -> Option<u64> {
@@ -133,12 +143,14 @@ impl Adapters {
         output_directory: &Path,
     ) -> io::Result<LateOutput> {
         let [stdout, stderr] = output_files(command_id).map(|name| File::open(output_directory.join(name)));
-        let (stdout, stderr) = (stdout?, stderr?);
+        let stdout = stdout?;
+        let stderr = stderr?;
         let log = LateOutput::after(vec![(stderr.try_clone()?, 0)]);
         // If this fails, only very large requests are refused.
         let _ = fcntl(&stdin, FcntlArg::F_SETPIPE_SZ(STDIN_PIPE_BYTES));
         fcntl(&stdin, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
         let mut servers: Vec<_> = self.commands.keys().collect();
+        // The keys are in alphabetical order, which has `s10` before `s2`.
         servers.sort_by_key(|name| name.len());
         let init = json!({"type": "init", "msg_id": INIT_ID, "node_id": request.server, "node_ids": servers});
         stdin.write_all(request.line_with(&init).as_bytes())?;
@@ -159,7 +171,7 @@ impl Adapters {
     }
 
     /// Ends the run, because an error in its setup must not read like a verdict on the servers.
-    pub fn give_up(&mut self, reason: String, advice: String) {
+    fn give_up(&mut self, reason: String, advice: String) {
         self.fatal_error.get_or_insert(GiveUp { reason, advice, may_run_otherwise: false });
     }
 
@@ -175,6 +187,7 @@ impl Adapters {
         let key = self.running.iter().find(|(_, adapter)| adapter.command_id == command_id).map(|(key, _)| key.clone());
         let exited = key.and_then(|key| self.running.remove_entry(&key));
         let Some(((client, _), Adapter { stderr, open_request: Some(msg_id), .. })) = exited else { return };
+        // The output only explains the exit, which is reported even if it cannot be read.
         let length = stderr.metadata().map_or(0, |file| file.len());
         let tail = read_part(&stderr, length.saturating_sub(ERROR_TAIL_BYTES)..length).unwrap_or_default();
         let tail = String::from_utf8_lossy(&tail);
@@ -192,14 +205,18 @@ impl Adapters {
     /// An adapter cannot be started, or has written a line that is not a reply to its open request.
     pub fn take_replies(&mut self) -> Result<Vec<(String, String)>, GiveUp> {
         self.read_replies();
-        self.fatal_error.take().map_or_else(|| Ok(std::mem::take(&mut self.replies)), Err)
+        if let Some(error) = self.fatal_error.take() {
+            return Err(error);
+        }
+        Ok(std::mem::take(&mut self.replies))
     }
 
     fn read_replies(&mut self) {
         for ((client, _), adapter) in self.running.iter_mut().filter(|(_, adapter)| adapter.open_request.is_some()) {
             for line in adapter.cursor.take_lines(&adapter.stdout) {
                 match adapter.accept_line(&line) {
-                    Ok(body) => self.replies.extend(body.map(|body| (client.clone(), body))),
+                    Ok(Some(body)) => self.replies.push((client.clone(), body)),
+                    Ok(None) => {}
                     Err(problem) => {
                         self.fatal_error.get_or_insert_with(|| GiveUp {
                             reason: format!("has an adapter that wrote {problem}"),

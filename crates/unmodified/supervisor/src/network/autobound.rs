@@ -11,13 +11,22 @@ const FIRST_ALIAS: u32 = 0xa_7c00;
 #[derive(Default)]
 pub struct AutoboundNames {
     /// Whether a program has set `SO_PASSCRED`, with which connecting or sending binds a socket.
-    pub has_used_passcred: bool,
+    has_used_passcred: bool,
     count: u32,
     aliases: BTreeMap<Vec<u8>, Vec<u8>>,
     real_names: BTreeMap<Vec<u8>, Vec<u8>>,
 }
 
 impl AutoboundNames {
+    pub fn has_used_passcred(&self) -> bool {
+        self.has_used_passcred
+    }
+
+    pub fn note_passcred(&mut self) {
+        self.has_used_passcred = true;
+    }
+
+    /// Gives the next alias to a name that the kernel has chosen.
     pub fn add(&mut self, real: &[u8]) {
         let alias = format!("{:05x}", (FIRST_ALIAS + self.count) % NAME_COUNT).into_bytes();
         self.count = (self.count + 1) % NAME_COUNT;

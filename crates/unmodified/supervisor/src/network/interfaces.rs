@@ -9,12 +9,9 @@ use splitbrain_core::addresses::ipv6_of;
 use splitbrain_tcpip::{ETHERNET_MTU, LOOPBACK_MTU, Stack, sockaddr_of};
 
 use crate::abi::{Address, NULL, Plain as _};
-use crate::action::Handled;
-use crate::action::SyscallAction::Return;
-use crate::ids::Tid;
 use crate::machine::virtual_files::Content;
+use crate::memory::UserMemory;
 use crate::network::Network;
-use crate::state::Supervisor;
 
 /// The size of `struct ifreq`, which begins with the name.
 const IFREQ_BYTES: usize = 40;
@@ -93,14 +90,14 @@ fn sockaddr(address: Ipv4Addr) -> Vec<u8> {
 
 impl Network {
     pub fn interfaces(&self) -> [Interface; 2] {
-        let (v4, [a, b, c, d]) = (self.config.address, self.config.address.octets());
-        let (hardware_address, mtu) = ([0; 6], LOOPBACK_MTU);
+        let v4 = self.config.address;
+        let [a, b, c, d] = v4.octets();
         [
             Interface {
                 index: 1,
                 name: "lo",
-                mtu,
-                hardware_address,
+                mtu: LOOPBACK_MTU,
+                hardware_address: [0; 6],
                 v4: Ipv4Addr::LOCALHOST,
                 v6: Ipv6Addr::LOCALHOST,
                 v6_prefix_length: 128,
@@ -126,7 +123,9 @@ pub fn interface_entry(interfaces: &[Interface], path: &str) -> Option<Content> 
         [] => Some(Content::Directory(interfaces.iter().rev().map(|it| it.name.to_owned()).collect())),
         [name] => named(name).map(|_| Content::Directory(SYSFS_FILES.map(|(name, _)| name.to_owned()).into())),
         [name, file] => {
-            Some(Content::Text((SYSFS_FILES.iter().find(|(known, _)| *known == file)?.1(named(name)?) + "\n").into()))
+            let (_, describe) = SYSFS_FILES.iter().find(|(known, _)| *known == file)?;
+            let line = describe(named(name)?) + "\n";
+            Some(Content::Text(line.into()))
         }
         _ => None,
     }
@@ -185,7 +184,9 @@ pub fn proc_route([_, eth0]: &[Interface; 2]) -> String {
 /// Returns the content of `/proc/net/ipv6_route`.
 pub fn proc_ipv6_route(interfaces: &[Interface]) -> String {
     let line = |it: &Interface| {
-        let (network, length, none) = (it.v6_network().to_bits(), it.v6_prefix_length, 0);
+        let network = it.v6_network().to_bits();
+        let length = it.v6_prefix_length;
+        let none = 0;
         format!(
             "{network:032x} {length:02x} {none:032x} 00 {none:032x} 00000100 00000001 00000000 00000001 {:>8}\n",
             it.name
@@ -194,13 +195,13 @@ pub fn proc_ipv6_route(interfaces: &[Interface]) -> String {
     interfaces.iter().map(line).collect()
 }
 
-impl Supervisor {
+impl Network {
     /// Emulates the `SIOC` requests, which work on any socket.
-    pub fn interface_ioctl(&self, tid: Tid, request: u32, address: Address) -> Handled {
+    pub(super) fn interface_ioctl(&self, memory: UserMemory<'_>, request: u32, address: Address) -> Result<(), Errno> {
         let request = u64::from(request);
-        let (memory, interfaces) = (self.memory(tid), self.network().interfaces());
+        let interfaces = self.interfaces();
         match request {
-            libc::SIOCGIFCONF => return self.list_addresses(tid, address),
+            libc::SIOCGIFCONF => return self.list_addresses(memory, address),
             libc::SIOCADDRT..=0x89ff => {}
             _ => return Err(Errno::NOTTY),
         }
@@ -224,18 +225,18 @@ impl Supervisor {
             libc::SIOCETHTOOL => return Err(Errno::OPNOTSUPP),
             _ => return Err(Errno::PERM),
         };
-        memory.write_bytes(address, &interface.ifreq(&value)).map(|()| Return(0))
+        memory.write_bytes(address, &interface.ifreq(&value))
     }
 
     /// `SIOCGIFCONF`. Without a buffer, it reports the size that one needs.
-    fn list_addresses(&self, tid: Tid, ifconf: Address) -> Handled {
-        let memory = self.memory(tid);
+    fn list_addresses(&self, memory: UserMemory<'_>, ifconf: Address) -> Result<(), Errno> {
         let [room, buffer]: [u64; 2] = memory.read(ifconf)?;
-        let mut list = self.network().interfaces().map(|it| it.ifreq(&sockaddr(it.v4))).concat();
+        let mut list = self.interfaces().map(|it| it.ifreq(&sockaddr(it.v4))).concat();
         if buffer != NULL {
-            list.truncate((room as i32).max(0) as usize / IFREQ_BYTES * IFREQ_BYTES);
+            let whole_entries = (room as i32).max(0) as usize / IFREQ_BYTES;
+            list.truncate(whole_entries * IFREQ_BYTES);
             memory.write_bytes(buffer, &list)?;
         }
-        memory.write(ifconf, &(list.len() as u32)).map(|()| Return(0))
+        memory.write(ifconf, &(list.len() as u32))
     }
 }

@@ -3,21 +3,15 @@
 use splitbrain_core::wire::ports::{LastPacket, PortOrder};
 use splitbrain_core::wire::supervisor::SupervisorEvent;
 
-use crate::network::kind_of;
-use crate::state::Supervisor;
+use crate::network::{Network, kind_of};
 
 /// The most changes in one event, whose line must not exceed the master's limit.
 const MAX_CHANGES_IN_AN_EVENT: usize = 1_000;
 
-impl Supervisor {
-    /// Returns whether the node shares its hostname, addresses and ports with the others.
-    pub fn is_on_localhost(&self) -> bool {
-        self.network.as_ref().is_some_and(|network| network.config.is_on_localhost())
-    }
-
-    /// Returns the answer to an order.
+impl Network {
+    /// Executes a control message, and returns the response.
     pub fn on_port_order(&mut self, order: PortOrder) -> Vec<SupervisorEvent> {
-        let stack = &mut self.network_mut().stack;
+        let stack = &mut self.stack;
         match order {
             PortOrder::Update(changes) => {
                 for change in &changes {
@@ -36,9 +30,8 @@ impl Supervisor {
 
     /// Reports how the sockets of this node have changed in a step.
     pub fn report_port_changes(&mut self) {
-        let Some(network) = &mut self.network else { return };
-        for changes in network.stack.take_port_changes().chunks(MAX_CHANGES_IN_AN_EVENT) {
-            network.events.push(SupervisorEvent::PortsChanged(changes.to_vec()));
+        for changes in self.stack.take_port_changes().chunks(MAX_CHANGES_IN_AN_EVENT) {
+            self.events.push(SupervisorEvent::PortsChanged(changes.to_vec()));
         }
     }
 }

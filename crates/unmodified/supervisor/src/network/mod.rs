@@ -4,17 +4,32 @@
 //! to a token (`tokens.rs`), which only gives the socket a place in the kernel's fd tables. The master
 //! routes packets like any message. `interfaces.rs`, `socket_table.rs` and `netlink.rs` describe all
 //! this to the program.
+//!
+//! The supervisor calls [`Network`] through `hooks.rs`:
+//!
+//! | event | hooks | logic |
+//! |---|---|---|
+//! | a message from the master | `on_control_message`, `Network::on_port_order` | `control.rs`, `localhost.rs` |
+//! | a command exits | `on_command_exit` | `commands.rs`, `requests.rs`, `adapters.rs` |
+//! | the scheduler runs the stack | `receive_packets`, `send_packets`, `pass_on_wakeups` | `wakeups.rs` |
+//! | a syscall on a socket | `stack`, `close_socket`, `answer_netlink` | `splitbrain-tcpip`, `netlink.rs` |
+//! | a program lists interfaces or sockets | `interface_ioctl`, `network_file` | `interfaces.rs`, `socket_table.rs` |
+//! | a step ends | `Output::send_packets`, `Output::report_events` | this file |
 
-pub mod adapters;
-mod autobound;
+mod adapters;
+pub mod autobound;
+mod commands;
 mod control;
 mod gateway;
+mod hooks;
 pub mod interfaces;
 mod localhost;
 pub mod netlink;
 mod netlink_messages;
 mod requests;
 mod socket_table;
+#[cfg(test)]
+mod tests;
 pub mod tokens;
 mod wakeups;
 
@@ -30,26 +45,29 @@ use splitbrain_core::late_output::LateOutput;
 use splitbrain_core::wire::supervisor::SupervisorEvent;
 use splitbrain_tcpip::{Hop, OutgoingPacket, Stack};
 
+use crate::clock::Clock;
 use crate::epolls::Epolls;
 use crate::ids::Pid;
 use crate::network::adapters::Adapters;
 use crate::network::requests::Requests;
 pub use crate::network::requests::is_script_command;
 use crate::network::tokens::Tokens;
+use crate::time::ClockId;
 
 /// The network of a node.
 pub struct Network {
-    pub config: NetworkConfig,
-    pub node: String,
-    pub stack: Stack,
-    pub tokens: Tokens,
-    pub epolls: Epolls,
-    pub netlink: netlink::NetlinkSockets,
-    pub autobound: autobound::AutoboundNames,
+    config: NetworkConfig,
+    node: String,
+    stack: Stack,
+    tokens: Tokens,
+    epolls: Epolls,
+    netlink: netlink::NetlinkSockets,
+    autobound: autobound::AutoboundNames,
     /// Until a program sets `SO_LINGER`, `close` need not find out what it closes.
-    pub has_used_linger: bool,
-    /// The packets that the stack has not seen yet, and those that the master has not.
+    has_used_linger: bool,
+    /// The packets that the stack has not seen yet.
     arrived: Vec<(Hop, Vec<u8>)>,
+    /// The packets that the master has not seen yet.
     sent: Vec<OutgoingPacket>,
     /// The ids of the running commands, by their first processes.
     commands: BTreeMap<Pid, u64>,
@@ -58,7 +76,7 @@ pub struct Network {
     requests: Requests,
     adapters: Adapters,
     /// The events that the master gets at the end of this step.
-    pub events: Vec<SupervisorEvent>,
+    events: Vec<SupervisorEvent>,
 }
 
 impl Network {
@@ -91,6 +109,85 @@ impl Network {
         })
     }
 
+    pub fn config(&self) -> &NetworkConfig {
+        &self.config
+    }
+
+    /// Returns the name of the node, such as `s1`.
+    pub fn node(&self) -> &str {
+        &self.node
+    }
+
+    pub fn stack(&self) -> &Stack {
+        &self.stack
+    }
+
+    /// Returns the IP stack without advancing its time.
+    pub fn stack_mut(&mut self) -> &mut Stack {
+        &mut self.stack
+    }
+
+    /// Returns the IP stack, advanced to the current time.
+    fn stack_at(&mut self, clock: &Clock) -> &mut Stack {
+        self.stack.advance(clock.now(), clock.read(ClockId::REALTIME));
+        &mut self.stack
+    }
+
+    pub fn tokens(&self) -> &Tokens {
+        &self.tokens
+    }
+
+    pub fn tokens_mut(&mut self) -> &mut Tokens {
+        &mut self.tokens
+    }
+
+    pub fn epolls(&self) -> &Epolls {
+        &self.epolls
+    }
+
+    pub fn epolls_mut(&mut self) -> &mut Epolls {
+        &mut self.epolls
+    }
+
+    /// Returns the epoll instances, with the stack that tells them which sockets are ready.
+    pub fn epolls_with_stack(&mut self) -> (&mut Epolls, &Stack) {
+        (&mut self.epolls, &self.stack)
+    }
+
+    pub fn netlink_mut(&mut self) -> &mut netlink::NetlinkSockets {
+        &mut self.netlink
+    }
+
+    pub fn autobound(&self) -> &autobound::AutoboundNames {
+        &self.autobound
+    }
+
+    pub fn autobound_mut(&mut self) -> &mut autobound::AutoboundNames {
+        &mut self.autobound
+    }
+
+    /// Returns whether any program has set `SO_LINGER`, so that `close` may have to wait.
+    pub fn has_used_linger(&self) -> bool {
+        self.has_used_linger
+    }
+
+    pub fn note_linger(&mut self) {
+        self.has_used_linger = true;
+    }
+
+    /// Queues an event for the master.
+    pub fn report(&mut self, event: SupervisorEvent) {
+        self.events.push(event);
+    }
+
+    /// Takes the events of this step. The last one lists the listening sockets, if those have changed.
+    fn take_events(&mut self) -> impl Iterator<Item = SupervisorEvent> {
+        if let Some(addresses) = self.stack.take_changed_listeners() {
+            self.report(SupervisorEvent::Listening { addresses });
+        }
+        self.events.drain(..)
+    }
+
     /// Queues a packet that has arrived in a message of this type.
     fn queue_packet(&mut self, sender: &str, kind: &str, packet: Vec<u8>) -> io::Result<()> {
         let node = sender.parse().map_err(|_| io::Error::other(format!("`{sender}` is not a node")))?;
@@ -109,6 +206,7 @@ impl Network {
             Recipients::Nobody => Vec::new(),
             Recipients::One(node) => vec![node],
             Recipients::All => {
+                // The hosts file lists the nodes that have joined. Without it, no other node is known.
                 let hosts = fs::read_to_string(&self.config.hosts).unwrap_or_default();
                 let addresses = hosts.lines().filter_map(|line| line.split(' ').next()?.parse().ok());
                 let mut nodes: Vec<_> = addresses.filter(|it| *it != self.config.address).filter_map(node_at).collect();

@@ -4,7 +4,7 @@
 //! Deliberately missing: changes, which fail with `EPERM`, and filters for sockets, which `ss` then
 //! applies to `/proc/net` itself.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::IpAddr;
 
 use nix::libc;
 use rustix::io::Errno;
@@ -13,8 +13,7 @@ use splitbrain_tcpip::{Family, SocketProtocol};
 
 use crate::abi::{Plain, plain_structs};
 use crate::network::interfaces::{Interface, PREFIX_LENGTH, QUEUE_LENGTH};
-use crate::network::socket_table::SocketRow;
-use crate::state::Supervisor;
+use crate::network::socket_table::{SocketLister, SocketRow};
 
 const HEADER_BYTES: usize = size_of::<Nlmsghdr>();
 const ALIGNMENT: usize = 4;
@@ -65,7 +64,7 @@ impl Request<'_> {
     }
 }
 
-impl Supervisor {
+impl SocketLister<'_> {
     /// Returns a datagram for each reply to the requests that the socket with this port id has sent.
     pub fn answer_netlink(&mut self, protocol: i32, port_id: u32, mut bytes: &[u8]) -> Vec<Vec<u8>> {
         let mut datagrams = Vec::new();
@@ -75,7 +74,7 @@ impl Supervisor {
             let has_flags = |flags: i32| i32::from(header.nlmsg_flags) & flags != 0;
             let request = Request { kind: header.nlmsg_type, is_dump: has_flags(libc::NLM_F_DUMP), payload };
             let answer = match protocol {
-                libc::NETLINK_ROUTE => answer_route(&self.network().interfaces(), &request),
+                libc::NETLINK_ROUTE => answer_route(&self.network.interfaces(), &request),
                 _ => self.answer_sock_diag(&request),
             };
             let status = |errno: i32, echo: &[u8]| (libc::NLMSG_ERROR as u16, [&(-errno).to_bytes(), echo].concat());
@@ -110,7 +109,9 @@ impl Supervisor {
         if !request.is_dump || request.payload.len() != DIAG_REQUEST_BYTES {
             return Err(Errno::OPNOTSUPP);
         }
-        let (states, ports) = (u32::decode(&request.payload[4..]), <[[u8; 2]; 2]>::decode(&request.payload[8..]));
+        // A bit for each wanted state, then the local and the remote port, where 0 matches any.
+        let states = u32::decode(&request.payload[4..]);
+        let ports = <[[u8; 2]; 2]>::decode(&request.payload[8..]);
         let has_ports =
             |row: &SocketRow| (0..2).all(|end| [0, row.ends[end].port()].contains(&u16::from_be_bytes(ports[end])));
         let rows = self.socket_table(protocol, ip_family).into_iter();
@@ -150,10 +151,13 @@ fn answer_route(interfaces: &[Interface], request: &Request<'_>) -> Result<Vec<M
 }
 
 fn route_to(interfaces: &[Interface], destination: &[u8]) -> Result<Vec<Message>, Errno> {
-    let v4 = <[u8; 4]>::try_from(destination).map(|octets| IpAddr::from(Ipv4Addr::from(octets)));
-    let to = v4
-        .or_else(|_| <[u8; 16]>::try_from(destination).map(|octets| Ipv6Addr::from(octets).into()))
-        .map_err(|_| Errno::INVAL)?;
+    let to = if let Ok(octets) = <[u8; 4]>::try_from(destination) {
+        IpAddr::from(octets)
+    } else if let Ok(octets) = <[u8; 16]>::try_from(destination) {
+        IpAddr::from(octets)
+    } else {
+        return Err(Errno::INVAL);
+    };
     let own = |it: &Interface| if to.is_ipv4() { IpAddr::from(it.v4) } else { it.v6.into() };
     let reaches = |it: &&Interface| {
         let (network, length) = network_of(it, own(it));
@@ -210,7 +214,9 @@ fn address(interface: &Interface, own: IpAddr) -> Message {
             (libc::IFA_LOCAL, octets_of(own)),
             (libc::IFA_LABEL, format!("{}\0", interface.name).into_bytes()),
         ]);
-        attributes.extend(interface.broadcast().map(|address| (libc::IFA_BROADCAST, address.octets().into())));
+        if let Some(broadcast) = interface.broadcast() {
+            attributes.push((libc::IFA_BROADCAST, broadcast.octets().into()));
+        }
     }
     (libc::RTM_NEWADDR, with_attributes([start.to_bytes(), interface.index.to_bytes()].concat(), &attributes))
 }

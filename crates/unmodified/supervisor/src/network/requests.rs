@@ -100,7 +100,8 @@ impl Network {
 
     /// Starts a request. Returns the id and argv of a command, if the caller has to run one for it.
     pub(super) fn begin_request(&mut self, client: &str, request: &Request) -> Option<(u64, Vec<String>)> {
-        let (msg_id, operation) = (request.msg_id(), request.operation());
+        let msg_id = request.msg_id();
+        let operation = request.operation();
         let (transport, command) = match self.config.access.clone()? {
             Access::Gateway(gateway, _) => {
                 let exchange =
@@ -122,7 +123,8 @@ impl Network {
     pub(super) fn exchange_requests(&mut self) {
         let Some(Access::Gateway(gateway, port)) = self.config.access else { return };
         let address = if self.config.is_on_localhost() { Ipv4Addr::LOCALHOST } else { self.config.address };
-        let (stack, Requests { open, idle, responses, .. }) = (&mut self.stack, &mut self.requests);
+        let stack = &mut self.stack;
+        let Requests { open, idle, responses, .. } = &mut self.requests;
         // The program has closed these, or has sent something that answers no request.
         idle.retain(|_, socket| {
             let is_stale = stack.poll(*socket).contains(PollFlags::IN);
@@ -189,8 +191,11 @@ impl Exchange {
                     self.received.extend(data);
                     Ok(())
                 });
-            if !result.as_ref().is_ok_and(|result| result.length > 0) {
-                return result.err() == Some(Errno::AGAIN);
+            match result {
+                Ok(read) if read.length > 0 => {}
+                // The end of the stream.
+                Ok(_) => return false,
+                Err(errno) => return errno == Errno::AGAIN,
             }
         }
     }

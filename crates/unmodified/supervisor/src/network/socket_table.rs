@@ -2,20 +2,19 @@
 //!
 //! Deliberately missing: timers, counters of packets, and the peers of `AF_UNIX` sockets.
 
-use std::collections::BTreeMap;
 use std::fs::File;
 use std::net::SocketAddr;
 
 use rustix::net::sockopt::{socket_acceptconn, socket_cookie, socket_domain, socket_type};
-use rustix::net::{AddressFamily, getpeername, getsockname};
+use rustix::net::{AddressFamily, getpeername};
 use splitbrain_core::ip::octets_of;
-use splitbrain_disk::HostInode;
 use splitbrain_tcpip::{Family, SocketProtocol, SocketSummary, TcpState};
 
+use crate::clock::Clock;
+use crate::machine::inodes::Inodes;
 use crate::machine::virtual_files::Content;
+use crate::network::Network;
 use crate::network::interfaces::{proc_dev, proc_if_inet6, proc_igmp, proc_igmp6, proc_ipv6_route, proc_route};
-use crate::state::Supervisor;
-use crate::syscalls::unix_sockets::listed_name;
 
 const FILES: [&str; 16] = [
     "dev",
@@ -54,33 +53,49 @@ pub struct SocketRow {
     pub inode: u32,
 }
 
-impl Supervisor {
+/// Lists the sockets of a network.
+pub(super) struct SocketLister<'a> {
+    pub network: &'a mut Network,
+    pub clock: &'a Clock,
+    /// Gives each socket the inode number that `stat` shows.
+    pub inodes: &'a mut Inodes,
+    /// `None` if the program sees the supervisor's own uid.
+    pub emulated_uid: Option<u32>,
+}
+
+/// Returns whether a path below `/proc/net` shows `AF_UNIX` sockets. Finding those takes syscalls for each open fd.
+pub(super) fn shows_unix_sockets(path: &[&str]) -> bool {
+    matches!(path, ["unix" | "sockstat"])
+}
+
+impl SocketLister<'_> {
     pub fn socket_table(&mut self, protocol: SocketProtocol, family: Family) -> Vec<SocketRow> {
-        let (sockets, uid) = (
-            self.stack().summaries(protocol, family),
-            self.emulated_id().unwrap_or_else(|| rustix::process::geteuid().as_raw()),
-        );
+        let sockets = self.network.stack_at(self.clock).summaries(protocol, family);
+        let uid = self.emulated_uid.unwrap_or_else(|| rustix::process::geteuid().as_raw());
         let row = |SocketSummary { id, state, ends, queues }| {
-            let inode = self.network().tokens.get(id).map(|token| token.inode);
-            SocketRow { state, ends, queues, uid, inode: inode.map_or(0, |inode| self.number_of_socket(inode) as u32) }
+            let inode = match self.network.tokens.get(id) {
+                Some(token) => self.inodes.number_of_socket(token.inode) as u32,
+                None => 0,
+            };
+            SocketRow { state, ends, queues, uid, inode }
         };
         sockets.into_iter().map(row).collect()
     }
 
-    /// Looks up a path below `/proc/net`.
-    pub fn network_file(&mut self, path: &[&str]) -> Option<Content> {
-        let interfaces = self.network().interfaces();
+    /// Looks up a path below `/proc/net`. `unix_rows` are needed only if [`shows_unix_sockets`] says so.
+    pub fn proc_file(&mut self, path: &[&str], unix_rows: &[String]) -> Option<Content> {
+        let interfaces = self.network.interfaces();
         let text = match path {
             [] => return Some(Content::Directory(FILES.map(str::to_owned).into())),
             ["dev"] => proc_dev(&interfaces),
             ["if_inet6"] => proc_if_inet6(&interfaces),
-            ["igmp"] => proc_igmp(&interfaces, &self.network().stack),
-            ["igmp6"] => proc_igmp6(&interfaces, &self.network().stack),
+            ["igmp"] => proc_igmp(&interfaces, &self.network.stack),
+            ["igmp6"] => proc_igmp6(&interfaces, &self.network.stack),
             ["ipv6_route"] => proc_ipv6_route(&interfaces),
             ["route"] => proc_route(&interfaces),
             [name @ ("raw" | "raw6")] => table_text(name, &[]),
             ["snmp"] => self.snmp(),
-            ["sockstat"] => self.sockstat(),
+            ["sockstat"] => self.sockstat(unix_rows.len()),
             ["sockstat6"] => {
                 let [tcp, udp] =
                     ["tcp6", "udp6"].map(|name| self.count_sockets(name, |state| state != TcpState::TimeWait));
@@ -93,7 +108,7 @@ impl Supervisor {
                 table_text(name, &self.socket_table(protocol, family))
             }
             ["unix"] => {
-                let rows: String = self.unix_rows().into_values().collect();
+                let rows = unix_rows.concat();
                 format!("Num       RefCount Protocol Flags    Type St Inode Path\n{rows}")
             }
             _ => return None,
@@ -103,18 +118,24 @@ impl Supervisor {
 
     fn count_sockets(&mut self, table: &str, has_state: fn(TcpState) -> bool) -> usize {
         let (protocol, family) = kind_of_table(table);
-        self.stack().summaries(protocol, family).iter().filter(|socket| has_state(socket.state)).count()
+        self.network
+            .stack_at(self.clock)
+            .summaries(protocol, family)
+            .iter()
+            .filter(|socket| has_state(socket.state))
+            .count()
     }
 
     fn count_tcp_sockets(&mut self, has_state: fn(TcpState) -> bool) -> usize {
         self.count_sockets("tcp", has_state) + self.count_sockets("tcp6", has_state)
     }
 
-    fn sockstat(&mut self) -> String {
+    fn sockstat(&mut self, unix: usize) -> String {
         let [tcp, tcp6, udp, udp6] =
             ["tcp", "tcp6", "udp", "udp6"].map(|name| self.count_sockets(name, |state| state != TcpState::TimeWait));
-        let (waiting, allocated) = (self.count_tcp_sockets(|state| state == TcpState::TimeWait), tcp + tcp6);
-        let used = allocated + udp + udp6 + self.unix_rows().len();
+        let waiting = self.count_tcp_sockets(|state| state == TcpState::TimeWait);
+        let allocated = tcp + tcp6;
+        let used = allocated + udp + udp6 + unix;
         format!(
             "sockets: used {used}\nTCP: inuse {tcp} orphan 0 tw {waiting} alloc {allocated} mem 0\n\
              UDP: inuse {udp} mem 0\nUDPLITE: inuse 0\nRAW: inuse 0\nFRAG: inuse 0 memory 0\n"
@@ -131,41 +152,40 @@ impl Supervisor {
              Udp: InDatagrams NoPorts InErrors OutDatagrams RcvbufErrors SndbufErrors InCsumErrors\nUdp: 0 0 0 0 0 0 0\n"
         )
     }
+}
 
-    /// Returns the lines for the `AF_UNIX` sockets that processes have open, by inode number.
-    fn unix_rows(&mut self) -> BTreeMap<u64, String> {
-        let mut rows = BTreeMap::new();
-        for (leader, fd) in self.tasks.all_fds() {
-            let process = &self.tasks[leader.as_pid()];
-            let known = process.descriptors.get(fd).and_then(|file| file.dup.as_ref()?.try_clone().ok());
-            if let Some(dup) = known.or_else(|| process.threads.iter().find_map(|tid| self.dup_fd(*tid, fd))) {
-                rows.extend(self.unix_row(&dup.into()));
-            }
-        }
-        rows
-    }
+/// The state of an `AF_UNIX` socket, as `/proc/net/unix` shows it.
+pub(super) struct UnixSocketRow {
+    flags: u32,
+    kind: u32,
+    state: u8,
+}
 
-    fn unix_row(&mut self, socket: &File) -> Option<(u64, String)> {
+impl UnixSocketRow {
+    /// Returns `None` for any other file, and for the stand-ins of IP and netlink sockets.
+    pub fn of(socket: &File, network: &Network) -> Option<Self> {
         const ACCEPTS: u32 = 1 << 16;
-        /// `SS_UNCONNECTED` and `SS_CONNECTED`.
-        const STATES: [u8; 2] = [1, 3];
+        const SS_UNCONNECTED: u8 = 1;
+        const SS_CONNECTED: u8 = 3;
         let cookie = socket_cookie(socket).ok()?;
-        let is_emulated =
-            self.network().tokens.socket_with_cookie(cookie).is_some() || self.network().netlink.has(cookie);
+        let is_emulated = network.tokens.socket_with_cookie(cookie).is_some() || network.netlink.has(cookie);
         if is_emulated || socket_domain(socket) != Ok(AddressFamily::UNIX) {
             return None;
         }
         let flags = if socket_acceptconn(socket).ok()? { ACCEPTS } else { 0 };
-        let (kind, state) = (socket_type(socket).ok()?.as_raw(), STATES[usize::from(getpeername(socket).is_ok())]);
-        let name = listed_name(self, getsockname(socket).ok()?).map_or_else(String::new, |real| {
-            let given = self.namespaces.as_ref().and_then(|it| it.socket_names.get(real.as_bytes()));
-            format!(" {}", String::from_utf8_lossy(given.map_or(real.as_bytes(), Vec::as_slice)))
-        });
-        let inode = self.number_of_socket(HostInode::of(&socket.metadata().ok()?));
-        Some((inode, format!("{:016}: 00000002 00000000 {flags:08X} {kind:04X} {state:02X} {inode:5}{name}\n", 0)))
+        let kind = socket_type(socket).ok()?.as_raw();
+        let state = if getpeername(socket).is_ok() { SS_CONNECTED } else { SS_UNCONNECTED };
+        Some(Self { flags, kind, state })
+    }
+
+    pub fn line(&self, inode: u64, name: Option<&str>) -> String {
+        let Self { flags, kind, state } = self;
+        let name = name.map_or_else(String::new, |name| format!(" {name}"));
+        format!("{:016}: 00000002 00000000 {flags:08X} {kind:04X} {state:02X} {inode:5}{name}\n", 0)
     }
 }
 
+/// Returns the content of a file such as `/proc/net/tcp`.
 fn table_text(name: &str, rows: &[SocketRow]) -> String {
     let ends = match name.ends_with('6') {
         true => format!("{:38}{:38}", "local_address", "remote_address"),
@@ -179,7 +199,8 @@ fn table_text(name: &str, rows: &[SocketRow]) -> String {
             format!("{}:{:04X}", const_hex::encode_upper(bytes), end.port())
         });
         // Unlike netlink, this file does not show the backlog of a listener.
-        let (sent, state) = (if *state == TcpState::Listen { 0 } else { *sent }, *state as u8);
+        let sent = if *state == TcpState::Listen { 0 } else { *sent };
+        let state = *state as u8;
         let idle = format!("{sent:08X}:{received:08X} 00:00000000 00000000");
         format!(
             "{slot:4}: {local} {remote} {state:02X} {idle} {uid:5}        0 {inode} 1 0000000000000000 100 0 0 10 0\n"

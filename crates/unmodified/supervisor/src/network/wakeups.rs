@@ -3,89 +3,68 @@
 use nix::sys::signal::{Signal, kill};
 use rustix::event::PollFlags;
 use splitbrain_container::answer_packet;
-use splitbrain_tcpip::{SocketId, Stack, Wakeup};
+use splitbrain_tcpip::{SocketId, Wakeup};
 
+use crate::clock::Clock;
 use crate::epolls::EpollMember;
-use crate::ids::Pid;
-use crate::state::Supervisor;
-use crate::time::ClockId;
+use crate::ids::{Pid, Tid};
+use crate::network::Network;
+use crate::tasks::Tasks;
 use crate::wait::Channel;
 
-impl Supervisor {
-    /// Returns the IP stack, at the current time.
-    pub fn stack(&mut self) -> &mut Stack {
-        let (now, date) = (self.clock.now(), self.clock.read(ClockId::REALTIME));
-        let stack = &mut self.network_mut().stack;
-        stack.advance(now, date);
-        stack
+impl Network {
+    /// Lets the stack handle the timers that are due, and the packets that have arrived.
+    pub(super) fn receive_packets(&mut self, clock: &Clock) {
+        self.stack_at(clock);
+        for (hop, packet) in self.arrived.drain(..) {
+            self.stack.receive_packet_from(hop, &packet);
+        }
+        self.exchange_requests();
     }
 
-    /// Handles the packets that have arrived, and the timers that are due. Returns whether that has woken a socket.
-    pub fn receive_packets(&mut self) -> bool {
-        if self.network.is_none() {
-            return false;
-        }
-        self.stack();
-        let network = self.network_mut();
-        for (hop, packet) in network.arrived.drain(..) {
-            network.stack.receive_packet_from(hop, &packet);
-        }
-        network.exchange_requests();
-        self.pass_on_wakeups()
-    }
-
-    /// Lets the stack send what the program has written. Returns whether that has woken a socket.
-    pub fn send_packets(&mut self) -> bool {
-        let Some(network) = &mut self.network else { return false };
-        for packet in network.stack.take_packets() {
+    /// Lets the stack send what the program has written.
+    pub(super) fn send_packets(&mut self) {
+        for packet in self.stack.take_packets() {
             // The name server answers at once.
-            match answer_packet(&packet.bytes, &network.config.hosts) {
-                Some(answer) => network.stack.receive_packet(&answer),
-                None => network.sent.push(packet),
+            match answer_packet(&packet.bytes, &self.config.hosts) {
+                Some(answer) => self.stack.receive_packet(&answer),
+                None => self.sent.push(packet),
             }
         }
-        self.pass_on_wakeups()
     }
 
-    /// Closes a socket whose last fd is gone.
-    pub fn close_socket(&mut self, socket: SocketId) {
-        self.network_mut().epolls.forget(EpollMember::Socket(socket));
-        self.stack().close(socket);
-        self.pass_on_wakeups();
+    pub(super) fn close_socket(&mut self, socket: SocketId, clock: &Clock) {
+        self.epolls.forget(EpollMember::Socket(socket));
+        self.stack_at(clock).close(socket);
     }
 
-    /// Notifies all who wait for the sockets that have changed. Returns whether any has.
-    pub fn pass_on_wakeups(&mut self) -> bool {
-        let wakeups = self.network.as_mut().map(|network| network.stack.take_wakeups()).unwrap_or_default();
-        for &Wakeup { socket, events } in &wakeups {
-            self.tasks.waiters.notify(&Channel::Socket(socket));
-            for instance in self.network_mut().epolls.wake(EpollMember::Socket(socket), events) {
-                self.tasks.waiters.notify(&Channel::Epoll(instance));
-            }
-            if !self.network().stack.is_lingering(socket) {
-                for tid in self.tasks.blocked_on(&Channel::Linger(socket)) {
-                    self.wake(tid, 0);
-                }
-            }
-            self.signal_owner(socket, events);
+    /// Notifies those who wait for a socket, directly or through epoll. Returns the threads whose `close` has stopped lingering.
+    pub(super) fn notify_waiters(&mut self, wakeup: &Wakeup, tasks: &mut Tasks) -> Vec<Tid> {
+        let &Wakeup { socket, events } = wakeup;
+        tasks.waiters.notify(&Channel::Socket(socket));
+        for instance in self.epolls.wake(EpollMember::Socket(socket), events) {
+            tasks.waiters.notify(&Channel::Epoll(instance));
         }
-        !wakeups.is_empty()
+        if self.stack.is_lingering(socket) { Vec::new() } else { tasks.blocked_on(&Channel::Linger(socket)) }
     }
 
-    fn signal_owner(&mut self, socket: SocketId, events: PollFlags) {
-        let Some(token) = self.network().tokens.get(socket) else { return };
+    /// Sends `SIGURG` or `SIGIO` if the program has asked for it. Returns whether it has.
+    pub(super) fn signal_owner(&self, wakeup: &Wakeup, tasks: &Tasks) -> bool {
+        let Some(token) = self.tokens.get(wakeup.socket) else { return false };
         match token.owner {
-            Some(owner) if events == PollFlags::PRI => {
-                let group = || self.tasks.process_group(Pid::from_raw(-owner.as_raw()));
-                let recipients = if owner.as_raw() < 0 { group() } else { vec![owner] };
-                // This fails only if the process is exiting.
-                for pid in recipients.into_iter().filter(|pid| self.tasks.is_alive(*pid)) {
-                    let _ = kill(pid, Signal::SIGURG);
-                }
-            }
+            Some(owner) if wakeup.events == PollFlags::PRI => send_sigurg(owner, tasks),
             _ if token.is_async => token.raise_sigio(),
-            _ => return,
+            _ => return false,
         }
-        self.kernel_signals.note_progress();
+        true
+    }
+}
+
+/// Signals a process, or a process group if `owner` is negative.
+fn send_sigurg(owner: Pid, tasks: &Tasks) {
+    let recipients = if owner.as_raw() < 0 { tasks.process_group(Pid::from_raw(-owner.as_raw())) } else { vec![owner] };
+    for pid in recipients.into_iter().filter(|pid| tasks.is_alive(*pid)) {
+        // This fails only if the process is exiting.
+        let _ = kill(pid, Signal::SIGURG);
     }
 }

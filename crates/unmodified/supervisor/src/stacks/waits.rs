@@ -169,16 +169,16 @@ impl Supervisor {
     fn describe_ends(&self, socket: SocketId) -> Option<String> {
         let network = self.network.as_ref()?;
         // Another thread may have closed the socket during the wait.
-        network.tokens.get(socket)?;
-        let name = if network.stack.transport(socket) == SocketProtocol::Tcp { "TCP" } else { "UDP" };
-        let (local, peer) = network.stack.ends(socket);
+        network.tokens().get(socket)?;
+        let name = if network.stack().transport(socket) == SocketProtocol::Tcp { "TCP" } else { "UDP" };
+        let (local, peer) = network.stack().ends(socket);
         let Some(peer) = peer else { return Some(format!("{name} port {}", local.port())) };
         let node = match peer.ip().to_canonical() {
-            IpAddr::V4(address) if !network.config.is_on_localhost() => node_at(address),
+            IpAddr::V4(address) if !network.config().is_on_localhost() => node_at(address),
             IpAddr::V4(_) | IpAddr::V6(_) => None,
         };
         Some(match node {
-            Some(node) => format!("{name} to {}:{}", network.config.services.name_of(node), peer.port()),
+            Some(node) => format!("{name} to {}:{}", network.config().services.name_of(node), peer.port()),
             None => format!("{name} to {peer}"),
         })
     }

@@ -41,7 +41,8 @@ impl Supervisor {
             SyscallDecision::Pass => Ok(false),
             SyscallDecision::TrackWrite => {
                 let network = self.network.as_ref().expect("a node with commands has a network");
-                if let Some(path) = written_file(tid, syscall.fd(), &network.config.output_directory, &self.substitutes)
+                if let Some(path) =
+                    written_file(tid, syscall.fd(), &network.config().output_directory, &self.substitutes)
                 {
                     stalls.note_unheld_write(&self.tasks, tid, path);
                 }

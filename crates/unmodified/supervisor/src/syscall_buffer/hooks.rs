@@ -43,7 +43,7 @@ impl Supervisor {
             }
         };
         let network = self.network.as_mut().expect("node has a network");
-        self.buffering.begin_run(&mut buffer.borrow_mut(), pid, &self.tasks[pid].descriptors, &mut network.stack);
+        self.buffering.begin_run(&mut buffer.borrow_mut(), pid, &self.tasks[pid].descriptors, network.stack_mut());
         let event = self.await_event(tid, resumption, Some(trigger));
         let calls = buffer.borrow().turn_off();
         let event = self.buffering.end_run(&buffer.borrow(), tid, event?, calls)?;
@@ -67,7 +67,7 @@ impl Supervisor {
         }
         let Some(file) = self.tasks.process_of(tid).descriptors.get(syscall.fd()) else { return };
         let Some(socket) = file.ip_socket() else { return };
-        if self.network().stack.transport(socket) != SocketProtocol::Tcp {
+        if self.network().stack().transport(socket) != SocketProtocol::Tcp {
             return;
         }
         let site = syscall.syscall_address();
@@ -77,7 +77,7 @@ impl Supervisor {
             log::debug!(target: SCHEDULER, "the syscall of thread {} at {site:#x} {outcome}", self.tasks.log_id(tid));
         }
         let network = self.network.as_mut().expect("node has a network");
-        self.buffering.add_socket(&self.tasks, tid, &file, socket, result, &mut network.stack);
+        self.buffering.add_socket(&self.tasks, tid, &file, socket, result, network.stack_mut());
     }
 
     /// Returns whether the stops of the next reads and writes would do nothing that the thread could notice.
@@ -88,7 +88,7 @@ impl Supervisor {
         let is_counted = self.spin.has_known_loops() || self.tasks.process_of(tid).spin.has_stopped_sampling();
         // The next stop would close sockets, fire timers, or continue a syscall.
         let has_work_due = self.has_closed_fds
-            || self.network().stack.has_timer_due(self.clock.now())
+            || self.network().stack().has_timer_due(self.clock.now())
             || self.tasks[tid].interrupted.is_some();
         is_within_limits
             && !(is_counted || has_work_due || self.kernel_signals.are_expected() || self.may_need_netpoll(tid))

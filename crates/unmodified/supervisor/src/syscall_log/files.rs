@@ -63,13 +63,13 @@ impl Supervisor {
 
     fn shown_ip_socket(&self, log: &SyscallLog, inode: HostInode) -> Option<String> {
         let network = self.network.as_ref()?;
-        let socket = network.tokens.socket_with_inode(inode)?;
-        let protocol = if network.stack.transport(socket) == SocketProtocol::Tcp { "TCP" } else { "UDP" };
-        Some(match network.stack.ends(socket) {
+        let socket = network.tokens().socket_with_inode(inode)?;
+        let protocol = if network.stack().transport(socket) == SocketProtocol::Tcp { "TCP" } else { "UDP" };
+        Some(match network.stack().ends(socket) {
             (local, None) if local.port() == 0 => protocol.to_owned(),
             (local, None) => format!("{protocol}:[{}]", log.shown_address(local, None)),
             (local, Some(peer)) => {
-                let peer = log.shown_address(peer, network.stack.peer_on_localhost(socket));
+                let peer = log.shown_address(peer, network.stack().peer_on_localhost(socket));
                 format!("{protocol}:[{}->{peer}]", log.shown_address(local, None))
             }
         })

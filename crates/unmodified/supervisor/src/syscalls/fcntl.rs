@@ -12,11 +12,12 @@ use crate::arguments::{FcntlArgs, Syscall};
 use crate::descriptors::FileKind;
 use crate::ids::{Fd, Pid, Tid, VirtualPid};
 use crate::machine::file_locks::would_deadlock;
+use crate::network::Network;
 use crate::network::tokens::Token;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::syscalls::blocking::attempt;
-use crate::syscalls::ip_sockets::{self, SIOCATMARK};
+use crate::syscalls::ip_sockets::{self, SIOCATMARK, SocketCall};
 use crate::terminal::TERMINAL_REQUESTS;
 use crate::wait::Channel;
 
@@ -32,7 +33,7 @@ const SIOCGPGRP: libc::Ioctl = 0x8904;
 
 pub fn close(supervisor: &mut Supervisor, call: &Syscall, number: u32) -> Handled {
     let fd = saturating_fd(number);
-    let may_linger = supervisor.network.as_ref().is_some_and(|it| it.has_used_linger);
+    let may_linger = supervisor.network.as_ref().is_some_and(Network::has_used_linger);
     let socket =
         if may_linger { supervisor.descriptor(call.tid, fd).ok().and_then(|file| file.ip_socket()) } else { None };
     note_closed(supervisor, call.tid, fd..=fd);
@@ -143,8 +144,8 @@ pub fn ioctl(supervisor: &mut Supervisor, call: &Syscall, fd: Fd, request: u32, 
         }
         (libc::TIOCGPGRP | libc::TIOCGSID | FIOGETOWN | SIOCGPGRP, _) => translate_output(call.registers, tid, arg),
         (_, FileKind::IpSocket(_)) => {
-            let socket_call = supervisor.socket_call(tid, call).ok_or(Errno::BADF)?;
-            ip_sockets::ioctl(supervisor, &socket_call)
+            let socket_call = SocketCall::of(supervisor, tid, call).ok_or(Errno::BADF)?;
+            ip_sockets::ioctl(supervisor, &socket_call, request as u32, arg)
         }
         (SIOCATMARK | libc::FIONREAD | libc::TIOCOUTQ, _) | (_, FileKind::Device | FileKind::Unknown) => {
             Ok(PassThrough)
@@ -187,5 +188,5 @@ fn expect_sigio(supervisor: &mut Supervisor, tid: Tid, fd: Fd) {
 
 fn token_of(supervisor: &mut Supervisor, tid: Tid, fd: Fd) -> Option<&mut Token> {
     let socket = supervisor.descriptor(tid, fd).ok()?.ip_socket()?;
-    supervisor.network_mut().tokens.get_mut(socket)
+    supervisor.network_mut().tokens_mut().get_mut(socket)
 }

@@ -1,6 +1,7 @@
 //! The syscalls on IP sockets that transfer no data. `splitbrain-tcpip` decides, and this file moves the
 //! arguments and results, and blocks the thread.
 
+use std::ops::Deref;
 use std::rc::Rc;
 
 use nix::libc;
@@ -9,9 +10,11 @@ use rustix::fs::OFlags;
 use rustix::io::Errno;
 use splitbrain_tcpip::{Direction, Family, OptionValue, Queue, SocketId, SocketProtocol};
 
-use crate::abi::{NULL, SOCK_TYPE_MASK};
+use crate::abi::{Address, NULL, SOCK_TYPE_MASK};
 use crate::action::SyscallAction::{Block, Return, Throttle};
 use crate::action::{Handled, execute, on_success};
+use crate::arguments::{Syscall, TypedHandler as _};
+use crate::clock::Clock;
 use crate::descriptors::{Descriptor, FileKind};
 use crate::ids::{Fd, Tid};
 use crate::registers::{Registers, failure};
@@ -33,14 +36,30 @@ pub struct SocketCall {
     pub socket: SocketId,
 }
 
+impl Deref for SocketCall {
+    type Target = Registers;
+
+    fn deref(&self) -> &Registers {
+        &self.syscall
+    }
+}
+
 impl SocketCall {
+    /// Returns the syscall if its first argument is an IP socket. As in Linux, a thread that has been
+    /// waiting keeps its socket, even if another thread has closed the fd meanwhile.
+    pub fn of(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> Option<Self> {
+        let file = supervisor.tasks[tid].awaited_file().or_else(|| supervisor.descriptor(tid, syscall.fd()).ok())?;
+        Some(Self { tid, syscall: *syscall, socket: file.ip_socket()?, file })
+    }
+
+    /// Returns whether the file and these `MSG_` flags allow the call to wait.
     pub fn may_block(&self, flags: i32) -> bool {
         flags & libc::MSG_DONTWAIT == 0 && !self.file.flags(self.tid).contains(OFlags::NONBLOCK)
     }
 }
 
-pub fn socket(tid: Tid, syscall: &Registers) -> Handled {
-    let [family, kind, protocol, ..] = syscall.args().map(|arg| arg as i32);
+/// `kind` is the type of the socket, with its flags.
+pub fn socket(call: &Syscall, family: i32, kind: i32, protocol: i32) -> Handled {
     let transport = match (kind & SOCK_TYPE_MASK, protocol) {
         _ if kind & !(SOCK_TYPE_MASK | SOCKET_FLAGS) != 0 => return Err(Errno::INVAL),
         (TYPES.., _) | (_, ..0 | PROTOCOLS..) => return Err(Errno::INVAL),
@@ -53,7 +72,7 @@ pub fn socket(tid: Tid, syscall: &Registers) -> Handled {
         _ => return Err(Errno::SOCKTNOSUPPORT),
     };
     let family = if family == libc::AF_INET6 { Family::V6 } else { Family::V4 };
-    with_token(tid, syscall, kind & SOCKET_FLAGS, move |supervisor| Ok(supervisor.stack().open(transport, family)))
+    with_token(call.tid, call, kind & SOCKET_FLAGS, move |supervisor| Ok(supervisor.stack().open(transport, family)))
 }
 
 /// Lets the thread create a token, and gives that to the socket which `make` returns.
@@ -70,44 +89,72 @@ fn with_token(
             return Err(Errno::PERM);
         };
         let socket = make(supervisor)?;
-        let tokens = &mut supervisor.network.as_mut().expect("node has a network").tokens;
-        let added = tokens.add(socket, dup, *cookie, file.inode, &supervisor.poller);
-        added.inspect_err(|_| supervisor.close_socket(socket))?;
-        supervisor
-            .tasks
-            .process_of(tid)
-            .descriptors
-            .insert(Rc::new(Descriptor { kind: FileKind::IpSocket(socket), ..file }));
+        let tokens = supervisor.network.as_mut().expect("node has a network").tokens_mut();
+        if let Err(errno) = tokens.add(socket, dup, *cookie, file.inode, &supervisor.poller) {
+            supervisor.close_socket(socket);
+            return Err(errno);
+        }
+        let file = Descriptor { kind: FileKind::IpSocket(socket), ..file };
+        supervisor.tasks.process_of(tid).descriptors.insert(Rc::new(file));
         Ok(fd)
     })
 }
 
 pub fn dispatch(supervisor: &mut Supervisor, call: &SocketCall) -> Handled {
-    let (&SocketCall { tid, socket, .. }, [_, second, third, ..]) = (call, call.syscall.args());
-    match call.syscall.number() {
-        libc::SYS_bind => {
-            let name = supervisor.memory(tid).read_sockaddr(second, third)?;
-            supervisor.stack().bind(socket, &name)
-        }
-        libc::SYS_connect => return connect(supervisor, call),
-        libc::SYS_listen => supervisor.stack().listen(socket, second as i32),
-        libc::SYS_shutdown => supervisor.stack().shut_down(socket, second as i32),
-        libc::SYS_getsockname => {
-            let name = supervisor.stack().local_name(socket);
-            supervisor.memory(tid).write_sockaddr(second, third, &name)
-        }
-        libc::SYS_getpeername => {
-            let name = supervisor.stack().peer_name(socket)?;
-            supervisor.memory(tid).write_sockaddr(second, third, &name)
-        }
-        libc::SYS_setsockopt => setsockopt(supervisor, call),
-        _ => getsockopt(supervisor, call),
-    }?;
+    match call.number() {
+        libc::SYS_bind => bind.invoke(supervisor, call),
+        libc::SYS_connect => connect.invoke(supervisor, call),
+        libc::SYS_listen => listen.invoke(supervisor, call),
+        libc::SYS_shutdown => shutdown.invoke(supervisor, call),
+        libc::SYS_getsockname => getsockname.invoke(supervisor, call),
+        libc::SYS_getpeername => getpeername.invoke(supervisor, call),
+        libc::SYS_setsockopt => setsockopt.invoke(supervisor, call),
+        _ => getsockopt.invoke(supervisor, call),
+    }
+}
+
+fn bind(supervisor: &mut Supervisor, call: &SocketCall, _: Fd, address: Address, length: u64) -> Handled {
+    let name = supervisor.memory(call.tid).read_sockaddr(address, length)?;
+    supervisor.stack().bind(call.socket, &name)?;
     Ok(Return(0))
 }
 
-fn connect(supervisor: &mut Supervisor, call: &SocketCall) -> Handled {
-    let [_, address, length, ..] = call.syscall.args();
+fn listen(supervisor: &mut Supervisor, call: &SocketCall, _: Fd, backlog: i32) -> Handled {
+    supervisor.stack().listen(call.socket, backlog)?;
+    Ok(Return(0))
+}
+
+fn shutdown(supervisor: &mut Supervisor, call: &SocketCall, _: Fd, how: i32) -> Handled {
+    supervisor.stack().shut_down(call.socket, how)?;
+    Ok(Return(0))
+}
+
+fn getsockname(
+    supervisor: &mut Supervisor,
+    call: &SocketCall,
+    _: Fd,
+    address: Address,
+    length_address: Address,
+) -> Handled {
+    let name = supervisor.stack().local_name(call.socket);
+    supervisor.memory(call.tid).write_sockaddr(address, length_address, &name)?;
+    Ok(Return(0))
+}
+
+fn getpeername(
+    supervisor: &mut Supervisor,
+    call: &SocketCall,
+    _: Fd,
+    address: Address,
+    length_address: Address,
+) -> Handled {
+    let name = supervisor.stack().peer_name(call.socket)?;
+    supervisor.memory(call.tid).write_sockaddr(address, length_address, &name)?;
+    Ok(Return(0))
+}
+
+fn connect(supervisor: &mut Supervisor, call: &SocketCall, _: Fd, address: Address, length: u64) -> Handled {
+    // A thread that restarts the syscall after a wait has begun to connect already.
     if supervisor.tasks[call.tid].interrupted.is_none() {
         let name = supervisor.memory(call.tid).read_sockaddr(address, length)?;
         match supervisor.stack().connect(call.socket, &name) {
@@ -116,27 +163,48 @@ fn connect(supervisor: &mut Supervisor, call: &SocketCall) -> Handled {
         }
     }
     match supervisor.stack().finish_connect(call.socket) {
-        Err(Errno::ALREADY) => supervisor.wait_for_socket(call, Direction::Send, Errno::INPROGRESS),
+        Err(Errno::ALREADY) => wait_for_socket(supervisor, call, Direction::Send, Errno::INPROGRESS),
         result => result.map(|()| Return(0)),
     }
 }
 
-/// `accept` and `accept4`.
-pub fn accept(supervisor: &mut Supervisor, call: &SocketCall) -> Handled {
-    let (&SocketCall { tid, socket, .. }, [_, address, length, flags, ..]) = (call, call.syscall.args());
-    let flags = if call.syscall.number() == libc::SYS_accept { 0 } else { flags as i32 };
+pub fn accept(
+    supervisor: &mut Supervisor,
+    call: &SocketCall,
+    fd: Fd,
+    address: Address,
+    length_address: Address,
+) -> Handled {
+    accept4(supervisor, call, fd, address, length_address, 0)
+}
+
+pub fn accept4(
+    supervisor: &mut Supervisor,
+    call: &SocketCall,
+    _: Fd,
+    address: Address,
+    length_address: Address,
+    flags: i32,
+) -> Handled {
+    let &SocketCall { tid, socket, .. } = call;
     match supervisor.stack().check_accept(socket) {
         _ if flags & !SOCKET_FLAGS != 0 => return Err(Errno::INVAL),
         Err(Errno::AGAIN) if call.may_block(0) => {
-            return supervisor.wait_for_socket(call, Direction::Receive, Errno::AGAIN);
+            return wait_for_socket(supervisor, call, Direction::Receive, Errno::AGAIN);
         }
-        Err(Errno::AGAIN) => return supervisor.fail_empty_poll(),
+        Err(Errno::AGAIN) => return fail_empty_poll(&mut supervisor.clock),
         checked => checked?,
     }
-    let (memory, size) = (supervisor.memory(tid), supervisor.network().stack.local_name(socket).len());
-    let check_pointers = || memory.check_writable(address, size.min(memory.read_socklen(length)?));
+    let memory = supervisor.memory(tid);
+    let name_bytes = supervisor.network().stack().local_name(socket).len();
+    // Once the token exists, the syscall must not fail.
+    let check_pointers = || {
+        let room = memory.read_socklen(length_address)?;
+        memory.check_writable(address, name_bytes.min(room))?;
+        memory.check_writable(length_address, size_of::<u32>())
+    };
     if address != NULL
-        && let Err(errno) = check_pointers().and_then(|()| memory.check_writable(length, size_of::<u32>()))
+        && let Err(errno) = check_pointers()
     {
         // Linux drops the connection.
         let (accepted, _) = supervisor.stack().accept(socket)?;
@@ -147,37 +215,54 @@ pub fn accept(supervisor: &mut Supervisor, call: &SocketCall) -> Handled {
         let (accepted, name) = supervisor.stack().accept(socket)?;
         if address != NULL {
             // Both pointers have been checked.
-            let _ = supervisor.memory(tid).write_sockaddr(address, length, &name);
+            let _ = supervisor.memory(tid).write_sockaddr(address, length_address, &name);
         }
         Ok(accepted)
     })
 }
 
-fn setsockopt(supervisor: &mut Supervisor, call: &SocketCall) -> Result<(), Errno> {
-    let [_, level, name, value, length, _] = call.syscall.args();
-    let length = usize::try_from(length as i32).map_err(|_| Errno::INVAL)?;
+fn setsockopt(
+    supervisor: &mut Supervisor,
+    call: &SocketCall,
+    _: Fd,
+    level: i32,
+    name: i32,
+    value: Address,
+    length: i32,
+) -> Handled {
+    let length = usize::try_from(length).map_err(|_| Errno::INVAL)?;
     let bytes = supervisor.memory(call.tid).read_prefix(value, length.min(OptionValue::MAX_BYTES));
-    supervisor.network_mut().has_used_linger |= (level as i32, name as i32) == (libc::SOL_SOCKET, libc::SO_LINGER);
+    if level == libc::SOL_SOCKET && name == libc::SO_LINGER {
+        supervisor.network_mut().note_linger();
+    }
     let value = OptionValue { length, bytes: &bytes, is_from_root: supervisor.is_root() };
-    supervisor.stack().set_option(call.socket, (level as i32, name as i32), value)
+    supervisor.stack().set_option(call.socket, (level, name), value)?;
+    Ok(Return(0))
 }
 
-fn getsockopt(supervisor: &mut Supervisor, call: &SocketCall) -> Result<(), Errno> {
-    let [_, level, name, value, length, _] = call.syscall.args();
-    let room = supervisor.memory(call.tid).read_socklen(length)?;
-    let bytes = supervisor.stack().get_option(call.socket, (level as i32, name as i32), room)?;
+fn getsockopt(
+    supervisor: &mut Supervisor,
+    call: &SocketCall,
+    _: Fd,
+    level: i32,
+    name: i32,
+    value: Address,
+    length_address: Address,
+) -> Handled {
+    let room = supervisor.memory(call.tid).read_socklen(length_address)?;
+    let bytes = supervisor.stack().get_option(call.socket, (level, name), room)?;
     supervisor.memory(call.tid).write_bytes(value, &bytes)?;
-    supervisor.memory(call.tid).write(length, &(bytes.len() as u32))
+    supervisor.memory(call.tid).write(length_address, &(bytes.len() as u32))?;
+    Ok(Return(0))
 }
 
-pub fn ioctl(supervisor: &mut Supervisor, call: &SocketCall) -> Handled {
-    let [_, request, result, ..] = call.syscall.args();
-    let queue = match request as u32 as libc::Ioctl {
+pub fn ioctl(supervisor: &mut Supervisor, call: &SocketCall, request: u32, result: Address) -> Handled {
+    let queue = match request as libc::Ioctl {
         libc::FIONREAD => Queue::Unread,
         libc::TIOCOUTQ => Queue::Unacknowledged,
         SIOCOUTQNSD => Queue::Unsent,
         SIOCATMARK => Queue::AtMark,
-        request => return supervisor.interface_ioctl(call.tid, request as u32, result),
+        _ => return supervisor.interface_ioctl(call.tid, request, result),
     };
     let length = supervisor.stack().queue_length(call.socket, queue)?;
     supervisor.memory(call.tid).write(result, &length).map(|()| Return(0))
@@ -197,24 +282,15 @@ pub fn lingering_close(supervisor: &mut Supervisor, syscall: &Registers, socket:
     }))
 }
 
-impl Supervisor {
-    /// Returns the syscall if its first argument is an IP socket. As in Linux, a thread that has been
-    /// waiting keeps its socket, even if another thread has closed the fd meanwhile.
-    pub fn socket_call(&self, tid: Tid, syscall: &Registers) -> Option<SocketCall> {
-        let file = self.tasks[tid].awaited_file().or_else(|| self.descriptor(tid, syscall.fd()).ok())?;
-        Some(SocketCall { tid, syscall: *syscall, socket: file.ip_socket()?, file })
-    }
+/// Blocks a thread until something happens to its socket. With a timeout of zero it gets `errno`.
+pub fn wait_for_socket(supervisor: &mut Supervisor, call: &SocketCall, direction: Direction, errno: Errno) -> Handled {
+    let deadline = supervisor.stack().timeout(call.socket, direction).map(|time| supervisor.clock.deadline_in(time));
+    let interests = vec![(Rc::clone(&call.file), PollFlags::all())];
+    Ok(supervisor.wait_or_poll(|it| it.watch(call.tid, interests), deadline, failure(errno)))
+}
 
-    /// Blocks a thread until something happens to its socket. With a timeout of zero it gets `errno`.
-    pub fn wait_for_socket(&mut self, call: &SocketCall, direction: Direction, errno: Errno) -> Handled {
-        let deadline = self.stack().timeout(call.socket, direction).map(|time| self.clock.deadline_in(time));
-        let interests = vec![(Rc::clone(&call.file), PollFlags::all())];
-        Ok(self.wait_or_poll(|it| it.watch(call.tid, interests), deadline, failure(errno)))
-    }
-
-    /// Fails a nonblocking syscall with `EAGAIN`. A loop of these has to let packets and time pass.
-    pub fn fail_empty_poll(&mut self) -> Handled {
-        let until = self.clock.count_empty_polls(1).ok_or(Errno::AGAIN)?;
-        Ok(Throttle { until, result: failure(Errno::AGAIN) })
-    }
+/// Fails a nonblocking syscall with `EAGAIN`. A loop of these has to let packets and time pass.
+pub fn fail_empty_poll(clock: &mut Clock) -> Handled {
+    let until = clock.count_empty_polls(1).ok_or(Errno::AGAIN)?;
+    Ok(Throttle { until, result: failure(Errno::AGAIN) })
 }

@@ -17,6 +17,7 @@ mod ip_sockets;
 mod ip_splice;
 mod ip_transfer;
 mod ipc;
+mod netlink;
 mod open;
 mod pids;
 mod poll;

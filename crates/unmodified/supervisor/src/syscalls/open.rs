@@ -27,6 +27,7 @@ use crate::registers::Registers;
 use crate::sanitizers::OWN_ENVIRONMENT;
 use crate::state::Supervisor;
 use crate::syscalls::directories::{BYTECODE_CACHE, hides_cache};
+use crate::syscalls::file_changes::note_new_entry;
 use crate::terminal::CONTROLLING_TERMINAL;
 use crate::wait::{Channel, EventWait, Wait, WaitReason};
 
@@ -161,7 +162,7 @@ fn create_file(supervisor: &mut Supervisor, open: Registers, mut path: HostPath,
     let change = supervisor.begin_name_change(FileChange::Create(&path.for_supervisor))?;
     on_success(open, move |supervisor, fd| {
         supervisor.finish_change(change);
-        supervisor.note_new_entry(&path);
+        note_new_entry(supervisor, &path);
         supervisor.follow_if_outside(&opened, flags);
         supervisor.note_outside_name(&path.for_supervisor);
         Ok(fd)

@@ -20,9 +20,11 @@ use crate::machine::virtual_files::Content;
 use crate::memory::access_ok;
 use crate::registers::Registers;
 use crate::state::Supervisor;
+use crate::syscalls::ip_sockets::{SocketCall, fail_empty_poll};
 use crate::syscalls::ip_transfer;
 use crate::syscalls::random::fill_with_random;
 use crate::syscalls::signals::read_signalfd;
+use crate::syscalls::sockets::route_receive;
 use crate::syscalls::timers::check_timerfd_cancelled;
 use crate::syscalls::transfer::message_flags;
 use crate::time::{MILLISECOND, Nanoseconds};
@@ -41,7 +43,7 @@ fn is_plain_read(syscall: &Registers) -> bool {
 /// `read`, its vectored forms, `recvfrom`, `recvmsg`, `recvmmsg`, `accept` and `accept4`.
 pub fn read(supervisor: &mut Supervisor, call: &Syscall, fd: Fd) -> Handled {
     let tid = call.tid;
-    if let Some(socket_call) = supervisor.socket_call(tid, call) {
+    if let Some(socket_call) = SocketCall::of(supervisor, tid, call) {
         return ip_transfer::read(supervisor, &socket_call);
     }
     let Ok(file) = supervisor.descriptor(tid, fd) else { return Ok(PassThrough) };
@@ -113,7 +115,7 @@ fn wait_for_data(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, fil
         || message_flags(syscall) & (libc::MSG_DONTWAIT | libc::MSG_ERRQUEUE | libc::MSG_OOB) != 0
     {
         // A loop of such reads has to let packets and time pass.
-        return supervisor.fail_empty_poll().ok().map(Ok);
+        return fail_empty_poll(&mut supervisor.clock).ok().map(Ok);
     }
     let buffers = supervisor.check_read_args(tid, syscall).ok()?.buffers;
     if flags & OFlags::ACCMODE == OFlags::WRONLY || is_plain_read(syscall) && Iovec::total_length(&buffers) == 0 {
@@ -160,7 +162,7 @@ fn read_all(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: Rc
     }
     let has_all = file.dup.as_ref().is_none_or(|dup| ioctl_fionread(dup).is_ok_and(|bytes| bytes >= total));
     if has_all || supervisor.is_ready(tid, &file, PollFlags::RDHUP) == Some(true) {
-        return supervisor.route_receive(tid, syscall, &file);
+        return route_receive(supervisor, tid, syscall, &file);
     }
     Ok(Block(supervisor.watch(tid, vec![(file, PollFlags::IN | PollFlags::RDHUP)]), deadline))
 }
@@ -192,7 +194,7 @@ impl Supervisor {
 /// Lets a read or accept proceed that will not block. Some have results that must be translated.
 fn read_without_blocking(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: &Descriptor) -> Handled {
     match file.kind {
-        FileKind::Socket { .. } => supervisor.route_receive(tid, syscall, file),
+        FileKind::Socket { .. } => route_receive(supervisor, tid, syscall, file),
         FileKind::Signalfd => read_signalfd(supervisor, tid, syscall),
         FileKind::Notifier => check_timerfd_cancelled(supervisor, tid, file).map(|()| PassThrough),
         _ => Ok(PassThrough),

@@ -8,29 +8,39 @@ use rustix::io::Errno;
 use rustix::net::sockopt::{set_socket_recv_buffer_size, set_socket_send_buffer_size};
 use splitbrain_tcpip::CORE_BUFFER_BYTES;
 
+use crate::abi::Address;
 use crate::action::Handled;
 use crate::action::SyscallAction::{PassThrough, Return};
+use crate::arguments::Syscall;
 use crate::descriptors::FileKind;
-use crate::ids::Tid;
+use crate::ids::Fd;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 
+/// Returns whether a syscall sets one of the two options.
 pub fn is_forcing(syscall: &Registers) -> bool {
-    let [_, level, name, ..] = syscall.args().map(|arg| arg as i32);
+    let (_fd, level, name): (Fd, i32, i32) = syscall.decode();
     syscall.number() == libc::SYS_setsockopt
         && matches!((level, name), (libc::SOL_SOCKET, libc::SO_SNDBUFFORCE | libc::SO_RCVBUFFORCE))
 }
 
 /// Sets the size of a buffer of a Unix or netlink socket for the node's root.
-pub fn force(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [_, _, name, value, length, _] = syscall.args();
-    let file = supervisor.descriptor(tid, syscall.fd())?;
+pub fn force(
+    supervisor: &mut Supervisor,
+    call: &Syscall,
+    fd: Fd,
+    _level: i32,
+    name: i32,
+    value: Address,
+    length: i32,
+) -> Handled {
+    let file = supervisor.descriptor(call.tid, fd)?;
     let (FileKind::Socket { .. }, Some(socket)) = (&file.kind, &file.dup) else { return Ok(PassThrough) };
-    if (length as i32) < size_of::<i32>() as i32 {
+    if length < size_of::<i32>() as i32 {
         return Err(Errno::INVAL);
     }
-    let size = supervisor.memory(tid).read::<i32>(value)?.clamp(0, CORE_BUFFER_BYTES) as usize;
-    if name as i32 == libc::SO_SNDBUFFORCE {
+    let size = supervisor.memory(call.tid).read::<i32>(value)?.clamp(0, CORE_BUFFER_BYTES) as usize;
+    if name == libc::SO_SNDBUFFORCE {
         set_socket_send_buffer_size(socket, size)?;
     } else {
         set_socket_recv_buffer_size(socket, size)?;

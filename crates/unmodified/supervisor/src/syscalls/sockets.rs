@@ -7,52 +7,48 @@ use rustix::io::Errno;
 
 use crate::action::Handled;
 use crate::action::SyscallAction::PassThrough;
-use crate::descriptors::{Descriptor, FileKind};
-use crate::ids::Tid;
-use crate::network::netlink;
+use crate::arguments::{Syscall, TypedHandler as _};
+use crate::descriptors::Descriptor;
+use crate::ids::{Fd, Tid};
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::syscalls::{ip_sockets, socket_buffers, unix_sockets};
+use crate::syscalls::ip_sockets::SocketCall;
+use crate::syscalls::{ip_sockets, netlink, socket_buffers, unix_sockets};
 
-pub fn socket(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    match syscall.args()[0] as i32 {
+pub fn socket(supervisor: &mut Supervisor, call: &Syscall, family: i32, kind_and_flags: i32, protocol: i32) -> Handled {
+    match family {
         _ if supervisor.network.is_none() => Ok(PassThrough),
-        libc::AF_INET | libc::AF_INET6 => ip_sockets::socket(tid, syscall),
-        libc::AF_NETLINK => netlink::socket(tid, syscall),
+        libc::AF_INET | libc::AF_INET6 => ip_sockets::socket(call, family, kind_and_flags, protocol),
+        libc::AF_NETLINK => netlink::socket(call, kind_and_flags, protocol),
         libc::AF_UNIX => Ok(PassThrough),
         _ => Err(Errno::AFNOSUPPORT),
     }
 }
 
 /// `bind`, `listen`, `connect`, `shutdown`, `getsockname`, `getpeername`, `setsockopt` and `getsockopt`.
-pub fn dispatch(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    if syscall.number() == libc::SYS_listen {
-        supervisor.note_listener(tid);
+pub fn dispatch(supervisor: &mut Supervisor, call: &Syscall, fd: Fd) -> Handled {
+    if call.number() == libc::SYS_listen
+        && let Some(disk) = &mut supervisor.disk
+    {
+        disk.note_listener(&supervisor.tasks, call.tid);
     }
-    if let Some(call) = supervisor.socket_call(tid, syscall) {
+    if let Some(call) = SocketCall::of(supervisor, call.tid, call) {
         return ip_sockets::dispatch(supervisor, &call);
     }
-    if socket_buffers::is_forcing(syscall) && supervisor.is_root() {
-        return socket_buffers::force(supervisor, tid, syscall);
+    if socket_buffers::is_forcing(call) && supervisor.is_root() {
+        return socket_buffers::force.invoke(supervisor, call);
     }
-    match supervisor.netlink_cookie(&*supervisor.descriptor(tid, syscall.fd())?) {
-        Some(cookie) => netlink::dispatch(supervisor, tid, syscall, cookie),
-        None => unix_sockets::dispatch(supervisor, tid, syscall),
+    let file = supervisor.descriptor(call.tid, fd)?;
+    match supervisor.netlink_cookie(&file) {
+        Some(cookie) => netlink::dispatch(supervisor, call, cookie),
+        None => unix_sockets::dispatch(supervisor, call.tid, call),
     }
 }
 
-impl Supervisor {
-    /// Returns the cookie of a file if it is an emulated netlink socket.
-    pub fn netlink_cookie(&self, file: &Descriptor) -> Option<u64> {
-        let FileKind::Socket { cookie } = file.kind else { return None };
-        cookie.filter(|cookie| self.network.as_ref().is_some_and(|network| network.netlink.has(*cookie)))
-    }
-
-    /// Lets a read or accept on a netlink socket, or on one of the kernel, proceed. It will not block.
-    pub fn route_receive(&mut self, tid: Tid, syscall: &Registers, file: &Descriptor) -> Handled {
-        match self.netlink_cookie(file) {
-            Some(cookie) => netlink::receive(self, tid, syscall, cookie),
-            None => unix_sockets::receive(self, tid, syscall),
-        }
+/// Lets a read or accept on a netlink socket, or on one of the kernel, proceed. It will not block.
+pub fn route_receive(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: &Descriptor) -> Handled {
+    match supervisor.netlink_cookie(file) {
+        Some(cookie) => netlink::receive(supervisor, tid, syscall, cookie),
+        None => unix_sockets::receive(supervisor, tid, syscall),
     }
 }

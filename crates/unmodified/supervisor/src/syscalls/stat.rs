@@ -340,16 +340,11 @@ impl Supervisor {
         match file.file_type() {
             // The kernel renumbers these whenever it drops them from its cache.
             _ if *self.inodes.mounts.of_device(file.dev()) == PROC => number_of_name(&name()),
-            kind if kind.is_socket() => self.number_of_socket(key),
+            kind if kind.is_socket() => self.inodes.number_of_socket(key),
             kind if kind.is_fifo() => self.inodes.number(key, || "pipe".to_owned()),
             _ if file.mode() & libc::S_IFMT == 0 => self.inodes.number(key, String::new),
             _ => self.inodes.number(key, name),
         }
-    }
-
-    /// Socket tables have room for 32 bits.
-    pub fn number_of_socket(&mut self, key: HostInode) -> u64 {
-        self.inodes.number(key, || "socket".to_owned()) & u64::from(u32::MAX >> 1)
     }
 
     pub fn status_of_virtual(&self, file: &VirtualFile) -> FileStatus {
@@ -408,7 +403,7 @@ fn read_proc_link(supervisor: &mut Supervisor, link: &Path) -> Result<Vec<u8>, E
         _ => supervisor.substitutes.find(&file).map(|substitute| substitute.file.path.clone()),
     };
     // The master has opened the log by a path that differs in each run.
-    let log = || Some(format!("{FOLDER_OF_NODES}/{}/log", supervisor.network.as_ref()?.node)).filter(is_this_file);
+    let log = || Some(format!("{FOLDER_OF_NODES}/{}/log", supervisor.network.as_ref()?.node())).filter(is_this_file);
     Ok(shown.or_else(log).map_or_else(|| target.into_os_string().into_vec(), String::into_bytes))
 }
 

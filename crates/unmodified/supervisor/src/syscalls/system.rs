@@ -160,7 +160,7 @@ pub fn mmap(supervisor: &mut Supervisor, call: &Syscall, args: MmapArgs) -> Hand
     let MmapArgs { protection, flags, .. } = args;
     let is_shared_file = flags & (libc::MAP_SHARED | libc::MAP_ANONYMOUS) == libc::MAP_SHARED;
     match flags & libc::MAP_HUGETLB {
-        0 if is_shared_file && protection & libc::PROT_WRITE != 0 => map_for_writing(supervisor, call.tid, call),
+        0 if is_shared_file && protection & libc::PROT_WRITE != 0 => map_for_writing(supervisor, call, args.fd),
         0 => random_device::map_code(supervisor, call, args),
         _ => Err(Errno::NOMEM),
     }

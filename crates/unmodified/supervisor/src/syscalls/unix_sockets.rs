@@ -22,6 +22,7 @@ use crate::namespaces::user::host_ids;
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
 use crate::syscalls::fcntl::translate_id_at;
+use crate::syscalls::file_changes::note_new_entry;
 use crate::syscalls::transfer::{Nonblocking, is_accept};
 use crate::wait::{Channel, WaitReason};
 
@@ -52,7 +53,7 @@ fn setsockopt(supervisor: &mut Supervisor, args: SockoptArgs) -> Handled {
         && args.name == libc::SO_PASSCRED
         && let Some(network) = &mut supervisor.network
     {
-        network.autobound.has_used_passcred = true;
+        network.autobound_mut().note_passcred();
     }
     Ok(PassThrough)
 }
@@ -110,7 +111,7 @@ fn bind(supervisor: &mut Supervisor, call: &Syscall, args: BindArgs, file: &Desc
     // Without a name, the kernel would bind five random hex digits.
     let is_unnamed = || file.dup.as_ref().and_then(|dup| listed_name(supervisor, getsockname(dup).ok()?)).is_none();
     let name = match name.is_empty() && is_unnamed() {
-        true => format!("\0{:05x}", supervisor.number_of_socket(file.inode) & 0xf_ffff).into_bytes(),
+        true => format!("\0{:05x}", supervisor.inodes.number_of_socket(file.inode) & 0xf_ffff).into_bytes(),
         false => name,
     };
     let path: Vec<_> = name.iter().copied().take_while(|byte| *byte != 0).collect();
@@ -118,7 +119,7 @@ fn bind(supervisor: &mut Supervisor, call: &Syscall, args: BindArgs, file: &Desc
         if !path.is_empty()
             && let Ok(PathTarget::Host(path)) = supervisor.locate_path(tid, Fd::CWD, path, LastLink::Keep)
         {
-            supervisor.note_new_entry(&path);
+            note_new_entry(supervisor, &path);
             supervisor.record_bound_socket(&path.for_supervisor);
         }
         Ok(result)
@@ -173,7 +174,7 @@ pub fn listed_name(supervisor: &Supervisor, real: SocketAddrAny) -> Option<Strin
     let real = as_named(real)?;
     let name = match real.abstract_name() {
         Some(name) => {
-            let alias = supervisor.network.as_ref().and_then(|network| network.autobound.alias_of(name));
+            let alias = supervisor.network.as_ref().and_then(|network| network.autobound().alias_of(name));
             [&[0], name.strip_prefix(&private_prefix()).or(alias).unwrap_or(name)].concat()
         }
         None => real.path_bytes()?.to_vec(),

@@ -16,9 +16,10 @@ use crate::descriptors::{Descriptor, FileKind};
 use crate::disk::writes::RequestedWrite;
 use crate::ids::{Fd, Tid};
 use crate::machine::virtual_files::Content;
-use crate::network::netlink;
 use crate::registers::Registers;
 use crate::state::Supervisor;
+use crate::syscalls::ip_sockets::SocketCall;
+use crate::syscalls::netlink;
 use crate::syscalls::transfer::message_flags;
 use crate::syscalls::unix_sockets::send_credentials;
 use crate::syscalls::{ip_splice, ip_transfer};
@@ -27,7 +28,7 @@ use crate::wait::{Channel, WaitReason};
 /// `write`, `pwrite64`, their vectored forms, `sendto`, `sendmsg` and `sendmmsg`.
 pub fn write(supervisor: &mut Supervisor, call: &Syscall, fd: Fd, _pointer: Address, count: u64) -> Handled {
     let tid = call.tid;
-    if let Some(socket_call) = supervisor.socket_call(tid, call) {
+    if let Some(socket_call) = SocketCall::of(supervisor, tid, call) {
         return ip_transfer::write(supervisor, &socket_call);
     }
     let Ok(file) = supervisor.descriptor(tid, fd) else { return Ok(PassThrough) };

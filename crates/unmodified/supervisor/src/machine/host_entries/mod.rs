@@ -80,7 +80,7 @@ fn inspect_project_links(supervisor: &mut Supervisor) {
     if std::mem::replace(&mut supervisor.host_entries.has_project_links, true) {
         return;
     }
-    let project = supervisor.network.as_ref().and_then(|network| network.config.project_directory.as_ref());
+    let project = supervisor.network.as_ref().and_then(|network| network.config().project_directory.as_ref());
     let Some(copy) = project.filter(|project| project.starts_with(FOLDER_OF_NODES)) else { return };
     for link in host_links_in(&supervisor.path_on_host(copy, LastLink::Follow)) {
         if let Some(original) = supervisor.host_entry_at(&link).and_then(|entry| entry.on_host.canonicalize().ok()) {
