@@ -47,6 +47,32 @@ fn a_role_that_did_not_wait_for_the_first_election_passes_only_under_earlier_rul
 }
 
 #[test]
+fn a_rerun_without_the_crash_does_not_hide_a_failed_check() {
+    let checks = "expect alive s1\nexpect alive s2\nexpect alive s3\n";
+    assert_added_crash_fails("cluster servers=3 protocol=raft", checks);
+}
+
+#[test]
+fn a_rerun_without_the_crash_does_not_hide_a_difference_of_a_users_program() {
+    let server = env!("CARGO_BIN_EXE_server");
+    assert_added_crash_fails(&format!("run \"{server} --protocol raft\" agreement consensus\ncluster servers=3"), "");
+}
+
+/// Accepts golden files of a run without faults, and then adds `crash leader` before the first election.
+fn assert_added_crash_fails(setup: &str, checks: &str) {
+    let script = |fault: &str| format!("{setup}\n{fault}wait 2s\n{checks}printLeader\nsnapshot end\n");
+    for kind in ["expectations", "printed", "transcript"] {
+        let folder = Folder::with(&[("a.txt", &script(""))]);
+        assert_eq!(folder.test(&["--accept", "--golden", kind]).code, 0);
+        folder.write("scripts/a.txt", script("crash leader\n"));
+        let said = folder.test(&[]);
+        assert!(said.code == 1 && !said.out.contains(NOTICE), "{kind}: {said:?}");
+        let (code, error) = master(&folder, &["--snapshots", "snapshots/a", "scripts/a.txt"], "");
+        assert!(code == 1 && !error.contains(NOTICE), "{kind}: {error}");
+    }
+}
+
+#[test]
 fn every_report_has_the_notice() {
     let folder = released();
     let reports = ["--format", "github", "--junit", "junit.xml", "--html", "report", "--summary", "summary.md"];

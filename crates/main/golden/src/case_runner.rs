@@ -15,7 +15,7 @@ use splitbrain_os::workers::Worker;
 use splitbrain_record::{KeptRecords, saved_files};
 
 use crate::accepting::accept;
-use crate::case::{Case, TRANSCRIPT};
+use crate::case::{Case, TRANSCRIPT, runs_program};
 use crate::case_output::CaseOutput;
 use crate::command_lines::{accept_command, repeating_command, run_command, test_command};
 use crate::divergence::{Divergence, RunPair};
@@ -282,8 +282,17 @@ impl CaseRuns<'_> {
             }
             _ => false,
         };
+        if !differs {
+            return Ok(None);
+        }
         let suite = self.runner.suite;
-        let current = ComparedRun { outcome: &executed.outcome, verdict: executed.verdict, differs };
+        let current = ComparedRun {
+            outcome: &executed.outcome,
+            verdict: executed.verdict,
+            differs,
+            compares_transcript: output.kind == GoldenKind::Transcript,
+            runs_program: runs_program(self.case),
+        };
         let matching = suite.earlier_rules.find_match(current, |revision| {
             let (run, output) = self.run_with_own_seed(revision)?;
             let outcome = self.judge.judge(&run, &output)?;

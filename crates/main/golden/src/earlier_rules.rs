@@ -1,4 +1,5 @@
-//! Decides whether golden files pass because an earlier release wrote them, for `master test` and `--snapshots`.
+//! Decides whether golden files pass because an earlier release wrote them, for `master test`, `master grade` and
+//! `--snapshots`.
 
 use std::fmt::Display;
 
@@ -24,6 +25,10 @@ pub struct ComparedRun<'a> {
     pub verdict: Verdict,
     /// Whether a golden file differs. If the run did not pass, missing output does not count: it may have ended early.
     pub differs: bool,
+    /// Whether a golden file is compared with the whole transcript.
+    pub compares_transcript: bool,
+    /// Whether the script runs a user's program.
+    pub runs_program: bool,
 }
 
 impl EarlierRules {
@@ -43,7 +48,7 @@ impl EarlierRules {
         run: ComparedRun<'_>,
         retry: impl FnMut(Revision) -> Result<Option<T>, SystemError>,
     ) -> Result<Option<T>, SystemError> {
-        if self == Self::Refused || !run.may_be_retried() {
+        if self == Self::Refused || !run.may_be_retried() || run.may_hide_failure() {
             return Ok(None);
         }
         let revisions = Revision::EARLIER.into_iter().filter(|revision| run.may_differ_under(*revision));
@@ -55,6 +60,17 @@ impl ComparedRun<'_> {
     /// Returns whether a revision could give another run than all later ones.
     fn may_differ_under(self, revision: Revision) -> bool {
         if revision == Revision::Second { self.outcome.has_awaited_election } else { self.outcome.depends_on_revision }
+    }
+
+    /// Returns whether a rerun could match only because it omits a fault. No earlier revision waits for the first
+    /// election, so an early `crash leader` crashes no server under any of them.
+    fn may_hide_failure(self) -> bool {
+        // A transcript matches such a rerun only if it has recorded the warning that the role named no server.
+        if !self.outcome.has_awaited_election || self.compares_transcript {
+            return false;
+        }
+        // With a user's program, the difference from the golden file may itself be the failure.
+        self.verdict != Verdict::Passed || self.runs_program
     }
 
     fn may_be_retried(self) -> bool {

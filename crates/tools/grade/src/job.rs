@@ -172,12 +172,14 @@ impl Job {
     /// Repeats a failed run under the rules of each earlier release that may have written its golden files.
     fn try_earlier_revisions(&self, run: &GradedRun<'_>, seed: u64) -> Result<Option<RerunEnd>, SystemError> {
         let Some(golden) = &run.script.golden else { return Ok(None) };
-        // Only a transcript shows its rules. Other files could match because the rerun spares the leader its crash.
-        if !compares_transcript(golden)? {
-            return Ok(None);
-        }
         let differs = matches!(run.compare()?, GoldenComparison::Differs(_));
-        let current = ComparedRun { outcome: &run.outcome, verdict: run.outcome.verdict, differs };
+        let current = ComparedRun {
+            outcome: &run.outcome,
+            verdict: run.outcome.verdict,
+            differs,
+            compares_transcript: compares_transcript(golden)?,
+            runs_program: true,
+        };
         EarlierRules::Allowed.find_match(current, |revision| {
             // The files of the first run are its evidence if no revision matches.
             let scratch = self.scratch.join(revision.name());

@@ -110,7 +110,8 @@ impl FinishedRun<'_> {
     /// Returns a notice if the script passes under an earlier revision, with exactly the snapshots of the golden files.
     fn match_earlier_revision(&self, directory: &Path, differs: bool) -> Result<Option<String>, SystemError> {
         let (Some(script), Some(outcome)) = (self.script, &self.outcome) else { return Ok(None) };
-        let current = ComparedRun { outcome, verdict: self.verdict, differs };
+        let runs_program = own_program(&script.statements).is_some();
+        let current = ComparedRun { outcome, verdict: self.verdict, differs, compares_transcript: false, runs_program };
         EarlierRules::unless(self.arguments.no_earlier_rules).find_match(current, |revision| {
             let Some(taken) = self.run_again(script, revision)? else { return Ok(None) };
             let matches = !taken.in_order().is_empty()
