@@ -5,7 +5,7 @@ use splitbrain_os::children::ChildProcesses;
 
 use crate::comparison::{accepted, expect_own};
 use crate::folder::{LockedGolden, read, remove};
-use crate::outcome::{CaseOutcome, CaseStatus, Finding, FindingKind, Proposal, text};
+use crate::outcome::{CaseOutcome, CaseStatus, DifferenceKind, GoldenDifference, Proposal, text};
 
 /// Writes and removes golden files until they match the proposal. Replaces the findings of the outcome by what was
 /// done. The case still differs if only the user can correct one of its files.
@@ -25,25 +25,25 @@ pub(super) fn accept(
             None => match expect_own(name, &read(&path)?.unwrap_or_default()) {
                 Ok(()) => {
                     remove(&path)?;
-                    FindingKind::Removed
+                    DifferenceKind::Removed
                 }
-                Err(fault) => FindingKind::Fault(fault),
+                Err(fault) => DifferenceKind::Fault(fault),
             },
             Some(content) => match accepted(name, read(&path)?.as_deref(), text(content).expect("it was compared")) {
                 Ok(text) => {
                     folder.write(name, &text)?;
-                    FindingKind::Written
+                    DifferenceKind::Written
                 }
                 Err(fault) => {
                     // The fault is reported below, so that only a difference must be added here.
-                    if !matches!(finding.what, FindingKind::Fault(_)) {
+                    if !matches!(finding.what, DifferenceKind::Fault(_)) {
                         outcome.findings.push(finding);
                     }
-                    FindingKind::Fault(fault)
+                    DifferenceKind::Fault(fault)
                 }
             },
         };
-        outcome.findings.push(Finding { path, what });
+        outcome.findings.push(GoldenDifference { path, what });
     }
     let is_complete = outcome.findings.iter().all(|finding| finding.what.is_change());
     outcome.status = if is_complete { CaseStatus::Accepted(proposal.pass) } else { CaseStatus::Differs };

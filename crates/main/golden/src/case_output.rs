@@ -7,7 +7,7 @@ use crate::comparison::{compare, compare_transcript, kind_of};
 use crate::exchange::ExecutedRun;
 use crate::folder::{golden_files, read};
 use crate::header::GoldenKind;
-use crate::outcome::{Finding, FindingKind, GoldenFault, GoldenFiles, text};
+use crate::outcome::{DifferenceKind, GoldenDifference, GoldenFault, GoldenFiles, text};
 use crate::outside::is_outside;
 use crate::run::Suite;
 use crate::snapshots::file_name;
@@ -53,7 +53,7 @@ impl CaseOutput {
     }
 
     /// Compares the output with all golden files of the case. The finding about the transcript comes first.
-    pub(super) fn findings(&self, case: &Case) -> Result<Vec<Finding>, SystemError> {
+    pub(super) fn findings(&self, case: &Case) -> Result<Vec<GoldenDifference>, SystemError> {
         let mut findings = Vec::new();
         let (transcript, snapshots): (Vec<_>, Vec<_>) = self.files.iter().partition(|(name, _)| *name == TRANSCRIPT);
         for (name, content) in transcript.into_iter().chain(snapshots) {
@@ -61,12 +61,14 @@ impl CaseOutput {
             let compare = if name == TRANSCRIPT { compare_transcript } else { compare };
             let what = match text(content) {
                 Ok(found) => compare(read(&path)?.as_deref(), found),
-                Err(reason) => Some(FindingKind::Problem(reason.to_owned())),
+                Err(reason) => Some(DifferenceKind::Problem(reason.to_owned())),
             };
-            findings.extend(what.map(|what| Finding { path, what }));
+            findings.extend(what.map(|what| GoldenDifference { path, what }));
         }
         let not_made = golden_files(&case.golden)?.into_iter().filter(|name| !self.files.contains_key(name));
-        findings.extend(not_made.map(|name| Finding { path: case.golden.join(name), what: FindingKind::NotMade }));
+        findings.extend(
+            not_made.map(|name| GoldenDifference { path: case.golden.join(name), what: DifferenceKind::NotMade }),
+        );
         Ok(findings)
     }
 
@@ -83,7 +85,7 @@ impl CaseOutput {
     }
 
     /// Returns a fault if `transcript.txt` holds nothing of the run, and the script checks nothing itself.
-    pub(super) fn vacuous_golden(&self, case: &Case, findings: &[Finding]) -> Option<GoldenFault> {
+    pub(super) fn vacuous_golden(&self, case: &Case, findings: &[GoldenDifference]) -> Option<GoldenFault> {
         let differs = findings.iter().any(|finding| finding.what.difference().is_some());
         let fault = match self.kind {
             GoldenKind::Expectations => GoldenFault::ChecksNothing,

@@ -26,7 +26,7 @@ use crate::header::GoldenKind;
 use crate::judge::CaseJudge;
 use crate::message_count::explain_count;
 use crate::mode::Mode;
-use crate::outcome::{CaseOutcome, CaseStatus, Finding, FindingKind, text};
+use crate::outcome::{CaseOutcome, CaseStatus, DifferenceKind, GoldenDifference, text};
 use crate::run::{RunResult, RunStarter, Suite};
 use crate::run_page::{PageDrawer, time_of_line};
 use crate::skipping::SkipComment;
@@ -86,7 +86,7 @@ impl CaseRunner<'_> {
                 outcome
             }
             Err(failure) => {
-                let findings = vec![Finding::problem(&case.script, failure)];
+                let findings = vec![GoldenDifference::problem(&case.script, failure)];
                 CaseOutcome { findings, ..without_run(CaseStatus::Environment) }
             }
         };
@@ -124,7 +124,7 @@ impl CaseRunner<'_> {
         let result = self.tell_of_unanswered(outcome);
         if let Err(failure) = result.and_then(|()| accept(outcome, &proposal, &self.starter.processes)) {
             outcome.status = CaseStatus::Environment;
-            outcome.findings.push(Finding::problem(&outcome.case.script, failure));
+            outcome.findings.push(GoldenDifference::problem(&outcome.case.script, failure));
         }
     }
 
@@ -161,7 +161,7 @@ struct CaseRuns<'a> {
 struct DifferingRun {
     run: RunResult,
     /// The differences in what golden files compare. If there are none, the runs differ only in events or logs.
-    findings: Vec<Finding>,
+    findings: Vec<GoldenDifference>,
     divergence: Divergence,
 }
 
@@ -210,11 +210,11 @@ impl CaseRuns<'_> {
         if matches!(outcome.status, CaseStatus::New | CaseStatus::Differs) {
             // `master test` and not `master run`, because the run itself would pass.
             outcome.repeat = test_command(suite, self.case).to_string();
-            if !outcome.findings.iter().any(Finding::must_be_edited) {
+            if !outcome.findings.iter().any(GoldenDifference::must_be_edited) {
                 outcome.accept = Some(accept_command(suite, self.case));
             }
         }
-        if let [Finding { path, what: FindingKind::Differs(difference) }, ..] = &mut outcome.findings[..]
+        if let [GoldenDifference { path, what: DifferenceKind::Differs(difference) }, ..] = &mut outcome.findings[..]
             && path.ends_with(TRANSCRIPT)
         {
             outcome.evidence.new_types = first.executed().and_then(|run| explain_count(difference, &run.sent));
@@ -278,7 +278,7 @@ impl CaseRuns<'_> {
         let differs = match status {
             CaseStatus::Differs => true,
             CaseStatus::Failed | CaseStatus::Undecided => {
-                output.findings(self.case)?.iter().any(Finding::is_difference)
+                output.findings(self.case)?.iter().any(GoldenDifference::is_difference)
             }
             _ => false,
         };

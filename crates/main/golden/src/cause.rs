@@ -11,7 +11,7 @@ use splitbrain_core::trace::{FailureKind, StopReason};
 use splitbrain_logs::last_error;
 
 use crate::difference::{DiffSide, TextDiff};
-use crate::outcome::{CaseOutcome, CaseStatus, Finding, UNANSWERED};
+use crate::outcome::{CaseOutcome, CaseStatus, GoldenDifference, UNANSWERED};
 
 /// The prefix of the lines of a node's log in a finding, and in the reason why a run stopped.
 const OF_LOG: &str = "  | ";
@@ -34,7 +34,7 @@ pub(super) fn cause(outcome: &CaseOutcome) -> Option<String> {
 pub(super) fn explanation(outcome: &CaseOutcome) -> String {
     let (findings, stderr) = (outcome.findings_state_first(), &outcome.stderr);
     let told = cause_from_run(outcome);
-    let is_new = |finding: &&Finding| told.is_none() || finding.what.difference().is_none();
+    let is_new = |finding: &&GoldenDifference| told.is_none() || finding.what.difference().is_none();
     let found: String = findings.into_iter().filter(is_new).map(in_lines).collect();
     let found = found + &outcome.evidence.divergence.as_ref().map(ToString::to_string).unwrap_or_default();
     match &told {
@@ -44,7 +44,7 @@ pub(super) fn explanation(outcome: &CaseOutcome) -> String {
 }
 
 /// Formats a finding with its path and the lines that differ.
-fn in_lines(Finding { path, what }: &Finding) -> String {
+fn in_lines(GoldenDifference { path, what }: &GoldenDifference) -> String {
     let place = what.line().map(|line| format!(":{line}")).unwrap_or_default();
     let difference = what.difference().map(TextDiff::shown).unwrap_or_default();
     format!("{}{place}: {}\n{difference}", path.display(), what.sentence())
@@ -70,7 +70,7 @@ fn with_cause_first(stderr: &str, RunCause { text, lines }: &RunCause) -> String
     std::iter::once(text.as_str()).chain(rest).map(|line| format!("{line}\n")).collect()
 }
 
-fn cause_of_finding(Finding { path, what }: &Finding) -> String {
+fn cause_of_finding(GoldenDifference { path, what }: &GoldenDifference) -> String {
     let difference = what.difference().and_then(first_difference);
     format!("{}: {}", path.display(), difference.unwrap_or_else(|| what.sentence()))
 }

@@ -10,7 +10,7 @@ use crate::case::TRANSCRIPT;
 use crate::difference::TextDiff;
 use crate::header::{GoldenKind, Header};
 use crate::holes;
-use crate::outcome::{FindingKind, GoldenFault};
+use crate::outcome::{DifferenceKind, GoldenFault};
 use crate::time_shift::folded_rows;
 
 /// The beginnings of the conflict markers of version control. The marker in the middle is a whole line.
@@ -43,15 +43,15 @@ pub(super) fn has_holes(golden: &[u8]) -> bool {
 
 /// Compares a golden file with `found`, the part of a run's output that the header of the file asks for. Returns `None`
 /// if they match.
-pub(super) fn compare(golden: Option<&[u8]>, found: &str) -> Option<FindingKind> {
-    let Some(golden) = golden else { return Some(FindingKind::Missing { lines: found.lines().count() }) };
+pub(super) fn compare(golden: Option<&[u8]>, found: &str) -> Option<DifferenceKind> {
+    let Some(golden) = golden else { return Some(DifferenceKind::Missing { lines: found.lines().count() }) };
     // Equal bytes match without further checks: output may contain what looks like a conflict marker.
     if golden == found.as_bytes() {
         return None;
     }
     let (text, has_crlf) = match text_of(golden) {
         Ok(read) => read,
-        Err(fault) => return Some(FindingKind::Fault(fault)),
+        Err(fault) => return Some(DifferenceKind::Fault(fault)),
     };
     let header = Header::of(&text);
     let difference = if header.has_holes {
@@ -61,16 +61,16 @@ pub(super) fn compare(golden: Option<&[u8]>, found: &str) -> Option<FindingKind>
     };
     let fault = header.fault(&text);
     match difference {
-        Err(fault) => Some(FindingKind::Fault(fault.into())),
-        Ok(Some(difference)) => Some(fault.map_or(FindingKind::Differs(difference), FindingKind::Fault)),
-        Ok(None) => has_crlf.then_some(FindingKind::Fault(GoldenFault::LineEnds)),
+        Err(fault) => Some(DifferenceKind::Fault(fault.into())),
+        Ok(Some(difference)) => Some(fault.map_or(DifferenceKind::Differs(difference), DifferenceKind::Fault)),
+        Ok(None) => has_crlf.then_some(DifferenceKind::Fault(GoldenFault::LineEnds)),
     }
 }
 
 /// Compares as [`compare`] does. If the golden file is a whole transcript, its diff folds lines that only moved in time.
-pub(super) fn compare_transcript(golden: Option<&[u8]>, found: &str) -> Option<FindingKind> {
+pub(super) fn compare_transcript(golden: Option<&[u8]>, found: &str) -> Option<DifferenceKind> {
     let mut finding = compare(golden, found)?;
-    if let FindingKind::Differs(difference) = &mut finding
+    if let DifferenceKind::Differs(difference) = &mut finding
         && let Some(Ok((text, _))) = golden.map(text_of)
         && Header::of(&text).kind == GoldenKind::Transcript
     {
@@ -154,8 +154,8 @@ mod tests {
     fn fault(golden: &[u8], found: &str) -> String {
         match compare(Some(golden), found) {
             None => "same".to_owned(),
-            Some(FindingKind::Missing { .. }) => "absent".to_owned(),
-            Some(FindingKind::Differs(_)) => "differs".to_owned(),
+            Some(DifferenceKind::Missing { .. }) => "absent".to_owned(),
+            Some(DifferenceKind::Differs(_)) => "differs".to_owned(),
             Some(other) => other.sentence(),
         }
     }
@@ -205,7 +205,11 @@ mod tests {
             ("# printed lines only\n# with hole\nx:*\n", 2, "# with holes"),
         ] {
             let slip = GoldenFault::Slip { line, meant };
-            assert_eq!(compare(Some(golden.as_bytes()), "x:1\n"), Some(FindingKind::Fault(slip.clone())), "{golden}");
+            assert_eq!(
+                compare(Some(golden.as_bytes()), "x:1\n"),
+                Some(DifferenceKind::Fault(slip.clone())),
+                "{golden}"
+            );
             assert_eq!(accepted(TRANSCRIPT, Some(golden.as_bytes()), "x:1\n"), Err(slip), "{golden}");
         }
         assert!(fault(b"# The first one\na\n", "a\n").starts_with("golden file begins with a comment"));

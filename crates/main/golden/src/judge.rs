@@ -18,7 +18,7 @@ use crate::case_output::CaseOutput;
 use crate::command_lines::{run_command, test_command};
 use crate::folder::golden_files;
 use crate::header::GoldenKind;
-use crate::outcome::{CaseOutcome, CaseStatus, DENIED_WARNINGS, Finding, FindingKind, Proposal};
+use crate::outcome::{CaseOutcome, CaseStatus, DENIED_WARNINGS, DifferenceKind, GoldenDifference, Proposal};
 use crate::run::{RunResult, Suite};
 
 /// Judges the runs of one case.
@@ -70,7 +70,7 @@ impl CaseJudge<'_> {
         run.explain(&mut outcome);
         // The difference in the transcript helps to explain a failure, unless the run has ended too early for that.
         if !matches!(status, CaseStatus::Mistake | CaseStatus::Environment) {
-            let is_shown = |finding: &Finding| finding.is_difference() && finding.path.ends_with(TRANSCRIPT);
+            let is_shown = |finding: &GoldenDifference| finding.is_difference() && finding.path.ends_with(TRANSCRIPT);
             outcome.findings.extend(output.findings(self.case)?.into_iter().filter(is_shown));
         }
         Ok(outcome)
@@ -92,9 +92,9 @@ impl CaseJudge<'_> {
         let findings = output.findings(self.case)?;
         if let Some(fault) = output.vacuous_golden(self.case, &findings) {
             let path = self.case.golden.join(TRANSCRIPT);
-            return Ok(failed(vec![Finding { path, what: FindingKind::Fault(fault) }]));
+            return Ok(failed(vec![GoldenDifference { path, what: DifferenceKind::Fault(fault) }]));
         }
-        if findings.iter().any(|finding| matches!(finding.what, FindingKind::Problem(_))) {
+        if findings.iter().any(|finding| matches!(finding.what, DifferenceKind::Problem(_))) {
             return Ok(failed(findings));
         }
         let existing = golden_files(&self.case.golden)?;
@@ -105,7 +105,7 @@ impl CaseJudge<'_> {
         let mut outcome = match pass {
             Some(pass) if findings.is_empty() => self.outcome(CaseStatus::Passed(pass), run, output.kind),
             None if findings.is_empty() || self.suite.may_write() => {
-                failed(vec![Finding::problem(&self.case.script, DENIED_WARNINGS)])
+                failed(vec![GoldenDifference::problem(&self.case.script, DENIED_WARNINGS)])
             }
             Some(_) | None => {
                 // A case that lacks only some of its golden files differs.

@@ -149,7 +149,7 @@ pub struct CaseOutcome {
     /// With how many seeds of `--seeds` the script was run.
     pub extra_seeds: u64,
     /// The findings about files, in the order in which the files were compared.
-    pub findings: Vec<Finding>,
+    pub findings: Vec<GoldenDifference>,
     /// The standard error of the run. Empty if the run passed.
     pub stderr: String,
     /// What explains a run that did not pass, or that differs.
@@ -212,7 +212,7 @@ impl CaseOutcome {
     }
 
     /// Returns the findings in the order for people: changed snapshots say what went wrong, and the transcript how.
-    pub(super) fn findings_state_first(&self) -> Vec<&Finding> {
+    pub(super) fn findings_state_first(&self) -> Vec<&GoldenDifference> {
         let mut findings: Vec<_> = self.findings.iter().collect();
         findings.sort_by_key(|one| one.is_difference() && one.path.ends_with(TRANSCRIPT));
         findings
@@ -250,34 +250,34 @@ pub(super) fn text(content: &Option<String>) -> Result<&str, &'static str> {
     content.as_deref().ok_or("the output of the run exceeds the 64 MiB limit for a golden file")
 }
 
-/// A finding about a golden file or a script.
+/// A difference from a golden file, what `--accept` did about it, or what prevented the comparison.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Finding {
+pub struct GoldenDifference {
     /// The golden file, or the script.
     pub path: PathBuf,
     /// What was found.
-    pub what: FindingKind,
+    pub what: DifferenceKind,
 }
 
-impl Finding {
+impl GoldenDifference {
     pub(super) fn problem(path: &Path, words: impl Display) -> Self {
-        Self { path: path.to_owned(), what: FindingKind::Problem(words.to_string()) }
+        Self { path: path.to_owned(), what: DifferenceKind::Problem(words.to_string()) }
     }
 
     /// Returns whether the golden file exists, and has other content than the output.
     pub(super) fn is_difference(&self) -> bool {
-        matches!(self.what, FindingKind::Differs(_))
+        matches!(self.what, DifferenceKind::Differs(_))
     }
 
     /// Returns whether only the user can correct the file.
     pub(super) fn must_be_edited(&self) -> bool {
-        matches!(&self.what, FindingKind::Fault(fault) if fault.must_be_edited())
+        matches!(&self.what, DifferenceKind::Fault(fault) if fault.must_be_edited())
     }
 }
 
-/// What was found about a file.
+/// How a golden file and the output of a run differ.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum FindingKind {
+pub enum DifferenceKind {
     /// The golden file is missing.
     Missing {
         /// How many lines the golden file would have.
@@ -412,7 +412,7 @@ pub enum RunVariation {
     Words(String),
 }
 
-impl FindingKind {
+impl DifferenceKind {
     /// Returns the finding as a sentence.
     #[must_use]
     pub fn sentence(&self) -> String {

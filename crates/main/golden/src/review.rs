@@ -17,7 +17,7 @@ use splitbrain_os::children::ChildProcesses;
 use crate::accepting::accept;
 use crate::difference::{TextDiff, escaped, lines};
 use crate::mode::Mode;
-use crate::outcome::{CaseOutcome, Finding, FindingKind, GoldenFiles, text};
+use crate::outcome::{CaseOutcome, DifferenceKind, GoldenDifference, GoldenFiles, text};
 use crate::report::HumanReporter;
 use crate::wall_time::POLL_INTERVAL;
 
@@ -78,7 +78,7 @@ impl Review {
     }
 
     /// Prints the output for each file that would change, without the limits of a diff.
-    fn view(&self, findings: &[Finding], files: &GoldenFiles) -> Result<(), SystemError> {
+    fn view(&self, findings: &[GoldenDifference], files: &GoldenFiles) -> Result<(), SystemError> {
         for finding in findings {
             let Some(output) = output_for(finding, files) else { continue };
             self.out.line(format_args!("{}:", finding.path.display()))?;
@@ -115,15 +115,15 @@ impl Review {
 fn with_new_files(outcome: &CaseOutcome, files: &GoldenFiles) -> CaseOutcome {
     let mut shown = CaseOutcome { accept: None, ..outcome.clone() };
     for finding in &mut shown.findings {
-        if matches!(finding.what, FindingKind::Missing { .. })
+        if matches!(finding.what, DifferenceKind::Missing { .. })
             && let Some(difference) = output_for(finding, files).and_then(|output| TextDiff::between("", output))
         {
-            finding.what = FindingKind::Differs(difference);
+            finding.what = DifferenceKind::Differs(difference);
         }
     }
     shown
 }
 
-fn output_for<'a>(finding: &Finding, files: &'a GoldenFiles) -> Option<&'a str> {
+fn output_for<'a>(finding: &GoldenDifference, files: &'a GoldenFiles) -> Option<&'a str> {
     text(files.get(finding.path.file_name()?.to_str()?)?).ok()
 }

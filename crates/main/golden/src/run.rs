@@ -25,7 +25,7 @@ use crate::earlier_rules::EarlierRules;
 use crate::exchange::{ExecutedRun, RunReport, RunRequest};
 use crate::header::GoldenKind;
 use crate::mode::{CI_VARIABLES, Mode};
-use crate::outcome::{CaseOutcome, CaseStatus, Finding};
+use crate::outcome::{CaseOutcome, CaseStatus, GoldenDifference};
 use crate::wall_time::{WallTime, now};
 
 /// The scripts to test, and how.
@@ -150,7 +150,7 @@ impl RunResult {
             Ok(RunReport::Invalid { headline } | RunReport::SystemFailure { headline }) => {
                 outcome.error = Some(headline.clone());
             }
-            Err(error) => outcome.findings.push(Finding::problem(&outcome.case.script, error)),
+            Err(error) => outcome.findings.push(GoldenDifference::problem(&outcome.case.script, error)),
         }
     }
 }

@@ -15,7 +15,7 @@ use crate::cause::first_difference;
 use crate::comparison;
 use crate::folder::{LockedGolden, golden_files};
 use crate::header::GoldenKind;
-use crate::outcome::FindingKind;
+use crate::outcome::DifferenceKind;
 
 /// Compares the snapshots with their golden files in `folder`. Returns those that differ, in the order in which
 /// they were taken.
@@ -37,7 +37,7 @@ impl SnapshotMismatch {
     /// Returns whether the golden file exists, and has other content than the snapshot.
     #[must_use]
     pub fn differs(&self) -> bool {
-        matches!(self.what, FindingKind::Differs(_))
+        matches!(self.what, DifferenceKind::Differs(_))
     }
 }
 
@@ -154,7 +154,7 @@ pub fn compares_output(folder: &Path) -> Result<bool, SystemError> {
 }
 
 /// Describes a difference. Any other finding is a fault of the golden file, and not of the run.
-fn difference_of(subject: &str, path: &Path, what: &FindingKind) -> Result<GoldenComparison, SystemError> {
+fn difference_of(subject: &str, path: &Path, what: &DifferenceKind) -> Result<GoldenComparison, SystemError> {
     match what.difference().and_then(first_difference) {
         Some(first) => Ok(GoldenComparison::Differs(format!("{subject} differs from its golden file at {first}"))),
         None => Err(SystemError {
@@ -178,7 +178,7 @@ pub struct SnapshotMismatch {
     pub line: usize,
     name: String,
     path: PathBuf,
-    what: FindingKind,
+    what: DifferenceKind,
 }
 
 /// Writes a sentence, with the diff below it.
@@ -187,13 +187,13 @@ impl fmt::Display for SnapshotMismatch {
         let Self { name, path, what, .. } = self;
         let path = path.display();
         match what {
-            FindingKind::Missing { .. } => {
+            DifferenceKind::Missing { .. } => {
                 write!(
                     formatter,
                     "the snapshot `{name}` has no golden file: {path} does not exist; use --accept to create it"
                 )
             }
-            FindingKind::Differs(difference) => {
+            DifferenceKind::Differs(difference) => {
                 let difference = difference.to_string();
                 write!(formatter, "the snapshot `{name}` differs from {path}\n{}", difference.trim_end())
             }

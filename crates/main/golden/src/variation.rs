@@ -13,7 +13,7 @@ use crate::case::Case;
 use crate::comparison::{compare, has_holes};
 use crate::difference::TextDiff;
 use crate::folder::read;
-use crate::outcome::{Finding, FindingKind, GoldenFiles, RunVariation, text};
+use crate::outcome::{DifferenceKind, GoldenDifference, GoldenFiles, RunVariation, text};
 
 /// Returns the differences between the first run of a case and the one with this number. Each run has its end, and its
 /// files in the form in which golden files contain them.
@@ -21,8 +21,8 @@ pub(super) fn variations(
     case: &Case,
     run: u32,
     [(first_end, first), (end, again)]: [(ExitStatus, &GoldenFiles); 2],
-) -> Result<Vec<Finding>, SystemError> {
-    let varies = |path, how| Finding { path, what: FindingKind::Varies { run, how } };
+) -> Result<Vec<GoldenDifference>, SystemError> {
+    let varies = |path, how| GoldenDifference { path, what: DifferenceKind::Varies { run, how } };
     let mut findings = Vec::new();
     if first_end != end {
         let words = format!("the first {}, and the second {}", end_in_words(first_end), end_in_words(end));
@@ -53,7 +53,7 @@ fn variation(golden: Option<&[u8]>, one: &str, other: &str) -> Option<RunVariati
         // What differs may be in a wildcard. The difference from the golden file shows what is wrong.
         (false, false) if golden.is_some_and(has_holes) => None,
         (true, false) if golden.is_some_and(has_holes) => match compare(golden, other) {
-            Some(FindingKind::Differs(difference)) => Some(RunVariation::Text(difference)),
+            Some(DifferenceKind::Differs(difference)) => Some(RunVariation::Text(difference)),
             _ => TextDiff::between(one, other).map(RunVariation::Text),
         },
         _ => TextDiff::between(one, other).map(RunVariation::Text),

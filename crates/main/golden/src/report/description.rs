@@ -13,7 +13,7 @@ use crate::difference::{DiffSide, visible_text};
 use crate::divergence::Section;
 use crate::evidence::LabelledCommand;
 use crate::ignore_file::IGNORE_FILE;
-use crate::outcome::{CaseOutcome, CaseStatus, DENIED_WARNINGS, Finding, NO_TRANSCRIPT, UNANSWERED};
+use crate::outcome::{CaseOutcome, CaseStatus, DENIED_WARNINGS, GoldenDifference, NO_TRANSCRIPT, UNANSWERED};
 use crate::suite::Summary;
 
 /// How many lines of standard error are shown, from its beginning and from its end.
@@ -45,7 +45,8 @@ pub(super) fn details(outcome: &CaseOutcome) -> Vec<Detail> {
     let logs = if is_located { Vec::new() } else { visible_text(&evidence.logs) };
     let output = [without_middle(visible_text(stderr)), logs].concat();
     let mut details = Vec::from_iter((!output.is_empty()).then_some(Detail::Output(output)));
-    for Finding { path, what } in outcome.findings_state_first().into_iter().filter(|finding| !finding.what.is_change())
+    for GoldenDifference { path, what } in
+        outcome.findings_state_first().into_iter().filter(|finding| !finding.what.is_change())
     {
         details.push(Detail::Sentence(format!("{}: {}", path.display(), what.sentence())));
         details.extend(what.difference().map(|difference| Detail::Difference(difference.rows())));

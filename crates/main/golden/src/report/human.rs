@@ -12,7 +12,7 @@ use crate::case::Case;
 use crate::difference::DiffSide;
 use crate::header::GoldenKind;
 use crate::message_count::in_words;
-use crate::outcome::{CaseOutcome, CaseStatus, DENIED_WARNINGS, Finding, NO_TRANSCRIPT, UNANSWERED};
+use crate::outcome::{CaseOutcome, CaseStatus, DENIED_WARNINGS, GoldenDifference, NO_TRANSCRIPT, UNANSWERED};
 use crate::report::Reporter;
 use crate::report::description::{
     Detail, LEFT_OUT, UNREFERENCED, basis, commands, details, left_out_scripts, suite_warnings, totals,
@@ -152,7 +152,7 @@ impl Reporter for HumanReporter {
         for warning in warnings {
             self.out.line(self.wrapped(&" ".repeat(STATUS_WIDTH + 1), &warning))?;
         }
-        for Finding { path, what } in findings.iter().filter(|finding| finding.what.is_change()) {
+        for GoldenDifference { path, what } in findings.iter().filter(|finding| finding.what.is_change()) {
             self.out.line(format_args!("{:STATUS_WIDTH$} {} {}", "", what.sentence(), path.display()))?;
         }
         if status.is_failure() || outcome.evidence.divergence.is_some() {

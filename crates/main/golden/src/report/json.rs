@@ -13,7 +13,7 @@ use splitbrain_core::trace::Sink;
 use crate::basis::Basis;
 use crate::divergence::Origin;
 use crate::evidence::RunEvidence;
-use crate::outcome::{CaseOutcome, Finding, FindingKind};
+use crate::outcome::{CaseOutcome, DifferenceKind, GoldenDifference};
 use crate::report::Reporter;
 use crate::suite::Summary;
 
@@ -112,16 +112,16 @@ struct FileObject {
 }
 
 impl FileObject {
-    fn of(Finding { path, what }: &Finding) -> Self {
+    fn of(GoldenDifference { path, what }: &GoldenDifference) -> Self {
         let finding = match what {
-            FindingKind::Missing { .. } => "missing",
-            FindingKind::Differs(_) => "differs",
-            FindingKind::NotMade => "not-made",
-            FindingKind::Fault(_) => "fault",
-            FindingKind::Written => "written",
-            FindingKind::Removed => "removed",
-            FindingKind::Varies { .. } => "varies",
-            FindingKind::Problem(_) => "trouble",
+            DifferenceKind::Missing { .. } => "missing",
+            DifferenceKind::Differs(_) => "differs",
+            DifferenceKind::NotMade => "not-made",
+            DifferenceKind::Fault(_) => "fault",
+            DifferenceKind::Written => "written",
+            DifferenceKind::Removed => "removed",
+            DifferenceKind::Varies { .. } => "varies",
+            DifferenceKind::Problem(_) => "trouble",
         };
         Self {
             path: path.display().to_string(),

@@ -11,7 +11,7 @@ use crate::basis::Basis;
 use crate::case::Case;
 use crate::cause::cause;
 use crate::difference::TextDiff;
-use crate::outcome::{CaseOutcome, Finding};
+use crate::outcome::{CaseOutcome, GoldenDifference};
 use crate::report::description::command_lines;
 use crate::report::xml::Element;
 use crate::report::{Reporter, foreign_file};
@@ -171,7 +171,7 @@ fn unreferenced(path: &Path) -> Element {
 /// Returns the element that says why a test did not pass.
 fn problem(element: &'static str, outcome: &CaseOutcome) -> Element {
     let mut text = String::new();
-    for Finding { path, what } in outcome.findings_state_first() {
+    for GoldenDifference { path, what } in outcome.findings_state_first() {
         text.push_str(&format!("{}: {}\n", path.display(), what.sentence()));
         text.push_str(&what.difference().map(TextDiff::shown).unwrap_or_default());
     }
