@@ -7,6 +7,7 @@
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use splitbrain_core::base::Incarnation;
+use splitbrain_core::ledger::StoredStateError;
 use splitbrain_core::machine::Outputs;
 
 /// About how many bytes a record takes, without its entries.
@@ -43,8 +44,8 @@ pub trait ReplicatedRecord: Serialize + DeserializeOwned {
 }
 
 /// Decodes a record, with the reason in words if that fails.
-pub fn decode_record<R: ReplicatedRecord>(bytes: &[u8]) -> Result<R, String> {
-    R::decode(bytes).map_err(|error| format!("cannot decode it: {error}"))
+pub fn decode_record<R: ReplicatedRecord>(bytes: &[u8]) -> Result<R, StoredStateError> {
+    R::decode(bytes).map_err(|error| StoredStateError(format!("cannot decode it: {error}")))
 }
 
 /// Persists that another incarnation begins. `has_records` says whether earlier ones have left any. Returns whether the

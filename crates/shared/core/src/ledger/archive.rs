@@ -8,7 +8,12 @@ use crate::ledger::hash::Hash;
 
 /// Returns the blocks in a record of a protocol. It also gets the hash of the last block in the records before, for
 /// protocols whose records omit it.
-pub type BlocksInRecord = fn(&[u8], Option<Hash>) -> Result<Vec<Rc<Block>>, String>;
+pub type BlocksInRecord = fn(&[u8], Option<Hash>) -> Result<Vec<Rc<Block>>, StoredStateError>;
+
+/// Why a protocol rejects a record or a checkpoint: it cannot be decoded, or contradicts the state before it.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct StoredStateError(pub String);
 
 /// Reads the blocks that a [`Chain`](super::Chain) has evicted. They never change, so a machine that reads them behaves
 /// like one that has them all in memory.

@@ -18,7 +18,7 @@ pub mod hash;
 pub mod nonce;
 pub mod record;
 
-pub use archive::{BlockArchive, BlocksInRecord};
+pub use archive::{BlockArchive, BlocksInRecord, StoredStateError};
 pub use block::{Block, BlockRecord, Checked, RequestId};
 pub use chain::Chain;
 pub use chain::{ChainError, Proof};

@@ -3,7 +3,7 @@
 //! Deliberately missing: files, and when to write a checkpoint. See `node::checkpoint` in splitbrain-protocols.
 
 use crate::base::NodeName;
-use crate::ledger::{BlocksInRecord, Chain};
+use crate::ledger::{BlocksInRecord, Chain, StoredStateError};
 use crate::machine::Violation;
 
 /// A machine that can restart from a checkpoint, and can leave its old blocks on the disk.
@@ -16,7 +16,7 @@ pub trait StandaloneMachine {
     ///
     /// # Errors
     /// If the record cannot be decoded, or does not continue those before it.
-    fn recover(&mut self, record: &[u8]) -> Result<(), String>;
+    fn recover(&mut self, record: &[u8]) -> Result<(), StoredStateError>;
 
     /// Appends a checkpoint to `out`. It replaces all records so far, which must be durable, except for their blocks.
     fn save(&self, out: &mut Vec<u8>);
@@ -25,7 +25,7 @@ pub trait StandaloneMachine {
     ///
     /// # Errors
     /// If it is not a checkpoint of this protocol. The machine must not be used then.
-    fn restore(&mut self, checkpoint: &[u8]) -> Result<(), String>;
+    fn restore(&mut self, checkpoint: &[u8]) -> Result<(), StoredStateError>;
 
     /// Returns the machine's chain.
     fn chain(&mut self) -> &mut Chain;

@@ -16,7 +16,8 @@ mod client;
 mod commands;
 mod server;
 
-pub use arguments::{ClusterArguments, DebugArguments, client_number, server_number};
+pub use arguments::{ClusterArguments, DebugArguments};
+pub(crate) use arguments::{client_number, server_number};
 pub use client::run_client;
 pub use commands::{ConsoleCommand, ConsoleReader};
 pub use server::run_server;

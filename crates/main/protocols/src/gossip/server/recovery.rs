@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use serde::{Deserialize, Serialize};
 use splitbrain_core::base::{Incarnation, NodeName};
-use splitbrain_core::ledger::{Block, BlocksInRecord, Chain, Hash, RequestId};
+use splitbrain_core::ledger::{Block, BlocksInRecord, Chain, Hash, RequestId, StoredStateError};
 use splitbrain_core::machine::{Outputs, StandaloneMachine, Violation};
 use splitbrain_core::wire::Stamp;
 
@@ -55,10 +55,10 @@ impl GossipServer {
 }
 
 impl StandaloneMachine for GossipServer {
-    fn recover(&mut self, record: &[u8]) -> Result<(), String> {
-        match GossipRecord::decode(record).map_err(|error| error.to_string())? {
-            GossipRecord::Life { incarnation } => self.recover_incarnation(incarnation),
-            GossipRecord::Write { entry, hash } => self.recover_write(&entry, hash),
+    fn recover(&mut self, record: &[u8]) -> Result<(), StoredStateError> {
+        match GossipRecord::decode(record).map_err(|error| StoredStateError(error.to_string()))? {
+            GossipRecord::Life { incarnation } => self.recover_incarnation(incarnation).map_err(StoredStateError),
+            GossipRecord::Write { entry, hash } => self.recover_write(&entry, hash).map_err(StoredStateError),
         }
     }
 
@@ -70,13 +70,13 @@ impl StandaloneMachine for GossipServer {
             .expect("memory takes any number of bytes");
     }
 
-    fn restore(&mut self, checkpoint: &[u8]) -> Result<(), String> {
+    fn restore(&mut self, checkpoint: &[u8]) -> Result<(), StoredStateError> {
         let GossipCheckpoint { incarnation, clock, answered, replica } =
-            postcard::from_bytes(checkpoint).map_err(|error| error.to_string())?;
+            postcard::from_bytes(checkpoint).map_err(|error| StoredStateError(error.to_string()))?;
         self.clock = clock;
         self.answered = answered.into_owned();
         self.replica.restore(replica);
-        self.recover_incarnation(incarnation)
+        self.recover_incarnation(incarnation).map_err(StoredStateError)
     }
 
     fn chain(&mut self) -> &mut Chain {
@@ -97,7 +97,7 @@ impl StandaloneMachine for GossipServer {
 
     fn blocks_in_record(&self) -> BlocksInRecord {
         |record, previous| {
-            Ok(match GossipRecord::decode(record).map_err(|error| error.to_string())? {
+            Ok(match GossipRecord::decode(record).map_err(|error| StoredStateError(error.to_string()))? {
                 GossipRecord::Life { .. } => Vec::new(),
                 GossipRecord::Write { entry, hash } => {
                     vec![Rc::new(Block::new(entry.operation(), entry.request, entry.nonce, (previous, hash)))]

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use splitbrain_core::base::{Incarnation, NodeName};
-use splitbrain_core::ledger::{BlocksInRecord, Chain};
+use splitbrain_core::ledger::{BlocksInRecord, Chain, StoredStateError};
 use splitbrain_core::machine::{Outputs, StandaloneMachine, Violation};
 
 use crate::multi_paxos::acceptor::AcceptorCheckpoint;
@@ -47,7 +47,7 @@ impl PaxosServer {
 }
 
 impl StandaloneMachine for PaxosServer {
-    fn recover(&mut self, record: &[u8]) -> Result<(), String> {
+    fn recover(&mut self, record: &[u8]) -> Result<(), StoredStateError> {
         let recorded = &mut self.recorded;
         recorded.has_records = true;
         match decode_record(record)? {
@@ -61,7 +61,7 @@ impl StandaloneMachine for PaxosServer {
                 self.acceptor.promised = Some(ballot);
             }
             PaxosRecord::Accept { ballot, skip, decided, blocks } => {
-                self.acceptor.recover(ballot, skip, decided, &blocks)?;
+                self.acceptor.recover(ballot, skip, decided, &blocks).map_err(StoredStateError)?;
             }
         }
         Ok(())
@@ -74,11 +74,11 @@ impl StandaloneMachine for PaxosServer {
         postcard::to_io(&checkpoint, out).expect("memory takes any number of bytes");
     }
 
-    fn restore(&mut self, checkpoint: &[u8]) -> Result<(), String> {
+    fn restore(&mut self, checkpoint: &[u8]) -> Result<(), StoredStateError> {
         let PaxosCheckpoint { recorded, acceptor } =
-            postcard::from_bytes(checkpoint).map_err(|error| error.to_string())?;
+            postcard::from_bytes(checkpoint).map_err(|error| StoredStateError(error.to_string()))?;
         self.recorded = recorded;
-        self.acceptor.restore(acceptor)
+        self.acceptor.restore(acceptor).map_err(StoredStateError)
     }
 
     fn chain(&mut self) -> &mut Chain {

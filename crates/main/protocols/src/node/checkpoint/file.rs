@@ -15,6 +15,7 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::thread::{self, JoinHandle};
 
+use splitbrain_core::ledger::StoredStateError;
 use splitbrain_core::machine::StandaloneMachine;
 
 use crate::node::checkpoint::archive::Mark;
@@ -59,7 +60,7 @@ pub enum CheckpointProblem {
     EmptyLog,
     /// The machine refuses the state.
     #[error("its state is invalid: {0}")]
-    Refused(String),
+    Refused(StoredStateError),
     /// The machine refuses a later record.
     #[error("the later records do not continue it ({0})")]
     NotContinued(String),

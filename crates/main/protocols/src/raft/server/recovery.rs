@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use splitbrain_core::base::NodeName;
-use splitbrain_core::ledger::{BlocksInRecord, Chain};
+use splitbrain_core::ledger::{BlocksInRecord, Chain, StoredStateError};
 use splitbrain_core::machine::{Outputs, StandaloneMachine, Violation};
 
 use crate::raft::log::RaftLogCheckpoint;
@@ -32,7 +32,7 @@ impl RaftServer {
 }
 
 impl StandaloneMachine for RaftServer {
-    fn recover(&mut self, record: &[u8]) -> Result<(), String> {
+    fn recover(&mut self, record: &[u8]) -> Result<(), StoredStateError> {
         self.has_records = true;
         match decode_record(record)? {
             RaftRecord::Life => {}
@@ -41,7 +41,9 @@ impl StandaloneMachine for RaftServer {
                 self.term = term;
                 self.vote = vote;
             }
-            RaftRecord::Append { skip, commit, entries } => self.log.recover(skip, commit, &entries)?,
+            RaftRecord::Append { skip, commit, entries } => {
+                self.log.recover(skip, commit, &entries).map_err(StoredStateError)?
+            }
         }
         Ok(())
     }
@@ -52,14 +54,14 @@ impl StandaloneMachine for RaftServer {
         postcard::to_io(&checkpoint, out).expect("memory takes any number of bytes");
     }
 
-    fn restore(&mut self, checkpoint: &[u8]) -> Result<(), String> {
+    fn restore(&mut self, checkpoint: &[u8]) -> Result<(), StoredStateError> {
         let RaftCheckpoint { term, vote, is_learner, log } =
-            postcard::from_bytes(checkpoint).map_err(|error| error.to_string())?;
+            postcard::from_bytes(checkpoint).map_err(|error| StoredStateError(error.to_string()))?;
         self.term = term;
         self.vote = vote;
         self.is_learner = is_learner;
         self.has_records = true;
-        self.log.restore(log)
+        self.log.restore(log).map_err(StoredStateError)
     }
 
     fn chain(&mut self) -> &mut Chain {

@@ -63,7 +63,7 @@ impl RunningServer {
     ///
     /// # Errors
     /// The protocol has no such part, or the cluster is not founded. The reason is given in words.
-    pub fn inspect<T>(
+    pub(crate) fn inspect<T>(
         &self,
         part: Part,
         skip: u64,
@@ -87,7 +87,7 @@ impl RunningServer {
     ///
     /// # Errors
     /// The protocol has no roles, or the cluster is not founded. The reason is given in words.
-    pub fn role(&self) -> Result<(ServerRole, u64, u64), String> {
+    pub(crate) fn role(&self) -> Result<(ServerRole, u64, u64), String> {
         let role = self.state.role.ok_or_else(|| self.nothing_to_show())?;
         Ok((role, self.state.term.unwrap_or(0), self.state.queued.unwrap_or(0)))
     }
@@ -96,7 +96,7 @@ impl RunningServer {
     ///
     /// # Errors
     /// The cluster is not founded. The reason is given in words.
-    pub fn depth(&self) -> Result<u64, String> {
+    pub(crate) fn depth(&self) -> Result<u64, String> {
         self.state.length.ok_or_else(|| self.nothing_to_show())
     }
 
