@@ -30,6 +30,7 @@ impl TerminalChild {
     pub fn wait(mut self) -> io::Result<Verdict> {
         let status = self.child.wait();
         self.interruption.unregister_node(self.pid());
+        // The child has handled each Ctrl-C itself, so there is no cancelled work to report.
         let _ = self.interruption.cancellation().forbid();
         Ok(if status?.success() { Verdict::Passed } else { Verdict::Failed })
     }

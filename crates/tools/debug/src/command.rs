@@ -196,6 +196,7 @@ fn save_core(debuggee: &Debuggee, path: &Path) -> io::Result<Verdict> {
     let code = ExportedCode::new(debuggee, &code_directory(path))?;
     // Memory may hold secrets.
     let file = File::options().write(true).create_new(true).mode(0o600).open(path)?;
+    // A partial core file is useless. The write error matters more than a failure to remove it.
     write_core(debuggee, &code, &file).inspect_err(|_| _ = fs::remove_file(path))?;
     (debuggee.setup.tell)(&format!("open: {}", ShellCommand::new("gdb").path(&code.executable).path(path)));
     Ok(Verdict::Passed)

@@ -97,6 +97,7 @@ fn export(debuggee: &Debuggee, name: &Path, file: &Path, copies: &Path) -> io::R
 }
 
 pub fn is_same_file(one: &Path, other: &Path) -> bool {
+    // A mapped file may be deleted, or exist only inside the node. Such a path equals no other.
     let identity = |path: &Path| path.metadata().ok().map(|file| (file.dev(), file.ino()));
     identity(one).is_some_and(|it| Some(it) == identity(other))
 }

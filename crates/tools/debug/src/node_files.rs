@@ -35,6 +35,7 @@ pub fn copy_node_files(
     let (sender, copied) = channel();
     let at_point: Option<Box<dyn FnOnce() + Send>> = Some(Box::new({
         let (directory, tmp, copy) = (setup.nodes().join(node.to_string()), Arc::clone(&tmp), copy.to_owned());
+        // The receiver is gone only if the caller has stopped waiting for the copy.
         move || _ = sender.send(copy_directories(&directory, tmp.get(), &copy))
     }));
     let mut run = BackgroundRun::start(
@@ -81,6 +82,7 @@ fn copy_directories(node: &Path, tmp: Option<&File>, copy: &Path) -> io::Result<
     for entry in fs::read_dir(PathBuf::from(format!("/proc/self/fd/{}", tmp.as_raw_fd())))? {
         let entry = entry?;
         let on_host = Path::new("/tmp").join(entry.file_name());
+        // An entry that cannot be examined counts as the node's own.
         let is_mount_point = on_host.is_dir() && fs::read_dir(entry.path()).is_ok_and(|mut it| it.next().is_none());
         let is_link_to_host = fs::read_link(entry.path()).is_ok_and(|target| target == on_host);
         let is_mounted = entry.metadata()?.dev() != tmp.metadata()?.dev() && entry.file_type()?.is_dir();

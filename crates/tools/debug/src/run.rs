@@ -166,6 +166,7 @@ impl Drop for BackgroundRun {
 
 fn forward_reports(link: Arc<SupervisorLink>, sender: Sender<LinkReport>) {
     thread::spawn(move || {
+        // The socket closes when the node dies, and the channel when the run is dropped.
         while let Ok(report) = receive_message(&link.socket)
             && sender.send((Arc::clone(&link), report)).is_ok()
         {}

@@ -121,6 +121,7 @@ impl fmt::Display for Drawing {
 /// Returns the directory into which Cargo builds. In a workspace it is not below the working directory of a test, but
 /// the test's program is in it, as `target/debug/deps/NAME`.
 fn target_folder() -> PathBuf {
+    // If the program's path is unknown, the fallback below applies.
     let program = env::current_exe().unwrap_or_default();
     let is_of_cargo = |folder: &&Path| folder.ends_with("deps") || folder.ends_with("examples");
     let around_program = program.parent().filter(is_of_cargo).and_then(|folder| folder.ancestors().nth(2));

@@ -103,6 +103,7 @@ fn ask(
     let mut all = Vec::new();
     loop {
         let question = Inspect { msg_id: 0, part, skip: (from + all.len()) as u64 };
+        // States only annotate the diagram, so a node that fails to respond is drawn without this part.
         let answer = host.inspect(&question).ok().flatten()?;
         let more = answer.more;
         let piece = read(answer)?;

@@ -48,6 +48,7 @@ impl EmulatedMounts {
         create_directory(volatile, 0o755)?;
         let (lasting, volatile) = (lasting.canonicalize()?, volatile.canonicalize()?);
         let private = [lasting.join("tmp"), volatile.join("shm"), volatile.join("run")];
+        // A directory that the host lacks has no links to resolve.
         let points = PRIVATE_DIRECTORIES.map(|path| fs::canonicalize(path).unwrap_or_else(|_| path.into()));
         let ([tmp, memory, run], [tmp_point, memory_point, run_point]) = (&private, &points);
         let mut mounts = Self {
@@ -76,6 +77,7 @@ impl EmulatedMounts {
         if let Some(nodes) = &node.nodes {
             mounts.bind(FOLDER_OF_NODES, nodes.canonicalize()?)?;
         }
+        // A working directory that was removed needs no second path.
         if let Ok(project) = std::env::current_dir() {
             mounts.bind(PROJECT_FOLDER, project)?;
         }

@@ -52,6 +52,7 @@ pub fn answer_packet(packet: &[u8], hosts: &Path) -> Option<Vec<u8>> {
     if packet.destination != NAME_SERVER || destination_port != PORT {
         return None;
     }
+    // Without a readable file no name is known, and the program gets that response instead of a timeout.
     let response = answer(packet.datagram()?, &fs::read_to_string(hosts).unwrap_or_default())?;
     Some(udp_packet((NAME_SERVER, PORT).into(), (packet.source, source_port).into(), Marks::default(), &response))
 }

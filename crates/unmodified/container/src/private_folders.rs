@@ -46,6 +46,7 @@ pub const PRIVATE_DIRECTORIES: [&str; 3] = ["/tmp", "/dev/shm", "/run"];
 /// Returns whether a node gets a link to this entry of the host's `/dev/shm`. Files are shared memory, and stay private.
 /// Directories are data that a user keeps in memory for speed.
 pub(super) fn is_linked_in_memory(entry: &DirEntry) -> bool {
+    // An entry whose type cannot be read has disappeared, and needs no link.
     entry.file_type().is_ok_and(|kind| kind.is_dir())
 }
 
@@ -69,6 +70,7 @@ fn is_state_of_programs(entry: &DirEntry) -> bool {
 /// the host with the same name. `folder` is the path of the private directory, without symbolic links.
 pub fn leads_to_machine(folder: &Path, entry: &DirEntry) -> bool {
     let original = host_directory_of(folder).join(entry.file_name());
+    // An entry that cannot be examined counts as the node's own.
     let identity = |file: io::Result<Metadata>| file.ok().map(|file| (file.dev(), file.ino()));
     match entry.file_type() {
         Ok(kind) if kind.is_symlink() => fs::read_link(entry.path())
@@ -159,6 +161,7 @@ pub(super) fn link_host_entries(
     style: LinkStyle,
     is_linked: impl Fn(&DirEntry) -> bool,
 ) -> io::Result<()> {
+    // What this user may not list stays hidden from the node.
     for entry in fs::read_dir(host).into_iter().flatten().flatten().filter(is_linked) {
         let link = private.join(entry.file_name());
         if !link.exists() {

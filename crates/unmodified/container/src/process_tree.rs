@@ -64,6 +64,7 @@ pub(super) fn has_ended(child: Pid) -> bool {
         // macOS also reports a child that has only stopped.
         Ok(Some(status)) => status.exited() || status.killed() || status.dumped(),
         Ok(None) => false,
+        // The child has been reaped already.
         Err(_) => true,
     }
 }

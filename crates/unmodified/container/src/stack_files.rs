@@ -95,6 +95,7 @@ impl StackFiles {
     pub fn append_ended(&self, threads: &[ThreadStack]) -> io::Result<()> {
         let names = if threads.iter().any(|thread| thread.command.is_some()) { ENDED_COMMANDS } else { ENDED };
         let [older, newer] = names.map(|name| self.directory.join(name));
+        // The file is missing before the first append. Opening it below reports other errors.
         if fs::metadata(&newer).is_ok_and(|file| file.len() >= ROTATION_BYTES) {
             fs::rename(&newer, older)?;
         }
@@ -136,5 +137,6 @@ fn take_file(path: &Path) -> io::Result<Vec<ThreadStack>> {
     let mut bytes = Vec::new();
     File::open(path)?.take(MAX_FILE_BYTES).read_to_end(&mut bytes)?;
     fs::remove_file(path)?;
+    // The size limit, or the death of the writer, may have truncated the last line.
     Ok(String::from_utf8_lossy(&bytes).lines().filter_map(|line| serde_json::from_str(line).ok()).collect())
 }

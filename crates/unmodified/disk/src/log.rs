@@ -272,6 +272,7 @@ impl UndoLog {
     }
 
     fn prepare_rename(&mut self, from: &Path, to: &Path) -> io::Result<Prepared> {
+        // Usually the target does not exist. If it cannot be reached, the rename fails too.
         let (moved, replaced) = (fs::symlink_metadata(from)?, fs::symlink_metadata(to).ok());
         if replaced.as_ref().map(HostInode::of) == Some(HostInode::of(&moved)) {
             return Ok(Prepared::Nothing);
@@ -351,6 +352,7 @@ impl UndoLog {
                 self.record_edit(id, edit, &label);
             }
             Prepared::Name { change, created, deleted } => {
+                // A new file may reuse the inode of a deleted one. A path that is gone again has no inode to forget.
                 for file in created.iter().filter_map(|path| fs::symlink_metadata(path).ok()) {
                     self.forget(&file);
                 }

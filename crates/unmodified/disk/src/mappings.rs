@@ -15,11 +15,13 @@ use crate::uncopied::UncopiedMapping;
 impl UndoLog {
     /// Notes that a file can be changed through a mapping from now on.
     pub fn note_mapping(&mut self, file: &Path, path: &str) {
+        // Without its inode, the log cannot track the file.
         let Ok(metadata) = fs::metadata(file) else { return };
         let (id, inode) = (self.provisional_id_of(&metadata), HostInode::of(&metadata));
         if self.has_copy(id) {
             return;
         }
+        // A file that cannot be opened or copied is tracked as an uncopied mapping, which records the limit.
         let file = File::open(file).ok();
         let known = file.as_ref().and_then(|file| Pages::read(file, 0..metadata.len(), self.limit).ok());
         match (file, known) {

@@ -305,6 +305,7 @@ impl OutsideFiles {
             (Actor::Script, Actor::Script) if self.has_listened => OutsideUse::PossibleData,
             (_, Actor::Script) => data,
         };
+        // A file that is gone carries no data across the crash.
         let is_same = fs::metadata(access).is_ok_and(|now| platform().birth_time(access, &now) == file.created);
         (is_same && !is_lock(&file.path) && !self.holds_pid(access)).then(|| (usage, file.path.clone()))
     }
@@ -316,6 +317,7 @@ impl OutsideFiles {
 
     fn holds_pid(&self, path: &Path) -> bool {
         let is_pid = |text: String| text.trim().parse().is_ok_and(|pid| self.crashed_pids.contains(&pid));
+        // An unreadable file gets no exemption as a pid file.
         fs::metadata(path).is_ok_and(|file| file.is_file() && file.len() <= MAX_PID_FILE_BYTES)
             && fs::read_to_string(path).is_ok_and(is_pid)
     }

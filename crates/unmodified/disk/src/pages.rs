@@ -49,6 +49,7 @@ pub fn read_pieces(file: &File, range: Range<u64>, mut accept: impl FnMut(u64, &
             match seek(file, SeekFrom::Data(next)) {
                 Ok(data) if data < range.end => next = next.max(data - data % PAGE_BYTES),
                 Ok(_) | Err(rustix::io::Errno::NXIO) => break,
+                // Skipping holes only saves time, and not every file system supports it.
                 Err(_) => {}
             }
         }

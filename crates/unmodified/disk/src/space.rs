@@ -102,6 +102,7 @@ impl FileSpace {
 
 /// A store into a mapping fills a hole without a syscall, and so does a power loss that brings data back.
 fn has_page_of_zeros(path: &Path, hole: Range<u64>) -> bool {
+    // If the file cannot be opened, the recorded hole is assumed to be still there.
     let Ok(file) = File::open(path) else { return true };
     split(hole, PAGE_BYTES).any(|page| Pages::read(&file, page, PAGE_BYTES).is_ok_and(|data| data.size() == 0))
 }

@@ -57,6 +57,7 @@ pub struct DeletedFile {
 
 impl Attributes {
     pub fn of(path: &Path, file: &Metadata) -> Self {
+        // Not every file system has extended attributes. Those that cannot be read are not restored.
         let read = |get: &dyn Fn(&mut [u8]) -> rustix::io::Result<usize>| {
             let mut bytes = vec![0; get(&mut []).ok()?];
             get(&mut bytes).ok().map(|_| bytes)
@@ -102,6 +103,7 @@ impl Tree {
     /// Walks a directory, without following links. `ids` may have inodes that are gone.
     pub fn scan(root: &Path, ids: &BTreeMap<HostInode, FileId>) -> io::Result<Self> {
         let mut tree = Self::default();
+        // The program may have removed the root, which leaves an empty tree.
         let mut unread = Vec::from_iter(fs::symlink_metadata(root).ok().map(|file| (root.to_owned(), file)));
         while let Some((path, file)) = unread.pop() {
             let id = ids.get(&HostInode::of(&file)).copied();
@@ -149,6 +151,7 @@ impl Tree {
 
     /// Removes whatever is at a path, with everything below it.
     pub fn remove(&mut self, path: &Path) -> io::Result<()> {
+        // `scan` has made all directories accessible, so an error means that nothing is there.
         let Ok(file) = fs::symlink_metadata(path) else { return Ok(()) };
         if file.is_dir() {
             for entry in fs::read_dir(path)?.collect::<io::Result<Vec<_>>>()? {
@@ -167,6 +170,7 @@ impl Tree {
 
     /// Moves whatever is at `from`, if there is anything.
     pub fn rename(&mut self, from: &Path, to: &Path) -> io::Result<()> {
+        // As in `remove`, an error means that nothing is there.
         let Ok(file) = fs::symlink_metadata(from) else { return Ok(()) };
         self.remove(to)?;
         fs::rename(from, to)?;
@@ -246,6 +250,7 @@ impl Tree {
 
     /// Gives files their modes back. Returns the inodes of those that were created again.
     pub fn finish(self) -> io::Result<Vec<HostInode>> {
+        // A later undo step may have removed a restored file again.
         let restored = self.restored.iter().filter_map(|id| fs::symlink_metadata(self.path_of(*id)?).ok());
         let restored = restored.map(|file| HostInode::of(&file)).collect();
         let mut modes: Vec<_> = self.modes.iter().filter_map(|(id, mode)| Some((self.path_of(*id)?, *mode))).collect();

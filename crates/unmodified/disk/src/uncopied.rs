@@ -61,6 +61,7 @@ impl UncopiedMapping {
         changed.into_iter().map(|offset| offset..offset + PAGE_BYTES).collect()
     }
 
+    /// Returns `None` if the file cannot be hashed. The caller then counts the whole range as changed.
     fn read_hashes(&mut self, range: &Range<u64>) -> Option<BTreeMap<u64, u64>> {
         let (file, mut hashes) = (self.file.as_ref()?, BTreeMap::new());
         let read = read_pieces(file, overlap(range, &(0..file.metadata().ok()?.len())), |offset, bytes| {

@@ -52,6 +52,7 @@ fn identity_of(path: &Path, file: &Metadata) -> FileIdentity {
 impl NodeDirectories {
     /// Takes the data directory of a node. `nodes` is the directory of all nodes.
     pub fn new(node: NodeName, data: PathBuf, nodes: &Path, user_files: &Rc<RefCell<UserFiles>>) -> Self {
+        // Without this time, moved files are still recognized by their fingerprints and samples.
         let data_born = data.metadata().ok().and_then(|status| platform().birth_time(&data, &status));
         let (nodes, user_files) = (nodes.to_owned(), Rc::clone(user_files));
         Self {
@@ -142,6 +143,7 @@ impl Drop for NodeDirectories {
     fn drop(&mut self) {
         self.save_all();
         // It depends on the host, so it must not stay in the record.
+        // Most nodes have no such directory, so an error is expected.
         let _ = fs::remove_dir_all(removed_data_directory(&self.nodes, self.node));
     }
 }
@@ -151,6 +153,7 @@ impl Drop for NodeDirectories {
 fn may_have_files(root: &Path) -> bool {
     let mut unread = vec![root.to_owned()];
     while let Some(directory) = unread.pop() {
+        // After an error the caller must do the full scan, for which it makes directories accessible.
         let Ok(entries) = fs::read_dir(directory) else { return true };
         for entry in entries {
             let Ok(entry) = entry else { return true };

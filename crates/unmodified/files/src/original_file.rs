@@ -56,6 +56,7 @@ impl Fingerprint {
     pub fn all_of(path: &Path, file: &Metadata) -> impl Iterator<Item = Self> + use<> {
         let inode = platform().birth_time(path, file).map(|born| Self::Inode(file.ino(), born));
         let modified = file.modified().map(|time| Self::Modified(file.len(), time));
+        // A time that the file system does not keep gives no fingerprint.
         [inode, modified.ok(), file.accessed().map(Self::Accessed).ok()].into_iter().flatten()
     }
 }
@@ -96,10 +97,12 @@ impl OriginalFile {
     #[must_use]
     pub fn has_disappeared(&self) -> bool {
         let identifies = |print| !matches!(print, Fingerprint::Accessed(_)) && self.fingerprints.contains(&print);
+        // An error counts as a disappearance, because a needless copy is better than a lost file.
         !self.path.symlink_metadata().is_ok_and(|file| Fingerprint::all_of(&self.path, &file).any(identifies))
     }
 }
 
+/// Hashes the first bytes of a file. Returns `None` if it cannot be read, which leaves its fingerprints to identify it.
 fn sample_of(path: &Path, length: u64, flags: OFlags) -> Option<u64> {
     let flags = flags | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
     let file = File::from(rustix::fs::open(path, flags, Mode::empty()).ok()?);

@@ -68,6 +68,7 @@ impl UserFiles {
         let parts =
             words.iter().flat_map(|word| word.split(|c: char| c.is_whitespace() || "'\";&|<>()=*?".contains(c)));
         for root in ["."].into_iter().chain(words.iter().map(String::as_str)).chain(parts).map(Path::new) {
+            // Most words are not paths.
             let Ok(metadata) = root.metadata() else { continue };
             if !self.listed.insert(root.to_owned()) {
                 continue;
@@ -84,8 +85,10 @@ impl UserFiles {
     /// Adds the files whose removal supervisors have reported in the directory of all nodes.
     pub(super) fn add_removed(&mut self, nodes: &Path) {
         let path = nodes.join(REMOVED_FILES);
+        // The file exists only if a supervisor has reported a removal.
         let Ok(lines) = fs::read_to_string(&path) else { return };
         // It describes the host, so it must not stay in the record.
+        // If it stays nevertheless, its originals are only added twice.
         let _ = fs::remove_file(path);
         for original in lines.lines().flat_map(serde_json::from_str) {
             self.unindexed.push(original);
@@ -149,6 +152,7 @@ impl UserFiles {
 }
 
 /// Returns the regular files among the first `max_entries` entries at or below `root`, on its own file system.
+/// Unreadable entries are skipped, because the user's directories may contain those of other users.
 pub(super) fn files_below(root: &Path, max_entries: usize) -> impl Iterator<Item = (PathBuf, Metadata)> + use<> {
     let entries_of =
         |directory: &Path| fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());

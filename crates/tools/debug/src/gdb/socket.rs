@@ -70,6 +70,7 @@ impl GdbConnection {
                 return None;
             }
         }
+        // A read error means that gdb has left, like the end of the stream.
         self.stream.by_ref().bytes().next()?.ok()
     }
 
@@ -106,5 +107,6 @@ impl Connection for GdbConnection {
 
 fn is_readable(socket: &impl AsFd, within: Duration) -> bool {
     let timeout = PollTimeout::try_from(within).unwrap_or(PollTimeout::MAX);
+    // A signal may interrupt the poll, which then counts as a timeout.
     poll(&mut [PollFd::new(socket.as_fd(), PollFlags::POLLIN)], timeout).is_ok_and(|ready| ready > 0)
 }

@@ -138,6 +138,7 @@ impl ConsoleNode for ClientConsole {
                 // The thread ends when it has printed all answers. Only then may the client leave.
                 if let Some((answers, thread)) = self.answers.take() {
                     drop(answers);
+                    // An error stands for a panic, which was printed.
                     let _ = thread.join();
                 }
                 past.verdict

@@ -287,6 +287,7 @@ impl Shared {
     async fn write(self: Rc<Self>) {
         loop {
             self.blocked.notified().await;
+            // An error means that the connection is broken, which the reader reports.
             while !self.push() && self.stream.writable().await.is_ok() {}
             self.drained.notify_one();
         }

@@ -53,6 +53,7 @@ async fn connect(server: NodeName, address: &ServerAddress) -> Result<TcpStream,
 fn is_own(stream: &TcpStream) -> bool {
     match (stream.local_addr(), stream.peer_addr()) {
         (Ok(local), Ok(peer)) => local == peer,
+        // The connection is broken already, and is discarded in the same way.
         (Err(_), _) | (_, Err(_)) => true,
     }
 }

@@ -73,6 +73,7 @@ impl<'a> Executable<'a> {
 /// Returns whether a file is binary, but not a program for this host.
 #[must_use]
 pub fn is_foreign_program(file: &Path) -> bool {
+    // If the file cannot be read, `exec` decides whether it runs.
     read_header(file).is_ok_and(|header| is_foreign(&header))
 }
 

@@ -87,6 +87,7 @@ fn become_program(
     // If the kernel refuses this, the master warns.
     let _ = disable_address_randomization();
     // The allocator of the master refuses huge pages for its process, and programs inherit that.
+    // An error costs only speed.
     let _ = set_thp_disable(false);
     if config.guarded == Guarded::Helper && words.iter().take(SUPERVISOR_COMMAND.len()).eq(SUPERVISOR_COMMAND) {
         drop_guard_state(config)?;

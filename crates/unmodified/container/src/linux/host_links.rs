@@ -79,6 +79,7 @@ fn filter() -> Vec<libc::sock_filter> {
 fn accept_listeners(socket: &UnixListener) -> io::Result<()> {
     // Commands are no descendants of this process, so Yama would not let it read their memory.
     keep_capabilities(SERVER_CAPABILITIES | CapabilitySet::SYS_PTRACE)?;
+    // One failed `accept` must not end the service for all other processes.
     for connection in socket.incoming().flatten() {
         // Without a thread the listener is closed, and a stopped syscall fails instead of waiting.
         let _ = thread::Builder::new().spawn(move || serve(&connection));
@@ -109,6 +110,7 @@ fn serve(connection: &UnixStream) -> io::Result<()> {
 /// Returns `None` if the syscall does not concern the host's entries.
 fn decide(syscall: &StoppedSyscall) -> Option<SyscallReply> {
     let process = PathBuf::from(format!("/proc/{}", syscall.tid));
+    // If the caller or its paths cannot be examined, here or below, the kernel executes the syscall unchanged.
     let memory = File::open(process.join("mem")).ok()?;
     let caller = Caller { syscall, process, memory };
     let is_exchange = syscall.number == libc::SYS_renameat2 && syscall.args[4] as u32 & libc::RENAME_EXCHANGE != 0;
@@ -152,6 +154,7 @@ fn decide_removal(entry: &Path) -> Option<SyscallReply> {
         return None;
     }
     // The error code alone would not tell the user why.
+    // The removal is refused even if this message cannot be written.
     let _ = writeln!(
         io::stderr(),
         "splitbrain: a node may not remove your {}; remove it before the run",

@@ -37,6 +37,7 @@ impl HostIpcKey {
 
 /// Removes all objects in a list that still exist.
 pub(super) fn remove_listed_objects(list: File) {
+    // This is cleanup after the node has ended, so an unreadable line only leaves objects behind.
     for key in BufReader::new(list).lines().map_while(Result::ok).flat_map(|line| serde_json::from_str(&line)) {
         match key {
             HostIpcKey::SharedMemory(key) => ipc::remove_shared_memory(key),

@@ -156,6 +156,7 @@ pub(super) fn create_device(address: Ipv4Addr) -> io::Result<SyncDevice> {
 /// no files yet.
 fn cover(path: &Path, file: &Path) -> io::Result<()> {
     if !path.exists() {
+        // The host has neither a file nor a dangling link here, so there is nothing to cover.
         let Ok(target) = fs::read_link(path) else { return Ok(()) };
         let target = path.with_file_name(target);
         let folder = target.parent().and_then(|folder| folder.canonicalize().ok());
@@ -375,6 +376,7 @@ pub(super) fn mount_proc() -> io::Result<()> {
 /// SIGTERM before its server has shut down.
 fn report_orphan_crash(master: &mut UnixStream) -> io::Result<()> {
     // The master waits until the process is gone, so the report must precede the reaping.
+    // `waitid` fails when no child is left.
     while let Ok(status) = waitid(Id::All, WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT) {
         if let WaitStatus::Signaled(child, signal, _) = status
             && crash_signal(signal as i32).is_some()
@@ -392,6 +394,7 @@ fn reap_orphans() -> io::Result<ExitCode> {
     let ends = SigSet::from(Signal::SIGCHLD);
     ends.thread_block()?;
     loop {
+        // `waitpid` fails when no child is left.
         while waitpid(None, Some(WaitPidFlag::WNOHANG)).is_ok_and(|status| status != WaitStatus::StillAlive) {}
         ends.wait()?;
     }

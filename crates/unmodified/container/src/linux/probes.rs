@@ -18,6 +18,7 @@ use crate::process_tree::exit_status;
 /// # Errors
 /// The kernel refuses, and the host has it on.
 pub fn probe_fixed_addresses() -> io::Result<()> {
+    // If the setting cannot be read, the probe below decides.
     if fs::read_to_string("/proc/sys/kernel/randomize_va_space").is_ok_and(|text| text.trim() == "0") {
         return Ok(());
     }

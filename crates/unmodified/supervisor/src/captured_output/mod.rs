@@ -86,6 +86,7 @@ impl Supervisor {
             Err(error) if error.kind() == ErrorKind::PermissionDenied => {
                 fd_named_by(&path).is_some_and(|fd| self.is_hidden_output(tid, fd))
             }
+            // The program's own syscall reports a path that leads nowhere.
             Err(_) => false,
         }
     }
@@ -98,6 +99,7 @@ impl Supervisor {
         match fs::metadata(fd_link(tid, fd)) {
             Ok(file) => Some(InodeAndLength { inode: HostInode::of(&file), length: file.len() }),
             Err(error) if error.kind() == ErrorKind::PermissionDenied => self.status_of_hidden_fd(tid, fd),
+            // The fd is not open, or the thread has died.
             Err(_) => None,
         }
     }
@@ -107,6 +109,7 @@ impl Supervisor {
         let memory = &self.tasks.process_of(tid).memory;
         let scratch = self.scratch(tid);
         let overwritten = memory.peek_bytes(scratch, size_of::<Stat>());
+        // This fails if the fd is not open, or the thread has died.
         self.inject(tid).ok()?.syscall(libc::SYS_fstat, &[fd.0 as u64, scratch]).ok()?;
         let status = memory.peek::<Stat>(scratch);
         memory.poke_bytes(scratch, &overwritten);

@@ -14,6 +14,7 @@ pub struct CapturedOutput {
 impl CapturedOutput {
     /// Takes the supervisor's own stderr for the log.
     pub fn of_this_process() -> Self {
+        // If stderr is closed or is not a regular file, there is no log to protect.
         let log = fs::metadata("/proc/self/fd/2").ok().filter(Metadata::is_file);
         Self { log: log.as_ref().map(HostInode::of), of_commands: BTreeSet::new() }
     }

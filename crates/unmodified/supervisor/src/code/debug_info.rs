@@ -30,6 +30,7 @@ impl DebugInfo {
     pub fn read(path: &Path, bytes: &[u8]) -> Option<Self> {
         let object = object::File::parse(bytes).ok()?;
         let read_separate = |path: &PathBuf| {
+            // Most candidate paths do not exist.
             let bytes = fs::read(path).ok()?;
             let separate = object::File::parse(bytes.as_slice()).ok()?;
             // The file may be left over from an earlier build.

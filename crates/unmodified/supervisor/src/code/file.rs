@@ -43,6 +43,7 @@ pub struct CodeFiles(BTreeMap<(String, [i64; 2]), Option<Rc<CodeFile>>>);
 impl CodeFiles {
     pub fn of(&mut self, mapping: &Mapping) -> Option<Rc<CodeFile>> {
         let path = mapping.path.as_ref().filter(|path| path.starts_with('/'))?;
+        // A file may be deleted while it is mapped. Its code then has no names.
         let key = (mapping.file_id.clone(), fs::metadata(path).map(|it| [it.ctime(), it.ctime_nsec()]).ok()?);
         self.0.entry(key).or_insert_with(|| CodeFile::read(path).map(Rc::new)).clone()
     }
@@ -78,6 +79,7 @@ pub struct ElfFunction {
 
 impl CodeFile {
     fn read(path: &str) -> Option<Self> {
+        // A program may execute a file that is unreadable or not ELF. Its code then has no names.
         let bytes = fs::read(path).ok()?;
         let object = object::File::parse(bytes.as_slice()).ok()?;
         let segments = object

@@ -7,6 +7,7 @@ use object::elf::FileHeader64;
 use object::read::elf::{FileHeader as _, SectionHeader as _};
 use object::{LittleEndian, ReadCache, ReadCacheOps};
 
+/// Returns `None` if the section is missing, or the file is unreadable or not ELF. Programs may map any file.
 pub fn read_section(path: &str, name: &str) -> Option<Vec<u8>> {
     let file = &ReadCache::new(SeekableFile(File::open(path).ok()?));
     let sections = FileHeader64::<LittleEndian>::parse(file).ok()?.sections(LittleEndian, file).ok()?;

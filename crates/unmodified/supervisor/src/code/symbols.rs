@@ -32,6 +32,7 @@ fn file_name(path: &str) -> &str {
 
 /// Returns the name of the function at an offset in a file.
 fn name_at(file: &str, offset: u64) -> Option<String> {
+    // A deleted or unreadable file only leaves the function unnamed.
     let bytes = fs::read(file).ok()?;
     let object = object::File::parse(bytes.as_slice()).ok()?;
     let segment = object.segments().find(|segment| {
@@ -47,6 +48,7 @@ fn name_at(file: &str, offset: u64) -> Option<String> {
 }
 
 /// Returns the file offset of an exported function.
+/// A file that is unreadable or not ELF exports nothing, because programs may map any file.
 pub fn offset_of_function(file: &str, function: &str) -> Option<u64> {
     let bytes = fs::read(file).ok()?;
     let object = object::File::parse(bytes.as_slice()).ok()?;

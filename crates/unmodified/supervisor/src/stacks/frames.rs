@@ -35,6 +35,7 @@ const LOCK_FUNCTIONS: [&str; 7] = [
 
 /// Names frames. One with inlined calls becomes several.
 pub fn named_frames(stack: &[FrameCode]) -> Vec<NamedFrame> {
+    // The working directory only affects how frames are shown, so a stack is still useful without it.
     let (mut frames, directory) = (Vec::new(), std::env::current_dir().unwrap_or_default());
     let note = |text: &str| NamedFrame { function: Some(text.to_owned()), place: String::new(), is_own: false };
     for code in stack {

@@ -44,6 +44,7 @@ impl Supervisor {
         {
             let threads = self.stacks_of(&self.tasks.live_processes(), running);
             stacks.is_requested.store(false, Ordering::Relaxed);
+            // Stacks only explain a failure, so a write error must not change the run.
             let _ = stacks.output.write_live(&threads);
         }
     }
@@ -104,6 +105,7 @@ impl Supervisor {
             thread.command = command;
             thread.ended = Some(Time(self.clock.now() / MICROSECOND).max(stacks.step_time));
         }
+        // Stacks only explain a failure, so a write error must not change the run.
         let _ = stacks.output.append_ended(&threads);
     }
 
@@ -148,6 +150,7 @@ impl Supervisor {
     }
 
     fn thread_name(&self, tid: Tid) -> String {
+        // A thread that has just died has no name, and its id is enough.
         let name = proc_text(&format!("/proc/{tid}/comm")).unwrap_or_default();
         format!("thread {} ({})", self.tasks.log_id(tid), name.trim_end())
     }
@@ -155,6 +158,7 @@ impl Supervisor {
 
 /// Returns `None` if another process has sent the signal, as scripts do to fake a crash.
 fn describe_crash(pid: Pid, tid: Tid, signal: Signal) -> Option<String> {
+    // The ptrace requests fail only if the thread has been killed, and then it has no stack to describe.
     let info = Siginfo::decode(&siginfo(tid.as_pid()).ok()?[..size_of::<Siginfo>()]);
     if info.si_code <= libc::SI_USER && info.si_pid != pid.as_raw() {
         return None;

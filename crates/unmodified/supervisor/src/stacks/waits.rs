@@ -43,6 +43,7 @@ impl Supervisor {
             (_, Some(wait)) if !matches!(wait.reason, WaitReason::Spinning { .. } | WaitReason::Stall) => {
                 Some(wait.syscall)
             }
+            // A thread that has been killed has no registers, and is shown without frames.
             _ => Registers::of(tid).ok(),
         }
     }

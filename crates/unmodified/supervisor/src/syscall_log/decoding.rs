@@ -130,6 +130,8 @@ impl SyscallDecoder<'_> {
         self.result.map_or(u64::MAX, i64::cast_unsigned)
     }
 
+    /// Returns `None` for an invalid pointer, as do the readers below. A program may pass one, and its syscall is still
+    /// logged.
     fn read<T: Plain>(&self, address: Address) -> Option<T> {
         self.supervisor.memory(self.tid).read(address).ok()
     }

@@ -29,6 +29,7 @@ impl Supervisor {
         self.shown_file(log, &fd_link(tid, fd)).map_or_else(|| fd.to_string(), |file| format!("{fd}<{file}>"))
     }
 
+    /// Returns `None` if the fd is closed or hidden. The log then shows only its number.
     fn shown_file(&self, log: &SyscallLog, link: &str) -> Option<String> {
         let file = fs::metadata(link).ok()?;
         if self.is_terminal(HostInode::of(&file)) {

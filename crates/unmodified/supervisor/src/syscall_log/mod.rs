@@ -120,6 +120,7 @@ impl Supervisor {
         self.log_signal(thread, signal);
         let is_syscall = self.tasks[pid].memory.peek(before.pc()) == Some(SYSCALL);
         let status = self.run_to_ptrace_stop(tid, resumption)?;
+        // A thread that has died has no registers to read.
         if is_syscall && Registers::of(tid).is_ok_and(|after| !after.has_same_pc_and_sp(&before)) {
             self.log_entry(tid, &before.entering_syscall());
         }
@@ -164,6 +165,7 @@ impl Supervisor {
 
     /// Logs the result of a thread that is about to be resumed, unless it is still in its syscall or will restart it.
     fn log_result_if_final(&mut self, tid: Tid) {
+        // A thread whose registers cannot be read has died, and its syscall has no result.
         if let Some(pending) = self.pending_syscall(tid)
             && !is_in_syscall(tid)
             && let Ok(now) = Registers::of(tid)

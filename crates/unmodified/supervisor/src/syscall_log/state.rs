@@ -60,6 +60,7 @@ impl SyscallLog {
             step: 1,
             options: config.options.clone(),
             pending: BTreeMap::new(),
+            // If the host refuses the query, addresses are assumed to be random.
             has_fixed_addresses: personality::get().is_ok_and(|it| it.contains(Persona::ADDR_NO_RANDOMIZE)),
             inodes: Numbering::default(),
             futexes: Numbering::default(),

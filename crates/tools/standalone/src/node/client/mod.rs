@@ -398,6 +398,7 @@ impl Client {
             }
             ClientCommand::Attach(server, answer) => {
                 self.chosen = Some(server);
+                // The console may have stopped waiting.
                 let _ = answer.send(self.statuses.contains_key(&server));
             }
             ClientCommand::Nominate(server, answer) => {
@@ -409,6 +410,7 @@ impl Client {
                 if objection.is_none() {
                     self.peers.tell(server, &Frame::Nominate);
                 }
+                // The console may have stopped waiting.
                 let _ = answer.send(objection);
             }
         }

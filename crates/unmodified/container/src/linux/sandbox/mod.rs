@@ -87,6 +87,7 @@ impl SandboxReport {
     /// Returns the reports in a file. A node that is restarted has several sandboxes.
     #[must_use]
     pub fn read(file: &Path) -> Vec<Self> {
+        // A sandbox that never started has no file, and one that was killed may leave half a line.
         let text = fs::read_to_string(file).unwrap_or_default();
         text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
     }
@@ -125,6 +126,7 @@ fn start_first_process(sandbox: &Sandbox, words: &[String], report: &File) -> io
     let (mut status, sender) = io::pipe()?;
     let ForkResult::Parent { child: first } = fork()? else {
         match be_first_process(sandbox, words, report, &null) {
+            // If the write fails, the parent reports the program as killed.
             Ok(status) => _ = (&sender).write_all(&status.into_raw().to_ne_bytes()),
             Err(error) => SandboxReport::of_error(&error).write(report),
         }
@@ -141,6 +143,7 @@ fn start_first_process(sandbox: &Sandbox, words: &[String], report: &File) -> io
 fn be_first_process(sandbox: &Sandbox, words: &[String], report: &File, null: &File) -> io::Result<ExitStatus> {
     set_pdeathsig(Signal::SIGKILL)?;
     set_child_subreaper(true)?;
+    // A log that cannot be opened is not monitored. The master checks the length of a node's log too.
     let log = File::open(&sandbox.log).ok();
     if let Some(folders) = &sandbox.folders {
         folders.mount_as_root_folder()?;

@@ -99,6 +99,7 @@ impl ResourceLimits {
     fn exceeded(&self, disk: Option<&Path>, log: Option<&File>, seconds: u64) -> Option<ExceededLimit> {
         let (own, processes) = own_and_descendants();
         let sum = |part: fn(&Usage) -> u64| processes.iter().map(part).sum::<u64>();
+        // After an error, the next poll tries again.
         let log = log.and_then(|log| log.metadata().ok()).map_or(0, |log| log.len());
         // The exact count of shared pages is slow, so it is made only if the simple sum is too large.
         let has_much_memory = sum(|process| process.resident_bytes) > self.memory_bytes
@@ -121,6 +122,7 @@ impl ResourceLimits {
 #[must_use]
 pub fn is_disk_full(folder: &Path) -> bool {
     // The disks of the host are not the program's, and some of them count no files at all.
+    // A directory that cannot be examined is no evidence against the program.
     let is_in_memory = rustix::fs::statfs(folder).is_ok_and(|disk| disk.f_type == nix::libc::TMPFS_MAGIC);
     is_in_memory && statvfs(folder).is_ok_and(|disk| disk.f_bavail == 0 || disk.f_files > 0 && disk.f_favail == 0)
 }
@@ -156,6 +158,7 @@ impl Usage {
     /// Returns the memory of the process without its files, in which each shared page counts in part.
     fn proportional_bytes(&self) -> u64 {
         let Ok(text) = fs::read_to_string(format!("/proc/{}/smaps_rollup", self.id)) else {
+            // The process has ended or hides its mappings. Its resident size is an upper bound.
             return self.resident_bytes;
         };
         let kilobytes = |name: &str| {
@@ -168,6 +171,7 @@ impl Usage {
 
 /// Returns what this process uses, and each of those below it.
 fn own_and_descendants() -> (Option<Usage>, Vec<Usage>) {
+    // Processes may end during the scan, so unreadable entries are skipped.
     let folders = fs::read_dir("/proc").into_iter().flatten().flatten();
     let folders = folders.filter(|folder| folder.file_name().as_encoded_bytes()[0].is_ascii_digit());
     // A program may give itself a name that is not UTF-8.
