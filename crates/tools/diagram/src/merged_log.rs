@@ -365,7 +365,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_is_joined_within_an_instant_and_loses_only_its_colours() {
+    fn simultaneous_fragments_are_joined_and_colours_are_stripped() {
         let steps = [
             (0, "s1", "\x1b[1;31mone"),
             (0, "s2", "other\r\n\n"),

@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn data_is_shown_as_text_as_far_as_it_is_text() {
+    fn printable_part_of_payload_is_shown_as_text() {
         let shown = [b"put color\tgreen\n".as_slice(), b"\x00\x01\x02", b"POST /raft\r\n\r\n\x0a\x08\x00", b"\xff"];
         let shown = shown.map(in_words);
         assert_eq!(shown, ["put color green", "(3 B)", "POST /raft (17 B)", "(1 B)"]);

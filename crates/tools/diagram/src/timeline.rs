@@ -612,7 +612,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_stay_text() {
+    fn html_in_labels_is_escaped() {
         let mut timeline = Timeline::default();
         timeline.add_fault(Time(0), Time(5), "\"><script>");
         timeline.add_leader(Time(1), "<script>");
@@ -620,7 +620,7 @@ mod tests {
     }
 
     #[test]
-    fn extreme_times_give_finite_places() {
+    fn extreme_times_give_finite_coordinates() {
         let extremes = [0, 1, u64::MAX];
         for (at, latency) in extremes.into_iter().flat_map(|at| extremes.map(|latency| (at, latency))) {
             let mut timeline = Timeline::default();

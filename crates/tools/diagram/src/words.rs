@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_loss_keeps_its_reason_in_every_column() {
+    fn clipped_label_keeps_reason_for_message_loss() {
         let line = format!("✗ s2 tcp:6379{}", lost_because("cut"));
         assert_eq!([23, 22, 17].map(|width| fitted(&line, width)), [&line, "✗ s2 tcp:6379 (cut)", "✗ s2 … (cut)"]);
         assert_eq!(fitted("| connection to s2 lost: EOF", 22), "| connection to s2 …");

@@ -321,7 +321,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_load_is_given_up_when_its_time_is_over_and_no_answers_come() {
+    fn load_ends_after_its_duration_without_responses() {
         let after = |milliseconds| LoadEnd::After(Span::milliseconds(milliseconds));
         let at = |milliseconds: u64| Time(milliseconds * 1000);
         // The end, the beginning, the last answer, the delay, and when the load is given up; all in milliseconds.

@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn names_have_addresses_and_addresses_names() {
+    fn forward_and_reverse_lookups_resolve() {
         let [a, aaaa, text] = [1, 28, 16];
         let v6 = [&[0xfd][..], &[0; 11], &[10, 0, 0, 1]].concat();
         let digits = "1.0.0.0.0.0.a.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.d.f.ip6.arpa";

@@ -315,7 +315,7 @@ fn a_power_loss_leaves_exactly_what_was_synced() {
 }
 
 #[test]
-fn a_torn_journal_leaves_a_prefix_of_the_names_and_whole_sectors() {
+fn torn_journal_keeps_prefix_of_directory_changes_and_whole_sectors() {
     let mut torn = 0;
     for seed in 0..SEEDS {
         let (mut disk, reference) = run_program(DiskModel::Journal, seed, true);
@@ -358,7 +358,7 @@ fn a_torn_posix_disk_invents_nothing_and_keeps_what_was_synced_with_its_director
 }
 
 #[test]
-fn only_a_journal_saves_a_name_with_its_file() {
+fn fsync_persists_directory_entry_only_with_journal() {
     for (model, lost) in [(DiskModel::Journal, "nothing"), (DiskModel::Posix, "the creation of a")] {
         let mut disk = Disk::new(model);
         disk.create("a");
@@ -369,7 +369,7 @@ fn only_a_journal_saves_a_name_with_its_file() {
 }
 
 #[test]
-fn a_rename_saves_no_data() {
+fn durable_rename_does_not_persist_unsynced_data() {
     let mut disk = Disk::with_file(DiskModel::Journal, b"old");
     disk.create("b");
     disk.write("b", 0, b"new");
@@ -392,7 +392,7 @@ fn a_truncated_file_is_flushed_when_it_is_closed() {
 }
 
 #[test]
-fn what_a_durable_truncation_has_cut_off_does_not_return() {
+fn durably_truncated_data_does_not_reappear() {
     let mut disk = Disk::with_file(DiskModel::Journal, b"old");
     disk.write("a", 0, b"new");
     disk.resize("a", 1);
@@ -452,7 +452,7 @@ fn a_replaced_file_returns_although_its_other_name_is_outside() {
 }
 
 #[test]
-fn a_flipped_bit_of_a_mapped_file_is_no_store() {
+fn bit_flip_in_mapped_file_is_not_undone_by_power_loss() {
     let mut disk = Disk::with_file(DiskModel::Journal, b"old");
     disk.log.note_mapping(&disk.path("a"), "a");
     disk.open("a").write_all_at(b"m", 1).unwrap();
@@ -461,7 +461,7 @@ fn a_flipped_bit_of_a_mapped_file_is_no_store() {
 }
 
 #[test]
-fn deleted_files_return_with_their_kind_and_mode() {
+fn undone_deletion_restores_file_type_and_mode() {
     let mut disk = Disk::with_file(DiskModel::Journal, b"secret");
     fs::set_permissions(disk.path("a"), fs::Permissions::from_mode(0o400)).unwrap();
     symlink("a", disk.path("link")).unwrap();

@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_passes_over_the_ephemeral_ports_of_another() {
+    fn node_skips_ephemeral_ports_of_other_nodes() {
         let [mut first, mut second] = stacks();
         let listener = first.open(SocketProtocol::Tcp, Family::V4);
         first.bind(listener, &name("127.0.0.1:80")).and_then(|()| first.listen(listener, 5)).unwrap();

@@ -324,7 +324,7 @@ fn reordering_on_a_slow_link_causes_few_retransmissions() {
 }
 
 #[test]
-fn an_unanswered_connect_ends_when_tcp_7_says() {
+fn unanswered_connect_times_out_as_on_linux() {
     for (options, tenths) in
         [(&[][..], 1_310), (&[(SOL_TCP, TCP_SYNCNT, 1)], 70), (&[(SOL_TCP, TCP_USER_TIMEOUT, 2_500)], 25)]
     {
@@ -336,7 +336,7 @@ fn an_unanswered_connect_ends_when_tcp_7_says() {
 }
 
 #[test]
-fn a_dead_peer_is_noticed_when_tcp_7_says() {
+fn dead_peer_times_out_as_on_linux() {
     const KEEPALIVE: (i32, i32, i32) = (SOL_SOCKET, SO_KEEPALIVE, 1);
     const QUICK: [(i32, i32, i32); 4] =
         [KEEPALIVE, (SOL_TCP, TCP_KEEPIDLE, 5), (SOL_TCP, TCP_KEEPINTVL, 2), (SOL_TCP, TCP_KEEPCNT, 3)];
@@ -385,7 +385,7 @@ fn a_peer_that_has_restarted_resets_the_connection() {
 }
 
 #[test]
-fn the_end_that_closes_first_blocks_its_port_for_a_minute() {
+fn time_wait_blocks_port_of_active_closer_for_a_minute() {
     let mut world = World::new(1);
     let [client, server] = world.connect();
     world.stacks[SERVER].close(server);
@@ -414,7 +414,7 @@ fn connections_beyond_the_backlog_get_in_as_the_queue_empties() {
 }
 
 #[test]
-fn a_small_write_waits_as_the_options_say() {
+fn small_write_obeys_nagle_nodelay_and_cork() {
     for (options, expected_ms) in [(&[][..], 43), (&[(SOL_TCP, TCP_NODELAY, 1)], 1), (&[(SOL_TCP, TCP_CORK, 1)], 201)] {
         let mut world = World::new(1);
         let [client, server] = world.connect();
@@ -436,7 +436,7 @@ fn a_small_write_waits_as_the_options_say() {
 }
 
 #[test]
-fn old_data_that_comes_again_with_a_fin_does_not_reset_a_closed_socket() {
+fn retransmitted_data_with_fin_does_not_reset_closed_socket() {
     let mut world = World::new(1);
     let [client, server] = world.connect();
     world.write(CLIENT, client, b"a").unwrap();
@@ -452,7 +452,7 @@ fn old_data_that_comes_again_with_a_fin_does_not_reset_a_closed_socket() {
 }
 
 #[test]
-fn shutdown_ends_a_connect_that_waits() {
+fn shutdown_aborts_pending_connect() {
     let mut world = World { loss_percent: 100, ..World::new(1) };
     let client = world.dial();
     assert_eq!(world.stacks[CLIENT].finish_connect(client), Err(Errno::ALREADY));
@@ -461,7 +461,7 @@ fn shutdown_ends_a_connect_that_waits() {
 }
 
 #[test]
-fn a_deferred_connection_is_accepted_with_its_first_data_or_after_the_time() {
+fn defer_accept_waits_for_data_or_timeout() {
     for (data, seconds) in [(&b"x"[..], 0), (b"", 127)] {
         let mut world = World::new(1);
         let listener = world.listen(5).unwrap();

@@ -138,7 +138,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn decoding_undoes_encoding(data in vec(any::<u8>(), 0..40)) {
+        fn packets_round_trip(data in vec(any::<u8>(), 0..40)) {
             for packet in packets(&data) {
                 prop_assert_eq!(decode(&encode(&packet)), Some(packet));
             }

@@ -310,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn the_sentence_names_the_first_difference() {
+    fn summary_names_first_difference() {
         let (heal, put, late) = ((0, "command", "heal"), (1000, "command", "put a 1"), (3000, "command", "put a 1"));
         for (other, expected) in [
             (&[heal, put][..], "No difference in 2 lines."),
@@ -328,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn verdicts_lead_and_texts_stay_text() {
+    fn header_shows_verdicts_and_html_is_escaped() {
         let page = page(&[(0, "printed", "<img a>")], &[(0, "printed", "<img b>"), (1, "finding", "<img c>\nmore")]);
         let (head, _) = page.split_once("</header>").unwrap();
         assert!(head.contains(">✓ no check failed<") && head.contains(">✗ &lt;img c&gt;<"), "{head}");

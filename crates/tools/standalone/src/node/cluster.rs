@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_is_kept_as_it_stands_and_where_to_listen_may_lack_the_port() {
+    fn host_name_stays_unresolved_and_listen_port_is_optional() {
         let cluster = parse("server 1 a-machine.that.is-not-there.invalid:8001").unwrap();
         let address = cluster.address_of(NodeName::server(1)).unwrap();
         assert_eq!(address.to_string(), "a-machine.that.is-not-there.invalid:8001");
@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_is_read_however_it_was_saved() {
+    fn cluster_file_is_read_regardless_of_editor_conventions() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let text = "cluster lab\r\nserver 1 127.0.0.1:8001\r\n";
         let utf_16: Vec<_> = "\u{feff}".chars().chain(text.chars()).flat_map(|c| (c as u16).to_le_bytes()).collect();
@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_line_is_told_with_its_place() {
+    fn invalid_line_is_reported_with_its_location() {
         let cases = [
             ("server 1", "lab:1: cannot parse `server 1`"),
             ("\nserver x 127.0.0.1:1", "lab:2: `x` is not a valid server id"),

@@ -400,7 +400,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_there_in_the_next_life() {
+    fn written_state_survives_restart() {
         let folder = tempfile::tempdir().unwrap();
         let open =
             || ServerFolder::open(&folder.path().join("data/server-1"), &options(1, "raft"), Quorum::All).unwrap();
@@ -418,7 +418,7 @@ mod tests {
     }
 
     #[test]
-    fn a_life_that_nobody_heard_of_is_no_life_and_one_without_its_disk_is_a_later_one() {
+    fn existing_log_or_lost_disk_implies_later_incarnation() {
         let folder = tempfile::tempdir().unwrap();
         let new = ServerFolder::open(folder.path(), &options(1, "raft"), Quorum::All).unwrap();
         assert_eq!(new.incarnation(true, true), Incarnation(1), "its log was begun");
@@ -426,7 +426,7 @@ mod tests {
     }
 
     #[test]
-    fn the_folder_of_another_server_and_a_damaged_one_are_refused() {
+    fn foreign_or_corrupt_data_directory_is_rejected() {
         let folder = tempfile::tempdir().unwrap();
         drop(ServerFolder::open(folder.path(), &options(1, "raft"), Quorum::All).unwrap());
         let refused = |options| ServerFolder::open(folder.path(), &options, Quorum::All).err().unwrap().to_string();

@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_is_founded_when_all_are_there_and_all_write_the_same() {
+    fn bootstrap_waits_for_all_servers_and_their_records_agree() {
         let [mut one, mut two, mut three] = [1, 2, 3].map(|number| server(number, Quorum::All));
         assert!(!hear(&mut one, &two));
         assert_eq!(one.missing(), [NodeName::server(3)]);
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_adds_no_servers_to_a_cluster_and_takes_none_away() {
+    fn bootstrap_record_cannot_change_membership() {
         let [mut one, two, three] = [1, 2, 3].map(|number| server(number, Quorum::All));
         let _ = (hear(&mut one, &two), hear(&mut one, &three));
         let before = one.standing.clone();
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_was_there_and_has_gone_does_not_count() {
+    fn disconnected_server_does_not_count_for_bootstrap() {
         let [mut one, two, three] = [1, 2, 3].map(|number| server(number, Quorum::All));
         assert!(!hear(&mut one, &two));
         one.lose(NodeName::server(2));
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn a_majority_founds_where_it_is_told_to_and_records_are_merged() {
+    fn majority_quorum_bootstraps_and_merges_records() {
         let mut one = server(1, Quorum::Majority);
         let mut two = server(2, Quorum::Majority);
         let mut three = server(3, Quorum::Majority);
@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn servers_that_were_founded_apart_are_told() {
+    fn separately_bootstrapped_servers_report_conflict() {
         let mut one = server(1, Quorum::Majority);
         let mut three = server(3, Quorum::Majority);
         let _ = hear(&mut one, &server(2, Quorum::Majority));

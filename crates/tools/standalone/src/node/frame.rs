@@ -371,7 +371,7 @@ mod tests {
     }
 
     #[test]
-    fn every_frame_comes_out_as_it_went_in() {
+    fn every_frame_round_trips() {
         let stamp = Some(Stamp { clock: 9, server: NodeName::server(2), incarnation: Incarnation(1) });
         let (key, value) = (Value::text("k"), Value::from_literal("{'phone': -5}").unwrap());
         let requests = [
@@ -417,13 +417,13 @@ mod tests {
     }
 
     #[test]
-    fn the_reason_of_a_refusal_can_be_printed() {
+    fn control_characters_in_refusal_are_replaced() {
         let bytes = body(&Frame::Refused("go\u{1b}[2J \"away\"\n".to_owned()));
         assert_eq!(read(&bytes), Ok(Frame::Refused("go\u{fffd}[2J \"away\"\u{fffd}".to_owned())));
     }
 
     #[test]
-    fn frames_come_in_pieces_of_any_size() {
+    fn frames_are_reassembled_from_reads_of_any_size() {
         let bytes = [Frame::Nominate.to_bytes(), Frame::Exchange(300).to_bytes()].concat();
         for size in 1..=bytes.len() {
             let (frames, why) = read_all(bytes.clone(), size);
@@ -434,7 +434,7 @@ mod tests {
     }
 
     #[test]
-    fn an_end_within_a_frame_is_an_end_like_any_other() {
+    fn eof_inside_frame_is_reported_as_closed_connection() {
         let bytes = Frame::Exchange(300).to_bytes();
         for length in 0..bytes.len() {
             assert_eq!(
@@ -445,14 +445,14 @@ mod tests {
     }
 
     #[test]
-    fn a_length_beyond_the_limit_is_refused_before_the_frame_comes() {
+    fn oversized_frame_is_rejected_by_its_length_prefix() {
         let (frames, why) = read_all(u32::MAX.to_be_bytes().to_vec(), 4);
         assert!(frames.is_empty());
         assert_eq!(why, "received a frame larger than 8192 bytes");
     }
 
     #[test]
-    fn what_is_no_introduction_is_told_from_one_of_another_version() {
+    fn missing_handshake_is_distinguished_from_version_mismatch() {
         let refused = |bytes: &[u8]| read_introduction(bytes).unwrap_err().to_string();
         assert_eq!(refused(b""), "the peer did not start with a handshake");
         assert_eq!(refused(b"GET / HTTP/1.1"), "the peer did not start with a handshake");
@@ -469,7 +469,7 @@ mod tests {
     proptest! {
         /// Random bytes can be a short frame, such as a nomination. Then they must be decoded to exactly that frame.
         #[test]
-        fn garbage_is_no_introduction_and_a_frame_only_if_it_can_be_written(
+        fn random_bytes_fail_handshake_and_round_trip_if_they_decode(
             bytes in proptest::collection::vec(any::<u8>(), 0..200)
         ) {
             prop_assert!(read_introduction(&bytes).is_err());

@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn those_that_were_started_alike_have_nothing_against_each_other() {
+    fn matching_configurations_pass_handshake() {
         let client = Handshake { node: NodeName::client(2), session: Some(7), ..server(2) };
         let own = server(1);
         assert_eq!(own.check(&server(2)), Ok(()));
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_started_otherwise_is_told() {
+    fn configuration_mismatch_is_reported() {
         let own = server(1);
         let other = server(2);
         let cases = [

@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_of_a_recorded_connection_is_accepted_in_another() {
+    fn replay_from_another_connection_is_rejected() {
         let (state, offer) = Offer::new(&secret()).unwrap();
         let (_, first_reply) = reply(&secret(), body(&offer)).unwrap();
         let recorded = encrypted(&state.finish(body(&first_reply)).unwrap(), b"introduction");

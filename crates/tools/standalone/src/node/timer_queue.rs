@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn items_come_in_the_order_of_their_times_and_then_as_they_were_added() {
+    fn timers_fire_by_deadline_then_insertion_order() {
         let mut queue = TimerQueue::default();
         for (time, item) in [(30, "late"), (10, "first"), (10, "second"), (5, "removed")] {
             queue.add(Time(time), item);

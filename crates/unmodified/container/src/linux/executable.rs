@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn only_text_and_programs_for_this_host_are_not_foreign() {
+    fn binary_file_is_foreign_unless_built_for_this_host() {
         let cases = [
             (elf(libc::ET_EXEC, ELF_MACHINE), false),
             (elf(libc::ET_DYN, ELF_MACHINE), false),

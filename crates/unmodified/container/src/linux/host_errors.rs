@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_exhausted_resource_is_no_refusal() {
+    fn resource_exhaustion_is_not_reported_as_refused_isolation() {
         let is_refused = |errno| is_refusal(&while_trying("mount")(io::Error::from_raw_os_error(errno)));
         assert_eq!([libc::EPERM, libc::EACCES, libc::ENOSYS, libc::ENOENT].map(is_refused), [true; 4]);
         assert_eq!([libc::ENOSPC, libc::EDQUOT, libc::ENOMEM, libc::EMFILE].map(is_refused), [false; 4]);

@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_copy_inside_its_original_ends_and_keeps_the_times() {
+    fn copy_into_own_source_terminates_and_preserves_timestamps() {
         let directory = tempfile::tempdir().unwrap();
         let original = directory.path();
         let file = File::create(original.join("file")).unwrap();

@@ -48,7 +48,7 @@ fn cases() -> impl Iterator<Item = (u64, DiskModel)> {
 }
 
 #[test]
-fn only_a_journal_saves_more_than_the_pages_of_a_range() {
+fn range_sync_persists_more_than_its_pages_only_with_journal() {
     for (seed, model) in cases() {
         let mut disk = Disk::with_file(model, &[1; 4 * PAGE]);
         let durable = run_on_pages(&mut disk, seed);
@@ -111,7 +111,7 @@ fn a_limit_is_reported_if_unsynced_data_survives_and_never_for_synced_data() {
 }
 
 #[test]
-fn a_small_log_loses_all_unsynced_names_and_lengths_or_says_so() {
+fn small_undo_log_reverts_all_unsynced_metadata_or_reports_limit() {
     for (seed, model) in cases() {
         let mut disk = Disk::new(model);
         disk.log.limit = (3 + seed % 8) * PAGE as u64;

@@ -7,7 +7,7 @@ const PAGE: u64 = 4_096;
 const PAGES: u64 = 12;
 
 #[test]
-fn a_write_needs_space_exactly_if_its_page_has_none() {
+fn write_needs_space_only_for_unallocated_page() {
     for seed in 0..SEEDS {
         let (disk, mut rng) = (Disk::with_file(DiskModel::Journal, b""), Rng::new(Draw::of(seed)));
         let (file, mut space, mut is_allocated) = (disk.open("a"), Space::default(), [false; PAGES as usize]);

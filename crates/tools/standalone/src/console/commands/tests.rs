@@ -29,7 +29,7 @@ fn servers<const N: usize>(numbers: [u32; N]) -> BTreeSet<NodeName> {
 }
 
 #[test]
-fn an_operation_has_literals_in_every_form_of_the_courses() {
+fn operations_accept_every_literal_syntax() {
     let get = |key: Value| ConsoleCommand::Operation(Operation::Get { key });
     let put = |key: &str, value: &str| {
         ConsoleCommand::Operation(Operation::Put { key: key.into(), value: Value::from_literal(value).unwrap() })
@@ -47,7 +47,7 @@ fn an_operation_has_literals_in_every_form_of_the_courses() {
 }
 
 #[test]
-fn a_word_that_is_no_literal_is_a_text() {
+fn bare_word_is_parsed_as_string() {
     let put = |value: Value| ConsoleCommand::Operation(Operation::Put { key: "x".into(), value });
     for line in ["put x 3", "put(x, 3)", "Operation(put, x, 3)", "Operation put x 3 # why", "put \"x\" 3"] {
         assert_eq!(at_client(line), put(Value::Integer(3)), "{line}");
@@ -62,7 +62,7 @@ fn a_word_that_is_no_literal_is_a_text() {
 }
 
 #[test]
-fn a_client_attaches_nominates_and_leaves() {
+fn client_console_parses_attach_nominate_and_exit() {
     for line in ["reconnect 2", "reconnect(2)", "reconnect s2", "joinClient 2"] {
         assert_eq!(at_client(line), ConsoleCommand::Attach(S(2)), "{line}");
     }
@@ -77,7 +77,7 @@ fn a_client_attaches_nominates_and_leaves() {
 }
 
 #[test]
-fn a_server_fails_leaves_and_is_nominated_by_itself_or_names_another_one() {
+fn server_console_parses_kill_exit_and_nominate() {
     assert_eq!(at_server("failProcess"), ConsoleCommand::Fail);
     assert_eq!(at_server("kill"), ConsoleCommand::Fail);
     for line in ["e", "exit", "quit"] {
@@ -107,7 +107,7 @@ fn a_link_is_named_by_its_other_end_or_by_both_and_an_end_may_be_a_port() {
 }
 
 #[test]
-fn a_client_is_named_by_its_name_whether_or_not_it_runs() {
+fn client_name_is_accepted_even_if_client_is_not_running() {
     let client = || BTreeSet::from([NodeName::client(7)]);
     for line in ["failLink c7", "failLink(1, c7)", "failLink c7 s1", "failLink(8001, c7)", "cut c7"] {
         assert_eq!(at_server(line), ConsoleCommand::Cut(client()), "{line}");
@@ -126,7 +126,7 @@ fn a_client_is_named_by_its_name_whether_or_not_it_runs() {
 }
 
 #[test]
-fn where_ports_are_known_they_name_the_servers_that_listen_there() {
+fn known_port_resolves_to_its_server() {
     let ports = [(S(1), 7000), (S(2), 7001), (S(3), 7003), (S(4), 7003)];
     let mut reader = ConsoleReader::new(S(1), &[1, 2, 3, 4].map(S)).with_ports(ports);
     let mut read = |line| reader.read(1, line).map(|order| order.unwrap());
@@ -154,7 +154,7 @@ fn a_server_connects_to_all_others_but_those_that_are_named() {
 }
 
 #[test]
-fn a_server_shows_each_part_of_what_it_holds_under_each_of_its_names() {
+fn state_commands_are_parsed_under_all_aliases() {
     let parts = [
         (ShownState::Blockchain, &["printBlockchain", "print blockchain", "print bc", "printBlockchain()"][..]),
         (ShownState::Store, &["printKVStore", "print kv", "printStore"]),
@@ -172,7 +172,7 @@ fn a_server_shows_each_part_of_what_it_holds_under_each_of_its_names() {
 }
 
 #[test]
-fn blank_lines_and_comments_are_nothing() {
+fn blank_lines_and_comments_are_ignored() {
     for line in ["", "  \t", "# a comment", "// another"] {
         assert_eq!(reader(S(1)).read(1, line), Ok(None), "{line}");
     }
@@ -180,7 +180,7 @@ fn blank_lines_and_comments_are_nothing() {
 
 /// Each line is parsed by itself: no line affects the next one.
 #[test]
-fn a_line_may_be_typed_any_number_of_times_and_after_a_mistake() {
+fn reader_accepts_repeated_commands_after_errors() {
     let mut reader = reader(NodeName::client(1));
     for number in 1..100 {
         assert!(reader.read(number, "get [a]").is_err());
@@ -191,7 +191,7 @@ fn a_line_may_be_typed_any_number_of_times_and_after_a_mistake() {
 }
 
 #[test]
-fn nothing_that_is_typed_makes_it_panic() {
+fn arbitrary_input_does_not_panic() {
     let words =
         ["s1:", "c9:", "é:", "!", "!e", "(", ")", "print", "Operation", "nominate", "cut", "\"", "'", "->", "*"];
     for one in words {
@@ -206,7 +206,7 @@ fn nothing_that_is_typed_makes_it_panic() {
 }
 
 #[test]
-fn help_knows_what_is_typed_at_the_other_consoles() {
+fn help_points_to_console_that_has_the_command() {
     let asked = |node, line| reader(node).read(1, line).unwrap_err();
     let put = asked(S(1), "help put");
     assert!(put.starts_with("`put` is only available at a client console: "), "{put}");
@@ -217,7 +217,7 @@ fn help_knows_what_is_typed_at_the_other_consoles() {
 }
 
 #[test]
-fn names_are_those_of_the_console() {
+fn command_names_are_specific_to_the_console() {
     let names = reader(NodeName::client(1)).names();
     assert_eq!(
         names,

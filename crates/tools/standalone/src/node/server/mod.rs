@@ -414,7 +414,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_can_join_is_said_where_it_needs_care() {
+    fn exposed_or_unexpectedly_local_address_gives_warning() {
         let said = |host: &str, place: &str| {
             let address = ServerAddress { host: host.to_owned(), port: 8001 };
             who_can_join(&address, format!("{place}:8001").parse().unwrap(), false).unwrap_or_default()

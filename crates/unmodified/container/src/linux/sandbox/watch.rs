@@ -200,7 +200,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_cannot_pass_for_other_fields() {
+    fn process_name_with_parenthesis_does_not_shift_stat_fields() {
         let stat = "7 (a) R 1 1 1) S 2 7 7 0 -1 0 0 0 0 0 30 4 500 60 20 0 3 0 99 1000 0 0";
         let usage = Usage { id: 7, parent: 2, threads: 3, ticks: 34, ticks_of_children: 560, resident_bytes: 0 };
         assert_eq!(Usage::of(stat), Some(usage));
