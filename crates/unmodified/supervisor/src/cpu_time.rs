@@ -8,6 +8,7 @@ use rustix::io::Errno;
 
 use crate::ids::{Tid, VirtualPid};
 use crate::state::Supervisor;
+use crate::syscalls::timers::signal_expiry;
 use crate::time::{ClockId, Nanoseconds};
 use crate::timers::{CpuClock, CpuTimer, Setting, Target};
 
@@ -51,7 +52,7 @@ impl Supervisor {
         }
         self.cpu_timers.retain(|timer| timer.setting.value > 0);
         for target in expired {
-            self.signal_expiry(target);
+            signal_expiry(self, target);
         }
     }
 

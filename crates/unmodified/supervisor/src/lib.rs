@@ -38,7 +38,7 @@
 //! | `spawn.rs`, `launcher.rs`, `lifecycle.rs`, `exec.rs`, `program_end.rs` | start, `clone`, exit and `execve` |
 //! | `memory.rs`, `read_cache.rs`, `maps.rs`, `abi.rs`, `registers.rs`, `tracing.rs`, `injection.rs` | typed access to a tracee |
 //! | `arch/` | all that depends on the architecture |
-//! | `streams.rs`, `terminal.rs` | the pipes for stdin and stdout, and the terminal of a console |
+//! | `streams.rs`, `terminal.rs`, `console.rs` | the pipes for stdin and stdout, and the terminal and status of a console |
 //! | `captured_output/` | lets the log and the output of commands only grow |
 //! | `user_files/` | tells `splitbrain-files` what programs do to the user's files |
 //! | `assertions.rs`, `line_buffering.rs`, `growing_file.rs` | the assertions that programs report, and lines from a file that grows |
@@ -60,6 +60,7 @@ mod breakpoints;
 mod captured_output;
 mod clock;
 mod code;
+mod console;
 mod cpu_time;
 mod debugger;
 mod descriptors;

@@ -8,7 +8,7 @@ use nix::sys::ptrace;
 use nix::sys::signal::kill;
 use splitbrain_core::base::log_target::SCHEDULER;
 
-use crate::abi::NULL;
+use crate::abi::{Address, NULL};
 use crate::action::{Resume, SyscallAction};
 use crate::arch::CLONE_CHILD_TID_ARG;
 use crate::ids::{Pid, Tid, VirtualPid};
@@ -16,7 +16,9 @@ use crate::process::{Process, real_parent};
 use crate::registers::Registers;
 use crate::run_queue::STOP_COST;
 use crate::state::{ExitReason, Supervisor};
-use crate::syscalls::futex::MATCH_ANY;
+use crate::syscalls::futex::{
+    MATCH_ANY, release_robust_futexes, release_robust_futexes_of, shared_futex_key, wake_futex,
+};
 use crate::thread::Thread;
 use crate::timers::Target;
 use crate::tracing::{WaitStatus, wait_for};
@@ -32,8 +34,10 @@ impl Supervisor {
         let syscall = Registers::of(creator)?;
         self.count_stop(creator, STOP_COST);
         // `fork` and `vfork` have no arguments.
-        let args = if syscall.number() == libc::SYS_clone { syscall.args() } else { [0; 6] };
-        let (flags, parent_tid, child_tid) = (args[0], args[2], args[CLONE_CHILD_TID_ARG]);
+        let flags: u64 = if syscall.number() == libc::SYS_clone { syscall.decode() } else { 0 };
+        // Each address is used only with its flag.
+        let (_flags, _stack, parent_tid): (u64, Address, Address) = syscall.decode();
+        let child_tid: Address = syscall.decode_at(CLONE_CHILD_TID_ARG);
         let has_flag = |flag: i32| flags & flag as u64 != 0;
         let (parent, virtual_tid) = (self.tasks[creator].pid, self.tasks.allocate_virtual_pid());
         let pid = if has_flag(libc::CLONE_THREAD) { parent } else { tid.as_pid() };
@@ -94,13 +98,13 @@ impl Supervisor {
     /// Handles `exit`: lets a thread exit, and wakes the thread that joins it.
     pub fn exit_thread(&mut self, tid: Tid) -> io::Result<()> {
         self.log_thread_exit(tid);
-        self.release_robust_futexes(tid);
+        release_robust_futexes(self, tid);
         let Thread { pid, clear_child_tid, .. } = self.tasks[tid];
         // The joiner must find the word cleared. The kernel would not do that in time for a leader.
         let is_cleared = clear_child_tid != NULL && self.memory(tid).write(clear_child_tid, &0_u32).is_ok();
         // Looking up the mapping is slow, and matters only if a thread waits in shared memory.
         let key = is_cleared.then(|| match self.tasks.waiters.has_shared_futexes() {
-            true => self.shared_futex_key(tid, clear_child_tid),
+            true => shared_futex_key(&self.tasks, tid, clear_child_tid),
             false => FutexKey::Private(pid, clear_child_tid),
         });
         self.remove_thread(tid);
@@ -114,7 +118,7 @@ impl Supervisor {
             return self.await_exit(pid);
         }
         if let Some(key) = key {
-            self.wake_futex(&key, MATCH_ANY, 1);
+            wake_futex(self, &key, MATCH_ANY, 1);
         }
         Ok(())
     }
@@ -129,7 +133,7 @@ impl Supervisor {
             self.end = Some(ExitReason::Exited(code));
             return Ok(());
         }
-        self.release_robust_futexes_of(pid);
+        release_robust_futexes_of(self, pid);
         ptrace::cont(tid.as_pid(), None)?;
         self.await_exit(pid)
     }

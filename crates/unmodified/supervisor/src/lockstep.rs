@@ -26,6 +26,7 @@ use crate::state::{ExitReason, Supervisor};
 use crate::streams::MAX_STARTUP_OUTPUT_BYTES;
 use crate::syscall_buffer::state::NodeBuffering;
 use crate::syscall_log::state::SyscallLog;
+use crate::syscalls::date::follow_date;
 use crate::terminal::EmulatedTerminal;
 use crate::time::{MICROSECOND, Nanoseconds};
 use crate::watchdog::cpu_limit_ms;
@@ -81,7 +82,7 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         if let Some(stacks) = &mut supervisor.stacks {
             stacks.step_time = Time(now);
         }
-        supervisor.follow_date(now * MICROSECOND, date);
+        follow_date(&mut supervisor, now * MICROSECOND, date);
         if let Some(debugger) = &mut supervisor.debugger {
             debugger.begin_step(step);
         }

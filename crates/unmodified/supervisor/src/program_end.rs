@@ -10,6 +10,7 @@ use splitbrain_core::wire::supervisor::{SupervisorEvent, crash_signal};
 
 use crate::ids::Pid;
 use crate::state::{ExitReason, ShutdownCrash, Supervisor, TerminationRequest};
+use crate::syscalls::futex::release_robust_futexes_of;
 use crate::tracing::Signal;
 
 /// If a command of the script sends one of these, the program's exit is expected. Scripts use
@@ -33,7 +34,7 @@ impl Supervisor {
         let standard = signal::Signal::try_from(signal.0)?;
         for pid in self.program_group() {
             if signal == Signal::SIGKILL {
-                self.release_robust_futexes_of(pid);
+                release_robust_futexes_of(self, pid);
             }
             // This fails only if the process has exited.
             let _ = kill(pid, standard);

@@ -16,7 +16,7 @@ use crate::action::SyscallAction::{PassThrough, Unsupported};
 use crate::action::{Handled, execute, rewrite};
 use crate::arch;
 use crate::descriptors::{Descriptor, FileKind};
-use crate::epolls::marked_id;
+use crate::epolls::{EpollId, marked_id};
 use crate::ids::{Fd, Tid};
 use crate::poller::ZERO_TIMEOUT;
 use crate::process::{VDSO_DATA_OFFSET, fdinfo_field};
@@ -238,6 +238,13 @@ impl Supervisor {
             file.registration.set(None);
             self.tasks.waiters.notify(&Channel::File(file.id));
         }
+    }
+
+    /// Returns the id of an epoll instance; `None` for another file, and on a node without a network.
+    pub fn epoll_id(&mut self, file: &Descriptor) -> Option<EpollId> {
+        let FileKind::Epoll = file.kind else { return None };
+        let epolls = self.network.as_mut()?.epolls_mut();
+        *file.epoll_id.get_or_init(|| epolls.identify(file.dup.as_ref()?))
     }
 }
 

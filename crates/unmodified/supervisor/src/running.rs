@@ -14,6 +14,7 @@ use crate::registers::Registers;
 use crate::spin::inspection::Computation;
 use crate::state::Supervisor;
 use crate::syscall_buffer::BufferedRun;
+use crate::syscalls::transfer::unfinished_transfer;
 use crate::tracing::{Resumption, Sequel, Signal, TraceEvent, Until, WaitStatus};
 use crate::watchdog::Trigger;
 
@@ -159,7 +160,7 @@ impl Supervisor {
     /// Restarts a read or write that the interrupt has cut short. Any other thread may be in a spin loop.
     fn on_interrupt(&mut self, tid: Tid, computation: &mut Computation) -> io::Result<Sequel> {
         let registers = Registers::of(tid)?;
-        if let Some(transferred) = self.unfinished_transfer(tid, &registers) {
+        if let Some(transferred) = unfinished_transfer(self, tid, &registers) {
             if let Resume::WithRegisters(rewound) = self.restart_at_once(tid, registers, transferred) {
                 rewound.store(tid)?;
             }

@@ -11,6 +11,7 @@ use splitbrain_core::base::log_target::{SCHEDULER, TIME};
 use crate::diagnostics::shown_deadline;
 use crate::ids::Tid;
 use crate::state::Supervisor;
+use crate::syscalls::timers::fire_next_timer;
 use crate::time::{MICROSECOND, Nanoseconds};
 use crate::wait::{Channel, Stop, WaitReason};
 
@@ -181,7 +182,7 @@ impl Supervisor {
         match expiry {
             Expiry::Timer => {
                 log::debug!(target: TIME, "a timer expires");
-                self.fire_next_timer();
+                fire_next_timer(self);
             }
             Expiry::Timeout(tid) => {
                 log::debug!(target: TIME, "thread {} reaches its deadline", self.tasks.log_id(tid));

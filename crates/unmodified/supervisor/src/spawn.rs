@@ -15,13 +15,13 @@ use splitbrain_core::base::log_target::SCHEDULER;
 use splitbrain_core::base::{Draw, NodeName};
 use splitbrain_core::node_options::NodeOptions;
 use splitbrain_core::wire::DATA_FOLDER;
-use splitbrain_core::wire::supervisor::ConsoleStatus;
 use splitbrain_disk::HostInode;
 use splitbrain_sys::arch::TraceeMode;
 
 use crate::assertions::AssertionFiles;
 use crate::captured_output::state::CapturedOutput;
 use crate::clock::Clock;
+use crate::console::ConsoleProgress;
 use crate::ids::{Pid, Tid, VirtualPid};
 use crate::launcher::TracedCommand;
 use crate::machine::host_entries::state::HostEntries;
@@ -29,6 +29,7 @@ use crate::machine::inodes::Inodes;
 use crate::machine::ipc_ids::IpcIds;
 use crate::machine::paths::LastLink;
 use crate::machine::virtual_files::Substitutes;
+use crate::namespaces::files::emulate_mounts;
 use crate::poller::Poller;
 use crate::process::{Process, is_go};
 use crate::random::Random;
@@ -38,6 +39,7 @@ use crate::spin::state::NodeSpin;
 use crate::state::{KernelSignals, Program, Supervisor};
 use crate::streams::Streams;
 use crate::syscall_buffer::state::NodeBuffering;
+use crate::syscalls::directories::number_working_directories;
 use crate::syscalls::{DiskStops, Profile};
 use crate::tasks::Tasks;
 use crate::thread::Thread;
@@ -83,8 +85,7 @@ impl Supervisor {
             buffering: NodeBuffering::default(),
             syscall_log: None,
             terminal: None,
-            line_reader: None,
-            console_status: ConsoleStatus::default(),
+            console: ConsoleProgress::default(),
             network: None,
             disk: None,
             namespaces: None,
@@ -110,13 +111,13 @@ impl Supervisor {
     pub fn adopt_files(&mut self, journal: &Path, mounts: Option<&EmulatedMounts>) {
         let is_shared = self.inodes.open_journal(journal);
         if let Some(mounts) = mounts {
-            self.emulate_mounts(mounts);
+            emulate_mounts(self, mounts);
         }
         self.data_directory = std::env::var_os(DATA_FOLDER).map(|it| self.path_on_host(it.as_ref(), LastLink::Keep));
         if is_shared && let Some(nodes) = journal.parent() {
             self.record_user_files(nodes);
         }
-        self.number_working_directories();
+        number_working_directories(self);
         // The master may have given a new or wiped directory the inode of a file that a node has known.
         let data =
             self.data_directory.clone().filter(|data| fs::read_dir(data).is_ok_and(|mut it| it.next().is_none()));

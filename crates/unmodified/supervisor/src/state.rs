@@ -6,7 +6,6 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use splitbrain_core::node_options::NodeOptions;
-use splitbrain_core::wire::supervisor::ConsoleStatus;
 use splitbrain_sys::arch::TraceeMode;
 
 use crate::abi::{Address, NULL, Plain, Timespec};
@@ -15,6 +14,7 @@ use crate::arch::RED_ZONE;
 use crate::assertions::AssertionFiles;
 use crate::captured_output::state::CapturedOutput;
 use crate::clock::Clock;
+use crate::console::ConsoleProgress;
 use crate::debugger::state::Debugger;
 use crate::disk::Disk;
 use crate::ids::{Pid, Tid, VirtualPid};
@@ -76,10 +76,7 @@ pub struct Supervisor {
     pub syscall_log: Option<SyscallLog>,
     /// `None` unless the script has asked for a terminal.
     pub terminal: Option<EmulatedTerminal>,
-    /// What the master knows about the console.
-    pub console_status: ConsoleStatus,
-    /// The thread that has read the last typed line, until any thread asks for the next one.
-    pub line_reader: Option<Tid>,
+    pub console: ConsoleProgress,
     /// `None` for a program that speaks the node protocol on stdin and stdout.
     pub network: Option<Network>,
     /// `None` unless the script can crash the node, or give its disk a fault.

@@ -10,10 +10,12 @@ use crate::action::{Handled, OnExit, Resume, SyscallAction};
 use crate::arch::{RESTARTS_AFTER_SIGNAL_STOP, SYSCALL};
 use crate::go_runtime::mark_netpoll;
 use crate::ids::Tid;
+use crate::namespaces::autobind::translate_autobound;
 use crate::registers::{AfterHandler, Registers, failure};
 use crate::run_queue::{FILE_STOP_COST, MAX_COST_PER_TURN, STOP_COST};
 use crate::running::ThreadStop;
 use crate::state::{ExitReason, Supervisor};
+use crate::syscalls::transfer::unfinished_transfer;
 use crate::syscalls::{Class, class_of, cost_of, handle};
 use crate::time::Nanoseconds;
 use crate::tracing::{Signal, WaitStatus};
@@ -142,7 +144,10 @@ impl Supervisor {
         }
         self.note_syscall(tid, syscall.number(), syscall.syscall_address());
         match syscall.number() {
-            libc::SYS_exit_group => self.exit_group(tid, syscall.args()[0] as u8).map(|()| None),
+            libc::SYS_exit_group => {
+                let status: i32 = syscall.decode();
+                self.exit_group(tid, status as u8).map(|()| None)
+            }
             libc::SYS_exit => self.exit_thread(tid).map(|()| None),
             _ => self.dispatch(tid, syscall),
         }
@@ -176,7 +181,7 @@ impl Supervisor {
         self.tasks[tid].interrupted.take_if(|wait| !wait.syscall.is_same_syscall(&syscall));
         let action = action_of(handle(self, tid, &syscall));
         let action = self.emulate_namespaces(tid, &syscall, action);
-        let action = self.translate_autobound(tid, &syscall, action);
+        let action = translate_autobound(self, tid, &syscall, action);
         let action = self.pace_syscall_loop(tid, &syscall, action);
         let resume = match self.recording_changes(&syscall, action) {
             SyscallAction::PassThrough => Resume::Continue,
@@ -315,7 +320,7 @@ impl Supervisor {
         if !RESTARTS_AFTER_SIGNAL_STOP && self.tasks.process_of(tid).memory.peek(registers.pc()) == Some(SYSCALL) {
             registers = registers.entering_syscall().interrupted(AfterHandler::MayRestart);
         }
-        if let Some(transferred) = self.unfinished_transfer(tid, &registers) {
+        if let Some(transferred) = unfinished_transfer(self, tid, &registers) {
             self.count_stop(tid, STOP_COST);
             return Ok(Some(self.restart_at_once(tid, registers, transferred)));
         }

@@ -17,7 +17,6 @@ use splitbrain_disk::HostInode;
 
 use crate::abi::Address;
 use crate::action::{Handled, SyscallAction};
-use crate::arch;
 use crate::ids::Tid;
 use crate::state::Supervisor;
 
@@ -96,22 +95,12 @@ impl Supervisor {
         self.feed_stdin("");
     }
 
-    /// A reader that polls any fd is taken to be back in its event loop.
-    fn is_handling_line(&self) -> bool {
-        let Some(reader) = self.line_reader.filter(|tid| self.tasks.thread(*tid).is_some()) else { return false };
-        self.tasks.wait(reader).is_some_and(|wait| match wait.syscall.number() {
-            arch::SYS_epoll_wait | libc::SYS_epoll_pwait | libc::SYS_epoll_pwait2 => false,
-            arch::SYS_select | libc::SYS_pselect6 => wait.syscall.args()[0] == 0,
-            arch::SYS_poll | libc::SYS_ppoll => wait.syscall.args()[1] == 0,
-            _ => true,
-        })
-    }
-
     /// Returns the event that reports the console's status, if that has changed.
     pub fn take_console_status(&mut self) -> Option<SupervisorEvent> {
         let has_unread_input = self.streams.has_unread_line();
         let is_busy = self.run_queue.is_busy() || self.has_held_thread();
-        let status = ConsoleStatus { has_unread_input, is_busy, is_handling_line: self.is_handling_line() };
-        (std::mem::replace(&mut self.console_status, status) != status).then_some(SupervisorEvent::Console(status))
+        let is_handling_line = self.console.is_handling_line(&self.tasks);
+        let status = ConsoleStatus { has_unread_input, is_busy, is_handling_line };
+        self.console.report(status).map(SupervisorEvent::Console)
     }
 }

@@ -7,11 +7,11 @@
 use nix::libc;
 use object::{Object as _, ObjectSymbol as _};
 
-use crate::abi::{Address, field_address, plain_structs};
+use crate::abi::{Address, NULL, field_address, plain_structs};
 use crate::arch::{CLOCK_GETTIME, GETTIMEOFDAY, RETURN_BYTES, VDSO_FUNCTIONS, vdso_prologue};
 use crate::memory::AddressSpace;
 use crate::registers::Registers;
-use crate::time::{MICROSECOND, Nanoseconds, SECOND, UPTIME_SECONDS};
+use crate::time::{ClockId, MICROSECOND, Nanoseconds, SECOND, UPTIME_SECONDS};
 
 const MAX_VDSO_BYTES: usize = 1 << 14;
 
@@ -51,9 +51,9 @@ pub fn patch_vdso(memory: &AddressSpace, vdso: Address, data: Address) -> bool {
 
 /// If a replacement makes this syscall only because of its count of reads, returns the registers that start it again.
 pub fn interrupted_function(memory: &AddressSpace, syscall: &Registers) -> Option<Registers> {
-    let code = match (syscall.number(), syscall.args()[0]) {
-        (libc::SYS_clock_gettime, clock) if matches!(clock as u32, 0 | 1 | 4..=11) => CLOCK_GETTIME,
-        (libc::SYS_gettimeofday, 1..) => GETTIMEOFDAY,
+    let code = match syscall.number() {
+        libc::SYS_clock_gettime if matches!(syscall.decode(), ClockId(0 | 1 | 4..=11)) => CLOCK_GETTIME,
+        libc::SYS_gettimeofday if syscall.decode::<Address>() != NULL => GETTIMEOFDAY,
         _ => return None,
     };
     // The arguments and the address of the data are still loaded.

@@ -16,6 +16,7 @@ use crate::arguments::FcntlArgs;
 use crate::descriptors::{fd_link, open_fds};
 use crate::ids::{Fd, Pid, Tid};
 use crate::machine::paths::HostPath;
+use crate::machine::process_files::translate_pid;
 use crate::process::{fdinfo, fdinfo_field};
 use crate::registers::Registers;
 use crate::state::Supervisor;
@@ -83,9 +84,9 @@ fn lock_row(
     let path = HostPath::of_fd(tid, *fd);
     let file = path.metadata().ok()?;
     let [major, minor] = supervisor.inodes.mount_of(HostInode::of(&file)).device;
-    let file = format!("{major:02x}:{minor:02x}:{}", supervisor.number_of(&file, || path.file_name()));
+    let file = format!("{major:02x}:{minor:02x}:{}", supervisor.inodes.number_of(&file, || path.file_name()));
     let access = if *is_exclusive { "WRITE" } else { "READ" };
-    let owner = if owner == "-1" { owner.clone() } else { supervisor.translate_pid(owner) };
+    let owner = if owner == "-1" { owner.clone() } else { translate_pid(&supervisor.tasks, owner) };
     let end = if *bytes.end() == i64::MAX { "EOF".to_owned() } else { bytes.end().to_string() };
     Some(format!("{class:6} ADVISORY  {access} {owner} {file} {} {end}", bytes.start()))
 }

@@ -2,15 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::Metadata;
-use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::Path;
 
+use nix::libc;
 use rustix::fs::Timestamps;
 use splitbrain_core::base::{Draw, NodeName};
 use splitbrain_disk::HostInode;
 
 use crate::machine::journal::{Journal, JournalEntry};
-use crate::machine::mounts::{Mount, Mounts};
+use crate::machine::mounts::{Mount, Mounts, PROC};
 
 /// The numbers of files that nodes create are below this, and all others from here on. All of them are
 /// exact as JavaScript numbers.
@@ -187,6 +188,20 @@ impl Inodes {
     pub(super) fn changed_record(&mut self, key: HostInode) -> &mut Record {
         self.changed.insert(key);
         self.record(key)
+    }
+
+    /// Returns the inode number that a node sees for a file of the host. `name` is its last component.
+    pub fn number_of(&mut self, file: &Metadata, name: impl FnOnce() -> String) -> u64 {
+        self.forget_predecessor(file);
+        let key = HostInode::of(file);
+        match file.file_type() {
+            // The kernel renumbers these whenever it drops them from its cache.
+            _ if *self.mounts.of_device(file.dev()) == PROC => number_of_name(&name()),
+            kind if kind.is_socket() => self.number_of_socket(key),
+            kind if kind.is_fifo() => self.number(key, || "pipe".to_owned()),
+            _ if file.mode() & libc::S_IFMT == 0 => self.number(key, String::new),
+            _ => self.number(key, name),
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 use std::fs;
 
 use crate::machine::ipc_ids::IpcKind;
+use crate::machine::process_files::translate_pid;
 use crate::namespaces::ipc::ipc_key_in_node;
 use crate::state::Supervisor;
 
@@ -21,7 +22,7 @@ pub fn ipc_table(supervisor: &Supervisor, kind: IpcKind) -> String {
                 supervisor.emulated_id().map_or((*field).to_owned(), |id| id.to_string())
             }
             "rss" | "swap" => "0".to_owned(),
-            _ if column.ends_with("pid") => supervisor.translate_pid(field),
+            _ if column.ends_with("pid") => translate_pid(&supervisor.tasks, field),
             _ if column.ends_with("time") && *field != "0" => object.date.to_string(),
             _ => (*field).to_owned(),
         });

@@ -26,7 +26,7 @@ mod journal;
 pub mod limits;
 pub mod mounts;
 pub mod paths;
-mod process_files;
+pub mod process_files;
 pub mod sparse_files;
 pub mod substitutes;
 mod system_files;

@@ -79,23 +79,16 @@ struct Task {
     tid: Tid,
 }
 
-impl Supervisor {
-    /// Returns the parent as `getppid` reports it.
-    pub fn virtual_parent(&self, pid: Pid) -> VirtualPid {
-        if self.program.pid == Some(pid) {
-            return VirtualPid::SUPERVISOR;
-        }
-        self.tasks[pid].parent.map_or(VirtualPid::INIT, |parent| self.tasks.virtual_pid(parent))
+/// Returns the parent as `getppid` reports it.
+pub fn virtual_parent(supervisor: &Supervisor, pid: Pid) -> VirtualPid {
+    if supervisor.program.pid == Some(pid) {
+        return VirtualPid::SUPERVISOR;
     }
+    supervisor.tasks[pid].parent.map_or(VirtualPid::INIT, |parent| supervisor.tasks.virtual_pid(parent))
+}
 
-    pub fn translate_pid(&self, field: &str) -> String {
-        field.parse().map_or_else(|_| field.to_owned(), |pid| self.tasks.virtual_pid(Pid::from_raw(pid)).to_string())
-    }
-
-    /// Returns whether the controlling terminal of a process, if any, is the user's.
-    pub fn is_in_host_session(&self, pid: Pid) -> bool {
-        nix::unistd::getsid(Some(pid)) == nix::unistd::getsid(None)
-    }
+pub fn translate_pid(tasks: &Tasks, field: &str) -> String {
+    field.parse().map_or_else(|_| field.to_owned(), |pid| tasks.virtual_pid(Pid::from_raw(pid)).to_string())
 }
 
 /// Looks up `path` in the directory `/proc/ID`. A directory has its entries only if `is_listed`.
@@ -179,15 +172,15 @@ fn stat_line(supervisor: &Supervisor, task: Task, real: &str) -> Option<String> 
     let (_, name) = start.split_once(' ')?;
     let (process, nice) =
         (&supervisor.tasks[task.pid], supervisor.tasks.thread(task.tid).map_or(0, |thread| thread.nice));
-    let has_host_terminal = supervisor.is_in_host_session(task.pid);
+    let has_host_terminal = is_in_host_session(task.pid);
     // The fields have the numbers of proc_pid_stat(5).
     let fields = rest.split_ascii_whitespace().zip(3..).map(|(field, number)| match number {
         3 => state_of(&supervisor.tasks, task)[..1].to_owned(),
-        4 => supervisor.virtual_parent(task.pid).to_string(),
+        4 => virtual_parent(supervisor, task.pid).to_string(),
         7 if has_host_terminal => "0".to_owned(),
         8 if has_host_terminal || field == "-1" => "-1".to_owned(),
         // The process group, the session, and the terminal's foreground group.
-        5 | 6 | 8 => supervisor.translate_pid(field),
+        5 | 6 | 8 => translate_pid(&supervisor.tasks, field),
         14 => (process.cpu_time / CLOCK_TICK).to_string(),
         16 => (process.children_cpu_time / CLOCK_TICK).to_string(),
         18 => (20 + nice).to_string(),
@@ -223,9 +216,9 @@ fn status_line(supervisor: &Supervisor, task: Task, line: &str) -> Option<String
         "SigPnd" | "ShdPnd" | "SigBlk" | "SigIgn" | "SigCgt" => value.to_owned(),
         "CapInh" | "CapPrm" | "CapEff" | "CapBnd" | "CapAmb" | "Seccomp" => value.to_owned(),
         "State" => state_of(&supervisor.tasks, task).to_owned(),
-        "PPid" => supervisor.virtual_parent(task.pid).to_string(),
+        "PPid" => virtual_parent(supervisor, task.pid).to_string(),
         "Tgid" | "Pid" | "NStgid" | "NSpid" | "NSpgid" | "NSsid" => {
-            supervisor.translate_pid(value.rsplit('\t').next()?)
+            translate_pid(&supervisor.tasks, value.rsplit('\t').next()?)
         }
         "VmPeak" | "VmSize" => kib(VIRTUAL_BYTES),
         "VmHWM" | "VmRSS" | "RssAnon" | "VmData" => kib(RESIDENT_BYTES),
@@ -241,7 +234,7 @@ fn fdinfo(supervisor: &Supervisor, real: &str) -> String {
     let lines = real.lines().filter_map(|line| match line.split_once(":\t")? {
         ("pos" | "flags" | "sigmask", _) | ("Pid", "-1") => Some(format!("{line}\n")),
         ("mnt_id", _) => Some("mnt_id:\t1\n".to_owned()),
-        ("Pid", pid) => Some(format!("Pid:\t{}\n", supervisor.translate_pid(pid))),
+        ("Pid", pid) => Some(format!("Pid:\t{}\n", translate_pid(&supervisor.tasks, pid))),
         _ => None,
     });
     lines.collect()
@@ -319,4 +312,9 @@ fn usage(size_kib: u64, resident_kib: u64) -> String {
     let zeros = ["Shared_Clean", "Shared_Dirty", "Private_Clean", "AnonHugePages", "Swap"].map(|name| (name, 0));
     let rows = [("Size", size_kib)].into_iter().chain(resident).chain(zeros);
     rows.map(|(name, kib)| format!("{:16}{kib:8} kB\n", format!("{name}:"))).collect()
+}
+
+/// Returns whether the controlling terminal of a process, if any, is the user's.
+pub fn is_in_host_session(pid: Pid) -> bool {
+    nix::unistd::getsid(Some(pid)) == nix::unistd::getsid(None)
 }

@@ -23,21 +23,24 @@ use crate::syscalls::unix_sockets::{AddressBuffer, FAMILY};
 const ABSTRACT: [u8; 3] = [FAMILY[0], FAMILY[1], 0];
 const ADDRESS_BYTES: usize = ABSTRACT.len() + 5;
 
-impl Supervisor {
-    /// Translates the autobound names in what the handler of a syscall has left to the kernel.
-    pub fn translate_autobound(&mut self, tid: Tid, syscall: &Registers, action: SyscallAction) -> SyscallAction {
-        let Some(names) = self.network.as_ref().map(Network::autobound) else { return action };
-        if names.is_empty() && !names.has_used_passcred() && syscall.number() != libc::SYS_bind {
-            return action;
-        }
-        let Some(mut call) = KernelCall::of(tid, syscall, &action) else { return action };
-        note_new_name(self, &mut call);
-        show_aliases(self, &mut call);
-        if let Err(errno) = pass_real_names(self, &mut call) {
-            call.skip(failure(errno));
-        }
-        call.into_action(syscall, action)
+/// Translates the autobound names in what the handler of a syscall has left to the kernel.
+pub fn translate_autobound(
+    supervisor: &mut Supervisor,
+    tid: Tid,
+    syscall: &Registers,
+    action: SyscallAction,
+) -> SyscallAction {
+    let Some(names) = supervisor.network.as_ref().map(Network::autobound) else { return action };
+    if names.is_empty() && !names.has_used_passcred() && syscall.number() != libc::SYS_bind {
+        return action;
     }
+    let Some(mut call) = KernelCall::of(tid, syscall, &action) else { return action };
+    note_new_name(supervisor, &mut call);
+    show_aliases(supervisor, &mut call);
+    if let Err(errno) = pass_real_names(supervisor, &mut call) {
+        call.skip(failure(errno));
+    }
+    call.into_action(syscall, action)
 }
 
 fn note_new_name(supervisor: &Supervisor, call: &mut KernelCall) {

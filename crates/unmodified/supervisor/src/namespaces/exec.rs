@@ -6,13 +6,12 @@ use std::fs::File;
 use std::io::Read as _;
 use std::path::Path;
 
-use nix::libc;
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
 
 use crate::abi::{Address, NULL, encode_all};
-use crate::ids::{Fd, Pid, Tid};
-use crate::memory::{AddressSpace, UserMemory};
+use crate::ids::Fd;
+use crate::memory::UserMemory;
 use crate::namespaces::path_map::LastLink;
 use crate::namespaces::staging::KernelCall;
 use crate::namespaces::state::PathArgument;
@@ -118,24 +117,6 @@ fn parse_interpreter_line(head: &[u8]) -> Option<Vec<Vec<u8>>> {
     };
     let line = trim(head.strip_prefix(b"#!")?.split(|byte| b"\n\0".contains(byte)).next()?)?;
     Some(line.splitn(2, is_space).filter_map(trim).collect())
-}
-
-impl Supervisor {
-    /// Replaces the string to which `AT_EXECFN` of a new program points, if that is the host's path.
-    pub fn restore_executed_path(&self, pid: Pid, memory: &AddressSpace, address: Address) {
-        if let Some(path) = self.namespaces.as_ref().and_then(|it| it.executed_paths.get(&pid)) {
-            memory.poke_bytes(address, &[path, &[0][..]].concat());
-        }
-    }
-
-    /// Corrects the name of a process at the first syscall of a new program. Only the process itself can set it.
-    pub fn restore_process_name(&mut self, tid: Tid) {
-        let pid = self.tasks[tid].pid;
-        let Some(path) = self.namespaces.as_mut().and_then(|it| it.executed_paths.remove(&pid)) else { return };
-        let name = self.scratch_string(tid, path.rsplit(|byte| *byte == b'/').next().unwrap_or_default());
-        // This fails only if the thread has been killed.
-        let _ = self.inject(tid).and_then(|mut it| it.syscall(libc::SYS_prctl, &[libc::PR_SET_NAME as u64, name]));
-    }
 }
 
 #[cfg(test)]

@@ -1,9 +1,9 @@
 //! Gives the kernel the host's paths, and the program those of the node.
 
 use std::fs;
-use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
+use std::os::unix::ffi::OsStringExt as _;
 use std::os::unix::fs::MetadataExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use nix::libc;
 use rustix::io::Errno;
@@ -15,85 +15,29 @@ use crate::action::SyscallAction::{PassThrough, Return};
 use crate::arch;
 use crate::arguments::Syscall;
 use crate::descriptors::fd_link;
-use crate::ids::{Fd, Pid, Tid};
+use crate::ids::Fd;
 use crate::machine::mounts::PRIVATE;
 use crate::namespaces::path_map::{LastLink, PathMap, ResolvedPath};
 use crate::namespaces::staging::KernelCall;
 use crate::namespaces::state::{EmulatedNamespaces, PathArgument};
 use crate::state::Supervisor;
 
-impl Supervisor {
-    /// Begins to emulate the namespaces, and notes which existing files are in the private directories.
-    pub fn emulate_mounts(&mut self, mounts: &EmulatedMounts) {
-        self.namespaces = Some(EmulatedNamespaces::new(mounts));
-        for (root, mount) in mounts.private.iter().zip(PRIVATE) {
-            let mut unvisited = vec![root.to_path_buf()];
-            while let Some(path) = unvisited.pop() {
-                let Ok(file) = path.symlink_metadata() else { continue };
-                if mounts.is_first_start || !mount.is_persistent() {
-                    self.inodes.forget(&file);
-                }
-                self.inodes.assign_to_mount(&file, mount);
-                if file.is_dir() {
-                    unvisited.extend(fs::read_dir(path).into_iter().flatten().flatten().map(|entry| entry.path()));
-                }
+/// Begins to emulate the namespaces, and notes which existing files are in the private directories.
+pub fn emulate_mounts(supervisor: &mut Supervisor, mounts: &EmulatedMounts) {
+    supervisor.namespaces = Some(EmulatedNamespaces::new(mounts));
+    for (root, mount) in mounts.private.iter().zip(PRIVATE) {
+        let mut unvisited = vec![root.to_path_buf()];
+        while let Some(path) = unvisited.pop() {
+            let Ok(file) = path.symlink_metadata() else { continue };
+            if mounts.is_first_start || !mount.is_persistent() {
+                supervisor.inodes.forget(&file);
+            }
+            supervisor.inodes.assign_to_mount(&file, mount);
+            if file.is_dir() {
+                unvisited.extend(fs::read_dir(path).into_iter().flatten().flatten().map(|entry| entry.path()));
             }
         }
     }
-
-    /// Returns the path by which the node knows a file for which the kernel has reported `path`.
-    pub fn path_in_node(&self, path: PathBuf) -> PathBuf {
-        match &self.namespaces {
-            Some(namespaces) => {
-                namespaces.ipc_keys.path_in_node(&path).unwrap_or_else(|| namespaces.paths.in_node(&path))
-            }
-            None => path,
-        }
-    }
-
-    /// Returns the path by which the supervisor reaches a path of the node, which may be relative to the master's
-    /// working directory.
-    pub fn path_on_host(&self, path: &Path, last_link: LastLink) -> PathBuf {
-        resolve_for_supervisor(self, path, last_link).map_or_else(|| path.to_owned(), |path| path.on_host)
-    }
-
-    /// Notes by which path a process has entered its working directory, which may have several.
-    pub fn note_entered_directory(&mut self, pid: Pid, path: &Path) {
-        let Some(resolved) = resolve_for_supervisor(self, path, LastLink::Follow) else { return };
-        self.namespaces_mut().paths.prefer(&resolved.in_node);
-        self.tasks[pid].entered_directory = Some(resolved.in_node);
-    }
-
-    /// Walks a path of a thread through the emulated mounts. Returns `None` if they do not apply to it.
-    pub fn resolve_mounts(&self, tid: Tid, dirfd: Fd, given: &[u8], last_link: LastLink) -> Option<ResolvedPath> {
-        let paths = &self.namespaces.as_ref()?.paths;
-        let process = self.tasks.process_of(tid);
-        let is_in_chroot =
-            process.has_own_view && fs::read_link(format!("/proc/{tid}/root")).is_ok_and(|root| root != Path::new("/"));
-        if is_in_chroot || given.is_empty() || given.len() >= libc::PATH_MAX as usize {
-            return None;
-        }
-        if given.starts_with(b"/") {
-            return Some(paths.resolve(tid, PathBuf::new(), given, last_link));
-        }
-        let on_host = fs::read_link(fd_link(tid, dirfd)).ok().filter(|start| start.is_absolute())?;
-        let start = match &process.entered_directory {
-            Some(entered) if paths.on_host(entered) == on_host => entered.clone(),
-            _ => paths.in_node(&on_host),
-        };
-        Some(paths.resolve(tid, start, given, last_link))
-    }
-
-    /// For code that only runs on a node with emulated namespaces.
-    pub(super) fn namespaces_mut(&mut self) -> &mut EmulatedNamespaces {
-        self.namespaces.as_mut().expect("the namespaces are emulated")
-    }
-}
-
-fn resolve_for_supervisor(supervisor: &Supervisor, path: &Path, last_link: LastLink) -> Option<ResolvedPath> {
-    let paths = &supervisor.namespaces.as_ref()?.paths;
-    let start = paths.in_node(&std::env::current_dir().unwrap_or_default());
-    Some(paths.resolve(Tid::leader_of(Pid::this()), start, path.as_os_str().as_bytes(), last_link))
 }
 
 /// Replaces the paths among the arguments of a syscall.

@@ -9,24 +9,11 @@ use crate::abi::Address;
 use crate::action::Handled;
 use crate::action::SyscallAction::{PassThrough, Return};
 use crate::arguments::{Syscall, TypedHandler as _};
-use crate::ids::Tid;
 use crate::namespaces::staging::KernelCall;
 use crate::state::Supervisor;
 
 /// The id that leaves a value as it is.
 const UNCHANGED: u32 = u32::MAX;
-
-impl Supervisor {
-    /// Returns the uid of the node's user, which is also its gid, if the kernel knows it by others.
-    pub fn emulated_id(&self) -> Option<u32> {
-        self.namespaces.as_ref().and(self.user()).map(|user| user.id())
-    }
-
-    /// Translates `count` uids and gids that the kernel has stored at an address.
-    pub fn translate_user_at(&self, tid: Tid, address: Address, count: usize) -> Result<(), Errno> {
-        self.emulated_id().map_or(Ok(()), |id| self.memory(tid).write_bytes(address, &id.to_le_bytes().repeat(count)))
-    }
-}
 
 /// Returns the uid and the gid by which the kernel knows the node's user.
 pub fn host_ids() -> [u32; 2] {

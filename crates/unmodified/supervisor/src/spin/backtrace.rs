@@ -17,6 +17,7 @@ use splitbrain_sys::ptrace::{set_sigmask, sigmask};
 
 use crate::abi::Address;
 use crate::arch::{RED_ZONE, SYSCALL};
+use crate::arguments::TransferArgs;
 use crate::code::symbols::{function_at, loaded_function};
 use crate::ids::Tid;
 use crate::memory::AddressSpace;
@@ -125,7 +126,7 @@ impl SpinContext<'_> {
                 WaitStatus::Stopped(..) | WaitStatus::Exited(..) | WaitStatus::Signaled(..) => break,
             }
             let syscall = Registers::of(tid)?;
-            let [_, buffer, length, ..] = syscall.args();
+            let TransferArgs { pointer: buffer, count: length, .. } = syscall.decode();
             match syscall.number() {
                 libc::SYS_write => {
                     let room = MAX_BACKTRACE_BYTES - text.len();

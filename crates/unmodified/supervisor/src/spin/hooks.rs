@@ -255,7 +255,7 @@ impl Supervisor {
         if !self.is_on_localhost() || syscall.number() != libc::SYS_execve {
             return None;
         }
-        let [_, argv, ..] = syscall.args();
+        let (_path, argv): (Address, Address) = syscall.decode();
         let missing = MissingOption::find(self.memory(tid), path, argv)?;
         let new_argv = self.scratch(tid);
         // If this fails, the program starts without the option.

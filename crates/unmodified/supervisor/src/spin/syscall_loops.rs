@@ -6,9 +6,10 @@
 
 use nix::libc;
 
+use crate::abi::Address;
 use crate::action::SyscallAction::{self, Block, PassAs, PassThrough, Return, Throttle};
 use crate::arch;
-use crate::ids::Tid;
+use crate::ids::{Fd, Tid};
 use crate::registers::Registers;
 use crate::spin::pacing::{MAX_SHORT_TIMEOUT, polling_pause};
 use crate::spin::state::SyscallLoop;
@@ -130,8 +131,11 @@ fn pace_event_loop(tasks: &mut Tasks, tid: Tid, number: i64, action: &mut Syscal
 /// Returns whether a syscall asks about the same path as the ones before it.
 fn repeats_lookup(tasks: &mut Tasks, tid: Tid, syscall: &Registers) -> bool {
     let address = match syscall.number() {
-        arch::SYS_access | arch::SYS_stat | arch::SYS_lstat => syscall.args()[0],
-        libc::SYS_faccessat | libc::SYS_faccessat2 | libc::SYS_newfstatat | libc::SYS_statx => syscall.args()[1],
+        arch::SYS_access | arch::SYS_stat | arch::SYS_lstat => syscall.decode::<Address>(),
+        libc::SYS_faccessat | libc::SYS_faccessat2 | libc::SYS_newfstatat | libc::SYS_statx => {
+            let (_dirfd, path): (Fd, Address) = syscall.decode();
+            path
+        }
         _ => {
             tasks[tid].spin.syscall_loop.lookups = 0;
             return false;

@@ -90,7 +90,7 @@ impl NodeBuffering {
     /// Notes a seccomp stop that may clear `O_NONBLOCK`, or install a filter. Returns whether it occurs only for the
     /// buffer, and so must not count.
     pub fn on_seccomp_stop(&mut self, syscall: &Registers) -> bool {
-        let [option, command, flags, ..] = syscall.args().map(|arg| arg as i32);
+        let (option, command, flags): (i32, i32, i32) = syscall.decode();
         match syscall.number() {
             libc::SYS_fcntl if command == libc::F_SETFL => {
                 self.flag_changes += 1;

@@ -79,12 +79,10 @@ fn adjust(supervisor: &mut Supervisor, tid: Tid, clock: ClockId, address: Addres
     Ok(Return(0))
 }
 
-impl Supervisor {
-    /// Follows the jumps of the script, before a step that begins at `time`.
-    pub fn follow_date(&mut self, time: Nanoseconds, date: NodeDate) {
-        if let Some(jump) = self.clock.take_master_jump(time, date) {
-            apply_jump(self, jump);
-        }
+/// Follows the jumps of the script, before a step that begins at `time`.
+pub fn follow_date(supervisor: &mut Supervisor, time: Nanoseconds, date: NodeDate) {
+    if let Some(jump) = supervisor.clock.take_master_jump(time, date) {
+        apply_jump(supervisor, jump);
     }
 }
 

@@ -20,12 +20,14 @@ use crate::action::{Handled, on_success};
 use crate::arguments::Syscall;
 use crate::descriptors::{Descriptor, DirectoryEntry, FileKind, Listing, fd_link};
 use crate::ids::{Fd, Tid};
+use crate::machine::inodes::Inodes;
 use crate::machine::mounts::{Mount, PRIVATE, RUN};
 use crate::machine::paths::{LastLink, PathArg, PathTarget};
 use crate::machine::virtual_files::{Content, VirtualFile};
 use crate::process::fdinfo_field;
 use crate::registers::Registers;
 use crate::state::Supervisor;
+use crate::syscalls::stat::{status_of, status_of_virtual};
 
 /// The directory in which Python keeps compiled modules.
 pub const BYTECODE_CACHE: &str = "__pycache__";
@@ -121,14 +123,11 @@ fn enter(supervisor: &Supervisor, tid: Tid, syscall: &Registers, virtual_cwd: Op
     })
 }
 
-impl Supervisor {
-    /// Numbers the working directory and its ancestors, whose names differ between checkouts.
-    pub fn number_working_directories(&mut self) {
-        for (depth, directory) in PROJECT.ancestors().enumerate().filter(|(_, directory)| directory.parent().is_some())
-        {
-            if let Ok(file) = fs::metadata(self.path_on_host(directory, LastLink::Follow)) {
-                self.number_of(&file, || format!("/{depth}"));
-            }
+/// Numbers the working directory and its ancestors, whose names differ between checkouts.
+pub fn number_working_directories(supervisor: &mut Supervisor) {
+    for (depth, directory) in PROJECT.ancestors().enumerate().filter(|(_, directory)| directory.parent().is_some()) {
+        if let Ok(file) = fs::metadata(supervisor.path_on_host(directory, LastLink::Follow)) {
+            supervisor.inodes.number_of(&file, || format!("/{depth}"));
         }
     }
 }
@@ -153,13 +152,13 @@ fn list_host_directory(supervisor: &mut Supervisor, directory: &Path) -> Option<
         entries.retain(|(name, _)| private.join(name).symlink_metadata().is_ok());
     }
     entries.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
-    let mut listing = vec![describe_entry(supervisor, ".".into(), &own)];
+    let mut listing = vec![describe_entry(&mut supervisor.inodes, ".".into(), &own)];
     let in_node = supervisor.namespaces.as_ref().and_then(|it| Some(it.paths.in_node(&fs::read_link(directory).ok()?)));
     if in_node.as_deref().and_then(Path::parent) == Some(Path::new(FOLDER_OF_NODES)) {
         entries.retain(|(name, _)| name != EmulatedMounts::DIRECTORY);
     }
     let parent = through_mounts(supervisor, in_node.as_deref().and_then(Path::parent)).unwrap_or(directory.join(".."));
-    listing.extend(fs::metadata(parent).map(|parent| describe_entry(supervisor, "..".into(), &parent)));
+    listing.extend(fs::metadata(parent).map(|parent| describe_entry(&mut supervisor.inodes, "..".into(), &parent)));
     for (name, entry) in entries {
         // Some runtimes list the same directories for each module that they load.
         let is_file = entry.file_type().is_ok_and(|kind| kind.is_file());
@@ -170,7 +169,7 @@ fn list_host_directory(supervisor: &mut Supervisor, directory: &Path) -> Option<
                 let file = mounted.and_then(|path| path.symlink_metadata().ok()).or_else(|| entry.metadata().ok());
                 let is_link = file.as_ref().is_some_and(Metadata::is_symlink);
                 let original = if is_link { supervisor.host_entry_at(&entry.path()) } else { None };
-                original.map(|it| it.metadata).or(file).map(|file| describe_entry(supervisor, name, &file))
+                original.map(|it| it.metadata).or(file).map(|file| describe_entry(&mut supervisor.inodes, name, &file))
             }
         });
     }
@@ -201,8 +200,8 @@ fn is_from_host(supervisor: &mut Supervisor, mount: &Mount, directory: &Path, en
     entry.metadata().is_ok_and(|file| is_copy(&file) && !supervisor.inodes.was_changed(HostInode::of(&file)))
 }
 
-fn describe_entry(supervisor: &mut Supervisor, name: OsString, file: &Metadata) -> DirectoryEntry {
-    let number = supervisor.number_of(file, || name.to_string_lossy().into_owned());
+fn describe_entry(inodes: &mut Inodes, name: OsString, file: &Metadata) -> DirectoryEntry {
+    let number = inodes.number_of(file, || name.to_string_lossy().into_owned());
     DirectoryEntry { name: name.into_vec(), number, mode: file.mode() }
 }
 
@@ -216,8 +215,8 @@ fn list_virtual_directory(supervisor: &mut Supervisor, tid: Tid, path: &str) -> 
     let Content::Directory(names) = content else { return None };
     let entries = [".".to_owned(), "..".to_owned()].into_iter().chain(names).filter_map(|name| {
         let status = match supervisor.locate_path(tid, Fd::CWD, format!("{path}/{name}").into(), LastLink::Keep).ok()? {
-            PathTarget::Virtual(file) => supervisor.status_of_virtual(&file),
-            PathTarget::Host(path) => supervisor.status_of(&path.metadata().ok()?, || name.clone()),
+            PathTarget::Virtual(file) => status_of_virtual(supervisor, &file),
+            PathTarget::Host(path) => status_of(supervisor, &path.metadata().ok()?, || name.clone()),
         };
         Some(DirectoryEntry { name: name.into_bytes(), number: status.number, mode: status.mode })
     });

@@ -114,15 +114,6 @@ pub fn epoll_wait(supervisor: &mut Supervisor, call: &Syscall, args: EpollWaitAr
     }
 }
 
-impl Supervisor {
-    /// Returns the id of an epoll instance; `None` for another file, and on a node without a network.
-    pub fn epoll_id(&mut self, file: &Descriptor) -> Option<EpollId> {
-        let FileKind::Epoll = file.kind else { return None };
-        let epolls = self.network.as_mut()?.epolls_mut();
-        *file.epoll_id.get_or_init(|| epolls.identify(file.dup.as_ref()?))
-    }
-}
-
 fn epoll_deadline(supervisor: &Supervisor, call: &Syscall, timeout_ms: i32) -> Option<Nanoseconds> {
     // Go rounds its timeout down to milliseconds, and would wake up only to wait for one more.
     let is_short = supervisor.tasks.process_of(call.tid).is_go && is_netpoll(call) && timeout_ms > 1;

@@ -48,23 +48,23 @@ pub fn futex(supervisor: &mut Supervisor, call: &Syscall, args: FutexArgs) -> Ha
             Ok(Block(WaitReason::Futex { key, bitset }, deadline))
         }
         libc::FUTEX_WAKE => {
-            let woken = supervisor.wake_futex(&key, MATCH_ANY, val);
+            let woken = wake_futex(supervisor, &key, MATCH_ANY, val);
             Ok(supervisor.after_futex_wake(tid, uaddr, woken))
         }
-        libc::FUTEX_WAKE_BITSET => Ok(Return(supervisor.wake_futex(&key, val3, val))),
+        libc::FUTEX_WAKE_BITSET => Ok(Return(wake_futex(supervisor, &key, val3, val))),
         libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => {
             let key2 = futex_key(supervisor, tid, uaddr2, op)?;
             if command == libc::FUTEX_CMP_REQUEUE && memory.read::<u32>(uaddr)? != val3 {
                 return Err(Errno::AGAIN);
             }
-            Ok(Return(supervisor.wake_futex(&key, MATCH_ANY, val) + requeue(&mut supervisor.tasks, &key, &key2, val2)))
+            Ok(Return(wake_futex(supervisor, &key, MATCH_ANY, val) + requeue(&mut supervisor.tasks, &key, &key2, val2)))
         }
         libc::FUTEX_WAKE_OP => {
             let key2 = futex_key(supervisor, tid, uaddr2, op)?;
             let (new_word, wakes_second) = apply_wake_op(val3, memory.read(uaddr2)?);
             memory.write(uaddr2, &new_word)?;
-            let woken = supervisor.wake_futex(&key, MATCH_ANY, val);
-            Ok(Return(woken + if wakes_second { supervisor.wake_futex(&key2, MATCH_ANY, val2) } else { 0 }))
+            let woken = wake_futex(supervisor, &key, MATCH_ANY, val);
+            Ok(Return(woken + if wakes_second { wake_futex(supervisor, &key2, MATCH_ANY, val2) } else { 0 }))
         }
         libc::FUTEX_LOCK_PI | libc::FUTEX_LOCK_PI2 | libc::FUTEX_TRYLOCK_PI => {
             match try_lock_pi(supervisor, tid, uaddr) {
@@ -112,7 +112,7 @@ fn futex_key(supervisor: &Supervisor, tid: Tid, address: Address, op: i32) -> Re
         return Ok(FutexKey::Private(supervisor.tasks[tid].pid, address));
     }
     supervisor.memory(tid).read::<u32>(address)?;
-    Ok(supervisor.shared_futex_key(tid, address))
+    Ok(shared_futex_key(&supervisor.tasks, tid, address))
 }
 
 /// Applies the encoded operation of `FUTEX_WAKE_OP` to a word. Returns the new word, and whether
@@ -141,62 +141,61 @@ fn apply_wake_op(encoded: u32, word: u32) -> (u32, bool) {
     (new_word, is_satisfied)
 }
 
-impl Supervisor {
-    /// Returns the key of a futex without `FUTEX_PRIVATE_FLAG`, which depends on its mapping.
-    pub fn shared_futex_key(&self, tid: Tid, address: Address) -> FutexKey {
-        let pid = self.tasks[tid].pid;
-        match shared_mapping_at(pid, address) {
-            Some(Mapping { file_id, offset, .. }) => FutexKey::Shared { file_id, offset },
-            None => FutexKey::Private(pid, address),
-        }
+/// Returns the key of a futex without `FUTEX_PRIVATE_FLAG`, which depends on its mapping.
+pub fn shared_futex_key(tasks: &Tasks, tid: Tid, address: Address) -> FutexKey {
+    let pid = tasks[tid].pid;
+    match shared_mapping_at(pid, address) {
+        Some(Mapping { file_id, offset, .. }) => FutexKey::Shared { file_id, offset },
+        None => FutexKey::Private(pid, address),
     }
+}
 
-    /// Wakes up to `max` waiters whose bitset overlaps `wanted`. Returns how many.
-    pub fn wake_futex(&mut self, futex: &FutexKey, wanted: u32, max: u32) -> i64 {
-        let matches = |tid: &Tid| matches!(self.tasks.wait(*tid), Some(Wait { reason: WaitReason::Futex { bitset, .. }, .. }) if bitset & wanted != 0);
-        let waiters: Vec<_> =
-            self.tasks.waiters.on(&Channel::Futex(futex.clone())).filter(matches).take(max as usize).collect();
-        for tid in &waiters {
-            self.wake(*tid, 0);
-        }
-        waiters.len() as i64
+/// Wakes up to `max` waiters whose bitset overlaps `wanted`. Returns how many.
+pub fn wake_futex(supervisor: &mut Supervisor, futex: &FutexKey, wanted: u32, max: u32) -> i64 {
+    let matches = |tid: &Tid| matches!(supervisor.tasks.wait(*tid), Some(Wait { reason: WaitReason::Futex { bitset, .. }, .. }) if bitset & wanted != 0);
+    let waiters: Vec<_> =
+        supervisor.tasks.waiters.on(&Channel::Futex(futex.clone())).filter(matches).take(max as usize).collect();
+    for tid in &waiters {
+        supervisor.wake(*tid, 0);
     }
+    waiters.len() as i64
+}
 
-    /// Releases the robust futexes of a process that is about to exit.
-    pub fn release_robust_futexes_of(&mut self, pid: Pid) {
-        for tid in self.tasks.threads_of(pid) {
-            self.release_robust_futexes(tid);
-        }
+/// Releases the robust futexes of a process that is about to exit.
+pub fn release_robust_futexes_of(supervisor: &mut Supervisor, pid: Pid) {
+    for tid in supervisor.tasks.threads_of(pid) {
+        release_robust_futexes(supervisor, tid);
     }
+}
 
-    /// Releases the robust futexes of a thread that is about to exit, with `FUTEX_OWNER_DIED`. The
-    /// kernel would skip them, because they hold a virtual tid. Source:
-    /// `Documentation/locking/robust-futexes.rst` of Linux.
-    pub fn release_robust_futexes(&mut self, tid: Tid) {
-        const ROBUST_LIST_LIMIT: usize = 2_048;
-        /// The lowest bit of a pointer to an entry marks a PI futex.
-        const IS_PI: Address = 1;
-        let memory = self.memory(tid);
-        let list = self.tasks[tid].robust_list;
-        let Ok(Some(head)) = memory.read_optional::<RobustListHead>(list) else { return };
-        let unless_end = |entry: Address| (entry != NULL && entry & !IS_PI != list).then_some(entry);
-        let next = |entry: &Address| unless_end(memory.read(entry & !IS_PI).ok()?);
-        let mut entries: Vec<_> = std::iter::successors(unless_end(head.next), next).take(ROBUST_LIST_LIMIT).collect();
-        entries.extend((head.list_op_pending != NULL).then_some(head.list_op_pending));
-        for entry in entries {
-            let address = (entry & !IS_PI).wrapping_add_signed(head.futex_offset);
-            let Ok(word) = self.memory(tid).read::<u32>(address) else { continue };
-            if word & libc::FUTEX_TID_MASK != owner_word(&self.tasks, tid) {
-                continue;
-            }
-            // A fault cannot be reported to a thread that exits. The futex then stays locked.
-            let key = self.shared_futex_key(tid, address);
-            if entry & IS_PI != 0 {
-                let _ = unlock_pi(self, tid, address, &key, libc::FUTEX_OWNER_DIED);
-            } else if self.memory(tid).write(address, &(word & libc::FUTEX_WAITERS | libc::FUTEX_OWNER_DIED)).is_ok() {
-                // Wake all waiters: the first one may be exiting too.
-                self.wake_futex(&key, MATCH_ANY, u32::MAX);
-            }
+/// Releases the robust futexes of a thread that is about to exit, with `FUTEX_OWNER_DIED`. The
+/// kernel would skip them, because they hold a virtual tid. Source:
+/// `Documentation/locking/robust-futexes.rst` of Linux.
+pub fn release_robust_futexes(supervisor: &mut Supervisor, tid: Tid) {
+    const ROBUST_LIST_LIMIT: usize = 2_048;
+    /// The lowest bit of a pointer to an entry marks a PI futex.
+    const IS_PI: Address = 1;
+    let memory = supervisor.memory(tid);
+    let list = supervisor.tasks[tid].robust_list;
+    let Ok(Some(head)) = memory.read_optional::<RobustListHead>(list) else { return };
+    let unless_end = |entry: Address| (entry != NULL && entry & !IS_PI != list).then_some(entry);
+    let next = |entry: &Address| unless_end(memory.read(entry & !IS_PI).ok()?);
+    let mut entries: Vec<_> = std::iter::successors(unless_end(head.next), next).take(ROBUST_LIST_LIMIT).collect();
+    entries.extend((head.list_op_pending != NULL).then_some(head.list_op_pending));
+    for entry in entries {
+        let address = (entry & !IS_PI).wrapping_add_signed(head.futex_offset);
+        let Ok(word) = supervisor.memory(tid).read::<u32>(address) else { continue };
+        if word & libc::FUTEX_TID_MASK != owner_word(&supervisor.tasks, tid) {
+            continue;
+        }
+        // A fault cannot be reported to a thread that exits. The futex then stays locked.
+        let key = shared_futex_key(&supervisor.tasks, tid, address);
+        if entry & IS_PI != 0 {
+            let _ = unlock_pi(supervisor, tid, address, &key, libc::FUTEX_OWNER_DIED);
+        } else if supervisor.memory(tid).write(address, &(word & libc::FUTEX_WAITERS | libc::FUTEX_OWNER_DIED)).is_ok()
+        {
+            // Wake all waiters: the first one may be exiting too.
+            wake_futex(supervisor, &key, MATCH_ANY, u32::MAX);
         }
     }
 }

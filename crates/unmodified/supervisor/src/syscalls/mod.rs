@@ -6,8 +6,8 @@
 
 mod aio;
 mod blocking;
-mod date;
-mod directories;
+pub mod date;
+pub mod directories;
 mod epoll;
 mod fcntl;
 mod file_changes;
@@ -22,7 +22,7 @@ mod open;
 mod pids;
 mod poll;
 mod random;
-pub mod read;
+mod read;
 mod signals;
 mod socket_buffers;
 mod sockets;
@@ -30,7 +30,7 @@ mod stat;
 mod system;
 mod table;
 mod time;
-mod timers;
+pub mod timers;
 pub mod transfer;
 pub mod unix_sockets;
 mod write;
@@ -42,6 +42,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::action::{Handled, SyscallAction};
 use crate::arch::has_syscall;
+use crate::arguments::Syscall;
 use crate::ids::Tid;
 use crate::registers::{Registers, failure};
 use crate::run_queue::STOP_COST;
@@ -51,7 +52,7 @@ pub use crate::syscalls::table::syscall_names_of_any_architecture;
 pub use crate::syscalls::table::{LAST_SYSCALL, name_of, syscall_names};
 
 /// Decides what becomes of the syscall at whose entry a thread has stopped.
-type Handler = fn(&mut Supervisor, Tid, &Registers) -> Handled;
+type Handler = fn(&mut Supervisor, &Syscall) -> Handled;
 
 /// What happens to a syscall.
 pub enum Class {
@@ -150,7 +151,7 @@ pub fn cost_of(number: i64) -> u64 {
 pub fn handle(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     match class_of(syscall.number()) {
         Some(Class::Emulate { handler, .. } | Class::Namespaced(handler) | Class::Observed(handler)) => {
-            handler(supervisor, tid, syscall)
+            handler(supervisor, &Syscall { tid, registers: *syscall })
         }
         Some(Class::Deny(errno)) => {
             supervisor.note_refusal(tid, syscall.number(), failure(*errno));

@@ -16,7 +16,7 @@ use crate::ids::{Fd, Tid};
 use crate::network::netlink::{KERNEL, NetlinkSocket, SockaddrNl};
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::syscalls::transfer::{is_accept, message_flags};
+use crate::syscalls::transfer::{buffers_of, check_read_args, is_accept, message_flags};
 
 /// The default of `SO_SNDBUF`, which limits a request.
 const MAX_REQUEST_BYTES: u64 = 212_992;
@@ -145,7 +145,7 @@ fn getsockopt(
 
 /// Emulates a write of requests, and returns its length.
 pub fn send(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, cookie: u64) -> Result<i64, Errno> {
-    let buffers = supervisor.buffers_of(tid, syscall).ok_or(Errno::FAULT)?;
+    let buffers = buffers_of(supervisor.memory(tid), syscall).ok_or(Errno::FAULT)?;
     if Iovec::total_length(&buffers) > MAX_REQUEST_BYTES {
         return Err(Errno::MSGSIZE);
     }
@@ -166,7 +166,7 @@ pub fn receive(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, cooki
     if is_accept(syscall) || syscall.number() == libc::SYS_recvmmsg {
         return Err(Errno::OPNOTSUPP);
     }
-    let args = supervisor.check_read_args(tid, syscall)?;
+    let args = check_read_args(supervisor.memory(tid), syscall)?;
     let flags = message_flags(syscall);
     let dup = dup_of(supervisor, tid, syscall.fd())?;
     let reply = socket_of(supervisor, cookie).next_reply(&dup, flags & libc::MSG_PEEK != 0)?;

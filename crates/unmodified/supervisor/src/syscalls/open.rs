@@ -19,6 +19,7 @@ use crate::arguments::Syscall;
 use crate::descriptors::fd_link;
 use crate::ids::{Fd, Tid};
 use crate::machine::paths::{HostPath, LastLink, PathArg, PathTarget};
+use crate::machine::process_files::is_in_host_session;
 use crate::machine::substitutes::open_substitute;
 use crate::machine::virtual_files::{Content, VirtualFile};
 use crate::namespaces::path_map::MAX_SYMLINKS;
@@ -182,7 +183,7 @@ fn end_of_links(mut path: PathBuf) -> PathBuf {
 fn is_users_terminal(supervisor: &Supervisor, tid: Tid, file: &Metadata) -> bool {
     file.file_type().is_char_device()
         && file.rdev() == CONTROLLING_TERMINAL
-        && supervisor.is_in_host_session(supervisor.tasks[tid].pid)
+        && is_in_host_session(supervisor.tasks[tid].pid)
 }
 
 /// A blocking `open` of a FIFO waits until the other end is open. Then the supervisor holds both ends

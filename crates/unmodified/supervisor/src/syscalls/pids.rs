@@ -8,6 +8,7 @@ use crate::action::SyscallAction::{PassThrough, Return};
 use crate::action::{Handled, execute, on_success, rewrite};
 use crate::arguments::Syscall;
 use crate::ids::{Pid, VirtualPid};
+use crate::machine::process_files::virtual_parent;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 
@@ -29,7 +30,7 @@ pub fn getpid(supervisor: &mut Supervisor, call: &Syscall) -> Handled {
 }
 
 pub fn getppid(supervisor: &mut Supervisor, call: &Syscall) -> Handled {
-    Ok(Return(supervisor.virtual_parent(supervisor.tasks[call.tid].pid).into()))
+    Ok(Return(virtual_parent(supervisor, supervisor.tasks[call.tid].pid).into()))
 }
 
 pub fn gettid(supervisor: &mut Supervisor, call: &Syscall) -> Handled {

@@ -10,14 +10,13 @@ use rustix::net::SocketType;
 use rustix::net::sockopt::{Timeout, socket_type};
 use rustix::termios::{LocalModes, SpecialCodeIndex, tcgetattr};
 
-use crate::abi::{Address, Iovec, Msghdr, NULL, Pollfd, Timespec};
+use crate::abi::{Address, Iovec, Pollfd};
 use crate::action::SyscallAction::{Block, PassThrough, Restart};
 use crate::action::{Handled, execute};
-use crate::arguments::{MmsgArgs, Syscall, TransferArgs};
+use crate::arguments::Syscall;
 use crate::descriptors::{Descriptor, FileKind};
 use crate::ids::{Fd, Tid};
 use crate::machine::virtual_files::Content;
-use crate::memory::access_ok;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::syscalls::ip_sockets::{SocketCall, fail_empty_poll};
@@ -26,15 +25,8 @@ use crate::syscalls::random::fill_with_random;
 use crate::syscalls::signals::read_signalfd;
 use crate::syscalls::sockets::route_receive;
 use crate::syscalls::timers::check_timerfd_cancelled;
-use crate::syscalls::transfer::message_flags;
+use crate::syscalls::transfer::{attempt_transfer, check_read_args, message_flags, rest_of, socket_deadline};
 use crate::time::{MILLISECOND, Nanoseconds};
-
-/// Where a read puts what it receives.
-pub struct ReadArgs {
-    pub buffers: Vec<Iovec>,
-    /// The `msg_name` of a `recvmsg` or `recvmmsg`; otherwise null.
-    pub msg_name: Address,
-}
 
 fn is_plain_read(syscall: &Registers) -> bool {
     [libc::SYS_read, libc::SYS_readv, libc::SYS_preadv2].contains(&syscall.number())
@@ -52,11 +44,13 @@ pub fn read(supervisor: &mut Supervisor, call: &Syscall, fd: Fd) -> Handled {
         return Err(Errno::BADF);
     }
     if supervisor.network.is_some() && file.inode == supervisor.streams.stdin_inode {
-        supervisor.line_reader = (!supervisor.streams.is_stdin_empty()).then_some(tid);
+        supervisor.console.note_read(tid, !supervisor.streams.is_stdin_empty());
     }
     match &file.kind {
         FileKind::Substitute(substitute) if is_plain_read(call) => match substitute.file.content {
-            Content::Random => fill_with_random(supervisor, tid, &supervisor.check_read_args(tid, call)?.buffers),
+            Content::Random => {
+                fill_with_random(supervisor, tid, &check_read_args(supervisor.memory(tid), call)?.buffers)
+            }
             Content::Directory(_) => Err(Errno::ISDIR),
             _ => Ok(PassThrough),
         },
@@ -117,7 +111,7 @@ fn wait_for_data(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, fil
         // A loop of such reads has to let packets and time pass.
         return fail_empty_poll(&mut supervisor.clock).ok().map(Ok);
     }
-    let buffers = supervisor.check_read_args(tid, syscall).ok()?.buffers;
+    let buffers = check_read_args(supervisor.memory(tid), syscall).ok()?.buffers;
     if flags & OFlags::ACCMODE == OFlags::WRONLY || is_plain_read(syscall) && Iovec::total_length(&buffers) == 0 {
         return None;
     }
@@ -127,10 +121,10 @@ fn wait_for_data(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, fil
     {
         // A FIFO that has never had a writer is at its end, although `poll` does not say so.
         let interests = vec![(file, PollFlags::IN)];
-        return Some(supervisor.attempt_transfer(tid, *syscall, interests, 0, None));
+        return Some(attempt_transfer(supervisor, tid, *syscall, interests, 0, None));
     }
     let terminal_deadline = || terminal_timeout(&file).map(|timeout| supervisor.clock.now() + timeout);
-    let deadline = supervisor.socket_deadline(&file, Timeout::Recv).or_else(terminal_deadline);
+    let deadline = socket_deadline(supervisor, &file, Timeout::Recv).or_else(terminal_deadline);
     Some(Ok(Block(supervisor.watch(tid, vec![(file, PollFlags::IN)]), deadline)))
 }
 
@@ -152,43 +146,19 @@ fn waits_for_all(tid: Tid, syscall: &Registers, file: &Descriptor) -> bool {
 
 /// A blocking read from a stream with `MSG_WAITALL`.
 fn read_all(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: Rc<Descriptor>) -> Handled {
-    let buffers = supervisor.check_read_args(tid, syscall)?.buffers;
+    let buffers = check_read_args(supervisor.memory(tid), syscall)?.buffers;
     let total = Iovec::total_length(&buffers);
-    let deadline = supervisor.socket_deadline(&file, Timeout::Recv);
+    let deadline = socket_deadline(supervisor, &file, Timeout::Recv);
     if message_flags(syscall) & libc::MSG_PEEK == 0 {
-        let rest = supervisor.rest_of(tid, syscall, &buffers);
+        let rest = rest_of(&supervisor.tasks, tid, syscall, &buffers);
         let interests = vec![(file, PollFlags::IN)];
-        return supervisor.attempt_transfer(tid, rest, interests, total, deadline);
+        return attempt_transfer(supervisor, tid, rest, interests, total, deadline);
     }
     let has_all = file.dup.as_ref().is_none_or(|dup| ioctl_fionread(dup).is_ok_and(|bytes| bytes >= total));
     if has_all || supervisor.is_ready(tid, &file, PollFlags::RDHUP) == Some(true) {
         return route_receive(supervisor, tid, syscall, &file);
     }
     Ok(Block(supervisor.watch(tid, vec![(file, PollFlags::IN | PollFlags::RDHUP)]), deadline))
-}
-
-impl Supervisor {
-    /// Checks the pointers that Linux checks before it waits for data, or consumes any.
-    pub fn check_read_args(&self, tid: Tid, syscall: &Registers) -> Result<ReadArgs, Errno> {
-        let memory = self.memory(tid);
-        let TransferArgs { pointer, count, .. } = syscall.decode();
-        if syscall.number() == libc::SYS_recvmmsg {
-            memory.read_optional::<Timespec>(syscall.decode::<MmsgArgs>().timeout)?;
-        }
-        let (buffers, msg_name) = match syscall.number() {
-            libc::SYS_read | libc::SYS_recvfrom => {
-                access_ok(pointer)?;
-                (vec![Iovec { iov_base: pointer, iov_len: count }], NULL)
-            }
-            libc::SYS_readv | libc::SYS_preadv2 => (memory.read_iovecs(pointer, count)?, NULL),
-            libc::SYS_recvmsg | libc::SYS_recvmmsg => {
-                let message: Msghdr = memory.read(pointer)?;
-                (memory.read_message_iovecs(&message)?, message.msg_name)
-            }
-            _ => (Vec::new(), NULL),
-        };
-        Ok(ReadArgs { buffers, msg_name })
-    }
 }
 
 /// Lets a read or accept proceed that will not block. Some have results that must be translated.

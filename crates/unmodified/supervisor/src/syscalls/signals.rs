@@ -24,7 +24,10 @@ use crate::readiness::TemporaryMask;
 use crate::registers::{AfterHandler, Registers, failure};
 use crate::run_queue::STOP_COST;
 use crate::state::Supervisor;
+use crate::syscalls::futex::release_robust_futexes_of;
 use crate::syscalls::poll::update_select_timeout;
+use crate::syscalls::timers::{announce_expired_timers, take_timer_signal};
+use crate::syscalls::transfer::check_read_args;
 use crate::tasks::Tasks;
 use crate::tracing::{Signal, blocked_signals};
 use crate::wait::{Channel, Stop, Wait, WaitReason};
@@ -143,7 +146,7 @@ pub fn tkill(supervisor: &mut Supervisor, call: &Syscall, thread: VirtualPid, si
     let pid = supervisor.tasks[target].pid;
     let rewritten = call.with_pid(0, pid).with_pid(tid_index, target.as_pid());
     if signal == Signal::SIGKILL && pid != supervisor.tasks[call.tid].pid {
-        supervisor.release_robust_futexes_of(pid);
+        release_robust_futexes_of(supervisor, pid);
         return send_and_await_killed(rewritten, vec![pid]);
     }
     if signal != Signal::NONE {
@@ -282,9 +285,9 @@ impl Supervisor {
             let pid = self.tasks[tid].pid;
             self.notify_parent(pid);
             // `SIGCONT` discards a pending `SIGSTOP`, which may have stood for a timer.
-            self.announce_expired_timers(pid);
+            announce_expired_timers(&self.tasks, pid);
         }
-        let timer_signal = if signal == Signal::SIGSTOP { self.take_timer_signal(tid)? } else { None };
+        let timer_signal = if signal == Signal::SIGSTOP { take_timer_signal(self, tid)? } else { None };
         let signal = timer_signal.unwrap_or(signal);
         mark_syscall_interrupted(self, tid, signal)?;
         self.save_stacks_if_fatal(tid, signal);
@@ -344,7 +347,7 @@ fn send_signal(
     supervisor.note_termination_request(sender, recipients, signal);
     let killed: Vec<_> = recipients.iter().copied().filter(|pid| signal == Signal::SIGKILL && *pid != sender).collect();
     for pid in &killed {
-        supervisor.release_robust_futexes_of(*pid);
+        release_robust_futexes_of(supervisor, *pid);
     }
     if killed.is_empty() && signal != Signal::NONE {
         for pid in recipients {
@@ -379,7 +382,7 @@ pub fn check_temporary_sigmask(memory: UserMemory<'_>, syscall: &Registers) -> R
 /// Lets the read of a signalfd proceed, and translates the pids in its `signalfd_siginfo`s.
 pub fn read_signalfd(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     const INFO_BYTES: usize = size_of::<libc::signalfd_siginfo>();
-    let buffers = supervisor.check_read_args(tid, syscall)?.buffers;
+    let buffers = check_read_args(supervisor.memory(tid), syscall)?.buffers;
     on_success(*syscall, move |supervisor, length| {
         let filled: Vec<_> =
             buffers.iter().map(|it| Iovec { iov_len: it.iov_len.min(length.cast_unsigned()), ..*it }).collect();

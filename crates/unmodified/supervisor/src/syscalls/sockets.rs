@@ -41,7 +41,7 @@ pub fn dispatch(supervisor: &mut Supervisor, call: &Syscall, fd: Fd) -> Handled 
     let file = supervisor.descriptor(call.tid, fd)?;
     match supervisor.netlink_cookie(&file) {
         Some(cookie) => netlink::dispatch(supervisor, call, cookie),
-        None => unix_sockets::dispatch(supervisor, call.tid, call),
+        None => unix_sockets::dispatch(supervisor, call, fd),
     }
 }
 

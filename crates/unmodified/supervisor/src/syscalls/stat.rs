@@ -3,7 +3,7 @@
 use std::fs::{self, Metadata};
 use std::io::ErrorKind;
 use std::os::unix::ffi::OsStringExt as _;
-use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use nix::libc;
@@ -19,7 +19,7 @@ use crate::arguments::Syscall;
 use crate::ids::{Fd, VirtualPid};
 use crate::line_buffering::PSEUDOTERMINAL;
 use crate::machine::inodes::{FileTimes, number_of_name};
-use crate::machine::mounts::{Mount, PROC, ROOT};
+use crate::machine::mounts::{Mount, ROOT};
 use crate::machine::paths::{HostPath, LastLink, PathArg, PathTarget};
 use crate::machine::sparse_files::{SECTOR_BYTES, sparse_bytes};
 use crate::machine::virtual_files::{Content, VirtualFile};
@@ -151,7 +151,7 @@ fn report_status(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg, flag
         _ => supervisor.memory(tid).write(result, &status.to_stat()).map(|()| 0),
     };
     let path = match target {
-        PathTarget::Virtual(file) => return report(supervisor, supervisor.status_of_virtual(&file)).map(Return),
+        PathTarget::Virtual(file) => return report(supervisor, status_of_virtual(supervisor, &file)).map(Return),
         PathTarget::Host(path) if path.given.is_empty() && flags & libc::AT_EMPTY_PATH == 0 => {
             return Ok(PassThrough);
         }
@@ -242,7 +242,7 @@ fn check_access(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg, mode:
     let asks_to_write = mode & libc::W_OK != 0;
     match supervisor.locate(call.tid, call, arg, LastLink::of_at_flags(flags))? {
         PathTarget::Virtual(file) => {
-            let missing = mode.cast_unsigned() & !supervisor.status_of_virtual(&file).mode & 0o7;
+            let missing = mode.cast_unsigned() & !status_of_virtual(supervisor, &file).mode & 0o7;
             if missing == 0 { Ok(Return(0)) } else { Err(Errno::ACCESS) }
         }
         PathTarget::Host(path) if asks_to_write && supervisor.appears_read_only(&path) => Err(Errno::ACCESS),
@@ -307,78 +307,53 @@ fn locate_for_xattr(supervisor: &mut Supervisor, call: &Syscall) -> Result<Optio
     }
 }
 
-impl Supervisor {
-    /// Returns the status of a file of the host, as if it had no holes. `name` is its last component.
-    pub fn status_of(&mut self, file: &Metadata, name: impl FnOnce() -> String) -> FileStatus {
-        if let Some(substitute) = self.substitutes.find(file) {
-            return self.status_of_virtual(&substitute.file);
-        }
-        // The times depend on the name under which the file gets its number.
-        let number = self.number_of(file, name);
-        let owner = self.owner_of(file);
-        let times = self.read_file_times(file);
-        let mount = self.inodes.mount_of(HostInode::of(file));
-        // What a directory reports depends on the file system. One link means that the count is unknown.
-        let (size, links) =
-            if file.is_dir() { (FILE_BLOCK_BYTES, file.nlink().min(1)) } else { (file.size(), file.nlink()) };
-        FileStatus {
-            mount,
-            number,
-            mode: file.mode(),
-            links,
-            owner,
-            rdev: file.rdev(),
-            size,
-            sparse_bytes: None,
-            times,
-        }
+/// Returns the status of a file of the host, as if it had no holes. `name` is its last component.
+pub fn status_of(supervisor: &mut Supervisor, file: &Metadata, name: impl FnOnce() -> String) -> FileStatus {
+    if let Some(substitute) = supervisor.substitutes.find(file) {
+        return status_of_virtual(supervisor, &substitute.file);
     }
+    // The times depend on the name under which the file gets its number.
+    let number = supervisor.inodes.number_of(file, name);
+    let owner = supervisor.owner_of(file);
+    let times = supervisor.read_file_times(file);
+    let mount = supervisor.inodes.mount_of(HostInode::of(file));
+    // What a directory reports depends on the file system. One link means that the count is unknown.
+    let (size, links) =
+        if file.is_dir() { (FILE_BLOCK_BYTES, file.nlink().min(1)) } else { (file.size(), file.nlink()) };
+    FileStatus { mount, number, mode: file.mode(), links, owner, rdev: file.rdev(), size, sparse_bytes: None, times }
+}
 
-    pub fn number_of(&mut self, file: &Metadata, name: impl FnOnce() -> String) -> u64 {
-        self.inodes.forget_predecessor(file);
-        let key = HostInode::of(file);
-        match file.file_type() {
-            // The kernel renumbers these whenever it drops them from its cache.
-            _ if *self.inodes.mounts.of_device(file.dev()) == PROC => number_of_name(&name()),
-            kind if kind.is_socket() => self.inodes.number_of_socket(key),
-            kind if kind.is_fifo() => self.inodes.number(key, || "pipe".to_owned()),
-            _ if file.mode() & libc::S_IFMT == 0 => self.inodes.number(key, String::new),
-            _ => self.inodes.number(key, name),
-        }
-    }
-
-    pub fn status_of_virtual(&self, file: &VirtualFile) -> FileStatus {
-        let mount = Mount::of_path(&file.path);
-        let (mode, size) = match &file.content {
-            Content::Text(text) if *mount == ROOT => (libc::S_IFREG | 0o644, text.len()),
-            Content::Text(_) | Content::Uuid => (libc::S_IFREG | 0o444, 0),
-            Content::Assertions => (libc::S_IFREG | 0o666, 0),
-            Content::Random => (libc::S_IFCHR | 0o666, 0),
-            Content::Directory(_) => (libc::S_IFDIR | 0o555, 0),
-            Content::Link(target) => (libc::S_IFLNK | 0o777, target.len()),
-        };
-        let rdev = match file.path.as_str() {
-            "/dev/random" => libc::makedev(1, 8),
-            "/dev/urandom" => libc::makedev(1, 9),
-            _ => 0,
-        };
-        let owner = owner_of_virtual(self, &file.path);
-        let times = FileTimes::all(self.boot_date().cast_signed());
-        // The file of a namespace is named after its inode number, which is the same for all processes.
-        let of_namespace = || file.path.strip_suffix(']')?.rsplit_once(":[")?.1.parse().ok();
-        let number = of_namespace().unwrap_or_else(|| number_of_name(&file.path));
-        FileStatus { mount, number, mode, links: 1, owner, rdev, size: size as u64, sparse_bytes: None, times }
-    }
+pub fn status_of_virtual(supervisor: &Supervisor, file: &VirtualFile) -> FileStatus {
+    let mount = Mount::of_path(&file.path);
+    let (mode, size) = match &file.content {
+        Content::Text(text) if *mount == ROOT => (libc::S_IFREG | 0o644, text.len()),
+        Content::Text(_) | Content::Uuid => (libc::S_IFREG | 0o444, 0),
+        Content::Assertions => (libc::S_IFREG | 0o666, 0),
+        Content::Random => (libc::S_IFCHR | 0o666, 0),
+        Content::Directory(_) => (libc::S_IFDIR | 0o555, 0),
+        Content::Link(target) => (libc::S_IFLNK | 0o777, target.len()),
+    };
+    let rdev = match file.path.as_str() {
+        "/dev/random" => libc::makedev(1, 8),
+        "/dev/urandom" => libc::makedev(1, 9),
+        _ => 0,
+    };
+    let owner = owner_of_virtual(supervisor, &file.path);
+    let times = FileTimes::all(supervisor.boot_date().cast_signed());
+    // The file of a namespace is named after its inode number, which is the same for all processes.
+    let of_namespace = || file.path.strip_suffix(']')?.rsplit_once(":[")?.1.parse().ok();
+    let number = of_namespace().unwrap_or_else(|| number_of_name(&file.path));
+    FileStatus { mount, number, mode, links: 1, owner, rdev, size: size as u64, sparse_bytes: None, times }
 }
 
 fn status_at(supervisor: &mut Supervisor, path: &HostPath, file: &Metadata) -> FileStatus {
     let sparse_bytes = sparse_bytes(&path.for_supervisor, file);
-    FileStatus { sparse_bytes, ..supervisor.status_of(file, || path.file_name()) }
+    FileStatus { sparse_bytes, ..status_of(supervisor, file, || path.file_name()) }
 }
 
 fn status_of_terminal(supervisor: &Supervisor) -> FileStatus {
     let device =
-        supervisor.status_of_virtual(&VirtualFile { path: TERMINAL_PATH.to_owned(), content: Content::Random });
+        status_of_virtual(supervisor, &VirtualFile { path: TERMINAL_PATH.to_owned(), content: Content::Random });
     FileStatus { rdev: CONTROLLING_TERMINAL, ..device }
 }
 
@@ -399,7 +374,9 @@ fn read_proc_link(supervisor: &mut Supervisor, link: &Path) -> Result<Vec<u8>, E
         |path: &String| fs::metadata(path).is_ok_and(|other| HostInode::of(&other) == HostInode::of(&file));
     let shown = match target.to_str().and_then(|target| target.split_once(":[")) {
         _ if supervisor.is_terminal(HostInode::of(&file)) => Some(TERMINAL_PATH.to_owned()),
-        Some((kind @ ("pipe" | "socket"), _)) => Some(format!("{kind}:[{}]", supervisor.number_of(&file, String::new))),
+        Some((kind @ ("pipe" | "socket"), _)) => {
+            Some(format!("{kind}:[{}]", supervisor.inodes.number_of(&file, String::new)))
+        }
         _ => supervisor.substitutes.find(&file).map(|substitute| substitute.file.path.clone()),
     };
     // The master has opened the log by a path that differs in each run.

@@ -9,7 +9,7 @@ use crate::arch::syscalls::*;
 use crate::arch::{
     HAS_MADV_FREE, HAS_POINTER_TAGS, KEEPS_FIRST_ARG, RESTARTS_AFTER_SIGNAL_STOP, SYS_fchmodat2, SYS_kexec_file_load,
 };
-use crate::arguments::{Syscall, TypedHandler as _};
+use crate::arguments::TypedHandler as _;
 use crate::go_runtime::NETPOLL_EVENTS;
 use crate::namespaces;
 use crate::registers::{MARKED_POLL_ARG, TRAP_MARK};
@@ -27,7 +27,7 @@ pub const LAST_SYSCALL: i64 = 471;
 /// Turns a function with typed arguments into a [`Handler`].
 macro_rules! typed {
     ($function:path) => {
-        |supervisor, tid, registers| $function.invoke(supervisor, &Syscall { tid, registers: *registers })
+        |supervisor, call| $function.invoke(supervisor, call)
     };
 }
 
@@ -240,7 +240,7 @@ table! {
     (&[SYS_select, SYS_pselect6], stop(typed!(poll::select))),
     (&[SYS_epoll_wait], stop(typed!(epoll::epoll_wait))),
     (&[SYS_epoll_pwait], Class::Emulate { trap: UNLESS_POLL_OF_GO, handler: typed!(epoll::epoll_wait), cost: STOP_COST }),
-    (&[SYS_pause], stop(|_, _, _| Ok(Block(WaitReason::Sleep, None)))),
+    (&[SYS_pause], stop(|_, _| Ok(Block(WaitReason::Sleep, None)))),
     (&[SYS_rt_sigsuspend], stop(typed!(signals::sigsuspend))),
     (&[SYS_rt_sigtimedwait], stop(typed!(blocking::sigtimedwait))),
     (&[SYS_flock], stop(typed!(blocking::flock))),
@@ -346,12 +346,12 @@ table! {
     (&[SYS_brk, SYS_munmap, SYS_mremap, SYS_remap_file_pages], Pass),
 
     // Processes. `stops.rs` handles the exits before it consults the table.
-    (&[SYS_clone], stop_if(&[&[has_any(0, pids::FORBIDDEN_CLONE_FLAGS)]], |_, _, _| Err(Errno::PERM))),
-    (&[SYS_unshare], stop_if(&[&[has_any(0, pids::FORBIDDEN_CLONE_FLAGS | CLONE_NEWTIME)]], |_, _, _| Err(Errno::PERM))),
+    (&[SYS_clone], stop_if(&[&[has_any(0, pids::FORBIDDEN_CLONE_FLAGS)]], |_, _| Err(Errno::PERM))),
+    (&[SYS_unshare], stop_if(&[&[has_any(0, pids::FORBIDDEN_CLONE_FLAGS | CLONE_NEWTIME)]], |_, _| Err(Errno::PERM))),
     (&[SYS_execve, SYS_execveat], file_stop(typed!(open::execve))),
-    (&[SYS_exit, SYS_exit_group], stop(|_, _, _| Ok(PassThrough))),
+    (&[SYS_exit, SYS_exit_group], stop(|_, _| Ok(PassThrough))),
     (&[SYS_prctl], Class::Emulate { trap: PRCTL_TRAP, handler: typed!(system::prctl), cost: STOP_COST }),
-    (&[SYS_seccomp], Class::Emulate { trap: WITH_NETWORK, handler: |_, _, _| Ok(PassThrough), cost: 0 }),
+    (&[SYS_seccomp], Class::Emulate { trap: WITH_NETWORK, handler: |_, _| Ok(PassThrough), cost: 0 }),
     (&[SYS_fork, SYS_vfork, SYS_arch_prctl, SYS_personality], Pass),
 
     // Pids and tids.

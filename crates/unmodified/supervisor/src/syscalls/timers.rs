@@ -223,54 +223,52 @@ fn eventfd_id(pid: Pid, fd: Fd) -> Option<EventfdId> {
     fdinfo_field(pid, fd, "eventfd-id:")?.parse().ok().map(EventfdId)
 }
 
-impl Supervisor {
-    /// Fires the timer with the earliest deadline.
-    pub fn fire_next_timer(&mut self) {
-        let Some(timer) = self.timers.next() else { return };
-        let target = timer.target;
-        if let (Target::Timerfd(id), Some(eventfd)) = (target, timer.eventfd.as_ref()) {
-            // Other fds may refer to a closed one. An expiration that was never read is the hint to check.
-            if timer.interval > 0 && is_readable(eventfd) && !is_eventfd_open(&self.tasks, id) {
-                return self.timers.disarm(target);
-            }
-            // This fails only if the counter is at its maximum.
-            let _ = rustix::io::write(eventfd, &1_u64.to_le_bytes());
+/// Fires the timer with the earliest deadline.
+pub fn fire_next_timer(supervisor: &mut Supervisor) {
+    let Some(timer) = supervisor.timers.next() else { return };
+    let target = timer.target;
+    if let (Target::Timerfd(id), Some(eventfd)) = (target, timer.eventfd.as_ref()) {
+        // Other fds may refer to a closed one. An expiration that was never read is the hint to check.
+        if timer.interval > 0 && is_readable(eventfd) && !is_eventfd_open(&supervisor.tasks, id) {
+            return supervisor.timers.disarm(target);
         }
-        self.tasks.waiters.notify(&Channel::Anything);
-        self.timers.rearm(target);
-        self.signal_expiry(target);
+        // This fails only if the counter is at its maximum.
+        let _ = rustix::io::write(eventfd, &1_u64.to_le_bytes());
     }
+    supervisor.tasks.waiters.notify(&Channel::Anything);
+    supervisor.timers.rearm(target);
+    signal_expiry(supervisor, target);
+}
 
-    /// Sends the signal of a timer that has expired, if it has one.
-    pub fn signal_expiry(&mut self, target: Target) {
-        if let Target::Signal(pid, id, signal) = target
-            && signal != Signal::NONE
-            && self.tasks.is_alive(pid)
-        {
-            queue_timer_signal(self, pid, id, signal);
-        }
+/// Sends the signal of a timer that has expired, if it has one.
+pub fn signal_expiry(supervisor: &mut Supervisor, target: Target) {
+    if let Target::Signal(pid, id, signal) = target
+        && signal != Signal::NONE
+        && supervisor.tasks.is_alive(pid)
+    {
+        queue_timer_signal(supervisor, pid, id, signal);
     }
+}
 
-    /// Sends the `SIGSTOP` that stands in for the signal of an expired timer, if there is one.
-    pub fn announce_expired_timers(&self, pid: Pid) {
-        if !self.tasks[pid].expired_timers.is_empty() {
-            // This fails only if the process is exiting.
-            let _ = signal::kill(pid, signal::Signal::SIGSTOP);
-        }
+/// Sends the `SIGSTOP` that stands in for the signal of an expired timer, if there is one.
+pub fn announce_expired_timers(tasks: &Tasks, pid: Pid) {
+    if !tasks[pid].expired_timers.is_empty() {
+        // This fails only if the process is exiting.
+        let _ = signal::kill(pid, signal::Signal::SIGSTOP);
     }
+}
 
-    /// Exchanges the `SIGSTOP` at which a thread has stopped for the signal of an expired timer.
-    /// Returns `None` if there is none, and so the `SIGSTOP` is real.
-    pub fn take_timer_signal(&mut self, tid: Tid) -> io::Result<Option<Signal>> {
-        let pid = self.tasks[tid].pid;
-        let Some((id, signal)) = self.tasks[pid].expired_timers.pop_front() else { return Ok(None) };
-        self.announce_expired_timers(pid);
-        let (si_code, si_value) =
-            self.timers.posix_timer(id).map_or((libc::SI_KERNEL, 0), |timer| (libc::SI_TIMER, timer.value));
-        set_siginfo(tid, &Siginfo { si_signo: signal.0, si_code, si_pid: id.0, si_value, ..Siginfo::zeroed() })?;
-        self.tasks.waiters.notify(&Channel::Signals(pid));
-        Ok(Some(signal))
-    }
+/// Exchanges the `SIGSTOP` at which a thread has stopped for the signal of an expired timer.
+/// Returns `None` if there is none, and so the `SIGSTOP` is real.
+pub fn take_timer_signal(supervisor: &mut Supervisor, tid: Tid) -> io::Result<Option<Signal>> {
+    let pid = supervisor.tasks[tid].pid;
+    let Some((id, signal)) = supervisor.tasks[pid].expired_timers.pop_front() else { return Ok(None) };
+    announce_expired_timers(&supervisor.tasks, pid);
+    let (si_code, si_value) =
+        supervisor.timers.posix_timer(id).map_or((libc::SI_KERNEL, 0), |timer| (libc::SI_TIMER, timer.value));
+    set_siginfo(tid, &Siginfo { si_signo: signal.0, si_code, si_pid: id.0, si_value, ..Siginfo::zeroed() })?;
+    supervisor.tasks.waiters.notify(&Channel::Signals(pid));
+    Ok(Some(signal))
 }
 
 /// Arms a timer, or disarms it if the value is 0. Returns its previous setting.
@@ -320,7 +318,7 @@ fn queue_timer_signal(supervisor: &mut Supervisor, pid: Pid, id: TimerId, signal
     if !expired.contains(&(id, signal)) {
         expired.push_back((id, signal));
     }
-    supervisor.announce_expired_timers(pid);
+    announce_expired_timers(&supervisor.tasks, pid);
     let thread = supervisor.timers.posix_timer(id).and_then(|timer| timer.thread);
     let thread = thread.or_else(|| supervisor.recipient_thread(pid, signal));
     // If all threads block the signal, one has to run all the same, to make it pending.

@@ -23,7 +23,7 @@ use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
 use crate::syscalls::fcntl::translate_id_at;
 use crate::syscalls::file_changes::note_new_entry;
-use crate::syscalls::transfer::{Nonblocking, is_accept};
+use crate::syscalls::transfer::{Nonblocking, is_accept, socket_deadline};
 use crate::wait::{Channel, WaitReason};
 
 pub const FAMILY: [u8; 2] = (libc::AF_UNIX as u16).to_le_bytes();
@@ -32,18 +32,17 @@ const NSCD_SOCKET: &[u8] = b"/var/run/nscd/socket";
 /// How many control messages of one `msghdr` are searched for credentials.
 const MAX_CONTROL_MESSAGES: usize = 64;
 
-pub fn dispatch(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let file = supervisor.descriptor(tid, syscall.fd())?;
-    let call = Syscall { tid, registers: *syscall };
-    match syscall.number() {
+pub fn dispatch(supervisor: &mut Supervisor, call: &Syscall, fd: Fd) -> Handled {
+    let file = supervisor.descriptor(call.tid, fd)?;
+    match call.number() {
         _ if !matches!(file.kind, FileKind::Socket { .. }) => Ok(PassThrough),
-        libc::SYS_bind => bind(supervisor, &call, call.decode(), &file),
-        libc::SYS_connect => connect(supervisor, &call, call.decode(), &file),
+        libc::SYS_bind => bind(supervisor, call, call.decode(), &file),
+        libc::SYS_connect => connect(supervisor, call, call.decode(), &file),
         libc::SYS_getsockname | libc::SYS_getpeername if supervisor.network.is_some() => {
-            get_name(supervisor, &call, call.decode(), &file)
+            get_name(supervisor, call, call.decode(), &file)
         }
         libc::SYS_setsockopt => setsockopt(supervisor, call.decode()),
-        libc::SYS_getsockopt => getsockopt(&call, call.decode()),
+        libc::SYS_getsockopt => getsockopt(call, call.decode()),
         _ => Ok(PassThrough),
     }
 }
@@ -134,7 +133,7 @@ fn connect(supervisor: &mut Supervisor, call: &Syscall, args: BindArgs, file: &D
     }
     let is_blocking = !file.flags(call.tid).contains(OFlags::NONBLOCK);
     let nonblocking = Nonblocking::set(file);
-    let deadline = supervisor.socket_deadline(file, Timeout::Send);
+    let deadline = socket_deadline(supervisor, file, Timeout::Send);
     execute(with_private_name(supervisor, call.tid, call, file, &name), move |_, result| {
         drop(nonblocking);
         // The backlog is full. No event of this socket tells when that changes.

@@ -20,7 +20,7 @@ use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::syscalls::ip_sockets::SocketCall;
 use crate::syscalls::netlink;
-use crate::syscalls::transfer::message_flags;
+use crate::syscalls::transfer::{attempt_transfer, buffers_of, message_flags, rest_of, socket_deadline};
 use crate::syscalls::unix_sockets::send_credentials;
 use crate::syscalls::{ip_splice, ip_transfer};
 use crate::wait::{Channel, WaitReason};
@@ -91,7 +91,7 @@ fn request_of_write(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> O
         libc::SYS_pwritev2 => ((offset != u64::MAX).then_some(offset), flags),
         _ => return None,
     };
-    Some(RequestedWrite { offset, length: Iovec::total_length(&supervisor.buffers_of(tid, syscall)?), flags })
+    Some(RequestedWrite { offset, length: Iovec::total_length(&buffers_of(supervisor.memory(tid), syscall)?), flags })
 }
 
 /// Returns what `sendfile`, `splice` or `copy_file_range` can write now. Programs ask for more than `source` has.
@@ -133,7 +133,7 @@ fn write_to_stream(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, f
     {
         return Ok(PassThrough);
     }
-    let buffers = supervisor.buffers_of(tid, syscall).unwrap_or_default();
+    let buffers = buffers_of(supervisor.memory(tid), syscall).unwrap_or_default();
     let total = Iovec::total_length(&buffers);
     // A writable pipe or connected socket has room for this much.
     let is_small = total <= libc::PIPE_BUF as u64 && !may_have_address(syscall);
@@ -146,9 +146,9 @@ fn write_to_stream(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, f
         return Ok(Block(WaitReason::on(Channel::Anything), None));
     }
     let total = if matches!(file.kind, FileKind::Notifier) { 0 } else { total };
-    let rest = supervisor.rest_of(tid, syscall, &buffers);
-    let deadline = supervisor.socket_deadline(&file, Timeout::Send);
-    supervisor.attempt_transfer(tid, rest, vec![(file, PollFlags::OUT)], total, deadline)
+    let rest = rest_of(&supervisor.tasks, tid, syscall, &buffers);
+    let deadline = socket_deadline(supervisor, &file, Timeout::Send);
+    attempt_transfer(supervisor, tid, rest, vec![(file, PollFlags::OUT)], total, deadline)
 }
 
 /// Polling a socket says nothing about the queue of a recipient that is named by its address.
@@ -214,7 +214,7 @@ fn splice_in_kernel(
         supervisor.note_modified(to.inode);
     }
     let is_to_socket = matches!(to.kind, FileKind::Socket { .. });
-    let deadline = supervisor.socket_deadline(&to, Timeout::Send);
+    let deadline = socket_deadline(supervisor, &to, Timeout::Send);
     let mut interests = vec![(from, PollFlags::IN), (to, PollFlags::OUT)];
     interests.retain(|(file, _)| file.kind.can_block());
     interests.dedup_by(|(second, more), (first, wanted)| {
@@ -234,7 +234,7 @@ fn splice_in_kernel(
         libc::SYS_vmsplice => (call.with_arg(3, flags | u64::from(libc::SPLICE_F_NONBLOCK)), 0),
         _ => (call.registers, 0),
     };
-    supervisor.attempt_transfer(call.tid, rest, interests, total, deadline)
+    attempt_transfer(supervisor, call.tid, rest, interests, total, deadline)
 }
 
 /// The kernel's version depends on the file systems, and fails between two of them.

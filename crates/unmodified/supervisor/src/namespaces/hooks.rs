@@ -1,0 +1,141 @@
+//! What the rest of the supervisor calls. With real namespaces, each hook changes nothing.
+
+use std::fs;
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Path, PathBuf};
+
+use nix::libc;
+use rustix::io::Errno;
+
+use crate::abi::Address;
+use crate::action::SyscallAction;
+use crate::arch;
+use crate::descriptors::fd_link;
+use crate::ids::{Fd, Pid, Tid};
+use crate::memory::AddressSpace;
+use crate::namespaces::path_map::{LastLink, ResolvedPath};
+use crate::namespaces::staging::KernelCall;
+use crate::namespaces::state::EmulatedNamespaces;
+use crate::namespaces::{exec, files, ipc, sockets, user};
+use crate::registers::{Registers, failure};
+use crate::state::Supervisor;
+
+impl Supervisor {
+    /// Translates what the handler of a syscall has decided, if the node's namespaces are emulated.
+    pub fn emulate_namespaces(&mut self, tid: Tid, syscall: &Registers, action: SyscallAction) -> SyscallAction {
+        let Some(namespaces) = &mut self.namespaces else { return action };
+        let paths = std::mem::take(&mut namespaces.path_arguments);
+        let Some(mut call) = KernelCall::of(tid, syscall, &action) else { return action };
+        let registers = call.registers;
+        let result = match registers.number() {
+            libc::SYS_execve | libc::SYS_execveat => exec::execve(self, &mut call, &paths),
+            libc::SYS_getcwd => files::getcwd(self, &mut call, registers.decode()),
+            arch::SYS_chown | arch::SYS_lchown | libc::SYS_fchown | libc::SYS_fchownat => {
+                user::chown(self, &mut call).and_then(|()| files::redirect(self, &mut call, &paths))
+            }
+            libc::SYS_setuid | libc::SYS_setreuid | libc::SYS_setresuid | libc::SYS_setfsuid => {
+                user::setuid(self, &mut call)
+            }
+            libc::SYS_shmget | libc::SYS_semget | libc::SYS_msgget => {
+                ipc::get(&mut namespaces.ipc_keys, &mut call, registers.decode())
+            }
+            libc::SYS_bind | libc::SYS_connect | libc::SYS_sendto | libc::SYS_sendmsg => {
+                sockets::redirect_address(self, &mut call)
+            }
+            libc::SYS_getsockname
+            | libc::SYS_getpeername
+            | libc::SYS_accept
+            | libc::SYS_accept4
+            | libc::SYS_recvfrom
+            | libc::SYS_recvmsg => {
+                sockets::restore_address(self, &mut call);
+                Ok(())
+            }
+            _ => files::redirect(self, &mut call, &paths),
+        };
+        if let Err(errno) = result {
+            call.skip(failure(errno));
+        }
+        call.into_action(syscall, action)
+    }
+
+    /// Returns the path by which the node knows a file for which the kernel has reported `path`.
+    pub fn path_in_node(&self, path: PathBuf) -> PathBuf {
+        match &self.namespaces {
+            Some(namespaces) => {
+                namespaces.ipc_keys.path_in_node(&path).unwrap_or_else(|| namespaces.paths.in_node(&path))
+            }
+            None => path,
+        }
+    }
+
+    /// Returns the path by which the supervisor reaches a path of the node, which may be relative to the master's
+    /// working directory.
+    pub fn path_on_host(&self, path: &Path, last_link: LastLink) -> PathBuf {
+        resolve_for_supervisor(self, path, last_link).map_or_else(|| path.to_owned(), |path| path.on_host)
+    }
+
+    /// Notes by which path a process has entered its working directory, which may have several.
+    pub fn note_entered_directory(&mut self, pid: Pid, path: &Path) {
+        let Some(resolved) = resolve_for_supervisor(self, path, LastLink::Follow) else { return };
+        self.namespaces_mut().paths.prefer(&resolved.in_node);
+        self.tasks[pid].entered_directory = Some(resolved.in_node);
+    }
+
+    /// Walks a path of a thread through the emulated mounts. Returns `None` if they do not apply to it.
+    pub fn resolve_mounts(&self, tid: Tid, dirfd: Fd, given: &[u8], last_link: LastLink) -> Option<ResolvedPath> {
+        let paths = &self.namespaces.as_ref()?.paths;
+        let process = self.tasks.process_of(tid);
+        let is_in_chroot =
+            process.has_own_view && fs::read_link(format!("/proc/{tid}/root")).is_ok_and(|root| root != Path::new("/"));
+        if is_in_chroot || given.is_empty() || given.len() >= libc::PATH_MAX as usize {
+            return None;
+        }
+        if given.starts_with(b"/") {
+            return Some(paths.resolve(tid, PathBuf::new(), given, last_link));
+        }
+        let on_host = fs::read_link(fd_link(tid, dirfd)).ok().filter(|start| start.is_absolute())?;
+        let start = match &process.entered_directory {
+            Some(entered) if paths.on_host(entered) == on_host => entered.clone(),
+            _ => paths.in_node(&on_host),
+        };
+        Some(paths.resolve(tid, start, given, last_link))
+    }
+
+    /// For code that only runs on a node with emulated namespaces.
+    pub(super) fn namespaces_mut(&mut self) -> &mut EmulatedNamespaces {
+        self.namespaces.as_mut().expect("the namespaces are emulated")
+    }
+
+    /// Replaces the string to which `AT_EXECFN` of a new program points, if that is the host's path.
+    pub fn restore_executed_path(&self, pid: Pid, memory: &AddressSpace, address: Address) {
+        if let Some(path) = self.namespaces.as_ref().and_then(|it| it.executed_paths.get(&pid)) {
+            memory.poke_bytes(address, &[path, &[0][..]].concat());
+        }
+    }
+
+    /// Corrects the name of a process at the first syscall of a new program. Only the process itself can set it.
+    pub fn restore_process_name(&mut self, tid: Tid) {
+        let pid = self.tasks[tid].pid;
+        let Some(path) = self.namespaces.as_mut().and_then(|it| it.executed_paths.remove(&pid)) else { return };
+        let name = self.scratch_string(tid, path.rsplit(|byte| *byte == b'/').next().unwrap_or_default());
+        // This fails only if the thread has been killed.
+        let _ = self.inject(tid).and_then(|mut it| it.syscall(libc::SYS_prctl, &[libc::PR_SET_NAME as u64, name]));
+    }
+
+    /// Returns the uid of the node's user, which is also its gid, if the kernel knows it by others.
+    pub fn emulated_id(&self) -> Option<u32> {
+        self.namespaces.as_ref().and(self.user()).map(|user| user.id())
+    }
+
+    /// Translates `count` uids and gids that the kernel has stored at an address.
+    pub fn translate_user_at(&self, tid: Tid, address: Address, count: usize) -> Result<(), Errno> {
+        self.emulated_id().map_or(Ok(()), |id| self.memory(tid).write_bytes(address, &id.to_le_bytes().repeat(count)))
+    }
+}
+
+fn resolve_for_supervisor(supervisor: &Supervisor, path: &Path, last_link: LastLink) -> Option<ResolvedPath> {
+    let paths = &supervisor.namespaces.as_ref()?.paths;
+    let start = paths.in_node(&std::env::current_dir().unwrap_or_default());
+    Some(paths.resolve(Tid::leader_of(Pid::this()), start, path.as_os_str().as_bytes(), last_link))
+}
