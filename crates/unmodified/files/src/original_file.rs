@@ -2,6 +2,7 @@
 //!
 //! The master describes the files that it can list in advance, and a supervisor those that its program removes.
 
+use std::ffi::OsString;
 use std::fmt::Display;
 use std::fs::{File, Metadata};
 use std::hash::{DefaultHasher, Hasher as _};
@@ -11,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use rustix::fs::{Mode, OFlags};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use splitbrain_os::platform::{NO_ATIME, platform};
 
 /// The file in the directory of all nodes to which supervisors append each removed [`OriginalFile`], as a line of JSON.
@@ -29,6 +30,7 @@ pub fn removed_data_directory(nodes: &Path, node: impl Display) -> PathBuf {
 #[derive(Debug, Serialize, Deserialize)]
 pub struct OriginalFile {
     /// That place.
+    #[serde(serialize_with = "serialize_path", deserialize_with = "deserialize_path")]
     pub path: PathBuf,
     /// The length in bytes.
     pub length: u64,
@@ -38,6 +40,15 @@ pub struct OriginalFile {
     pub fingerprints: Vec<Fingerprint>,
     /// A hash of the first bytes, by which a copy with new times is recognized.
     sample: Option<u64>,
+}
+
+/// Writes the bytes of a path. serde refuses a `Path` that is not UTF-8.
+fn serialize_path<S: Serializer>(path: &Path, serializer: S) -> Result<S::Ok, S::Error> {
+    path.as_os_str().serialize(serializer)
+}
+
+fn deserialize_path<'de, D: Deserializer<'de>>(deserializer: D) -> Result<PathBuf, D::Error> {
+    OsString::deserialize(deserializer).map(PathBuf::from)
 }
 
 /// A property that a moved file shares with its original.

@@ -65,24 +65,37 @@ impl RemovalRecorder {
         }
         let real = path.canonicalize()?;
         let Ok(name) = real.strip_prefix(data.canonicalize()?) else { return Ok(()) };
-        if was_renamed {
-            append_description(&self.nodes, real.clone(), file)?;
-        } else if !originals.iter().rev().take(MAX_COMPARED).any(|original| original.matches_sample(path)) {
+        if !was_renamed && !originals.iter().rev().take(MAX_COMPARED).any(|original| original.matches_sample(path)) {
             return Ok(());
         }
-        copy_to_free_name(path, file, removed_data_directory(&self.nodes, self.node).join(name))
+        // The master recognizes a copy only by its description, but the file itself also by its birth time.
+        let may_copy = !was_renamed || append_description(&self.nodes, real.clone(), file).is_ok();
+        let target = free_name(removed_data_directory(&self.nodes, self.node).join(name))?;
+        if may_copy && copy_with_time(path, file, &target).is_ok() {
+            return Ok(());
+        }
+        // The file is unreadable, or the disk is full. A hard link still works. It is only the last resort, because
+        // the program can see it in the link count.
+        if target.exists() {
+            fs::remove_file(&target)?;
+        }
+        fs::hard_link(path, target)
     }
 }
 
-/// A hard link would be cheaper, but the program could see it in the link count.
-fn copy_to_free_name(source: &Path, file: &Metadata, mut target: PathBuf) -> io::Result<()> {
+/// Creates the directory of `target`, and returns a name in it that no file has yet.
+fn free_name(mut target: PathBuf) -> io::Result<PathBuf> {
     if let Some(directory) = target.parent() {
         DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
     }
     while target.symlink_metadata().is_ok() {
         target.as_mut_os_string().push("~");
     }
-    fs::copy(source, &target)?;
+    Ok(target)
+}
+
+fn copy_with_time(source: &Path, file: &Metadata, target: &Path) -> io::Result<()> {
+    fs::copy(source, target)?;
     File::open(target)?.set_modified(file.modified()?)
 }
 
@@ -93,4 +106,34 @@ fn append_description(nodes: &Path, path: PathBuf, file: &Metadata) -> io::Resul
     let line = serde_json::to_string(&original)? + "\n";
     fixed_modes::append(&nodes.join(REMOVED_FILES))?.write_all(line.as_bytes())?;
     Ok(original)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ffi::OsStr;
+    use std::os::unix::ffi::OsStrExt as _;
+
+    use super::*;
+
+    #[test]
+    fn moved_file_with_non_utf8_name_is_kept() {
+        let root = tempfile::tempdir().unwrap();
+        let name = OsStr::from_bytes(b"caf\xe9");
+        let nodes = root.path().join("nodes");
+        let data = nodes.join("s1");
+        fs::create_dir_all(&data).unwrap();
+        let original = root.path().join(name);
+        let moved = data.join(name);
+        fs::write(&original, "only copy").unwrap();
+        File::open(&original).unwrap().sync_all().unwrap();
+        fs::copy(&original, &moved).unwrap();
+
+        let mut recorder = RemovalRecorder::new(NodeName::server(1), nodes.clone(), Some(data));
+        recorder.report_removal(&original, &original.metadata().unwrap());
+        recorder.keep_if_moved(&moved, &moved.metadata().unwrap(), true);
+
+        assert_eq!(fs::read_to_string(removed_data_directory(&nodes, "s1").join(name)).unwrap(), "only copy");
+        let description = fs::read(nodes.join(REMOVED_FILES)).unwrap();
+        assert_eq!(serde_json::from_slice::<OriginalFile>(&description).unwrap().path.file_name(), Some(name));
+    }
 }
