@@ -30,13 +30,17 @@ pub(super) fn computes_below(guard: Pid) -> bool {
 
 /// Returns the directories in `/proc` of the threads of all processes below `parent`.
 pub(super) fn threads_below(parent: Pid) -> Vec<PathBuf> {
-    let (mut processes, mut threads) = (vec![parent.to_string()], Vec::new());
+    let mut processes = vec![parent.to_string()];
+    let mut threads = Vec::new();
     for index in 0..MAX_PROCESSES {
         let Some(process) = processes.get(index) else { break };
-        for thread in fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten() {
+        // A process or thread may exit at any time, and then its files cannot be read.
+        let Ok(tasks) = fs::read_dir(format!("/proc/{process}/task")) else { continue };
+        let is_descendant = index > 0;
+        for thread in tasks.flatten() {
             let children = fs::read_to_string(thread.path().join("children")).unwrap_or_default();
             processes.extend(children.split_ascii_whitespace().map(str::to_owned));
-            if index > 0 {
+            if is_descendant {
                 threads.push(thread.path());
             }
         }
@@ -45,6 +49,7 @@ pub(super) fn threads_below(parent: Pid) -> Vec<PathBuf> {
 }
 
 fn computes(thread: &Path) -> bool {
-    let status = fs::read_to_string(thread.join("stat")).ok().and_then(|text| ThreadStatus::parse(&text));
-    status.is_some_and(|status| status.state == 'R' && status.processor_ms >= MIN_CPU_MS)
+    // The thread may have exited.
+    let Ok(stat) = fs::read_to_string(thread.join("stat")) else { return false };
+    ThreadStatus::parse(&stat).is_some_and(|status| status.state == 'R' && status.processor_ms >= MIN_CPU_MS)
 }

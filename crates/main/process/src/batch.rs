@@ -37,6 +37,7 @@ impl Batch {
             assert_eq!(self.offered.pop_front().as_deref(), Some(line), "a node was offered another input");
             return bytes;
         }
+        // Each line but the last gets a mark, which says that another one follows.
         let mut last = line;
         for next in &self.offered {
             bytes.extend_from_slice(BATCH_MARK);

@@ -57,12 +57,15 @@ impl LaunchContext {
         if ![TimeMode::Auto, TimeMode::Virtual].contains(&self.time_mode) {
             return None;
         }
-        let (cause, remedy) = (HostFeature::Ptrace.refusal(&self.executable)?, HostFeature::Ptrace.remedy());
+        let cause = HostFeature::Ptrace.refusal(&self.executable)?;
+        let remedy = HostFeature::Ptrace.remedy();
         Some(format!("that needs the supervisor, but {cause}; {remedy}"))
     }
 
     pub fn warn_if_lacking(&self, feature: HostFeature) {
-        self.fallbacks.borrow_mut().extend(feature.explanation(&self.executable));
+        if let Some(warning) = feature.explanation(&self.executable) {
+            self.fallbacks.borrow_mut().insert(warning);
+        }
     }
 }
 

@@ -1,5 +1,5 @@
 //! The file through which the supervisors of a run share the times of their nodes' files. It has the host's inode
-//! numbers, so it must not stay in the record. The journal of changed files lasts as long.
+//! numbers, so it must not stay in the run directory. The journal of changed files lasts as long.
 
 use std::cell::Cell;
 use std::fs;

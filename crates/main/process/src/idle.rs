@@ -9,13 +9,18 @@ use splitbrain_core::base::NodeName;
 
 use crate::pipes::NodePipes;
 
-/// A node, the command line of its program, and the hash seed with which the process was started.
-type Place = (NodeName, Vec<String>, u64);
+/// What a process was started with. Only a node with the same key can reuse it.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ProcessKey {
+    name: NodeName,
+    command: Vec<String>,
+    hash_seed: u64,
+}
 
 /// The processes that wait for the next run.
 #[derive(Default)]
 pub(super) struct IdleNodes {
-    waiting: RefCell<BTreeMap<Place, NodePipes>>,
+    waiting: RefCell<BTreeMap<ProcessKey, NodePipes>>,
     /// Whether a run has reused a process since [`IdleNodes::forget`] was last called.
     were_reused: Cell<bool>,
 }
@@ -23,7 +28,7 @@ pub(super) struct IdleNodes {
 impl IdleNodes {
     /// Returns whether a process waits that this node may be able to reuse.
     pub fn has(&self, name: NodeName, command: &[String]) -> bool {
-        self.waiting.borrow().keys().any(|(node, words, _)| *node == name && words == command)
+        self.waiting.borrow().keys().any(|key| key.name == name && key.command == command)
     }
 
     /// Ends all waiting processes. Returns whether a run has reused any since the last call.
@@ -32,29 +37,30 @@ impl IdleNodes {
         self.were_reused.take()
     }
 
-    /// Returns the place in which the process of this node waits, whether it is there or not.
-    pub fn place(self: &Rc<Self>, name: NodeName, command: &[String], hash_seed: u64) -> IdleSlot {
-        IdleSlot { nodes: Rc::clone(self), place: (name, command.to_vec(), hash_seed) }
+    /// Returns the slot in which the process of this node waits, whether it is there or not.
+    pub fn slot(self: &Rc<Self>, name: NodeName, command: &[String], hash_seed: u64) -> IdleSlot {
+        let key = ProcessKey { name, command: command.to_vec(), hash_seed };
+        IdleSlot { nodes: Rc::clone(self), key }
     }
 }
 
-/// The place in which the process of one node waits for the next run.
+/// The slot in which the process of one node waits for the next run.
 pub(super) struct IdleSlot {
     nodes: Rc<IdleNodes>,
-    place: Place,
+    key: ProcessKey,
 }
 
 impl IdleSlot {
     /// Takes the process out, if there is one that is fit for another run.
     pub fn take(&self) -> Option<NodePipes> {
         // A process that has died, or has written something since the last run, cannot be used again.
-        let taken = self.nodes.waiting.borrow_mut().remove(&self.place).filter(NodePipes::is_silent)?;
+        let taken = self.nodes.waiting.borrow_mut().remove(&self.key).filter(NodePipes::is_silent)?;
         self.nodes.were_reused.set(true);
         Some(taken.reset_for_next_run())
     }
 
     /// Puts the process of a node here.
     pub fn fill(self, pipes: NodePipes) {
-        self.nodes.waiting.borrow_mut().insert(self.place, pipes);
+        self.nodes.waiting.borrow_mut().insert(self.key, pipes);
     }
 }

@@ -33,7 +33,7 @@ use crate::hash_seed::hash_seed;
 use crate::idle::IdleSlot;
 use crate::node_process::NodeProcess;
 use crate::pipes::NodePipes;
-use crate::private_folders::PrivateFolders;
+use crate::private_directories::NodeMounts;
 use crate::watchdog::Watchdog;
 
 /// The longest text in which a guard says why it could not enter its directories.
@@ -96,8 +96,14 @@ impl Launcher {
     /// If an option needs the supervisor, no other runtime counts as known, so that a first start refuses it.
     pub fn known_runtime(&self) -> Option<Runtime> {
         let runtimes = self.context.runtimes.borrow();
-        let known = self.user_program().map_or(Some(Runtime::Lockstep), |command| runtimes.get(command).copied());
-        known.filter(|runtime| *runtime == Runtime::Supervised || self.supervisor_option().is_none())
+        let known = match self.user_program() {
+            Some(command) => *runtimes.get(command)?,
+            None => Runtime::Lockstep,
+        };
+        if known != Runtime::Supervised && self.supervisor_option().is_some() {
+            return None;
+        }
+        Some(known)
     }
 
     /// Returns an option of this node that only the supervisor can apply.
@@ -106,7 +112,7 @@ impl Launcher {
     }
 
     /// Notes how the program keeps time, for its next starts.
-    pub fn note(&self, runtime: Runtime) {
+    pub fn remember_runtime(&self, runtime: Runtime) {
         if let Some(command) = self.user_program() {
             self.context.runtimes.borrow_mut().insert(command.to_vec(), runtime);
         }
@@ -124,7 +130,7 @@ impl Launcher {
         }
     }
 
-    /// Starts a program with a network of its own under a supervisor, or without `words` a place for commands.
+    /// Starts a program with a network of its own under a supervisor, or without `words` a node for commands.
     /// Returns the node's private directories.
     ///
     /// # Errors
@@ -134,44 +140,50 @@ impl Launcher {
         network: NetworkConfig,
         variables: &[(String, String)],
         words: &[String],
-        folders: &PrivateFolders<'_>,
+        private: &NodeMounts<'_>,
     ) -> Result<(NodePipes, [OwnedFd; 3]), SystemError> {
         log::info!(target: PROCESSES, "{} t={} starts with a network: {words:?}", self.name, self.beginning.now);
         let mut command = self.guard_command()?;
         diagnostic_log::pass_to(&mut command);
-        if let Some(name) = &folders.mounts.user {
+        if let Some(name) = &private.mounts.user {
             command.envs(NodeUser { name }.variables());
-            for variable in PLACES_OF_USER {
+            for variable in PER_USER_VARIABLES {
                 command.env_remove(variable);
             }
         }
-        command.args(self.confining_command()?.into_iter().map(|word| folders.for_helper(word)));
-        command.args(SUPERVISOR_COMMAND).args(words.iter().map(|word| folders.renamed(word)));
-        command.envs(variables.iter().map(|(name, value)| (name, folders.renamed(value))));
-        let config = encode_config(&folders.applied_to(self.supervisor_config(Some(network), &mut command)?));
-        let Some(emulated) = &folders.emulated else { return self.spawn_with_mounts(command, folders, &config) };
-        let open = |index: usize| File::open(&emulated.private[index]).map(OwnedFd::from).map_err(self.not_started());
+        command.args(self.confining_command()?.into_iter().map(|word| private.for_helper(word)));
+        command.args(SUPERVISOR_COMMAND).args(words.iter().map(|word| private.renamed(word)));
+        command.envs(variables.iter().map(|(name, value)| (name, private.renamed(value))));
+        let config = self.supervisor_config(Some(network), &mut command)?;
+        let config = encode_config(&private.applied_to(config));
+        let Some(emulated) = &private.emulated else { return self.spawn_with_mounts(command, private, &config) };
+        let open = |index: usize| File::open(&emulated.private[index]).map(OwnedFd::from).map_err(self.start_error());
         let directories = [open(0)?, open(1)?, open(2)?];
         let guard = GuardConfig { ipc_keys: Some(emulated.ipc_keys.clone()), ..GuardConfig::new(Guarded::Helper) };
-        Ok((self.spawn(command, NodeProcess::Guard, &(encode_config(&guard) + &config))?, directories))
+        let configs = encode_config(&guard) + &config;
+        let pipes = self.spawn(command, NodeProcess::Guard, &configs)?;
+        Ok((pipes, directories))
     }
 
     /// Starts a guard that mounts private directories, and returns it with them.
     fn spawn_with_mounts(
         &self,
         command: Command,
-        folders: &PrivateFolders<'_>,
+        private: &NodeMounts<'_>,
         config: &str,
     ) -> Result<(NodePipes, [OwnedFd; 3]), SystemError> {
         let log_length = self.log_length();
-        let (mut child, socket) = spawn_with_socket(command, folders).map_err(self.not_started())?;
+        let (mut child, socket) = spawn_with_socket(command, private).map_err(self.start_error())?;
         send_configs(&mut child, config);
         // This comes before the wait, so that an interruption or an early return ends the guard.
         let pipes = self.take_over(child, NodeProcess::Guard, log_length)?;
         let mut reason = [0; MAX_REASON_BYTES];
-        let (length, files) = receive_descriptors(&socket, &mut reason).map_err(self.not_started())?;
+        let (length, files) = receive_descriptors(&socket, &mut reason).map_err(self.start_error())?;
+        if let Ok(directories) = files.try_into() {
+            return Ok((pipes, directories));
+        }
         let reason = if length == 0 { "it has exited".into() } else { String::from_utf8_lossy(&reason[..length]) };
-        Ok((pipes, files.try_into().map_err(|_| self.not_started()(io::Error::other(reason)))?))
+        Err(self.start_error()(io::Error::other(reason)))
     }
 
     fn confining_command(&self) -> Result<Vec<OsString>, SystemError> {
@@ -181,7 +193,7 @@ impl Launcher {
         confinement.command(self.name)
     }
 
-    fn not_started(&self) -> impl FnOnce(io::Error) -> SystemError {
+    fn start_error(&self) -> impl FnOnce(io::Error) -> SystemError {
         SystemError::while_trying(|| format!("start the process of {}", self.name))
     }
 
@@ -193,7 +205,7 @@ impl Launcher {
     ) -> Result<NodePipes, SystemError> {
         let log_length = self.log_length();
         log::debug!(target: PROCESSES, "{} runs {:?}", self.name, command.get_args().collect::<Vec<_>>());
-        let mut child = platform().spawn(&mut command).map_err(self.not_started())?;
+        let mut child = platform().spawn(&mut command).map_err(self.start_error())?;
         send_configs(&mut child, configs);
         self.take_over(child, kind, log_length)
     }
@@ -205,7 +217,8 @@ impl Launcher {
 
     /// Takes over the pipes of a process that was started when the log had `log_length` bytes.
     fn take_over(&self, child: Child, kind: fn(Pid) -> NodeProcess, log_length: u64) -> Result<NodePipes, SystemError> {
-        let (watchdog, interruption) = (Rc::clone(&self.watchdog), self.context.interruption.clone());
+        let watchdog = Rc::clone(&self.watchdog);
+        let interruption = self.context.interruption.clone();
         let mut pipes = NodePipes::new(child, self.name, kind, self.log.clone(), watchdog, interruption)?;
         pipes.is_debugged = self.context.debugger.as_ref().is_some_and(|hook| hook.node == Some(self.name));
         pipes.log_length = log_length;
@@ -223,7 +236,9 @@ impl Launcher {
     }
 
     fn stack_files(&self) -> Option<StackFiles> {
-        Some(StackFiles { directory: std::path::absolute(self.log.parent()?).ok()?.into() })
+        // Stacks only help to explain a failure, so the run continues without them.
+        let directory = std::path::absolute(self.log.parent()?).ok()?;
+        Some(StackFiles { directory: directory.into() })
     }
 
     fn supervisor_config(
@@ -249,7 +264,7 @@ impl Launcher {
             step_limit_ms: self.context.step_limit.mul_f32(0.8).as_millis().try_into().unwrap_or(u64::MAX),
             may_patch: std::env::var_os(NO_PATCHING).is_none_or(|value| value.is_empty() || value == "0"),
             file_times: RawPath::from(self.context.file_times.path()),
-            stacks: self.context.stacks.as_ref().and(self.stack_files()),
+            stacks: if self.context.stacks.is_some() { self.stack_files() } else { None },
             options: spec.options_of(self.name),
             syscall_log: self.syscall_log(),
             network,
@@ -268,7 +283,9 @@ impl Launcher {
         if self.supervisor_option().is_some() {
             return None;
         }
-        Some(self.context.idle.as_ref()?.place(self.name, self.user_program()?, hash_seed(self.name, self.beginning)))
+        let idle = self.context.idle.as_ref()?;
+        let command = self.user_program()?;
+        Some(idle.slot(self.name, command, hash_seed(self.name, self.beginning)))
     }
 
     /// Returns the command of `master node` in this role, without the arguments of the role.
@@ -293,7 +310,9 @@ impl Launcher {
     /// Starts a user program that has no network, under a guard.
     fn start_program(&self, program: &[String], runtime: Runtime) -> Result<NodePipes, SystemError> {
         let mut command = self.guard_command()?;
-        command.envs(self.data.iter().map(|data| (DATA_FOLDER, data)));
+        if let Some(data) = &self.data {
+            command.env(DATA_FOLDER, data);
+        }
         if runtime == Runtime::Shim {
             command.envs(self.context.shims.environment()?);
         }
@@ -303,9 +322,11 @@ impl Launcher {
         if runtime == Runtime::Supervised {
             command.args(SUPERVISOR_COMMAND).args(words);
             diagnostic_log::pass_to(&mut command);
-            let configs = encode_config(&GuardConfig::new(Guarded::Helper))
-                + &encode_config(&self.supervisor_config(None, &mut command)?);
-            return self.spawn(command, NodeProcess::Guard, &configs).inspect(|pipes| self.collect_stacks_of(pipes));
+            let guard = encode_config(&GuardConfig::new(Guarded::Helper));
+            let supervisor = encode_config(&self.supervisor_config(None, &mut command)?);
+            let pipes = self.spawn(command, NodeProcess::Guard, &(guard + &supervisor))?;
+            self.collect_stacks_of(&pipes);
+            return Ok(pipes);
         }
         if let Some(log) = self.syscall_log() {
             // It exists only if an attempt under the supervisor has failed, which is no part of the run.
@@ -314,7 +335,7 @@ impl Launcher {
         command.args(words);
         let guarded = if self.confinement.is_some() { Guarded::Helper } else { Guarded::Program };
         // Without a supervisor, only a pipe keeps the program from truncating its log.
-        let (log_pipe, stderr) = output_pipe(open_log(&self.log)?).map_err(self.not_started())?;
+        let (log_pipe, stderr) = output_pipe(open_log(&self.log)?).map_err(self.start_error())?;
         command.stderr(stderr);
         let mut pipes = self.spawn(command, NodeProcess::Guard, &encode_config(&GuardConfig::new(guarded)))?;
         pipes.log_pipe = Some(log_pipe);
@@ -350,8 +371,8 @@ impl Launcher {
 
     /// Empties the log, and returns what it held.
     pub fn take_log(&self) -> Vec<u8> {
+        // Errors are ignored: missing or extra lines in a log are no reason to end a run.
         let text = fs::read(&self.log).unwrap_or_default();
-        // An error is ignored: lines too many in a log are no reason to end a run.
         let _ = fs::write(&self.log, "");
         text
     }
@@ -370,13 +391,18 @@ pub(super) fn guard_config(namespaces: &NodeNamespaces) -> String {
 
 /// Starts a guard with a socket as its standard input, over which it gets its configuration, the kept `/tmp`, and the
 /// pipe that replaces the socket. The command is dropped here, so that the socket ends with the guard.
-fn spawn_with_socket(mut command: Command, folders: &PrivateFolders<'_>) -> io::Result<(Child, UnixStream)> {
-    let ((socket, its_socket), (its_input, input)) = (UnixStream::pair()?, io::pipe()?);
-    (&socket).write_all(guard_config(&folders.mounts).as_bytes())?;
-    let files: Vec<_> = folders.kept_tmp.iter().map(|folder| folder.as_fd()).chain([its_input.as_fd()]).collect();
+fn spawn_with_socket(mut command: Command, private: &NodeMounts<'_>) -> io::Result<(Child, UnixStream)> {
+    let (socket, guard_socket) = UnixStream::pair()?;
+    let (guard_input, input) = io::pipe()?;
+    (&socket).write_all(guard_config(&private.mounts).as_bytes())?;
+    let mut files = Vec::new();
+    if let Some(tmp) = private.kept_tmp {
+        files.push(tmp.as_fd());
+    }
+    files.push(guard_input.as_fd());
     // Descriptors travel only with at least one byte.
     send_descriptors(&socket, &files, b"-")?;
-    let mut child = command.stdin(OwnedFd::from(its_socket)).spawn()?;
+    let mut child = command.stdin(OwnedFd::from(guard_socket)).spawn()?;
     child.stdin = Some(OwnedFd::from(input).into());
     Ok((child, socket))
 }
@@ -397,10 +423,10 @@ pub(super) fn unusable_option(option: &str, reason: &str) -> SystemError {
     SystemError { attempt: format!("apply the `run` option `{option}`"), source: io::Error::other(reason.to_owned()) }
 }
 
-/// The variables of the user's environment that nodes keep. They name the places of programs, toolchains, libraries and
+/// The variables of the user's environment that nodes keep. They hold the paths of programs, toolchains, libraries and
 /// caches: without them `go run` has no cache, and `cargo` or `java` may not be found. They do not change what a
 /// program does.
-const PLACES: [&str; 25] = [
+const INHERITED_VARIABLES: [&str; 25] = [
     "PATH",
     "HOME",
     "TMPDIR",
@@ -428,15 +454,21 @@ const PLACES: [&str; 25] = [
     "RUSTUP_TOOLCHAIN",
 ];
 
-/// The `PLACES` that a [`NodeUser`] does not inherit. Their defaults are its own `/tmp` and home.
-const PLACES_OF_USER: [&str; 4] = ["TMPDIR", "XDG_CACHE_HOME", "XDG_CONFIG_HOME", "XDG_DATA_HOME"];
+/// The `INHERITED_VARIABLES` that a [`NodeUser`] does not inherit. Their defaults are its own `/tmp` and home.
+const PER_USER_VARIABLES: [&str; 4] = ["TMPDIR", "XDG_CACHE_HOME", "XDG_CONFIG_HOME", "XDG_DATA_HOME"];
 
-/// Gives a command an environment that is equal on every machine, apart from `PLACES`.
+/// Gives a command an environment that is equal on every machine, apart from `INHERITED_VARIABLES`.
 pub fn fix_environment(command: &mut Command) {
     command.env_clear().env("LANG", LOCALE).env("LC_ALL", LOCALE).env("TZ", "UTC").env("PYTHONHASHSEED", "0");
     // A step is over when its output has arrived, so Python must not buffer it.
     command.env("PYTHONUNBUFFERED", "1");
     // Without the variable HOME, as in some containers, the user database has the directory.
-    command.envs(std::env::home_dir().map(|home| ("HOME", home)));
-    command.envs(PLACES.iter().filter_map(|name| Some((name, std::env::var_os(name)?))));
+    if let Some(home) = std::env::home_dir() {
+        command.env("HOME", home);
+    }
+    for name in INHERITED_VARIABLES {
+        if let Some(value) = std::env::var_os(name) {
+            command.env(name, value);
+        }
+    }
 }

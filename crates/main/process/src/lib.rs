@@ -7,12 +7,13 @@
 //! | host | node |
 //! |---|---|
 //! | `process_host.rs` | a process that works in steps of virtual time, with or without its own network |
-//! | `wall_clock_host.rs` | a Maelstrom program in real time |
-//! | `networked/device_host.rs` | a program with its own network, in real time |
+//! | `real_time/maelstrom_host.rs` | a Maelstrom program in real time |
+//! | `real_time/device_host.rs` | a program with its own network, in real time |
 //!
 //! - `launcher.rs` starts a process. `starting.rs` decides how a user program runs, and `context.rs` remembers the
 //!   decision. `shims.rs` runs Python and Node.js in virtual time without ptrace. `hash_seed.rs` seeds Python's
-//!   `hash()`. `private_folders.rs` prepares the directories of a program with a network.
+//!   `hash()`. `private_directories.rs` prepares the directories of a program with a network, and `hosts_file.rs`
+//!   its `/etc/hosts`.
 //! - `pipes.rs` exchanges lines with a process, and `node_line.rs` parses them. The master trusts no line of a node.
 //!   `log_tail.rs` reads the end of its log. `syscall_logs.rs` says which nodes log their syscalls. `batch.rs`
 //!   sends a supervisor several lines at once.
@@ -32,18 +33,19 @@ mod cpus;
 mod debugging;
 mod file_times;
 mod hash_seed;
+mod hosts_file;
 mod idle;
 mod launcher;
 mod listener;
 mod log_tail;
-mod networked;
 mod node_line;
 mod node_process;
 mod pipes;
-mod private_folders;
+mod private_directories;
 mod process;
 mod process_host;
 mod project_copy;
+mod real_time;
 mod removal;
 mod reruns;
 mod shims;
@@ -53,7 +55,6 @@ mod stalled;
 mod starting;
 mod syscall_logs;
 mod timer_thread;
-mod wall_clock_host;
 mod wall_limit;
 mod watchdog;
 

@@ -104,7 +104,8 @@ impl ListenerMonitor {
     fn warn(&self, transport: Transport) {
         static WARNED: Once = Once::new();
         WARNED.call_once(|| {
-            let (name, advice) = (self.name, transport.advice());
+            let name = self.name;
+            let advice = transport.advice();
             print_over_progress(&format!("warning: {name} has not responded to `init` yet, and {advice}\n"));
         });
     }
@@ -116,20 +117,34 @@ pub(super) fn listener_below(parent: Pid) -> Option<Transport> {
 }
 
 fn listener_of(process: &Path) -> Option<Transport> {
-    let links = fs::read_dir(process.join("fd")).ok()?.flatten().filter_map(|fd| fs::read_link(fd.path()).ok());
-    let inode_of = |link: PathBuf| Some(link.to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.to_owned());
-    let inodes: BTreeSet<_> = links.filter_map(inode_of).collect();
-    let has_listener = |(table, state, _): &&(&str, &str, Transport)| {
-        fs::read_to_string(process.join("net").join(table)).unwrap_or_default().lines().any(|line| {
-            let mut fields = line.split_whitespace();
-            fields.nth(3) == Some(state) && fields.nth(5).is_some_and(|inode| inodes.contains(inode))
-        })
-    };
+    let inodes = socket_inodes(process);
     // Reading a table takes milliseconds.
     if inodes.is_empty() {
         return None;
     }
-    TABLES.iter().find(has_listener).map(|(.., transport)| *transport)
+    for (table, listening_state, transport) in TABLES {
+        // A kernel without IPv6 lacks two of the tables.
+        let Ok(rows) = fs::read_to_string(process.join("net").join(table)) else { continue };
+        for row in rows.lines() {
+            let mut columns = row.split_whitespace();
+            // The state is in the 4th column, and the inode in the 10th.
+            let state = columns.nth(3);
+            let inode = columns.nth(5);
+            if state == Some(listening_state) && inode.is_some_and(|inode| inodes.contains(inode)) {
+                return Some(transport);
+            }
+        }
+    }
+    None
+}
+
+/// Returns the inodes of the sockets that a process has open.
+fn socket_inodes(process: &Path) -> BTreeSet<String> {
+    // Errors are ignored: the process may exit, or close an fd, at any time.
+    let Ok(fds) = fs::read_dir(process.join("fd")) else { return BTreeSet::new() };
+    let links = fds.flatten().filter_map(|fd| fs::read_link(fd.path()).ok());
+    let inode_of = |link: PathBuf| Some(link.to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.to_owned());
+    links.filter_map(inode_of).collect()
 }
 
 /// Returns whether a directory `/proc/PID/task/TID` is that of a main thread.

@@ -26,7 +26,7 @@ pub(super) enum NodeLine {
     Done(Done),
     /// A shim begins to speak for the program.
     Shim,
-    /// A shim gives up, because the program does something that it cannot control, such as a fork.
+    /// A shim gives envelope, because the program does something that it cannot control, such as a fork.
     Escape,
     /// A supervisor ends its program.
     GiveUp(GiveUp),
@@ -34,7 +34,7 @@ pub(super) enum NodeLine {
 
 /// The senders that a node may name in its lines.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Speaker {
+pub(super) enum AllowedSource {
     /// Only itself. The node is built in, or a supervisor writes all its lines, so its messages are valid JSON.
     BuiltIn,
     /// Only itself.
@@ -72,18 +72,23 @@ fn parse_envelope<'a>(name: Option<&str>, line: &'a [u8]) -> Result<(LineFromNod
     }
     let text = std::str::from_utf8(line)
         .map_err(|error| malformed(line, format!("invalid UTF-8 at byte {}", error.valid_up_to() + 1)))?;
-    let up: LineFromNode<'a> = serde_json::from_str(text).map_err(|error| {
-        let goes_on = error.is_eof() && text.trim_end().ends_with(['{', ',']);
-        if goes_on { LineProblem::SeveralLines.of(Quoted::new(line)) } else { malformed(line, reason_of(&error)) }
+    let envelope: LineFromNode<'a> = serde_json::from_str(text).map_err(|error| {
+        let continues_on_next_line = error.is_eof() && text.trim_end().ends_with(['{', ',']);
+        if continues_on_next_line {
+            LineProblem::SeveralLines.of(Quoted::new(line))
+        } else {
+            malformed(line, reason_of(&error))
+        }
     })?;
-    if !is_object(up.body.get().as_bytes()) {
+    if !is_object(envelope.body.get().as_bytes()) {
         return Err(malformed(line, "the body is not a JSON object"));
     }
-    let kind = kind_of(up.body.get()).map_err(|error| malformed(line, reason_in_body(up.body.get(), &error)))?;
-    if name.is_some_and(|name| up.src != name) {
-        return Err(LineProblem::ForgedSource(up.src.into_owned()).of(Quoted::new(line)));
+    let kind =
+        kind_of(envelope.body.get()).map_err(|error| malformed(line, reason_in_body(envelope.body.get(), &error)))?;
+    if name.is_some_and(|name| envelope.src != name) {
+        return Err(LineProblem::ForgedSource(envelope.src.into_owned()).of(Quoted::new(line)));
     }
-    Ok((up, kind))
+    Ok((envelope, kind))
 }
 
 /// Says what is wrong with a body, and in which field if the position of the error is in the value of one.
@@ -92,6 +97,7 @@ fn reason_in_body(body: &str, error: &serde_json::Error) -> String {
     let fields: std::collections::BTreeMap<String, &serde_json::value::RawValue> =
         serde_json::from_str(body).unwrap_or_default();
     let field = fields.iter().find(|(_, value)| {
+        // A raw value borrows from the body, so its address gives its offset.
         let start = value.get().as_ptr().addr() - body.as_ptr().addr();
         (start..=start + value.get().len()).contains(&error.column())
     });
@@ -106,17 +112,19 @@ fn parse_body<'a, B: Deserialize<'a>>(body: &'a str) -> Result<B, String> {
 }
 
 /// Parses a line that the node `name` writes in a step.
-pub(super) fn parse(name: &str, line: &[u8], speaker: Speaker) -> Result<NodeLine, ProtocolError> {
-    if let Some(read) = parse_common(name, line, speaker) {
+pub(super) fn parse(name: &str, line: &[u8], allowed: AllowedSource) -> Result<NodeLine, ProtocolError> {
+    if let Some(read) = parse_canonical(name, line, allowed) {
         return Ok(read);
     }
-    let (up, kind) = parse_envelope((speaker != Speaker::Anybody).then_some(name), line)?;
-    let body = up.body.get();
-    let read = parse_body_for(&up.dest, up.early, &kind, body).map_err(|problem| problem.of(Quoted::new(line)))?;
+    let required_source = if allowed == AllowedSource::Anybody { None } else { Some(name) };
+    let (envelope, kind) = parse_envelope(required_source, line)?;
+    let body = envelope.body.get();
+    let read =
+        parse_body_for(&envelope.dest, envelope.early, &kind, body).map_err(|problem| problem.of(Quoted::new(line)))?;
     match read {
-        NodeLine::Effect(NodeOutput::Send { to, .. }) if up.src != name => {
-            let forged = |_| LineProblem::ForgedSource(up.src.clone().into_owned()).of(Quoted::new(line));
-            let payload = Payload::text_of(up.src.parse().map_err(forged)?, &kind, body);
+        NodeLine::Effect(NodeOutput::Send { to, .. }) if envelope.src != name => {
+            let forged = |_| LineProblem::ForgedSource(envelope.src.clone().into_owned()).of(Quoted::new(line));
+            let payload = Payload::text_of(envelope.src.parse().map_err(forged)?, &kind, body);
             Ok(NodeLine::Effect(NodeOutput::Send { to, payload }))
         }
         read => Ok(read),
@@ -125,7 +133,7 @@ pub(super) fn parse(name: &str, line: &[u8], speaker: Speaker) -> Result<NodeLin
 
 /// Parses a line whose envelope is written exactly as splitbrain writes it. That spares a second parse of the body, and
 /// most of the time of a step goes into parsing. Returns `None` for any other line, and for one with an error.
-fn parse_common(name: &str, line: &[u8], speaker: Speaker) -> Option<NodeLine> {
+fn parse_canonical(name: &str, line: &[u8], allowed: AllowedSource) -> Option<NodeLine> {
     let text = std::str::from_utf8(line).ok()?;
     let rest = text.strip_prefix(r#"{"src":""#)?.strip_prefix(name)?.strip_prefix(r#"","dest":""#)?;
     let (destination, rest) = split_near(rest, b'"')?;
@@ -135,7 +143,7 @@ fn parse_common(name: &str, line: &[u8], speaker: Speaker) -> Option<NodeLine> {
     };
     let body = rest.strip_suffix('}').filter(|body| body.starts_with('{'))?;
     let kind = kind_of(body).ok()?;
-    if speaker != Speaker::BuiltIn && ![CLOCK, MASTER, DISK].contains(&destination) {
+    if allowed != AllowedSource::BuiltIn && ![CLOCK, MASTER, DISK].contains(&destination) {
         // The master does not read messages between nodes, but a message that is no JSON must not reach another node.
         serde_json::from_str::<IgnoredAny>(body).ok()?;
     }
@@ -203,9 +211,9 @@ pub(super) fn parse_inspection(
     line: &[u8],
     question: &Inspect,
 ) -> Result<Option<InspectOk>, ProtocolError> {
-    let (up, kind) = parse_envelope(Some(name), line)?;
-    let body = up.body.get();
-    let (in_reply_to, answer) = match (&*up.dest, &*kind) {
+    let (envelope, kind) = parse_envelope(Some(name), line)?;
+    let body = envelope.body.get();
+    let (in_reply_to, answer) = match (&*envelope.dest, &*kind) {
         (MASTER, "inspect_ok") => {
             let answer: InspectOk = parse_body(body).map_err(|reason| malformed(line, reason))?;
             (answer.in_reply_to, Some(answer))

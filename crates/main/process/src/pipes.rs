@@ -71,9 +71,9 @@ pub struct NodePipes {
     /// Whether [`NodePipes::read_log`] may have left a rest.
     pub has_unread_log: bool,
     /// The beginning of the last line that the node was given, which errors quote. Empty before the first line.
-    given: Vec<u8>,
+    last_input: Vec<u8>,
     /// The length of that whole line.
-    given_length: usize,
+    last_input_length: usize,
     watchdog: Rc<Watchdog>,
     interruption: Interruption,
     /// Whether a debugger may stop it. Only its supervisor then knows which time counts towards the step limit.
@@ -100,11 +100,12 @@ impl NodePipes {
         watchdog: Rc<Watchdog>,
         interruption: Interruption,
     ) -> Result<Self, SystemError> {
-        let (input, output) = child.stdin.take().zip(child.stdout.take()).expect("started with pipes");
+        let input = child.stdin.take().expect("started with pipes");
+        let output = child.stdout.take().expect("started with pipes");
         let process = kind(Pid::from_raw(i32::try_from(child.id()).expect("a process id")));
         log::info!(target: PROCESSES, "{name} has pid {}", process.pid());
         process.end_with(&interruption);
-        let changed = fcntl(&input, FcntlArg::F_SETFL(OFlag::O_NONBLOCK));
+        let made_nonblocking = fcntl(&input, FcntlArg::F_SETFL(OFlag::O_NONBLOCK));
         let pipes = Self {
             name,
             child,
@@ -118,8 +119,8 @@ impl NodePipes {
             log_length: 0,
             has_unread_log: false,
             log_tail: LogTail::default(),
-            given: Vec::new(),
-            given_length: 0,
+            last_input: Vec::new(),
+            last_input_length: 0,
             watchdog,
             interruption,
             is_debugged: false,
@@ -128,7 +129,7 @@ impl NodePipes {
             listener: None,
         };
         // This comes after `pipes` exists, because an early return then drops them, which ends the process.
-        changed.map_err(SystemError::while_trying(|| "create a non-blocking pipe".to_owned()))?;
+        made_nonblocking.map_err(SystemError::while_trying(|| "create a non-blocking pipe".to_owned()))?;
         Ok(pipes)
     }
 
@@ -144,7 +145,8 @@ impl NodePipes {
 
     /// Returns the error of a node whose output ended while a line was read, of which a part may have arrived.
     fn explain_end_of_line(&mut self) -> ProtocolError {
-        let (line, mut end) = (Quoted::new(&self.line), self.explain_end());
+        let line = Quoted::new(&self.line);
+        let mut end = self.explain_end();
         if self.line.is_empty() {
             return end;
         }
@@ -157,7 +159,10 @@ impl NodePipes {
     /// Returns an error if the node has closed its input and lives on. A dead node is no error here: the master first
     /// reads what the node wrote before, and then finds the end of its output.
     fn explain_closed_input(&mut self) -> Result<(), ProtocolError> {
-        self.wait_for(EXIT_WAIT).map(|_| ()).ok_or(ProtocolError::ClosedInput)
+        match self.wait_for(EXIT_WAIT) {
+            Some(_) => Ok(()),
+            None => Err(ProtocolError::ClosedInput),
+        }
     }
 
     fn explain_death(&self, status: ExitStatus) -> ProtocolError {
@@ -165,7 +170,10 @@ impl NodePipes {
         if is_killed && self.watchdog.has_killed(self.process) {
             return self.step_timeout();
         }
-        ProtocolError::Died { how: how_it_died(status), line: Quoted::of_length(&self.given, self.given_length) }
+        ProtocolError::Died {
+            how: how_it_died(status),
+            line: Quoted::of_length(&self.last_input, self.last_input_length),
+        }
     }
 
     fn step_timeout(&self) -> ProtocolError {
@@ -176,7 +184,7 @@ impl NodePipes {
             return ProtocolError::InitUnanswered;
         }
         ProtocolError::StepTimeout {
-            line: Quoted::of_length(&self.given, self.given_length),
+            line: Quoted::of_length(&self.last_input, self.last_input_length),
             seconds: self.watchdog.limit.as_secs(),
             last: None,
             activity,
@@ -280,6 +288,15 @@ impl NodePipes {
         }
     }
 
+    /// Refuses a line that is too long, even before its end has arrived. The line break does not count.
+    fn check_line_length(&self) -> Result<(), ProtocolError> {
+        let content = self.line.strip_suffix(b"\n").unwrap_or(&self.line);
+        if content.len() > limits::LINE_BYTES {
+            return Err(LineProblem::TooLong.of(Quoted::beginning_of(&self.line)));
+        }
+        Ok(())
+    }
+
     /// Appends what has arrived of the next line to `line`, after at most one read. Returns the number of bytes, which
     /// is 0 at the end of the pipe.
     fn read_chunk(&mut self) -> usize {
@@ -368,8 +385,8 @@ impl NodePipes {
     /// # Errors
     /// The node has written a line since the last exchange, is dead, or has closed its input.
     pub fn send(&mut self, line: &[u8]) -> Result<(), ProtocolError> {
-        let is_first = self.given.is_empty();
-        self.note_given(line);
+        let is_first = self.last_input.is_empty();
+        self.note_input(line);
         // Before the first exchange this check would depend on how fast the program starts. A line that comes too early
         // is then found in the answer.
         if !is_first && !self.is_trusted() && self.is_readable(PollTimeout::ZERO) {
@@ -389,9 +406,7 @@ impl NodePipes {
                 self.await_output()?;
             }
             let count = self.read_chunk();
-            if self.line.len() > limits::LINE_BYTES + usize::from(self.line.ends_with(b"\n")) {
-                return Err(LineProblem::TooLong.of(Quoted::beginning_of(&self.line)));
-            }
+            self.check_line_length()?;
             if count == 0 {
                 return Err(self.explain_end_of_line());
             }
@@ -418,7 +433,7 @@ impl NodePipes {
         splitbrain_sys::leave_tracee_mode();
         // The node may have died in a step, and the run may continue after that.
         self.watchdog.end();
-        // After the end of a process its number may belong to another one, so only a living one is killed.
+        // After the end of a process its pid may belong to another one, so only a living one is killed.
         if let Ok(None) = self.child.try_wait() {
             self.process.end();
             if self.wait_for(KILL_WAIT).is_none() {
@@ -439,10 +454,10 @@ impl NodePipes {
     }
 
     /// Notes the line that the node has now, for the error if the node dies.
-    pub fn note_given(&mut self, line: &[u8]) {
-        self.given.clear();
-        self.given.extend_from_slice(&line[..line.len().min(QUOTABLE_BYTES)]);
-        self.given_length = line.len();
+    pub fn note_input(&mut self, line: &[u8]) {
+        self.last_input.clear();
+        self.last_input.extend_from_slice(&line[..line.len().min(QUOTABLE_BYTES)]);
+        self.last_input_length = line.len();
     }
 
     /// Writes as much as the pipe has room for, without waiting. Returns the number of bytes.
@@ -482,9 +497,7 @@ impl NodePipes {
             if self.read_chunk() == 0 {
                 return Err(self.explain_end());
             }
-            if self.line.len() > limits::LINE_BYTES + usize::from(self.line.ends_with(b"\n")) {
-                return Err(LineProblem::TooLong.of(Quoted::beginning_of(&self.line)));
-            }
+            self.check_line_length()?;
         }
         Ok(Some(&self.line[..self.line.len() - 1]))
     }
@@ -510,8 +523,8 @@ impl NodePipes {
     /// Returns whether a signal has ended the process, other than SIGABRT, which programs raise themselves when they
     /// fail.
     pub fn was_killed_from_outside(&mut self) -> bool {
-        let signal = self.child.try_wait().ok().flatten().and_then(|status| status.signal());
-        signal.is_some_and(|signal| signal != Signal::SIGABRT as i32)
+        let Ok(Some(status)) = self.child.try_wait() else { return false };
+        status.signal().is_some_and(|signal| signal != Signal::SIGABRT as i32)
     }
 
     /// Returns whether the node is alive and has written nothing that was not read.
@@ -523,7 +536,7 @@ impl NodePipes {
     pub fn reset_for_next_run(mut self) -> Self {
         self.flush_log();
         self.log = None;
-        self.given.clear();
+        self.last_input.clear();
         self
     }
 
@@ -546,10 +559,11 @@ impl NodePipes {
             return Ok(());
         }
         let bound = Duration::from_secs(limits::LEAVE_WALL_SECONDS);
-        let status = self.wait_for(bound).or_else(|| {
+        let mut status = self.wait_for(bound);
+        if status.is_none() {
             self.process.send(Signal::SIGTERM);
-            self.wait_for(bound)
-        });
+            status = self.wait_for(bound);
+        }
         // The check comes first because a process that the node has started may keep the pipe open without writing.
         let stray = if self.is_readable(PollTimeout::ZERO) { self.unexpected_line() } else { None };
         let result = match (stray, status) {
@@ -577,8 +591,10 @@ impl NodePipes {
             log.seek(SeekFrom::Start(self.log_length)).ok()?;
             self.log = Some(log);
         }
-        let (log, mut bytes) = (self.log.as_ref()?, Vec::new());
-        self.has_unread_log = log.take(MAX_TAIL_BYTES).read_to_end(&mut bytes).ok()? as u64 == MAX_TAIL_BYTES;
+        let log = self.log.as_ref()?;
+        let mut bytes = Vec::new();
+        let count = log.take(MAX_TAIL_BYTES).read_to_end(&mut bytes).ok()?;
+        self.has_unread_log = count as u64 == MAX_TAIL_BYTES;
         if bytes.is_empty() {
             return None;
         }

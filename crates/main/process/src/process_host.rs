@@ -20,14 +20,14 @@ use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput};
 use crate::batch::Batch;
 use crate::idle::IdleSlot;
 use crate::launcher::Launcher;
-use crate::node_line::{NodeLine, Speaker, malformed, parse, parse_inspection};
+use crate::node_line::{AllowedSource, NodeLine, malformed, parse, parse_inspection};
 use crate::pipes::NodePipes;
 
 /// The most bytes of inputs that a node may have ahead of its steps.
-const BYTES_AHEAD: usize = 32 * 1024;
+const MAX_BYTES_AHEAD: usize = 32 * 1024;
 
 /// The most disk calls in a step. One `io_submit` can make many.
-const DISK_CALLS_IN_A_STEP: usize = 5_000_000;
+const MAX_DISK_CALLS_PER_STEP: usize = 5_000_000;
 
 /// A node in a process that works in steps.
 pub(super) struct ProcessHost {
@@ -48,7 +48,7 @@ pub(super) struct ProcessHost {
     batch: Batch,
     /// Whether the program has promised to start over when it gets another `init`.
     can_reset: bool,
-    /// The place in which the process waits for the next run, if there may be one.
+    /// The slot in which the process waits for the next run, if there may be one.
     next_run: Option<IdleSlot>,
     /// Whether a supervisor simulates the disk.
     has_disk: bool,
@@ -69,13 +69,14 @@ struct LinesAhead {
 
 impl LinesAhead {
     /// Returns whether the steps of all lines have begun.
-    fn are_over(&self) -> bool {
+    fn have_all_begun(&self) -> bool {
         self.begun == self.lines.len()
     }
 
     fn clear(&mut self) {
         self.lines.clear();
-        (self.sent, self.begun) = (0, 0);
+        self.sent = 0;
+        self.begun = 0;
     }
 
     /// Begins the step of the next line, which must be `line`. Returns the part of the line that is not in the pipe
@@ -126,15 +127,17 @@ impl ProcessHost {
     }
 
     /// Returns whether a shim or a supervisor speaks for the program.
-    fn has_speaker(&self) -> bool {
+    fn has_wrapper(&self) -> bool {
         matches!(self.runtime, Runtime::Shim | Runtime::Supervised)
     }
 
-    fn speaker(&self) -> Speaker {
-        match self.has_speaker() {
-            true => Speaker::Anybody,
-            false if self.pipes.process.is_built_in() || self.runtime == Runtime::SupervisedSockets => Speaker::BuiltIn,
-            false => Speaker::Itself,
+    fn allowed_source(&self) -> AllowedSource {
+        if self.has_wrapper() {
+            AllowedSource::Anybody
+        } else if self.pipes.process.is_built_in() || self.runtime == Runtime::SupervisedSockets {
+            AllowedSource::BuiltIn
+        } else {
+            AllowedSource::Itself
         }
     }
 
@@ -147,12 +150,49 @@ impl ProcessHost {
     /// envelope, and give the program the body.
     fn init_with_offer(&self, StepHeader { now, step, .. }: StepHeader, init: &Init) -> Vec<u8> {
         let offer = json!({"lockstep": LOCKSTEP, "seed": init.seed, "incarnation": init.incarnation});
-        let (node, body, now) = (init.node_id, init_of_maelstrom(init), now.0);
+        let node = init.node_id;
+        let body = maelstrom_init(init);
+        let now = now.0;
         let source = if self.runtime == Runtime::Supervised { FIRST_CLIENT } else { MASTER };
         format!(
             "{{\"src\":\"{source}\",\"dest\":\"{node}\",\"now\":{now},\"step\":{step},\"offer\":{offer},\"body\":{body}}}\n"
         )
         .into_bytes()
+    }
+
+    /// Writes the line of a step to `output`, and sends the part of it that the node does not have yet.
+    fn send_input(
+        &mut self,
+        header: StepHeader,
+        input: StepInput<'_>,
+        output: &mut StepOutput,
+    ) -> Result<(), ProtocolError> {
+        let date = self.date_in(header);
+        input.write(&mut output.line, self.name, header);
+        add_date(&mut output.line, date);
+        if let StepInput::Init(_) = input {
+            self.pipes.begin_init(self.runtime);
+        }
+        if self.batch.has_offers() {
+            self.pipes.note_input(&output.line);
+            return self.pipes.send_rest(&self.batch.begin_step(&output.line));
+        }
+        if !self.ahead.have_all_begun() {
+            let rest = self.ahead.begin(&output.line);
+            if rest.len() == output.line.len() {
+                return self.pipes.send(rest);
+            }
+            self.pipes.note_input(&output.line);
+            return self.pipes.send_rest(rest);
+        }
+        if let StepInput::Init(init) = input
+            && self.has_wrapper()
+        {
+            let mut line = self.init_with_offer(header, init);
+            add_date(&mut line, date);
+            return self.pipes.send(&line);
+        }
+        self.pipes.send(&output.line)
     }
 
     /// Sends the line of a step, and reads the output.
@@ -163,37 +203,11 @@ impl ProcessHost {
         output: &mut StepOutput,
     ) -> Result<(), ProtocolError> {
         output.clear();
-        let date = self.date_in(header);
-        input.write(&mut output.line, self.name, header);
-        add_date(&mut output.line, date);
-        if let StepInput::Init(_) = input {
-            self.pipes.begin_init(self.runtime);
-        }
-        match input {
-            _ if self.batch.has_offers() => {
-                self.pipes.note_given(&output.line);
-                self.pipes.send_rest(&self.batch.begin_step(&output.line))?;
-            }
-            _ if !self.ahead.are_over() => {
-                let rest = self.ahead.begin(&output.line);
-                if rest.len() == output.line.len() {
-                    self.pipes.send(rest)?;
-                } else {
-                    self.pipes.note_given(&output.line);
-                    self.pipes.send_rest(rest)?;
-                }
-            }
-            StepInput::Init(init) if self.has_speaker() => {
-                let mut line = self.init_with_offer(header, init);
-                add_date(&mut line, date);
-                self.pipes.send(&line)?;
-            }
-            _ => self.pipes.send(&output.line)?,
-        }
+        self.send_input(header, input, output)?;
         let result = match input {
             StepInput::Init(init) => {
                 let begun = self.read_first_step(init, header.step, output);
-                if begun.is_ok() && !self.has_speaker() {
+                if begun.is_ok() && !self.has_wrapper() {
                     self.pipes.join_master();
                 }
                 self.pipes.is_supervisor = begun.is_ok() && self.runtime.capabilities().supervisor;
@@ -229,33 +243,35 @@ impl ProcessHost {
             // `init` told this process that it is a restart, and the next run needs one that starts over.
             self.next_run = None;
         }
-        let (speaker, has_speaker) = (self.speaker(), self.has_speaker());
+        let allowed_source = self.allowed_source();
+        let has_wrapper = self.has_wrapper();
         let line = self.pipes.receive()?;
         keep_line(line, &mut output.lines);
-        let problem = match parse(&self.text, line, speaker)? {
+        let problem = match parse(&self.text, line, allowed_source)? {
             NodeLine::InitOk(answer) if answer.in_reply_to == init.msg_id && answer.lockstep == Some(LOCKSTEP) => {
                 // A program that accepts lockstep itself does not let the shim speak.
-                if has_speaker {
+                if has_wrapper {
                     self.runtime = Runtime::Lockstep;
                 }
-                (self.agreement, self.can_reset) = (answer.agreement, answer.reset == Some(true));
+                self.agreement = answer.agreement;
+                self.can_reset = answer.reset == Some(true);
                 return self.read_step(step, output);
             }
             NodeLine::GiveUp(why) => return Err(ProtocolError::GaveUp(why)),
-            NodeLine::Shim if has_speaker => {
+            NodeLine::Shim if has_wrapper => {
                 self.unanswered_init = Some(init.msg_id);
                 return self.read_step(step, output);
             }
             // The program behaves as under Maelstrom: no interpreter has loaded a shim.
-            NodeLine::InitOk(answer) if has_speaker && answer.in_reply_to == init.msg_id => {
+            NodeLine::InitOk(answer) if has_wrapper && answer.in_reply_to == init.msg_id => {
                 return Err(ProtocolError::NoVirtualTime);
             }
-            NodeLine::Effect(NodeOutput::Send { .. }) if has_speaker => return Err(ProtocolError::NoVirtualTime),
-            NodeLine::InitOk(InitOk { in_reply_to, .. }) if !has_speaker && in_reply_to != init.msg_id => {
+            NodeLine::Effect(NodeOutput::Send { .. }) if has_wrapper => return Err(ProtocolError::NoVirtualTime),
+            NodeLine::InitOk(InitOk { in_reply_to, .. }) if !has_wrapper && in_reply_to != init.msg_id => {
                 LineProblem::UnexpectedAnswer(in_reply_to)
             }
             NodeLine::InitOk(_) => LineProblem::NoLockstep,
-            NodeLine::Effect(_) | NodeLine::Done(_) | NodeLine::Shim | NodeLine::Escape if has_speaker => {
+            NodeLine::Effect(_) | NodeLine::Done(_) | NodeLine::Shim | NodeLine::Escape if has_wrapper => {
                 LineProblem::NoLockstep
             }
             NodeLine::Effect(_) | NodeLine::Done(_) | NodeLine::Shim | NodeLine::Escape => LineProblem::BeforeInitOk,
@@ -265,7 +281,8 @@ impl ProcessHost {
 
     /// Reads lines until `done`.
     fn read_step(&mut self, step: u64, output: &mut StepOutput) -> Result<(), ProtocolError> {
-        let (speaker, has_speaker) = (self.speaker(), self.has_speaker());
+        let allowed_source = self.allowed_source();
+        let has_wrapper = self.has_wrapper();
         // From any other process, the line of an event is a protocol error.
         let has_events = self.has_disk || self.runtime == Runtime::SupervisedSockets;
         loop {
@@ -285,7 +302,7 @@ impl ProcessHost {
                 Some(SupervisorEvent::HostRefused(why)) if may_observe => return Err(ProtocolError::NoSupervisor(why)),
                 Some(event) if has_events => {
                     if self.events.len() >= limits::OUTPUTS_IN_A_STEP
-                        || self.mailbox.disk_calls.len() >= DISK_CALLS_IN_A_STEP
+                        || self.mailbox.disk_calls.len() >= MAX_DISK_CALLS_PER_STEP
                     {
                         return Err(ProtocolError::TooMuchOutput { line: Quoted::new(line), is_in_lines: true });
                     }
@@ -299,11 +316,11 @@ impl ProcessHost {
             }
             let begin = output.lines.len();
             keep_line(line, &mut output.lines);
-            match parse(&self.text, line, speaker)? {
+            match parse(&self.text, line, allowed_source)? {
                 NodeLine::Effect(effect) => output.effects.push(effect),
                 NodeLine::Done(done) if done.step == step => {
                     output.changes = done.state;
-                    if !self.ahead.are_over() || self.batch.is_ahead {
+                    if !self.ahead.have_all_begun() || self.batch.is_ahead {
                         self.pipes.finish_before_next();
                         return Ok(());
                     }
@@ -314,10 +331,7 @@ impl ProcessHost {
                     return Err(problem.of(Quoted::new(line)));
                 }
                 NodeLine::InitOk(answer) if self.unanswered_init == Some(answer.in_reply_to) => {
-                    // The program answers the client of whom it has `init`. The trace has the master in both places.
-                    let text = String::from_utf8_lossy(&output.lines[begin..]);
-                    let text = text.replacen(&format!("\"{FIRST_CLIENT}\""), &format!("\"{MASTER}\""), 1);
-                    output.lines.splice(begin.., text.into_bytes());
+                    readdress_to_master(&mut output.lines, begin);
                     self.unanswered_init = None;
                     self.agreement = answer.agreement;
                     // A supervisor cannot set back what the program has drawn at random.
@@ -328,7 +342,7 @@ impl ProcessHost {
                     return Err(malformed(line, reason));
                 }
                 NodeLine::GiveUp(why) => return Err(ProtocolError::GaveUp(why)),
-                NodeLine::Escape if has_speaker => return Err(ProtocolError::NoVirtualTime),
+                NodeLine::Escape if has_wrapper => return Err(ProtocolError::NoVirtualTime),
                 NodeLine::InitOk(_) | NodeLine::Shim | NodeLine::Escape => {
                     return Err(malformed(line, "`init_ok` must be sent only once, in response to `init`"));
                 }
@@ -395,7 +409,7 @@ impl Host for ProcessHost {
 
     fn close(&mut self) {
         // A process with unread output cannot wait for the next run: the output is an error of this run.
-        if !(self.can_reset && self.ahead.are_over() && self.pipes.is_silent()) {
+        if !(self.can_reset && self.ahead.have_all_begun() && self.pipes.is_silent()) {
             self.next_run = None;
         }
         if self.next_run.is_none() {
@@ -408,8 +422,8 @@ impl Host for ProcessHost {
     }
 
     fn retire(self: Box<Self>) {
-        if let Some(place) = self.next_run {
-            place.fill(self.pipes);
+        if let Some(slot) = self.next_run {
+            slot.fill(self.pipes);
         }
     }
 
@@ -424,9 +438,9 @@ impl SteppedProcess for ProcessHost {
         if self.runtime == Runtime::SupervisedSockets || self.logs_syscalls {
             return false;
         }
-        if self.ahead.are_over() {
+        if self.ahead.have_all_begun() {
             self.ahead.clear();
-        } else if !self.pipes.process.is_built_in() || self.ahead.lines.len() > BYTES_AHEAD {
+        } else if !self.pipes.process.is_built_in() || self.ahead.lines.len() > MAX_BYTES_AHEAD {
             // A user program gets a single line. With a second line in its own buffer, a program that polls
             // its standard input would wait although it has an input.
             return false;
@@ -454,7 +468,8 @@ impl SteppedProcess for ProcessHost {
     }
 
     fn close_sockets(&mut self) -> Result<Vec<LastPacket>, ProtocolError> {
-        let (line, mut packets) = (self.line_of(&PortOrder::CloseAll), Vec::new());
+        let line = self.line_of(&PortOrder::CloseAll);
+        let mut packets = Vec::new();
         self.pipes.send(&line)?;
         loop {
             let line = self.pipes.receive()?;
@@ -471,7 +486,9 @@ impl SteppedProcess for ProcessHost {
     }
 
     fn order_disk(&mut self, order: &DiskOrder) -> Result<Result<DiskAnswer, SystemError>, ProtocolError> {
-        let (mut line, mut losses, mut gaps) = (Vec::new(), Vec::new(), Vec::new());
+        let mut losses = Vec::new();
+        let mut gaps = Vec::new();
+        let mut line = Vec::new();
         write_line(&mut line, DISK, self.name, |out| write_json(out, order));
         self.pipes.send(&line)?;
         loop {
@@ -481,9 +498,11 @@ impl SteppedProcess for ProcessHost {
                 Some(SupervisorEvent::Observed(Observation::Gap(gap))) => gaps.push(gap),
                 Some(SupervisorEvent::DiskOrderDone { had_unsynced_changes, error }) => {
                     self.pipes.finish()?;
-                    let attempt = format!("simulate the disk of {}", self.name);
-                    let failed = |error| Err(SystemError { attempt, source: std::io::Error::other(error) });
-                    return Ok(error.map_or(Ok(DiskAnswer { losses, had_unsynced_changes, gaps }), failed));
+                    if let Some(error) = error {
+                        let attempt = format!("simulate the disk of {}", self.name);
+                        return Ok(Err(SystemError { attempt, source: std::io::Error::other(error) }));
+                    }
+                    return Ok(Ok(DiskAnswer { losses, had_unsynced_changes, gaps }));
                 }
                 _ => return Err(malformed(line, "the supervisor did not answer an order for the disk")),
             }
@@ -492,9 +511,17 @@ impl SteppedProcess for ProcessHost {
 }
 
 /// Returns the body of `init` with the fields of Maelstrom only, because a strict program dies of any other.
-pub(super) fn init_of_maelstrom(Init { msg_id, node_id, node_ids, .. }: &Init) -> String {
+pub(super) fn maelstrom_init(Init { msg_id, node_id, node_ids, .. }: &Init) -> String {
     let ids = json!(node_ids);
     format!("{{\"type\":\"init\",\"msg_id\":{msg_id},\"node_id\":\"{node_id}\",\"node_ids\":{ids}}}")
+}
+
+/// Rewrites the destination of the `init_ok` at offset `start`. A program responds to the client that has sent it
+/// `init`, but the trace has the master in both lines.
+fn readdress_to_master(lines: &mut Vec<u8>, start: usize) {
+    let line = String::from_utf8_lossy(&lines[start..]);
+    let line = line.replacen(&format!("\"{FIRST_CLIENT}\""), &format!("\"{MASTER}\""), 1);
+    lines.splice(start.., line.into_bytes());
 }
 
 fn keep_line(line: &[u8], lines: &mut Vec<u8>) {

@@ -16,7 +16,7 @@ const MAX_ENTRIES: u64 = 10_000;
 const MAX_BYTES: u64 = 100 << 20;
 /// A larger executable file is linked.
 const MAX_EXECUTABLE_BYTES: u64 = 1 << 20;
-/// The entries that mark a Python or conda environment, a cache such as Cargo's `target`, and the record of a run.
+/// The entries that mark a Python or conda environment, a cache such as Cargo's `target`, and the directory of a run.
 const MARKERS: [&str; 4] = ["pyvenv.cfg", "conda-meta", "CACHEDIR.TAG", "trace.jsonl"];
 
 /// Fills the directory `to`, unless it has files from an earlier start. `nodes` is the directory of all nodes.
@@ -28,8 +28,10 @@ pub fn copy_working_directory(to: &Path, nodes: &Path) -> io::Result<()> {
         return Ok(());
     }
     let root = Path::new(".").canonicalize()?;
-    let (nodes, temporary) = (nodes.canonicalize()?, std::env::temp_dir().canonicalize().unwrap_or_default());
-    ProjectCopy { root: root.clone(), nodes, temporary, entries: 0, bytes: 0 }.directory(&root, to)
+    let nodes = nodes.canonicalize()?;
+    // A temporary directory that does not exist has no files to leave out.
+    let temporary = std::env::temp_dir().canonicalize().unwrap_or_default();
+    ProjectCopy { root: root.clone(), nodes, temporary, entries: 0, bytes: 0 }.copy_directory(&root, to)
 }
 
 struct ProjectCopy {
@@ -41,15 +43,16 @@ struct ProjectCopy {
 }
 
 impl ProjectCopy {
-    fn directory(&mut self, from: &Path, to: &Path) -> io::Result<()> {
+    fn copy_directory(&mut self, from: &Path, to: &Path) -> io::Result<()> {
         for entry in fs::read_dir(from)? {
             let entry = entry?;
-            let (from, to) = (entry.path(), to.join(entry.file_name()));
+            let from = entry.path();
+            let to = to.join(entry.file_name());
             // Python would write its cache through a link.
             if entry.file_name() == "__pycache__" || self.belongs_to_a_run(&from) {
                 continue;
             }
-            match entry.metadata().and_then(|file| self.entry(&from, &file, &to)) {
+            match entry.metadata().and_then(|file| self.copy_entry(&from, &file, &to)) {
                 // An editor or another run has removed it meanwhile.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 result => result?,
@@ -58,7 +61,7 @@ impl ProjectCopy {
         Ok(())
     }
 
-    /// The record of this run may be in the working directory, and so may the temporary files of any run.
+    /// The directory of this run may be in the working directory, and so may the temporary files of any run.
     fn belongs_to_a_run(&self, path: &Path) -> bool {
         let is_run_directory = path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"splitbrain-"));
         path == self.nodes
@@ -77,7 +80,7 @@ impl ProjectCopy {
         Ok(Path::new(".").join(to_root).join(inside))
     }
 
-    fn entry(&mut self, from: &Path, file: &Metadata, to: &Path) -> io::Result<()> {
+    fn copy_entry(&mut self, from: &Path, file: &Metadata, to: &Path) -> io::Result<()> {
         self.entries += 1;
         if self.entries > MAX_ENTRIES {
             return Err(too_large(&format!("{MAX_ENTRIES} files")));
@@ -88,7 +91,7 @@ impl ProjectCopy {
             symlink(marked_target(from), to)
         } else if file.is_dir() {
             fixed_modes::create_dir_all(to)?;
-            self.directory(from, to)
+            self.copy_directory(from, to)
         } else {
             self.bytes += file.len();
             if self.bytes > MAX_BYTES {
@@ -121,7 +124,8 @@ fn is_executable(file: &Metadata) -> bool {
 
 /// The mode does not depend on the umask of the checkout. The time stays, because `make` compares it.
 fn copy_file(from: &Path, file: &Metadata, to: &Path) -> io::Result<()> {
-    let (mut source, mut copy) = (File::open(from)?, File::create_new(to)?);
+    let mut source = File::open(from)?;
+    let mut copy = File::create_new(to)?;
     io::copy(&mut source, &mut copy)?;
     copy.set_permissions(Permissions::from_mode(if is_executable(file) { 0o755 } else { 0o644 }))?;
     copy.set_modified(file.modified()?)

@@ -1,4 +1,4 @@
-//! Resets the files of a run that starts again for a spin loop, and keeps its loops in the record.
+//! Resets the files of a run that starts again for a spin loop, and keeps its loops in the run directory.
 
 use std::fs;
 use std::io::{self, Write as _};
@@ -21,7 +21,8 @@ pub const LOOPS_FILE: &str = "spin-loops.json";
 /// # Errors
 /// The file exists, but cannot be read.
 pub fn read_loops(nodes: &Path) -> Result<RunLoops, SystemError> {
-    let (path, loops) = (nodes.join(LOOPS_FILE), RunLoops::default());
+    let path = nodes.join(LOOPS_FILE);
+    let loops = RunLoops::default();
     if path.exists() {
         let read = fs::read(&path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
         *loops.discoveries() = read.map_err(SystemError::while_trying(|| format!("read {}", path.display())))?;
@@ -67,7 +68,8 @@ pub(super) fn reset_files(context: &LaunchContext, nodes: &Path) -> io::Result<(
             fs::remove_file(log?.path())?;
         }
     }
-    let (path, loops) = (nodes.join(LOOPS_FILE), serde_json::to_string(&*context.loops.discoveries())?);
+    let path = nodes.join(LOOPS_FILE);
+    let loops = serde_json::to_string(&*context.loops.discoveries())?;
     remove_tree(&path)?;
     writeln!(fixed_modes::append(&path)?, "{loops}")
 }

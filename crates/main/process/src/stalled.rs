@@ -21,24 +21,30 @@ pub(super) struct Stall(BTreeMap<PathBuf, Vec<String>>);
 impl Stall {
     /// Returns `None` if a thread below `guard` may continue by itself.
     pub fn below(guard: Pid) -> Option<Self> {
-        let stalled = |thread: PathBuf| {
-            let status = fs::read_to_string(thread.join("status")).ok()?;
-            let field = |name| status.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
-            // `/proc` does not show the timer of `alarm`, only the handler of its signal.
-            let handles_alarm = u64::from_str_radix(field("SigCgt:")?, 16).ok()? & 1 << (libc::SIGALRM - 1) != 0;
-            let is_stalled = field("State:")?.starts_with('S')
-                && !handles_alarm
-                && platform().waits_for_input(field("Tgid:")?.parse().ok()?, &thread);
-            let switches = status.lines().filter(|line| line.contains("ctxt_switches")).map(str::to_owned);
-            is_stalled.then(|| (thread, switches.collect()))
-        };
-        threads_below(guard)
-            .into_iter()
-            .filter(|thread| !is_of_sandbox(thread))
-            .map(stalled)
-            .collect::<Option<_>>()
-            .map(Self)
+        let mut threads = BTreeMap::new();
+        for thread in threads_below(guard) {
+            if !is_of_sandbox(&thread) {
+                let switches = context_switches_if_stalled(&thread)?;
+                threads.insert(thread, switches);
+            }
+        }
+        Some(Self(threads))
     }
+}
+
+/// Returns the lines of a thread's `status` that count its context switches, if only input can wake it.
+fn context_switches_if_stalled(thread: &Path) -> Option<Vec<String>> {
+    let status = fs::read_to_string(thread.join("status")).ok()?;
+    let field = |name| status.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
+    // `/proc` does not show the timer of `alarm`, only the handler of its signal.
+    let caught_signals = u64::from_str_radix(field("SigCgt:")?, 16).ok()?;
+    let handles_alarm = caught_signals & (1 << (libc::SIGALRM - 1)) != 0;
+    let is_sleeping = field("State:")?.starts_with('S');
+    let pid = field("Tgid:")?.parse().ok()?;
+    if !is_sleeping || handles_alarm || !platform().waits_for_input(pid, thread) {
+        return None;
+    }
+    Some(status.lines().filter(|line| line.contains("ctxt_switches")).map(str::to_owned).collect())
 }
 
 /// Returns whether a thread belongs to the sandbox around the program, which polls its resource use.

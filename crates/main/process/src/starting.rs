@@ -30,7 +30,7 @@ use crate::cpus::unpin;
 use crate::launcher::Launcher;
 use crate::pipes::NodePipes;
 use crate::process_host::ProcessHost;
-use crate::wall_clock_host::WallClockHost;
+use crate::real_time::MaelstromHost;
 
 /// Returns the ways in which a program may run, the most likely one first.
 fn candidate_runtimes(launcher: &Launcher) -> Vec<Runtime> {
@@ -100,6 +100,26 @@ struct FirstStart {
     successor: Option<Box<dyn Host>>,
 }
 
+/// An attempt with one runtime, and what the program has logged in it.
+struct FailedStart {
+    error: ProtocolError,
+    log: Vec<u8>,
+}
+
+impl FirstStart {
+    /// Returns the error to report after the last attempt, and restores the log that belongs to it.
+    fn choose_error(&self, earlier: Option<FailedStart>, last: ProtocolError) -> ProtocolError {
+        match earlier {
+            // The program fails with both runtimes, so the runtime is not the cause.
+            Some(FailedStart { error: error @ (ProtocolError::Died { .. } | ProtocolError::GaveUp(_)), log }) => {
+                self.launcher.put_log_back(&log);
+                error
+            }
+            _ => last,
+        }
+    }
+}
+
 impl Host for FirstStart {
     fn runtime(&self) -> Runtime {
         // Until the first step shows otherwise.
@@ -109,10 +129,10 @@ impl Host for FirstStart {
     fn step(&mut self, header: StepHeader, input: StepInput<'_>, output: &mut StepOutput) -> Result<(), ProtocolError> {
         let cannot_start =
             |error: SystemError, line: &[u8]| ProtocolError::Died { how: error.to_string(), line: Quoted::new(line) };
-        let mut first: Option<(ProtocolError, Vec<u8>)> = None;
+        let mut reported: Option<FailedStart> = None;
         for runtime in candidate_runtimes(&self.launcher) {
             if runtime == Runtime::RealTime {
-                self.launcher.note(runtime);
+                self.launcher.remember_runtime(runtime);
                 let host = self.launcher.start_in_real_time().map_err(|error| cannot_start(error, &output.line))?;
                 return self.successor.insert(Box::new(host)).step(header, input, output);
             }
@@ -122,45 +142,42 @@ impl Host for FirstStart {
             };
             let mut host = ProcessHost::new(&self.launcher, pipes, runtime, self.lines);
             let result = host.step(header, input, output).and_then(|()| self.launcher.check_options(runtime));
-            let next_may_work = result.as_ref().is_err_and(|error| next_may_work(runtime, error, &mut host, output));
             let error = match result {
-                Err(error) if next_may_work => error,
-                result => {
-                    if result.is_ok() && host.runtime() == Runtime::Shim {
+                Ok(()) => {
+                    if host.runtime() == Runtime::Shim {
                         self.launcher.warn_of_shim();
                     }
-                    match result {
-                        Ok(()) => self.launcher.note(runtime),
-                        Err(_) => host.kill(),
-                    }
+                    self.launcher.remember_runtime(runtime);
                     self.successor = Some(Box::new(host));
-                    return result.map_err(|error| match first {
-                        // The program fails in both ways, so its way to tell the time is not the cause.
-                        Some((first @ (ProtocolError::Died { .. } | ProtocolError::GaveUp(_)), log)) => {
-                            self.launcher.put_log_back(&log);
-                            first
-                        }
-                        _ => error,
-                    });
+                    return Ok(());
                 }
+                Err(error) => error,
             };
+            let may_retry = next_may_work(runtime, &error, &mut host, output);
             host.kill();
+            if !may_retry {
+                self.successor = Some(Box::new(host));
+                return Err(self.choose_error(reported, error));
+            }
             log::info!(target: PROCESSES, "{} cannot run as {runtime:?}: {error:?}", self.launcher.name);
             let log = self.launcher.take_log();
             // A supervisor says more than any other way: where the program is.
-            if first.is_none() || matches!(error, ProtocolError::GaveUp(_)) {
-                first = Some((error, log));
+            if reported.is_none() || matches!(error, ProtocolError::GaveUp(_)) {
+                reported = Some(FailedStart { error, log });
             }
             // An error is ignored: files that stay do no harm, since the program itself has written them.
             let _ = self.launcher.forget_files();
-            // The last one tells of the node if no way works.
+            // If no runtime works, the failure report takes the node's log from the last host.
             self.successor = Some(Box::new(host));
         }
-        let is_crash = matches!(first, Some((ProtocolError::Died { .. }, _)));
+        let is_crash = matches!(reported, Some(FailedStart { error: ProtocolError::Died { .. }, .. }));
         if !is_crash && let Some(why) = HostFeature::Ptrace.explanation(&self.launcher.context.executable) {
             return Err(ProtocolError::NoSupervisor(why));
         }
-        Err(first.map_or(ProtocolError::NoVirtualTime, |(error, _)| error))
+        match reported {
+            Some(start) => Err(start.error),
+            None => Err(ProtocolError::NoVirtualTime),
+        }
     }
 
     fn successor(&mut self) -> Option<Box<dyn Host>> {
@@ -168,8 +185,9 @@ impl Host for FirstStart {
     }
 }
 
-/// Returns whether a program may run in the next way that has failed in this one with this error.
+/// Returns whether the next runtime is worth trying after this one has failed with `error`.
 fn next_may_work(runtime: Runtime, error: &ProtocolError, host: &mut ProcessHost, output: &StepOutput) -> bool {
+    // A strict program exits without output if `init` has fields that it does not know.
     let may_die_of_fields = |host: &mut ProcessHost| {
         let lines = host.last_stderr_lines();
         output.lines.is_empty()
@@ -213,8 +231,8 @@ impl Launcher {
     }
 
     /// Starts a program in real time. The master's thread leaves its CPU, because such programs work at the same time.
-    fn start_in_real_time(&self) -> Result<WallClockHost, SystemError> {
+    fn start_in_real_time(&self) -> Result<MaelstromHost, SystemError> {
         unpin();
-        Ok(WallClockHost::new(self.name, self.start(Runtime::RealTime)?))
+        Ok(MaelstromHost::new(self.name, self.start(Runtime::RealTime)?))
     }
 }

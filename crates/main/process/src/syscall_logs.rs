@@ -25,8 +25,11 @@ impl SyscallLogs {
     }
 
     pub(super) fn config_of(&self, node: NodeName, incarnation: Incarnation) -> Option<SyscallLogConfig> {
-        let config =
-            || SyscallLogConfig { file: self.file_of(node, incarnation).into(), options: self.options.clone() };
-        self.nodes.as_ref().is_none_or(|nodes| nodes.contains(&node)).then(config)
+        if let Some(selected) = &self.nodes
+            && !selected.contains(&node)
+        {
+            return None;
+        }
+        Some(SyscallLogConfig { file: self.file_of(node, incarnation).into(), options: self.options.clone() })
     }
 }

@@ -14,7 +14,8 @@ impl TimerThread {
     pub fn start(work: impl FnOnce(&dyn Fn(Duration) -> bool) + Send + 'static) -> io::Result<Self> {
         let (stop, stopped) = channel();
         let sleep = move |time| stopped.recv_timeout(time) == Err(RecvTimeoutError::Timeout);
-        Ok(Self(Some((stop, thread::Builder::new().spawn(move || work(&sleep))?))))
+        let thread = thread::Builder::new().spawn(move || work(&sleep))?;
+        Ok(Self(Some((stop, thread))))
     }
 }
 

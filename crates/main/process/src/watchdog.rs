@@ -40,7 +40,7 @@ struct SeenStep {
     /// The time since the tick at which the step was first seen.
     lasted: Duration,
     /// Whether the user knows that the run waits for this step.
-    is_told: bool,
+    is_reported: bool,
 }
 
 /// The watchdog of one cluster. Dropping it ends the thread.
@@ -60,7 +60,8 @@ impl Watchdog {
     /// No thread can be started.
     pub fn start(limit: Duration, interruption: Interruption) -> Result<Self, SystemError> {
         let watched = Arc::new(WatchState::default());
-        let (shared, waits) = (Arc::clone(&watched), interruption.waits().clone());
+        let shared = Arc::clone(&watched);
+        let waits = interruption.waits().clone();
         let tick = LONGEST_TICK.min(limit / TICKS);
         let thread = TimerThread::start(move |sleep| {
             let mut seen = SeenStep::default();
@@ -136,7 +137,9 @@ impl WatchState {
             log::debug!(target: PROCESSES, "{name} is silent: {:?}", activity());
             let awaited = || format!("{name} to finish a step; the limit is {} s (--step-limit)", limit.as_secs());
             // The step began up to a tick before it was first seen.
-            seen.is_told = seen.is_told || interruption.waits().tell_if_long(seen.lasted + tick, awaited);
+            if !seen.is_reported {
+                seen.is_reported = interruption.waits().tell_if_long(seen.lasted + tick, awaited);
+            }
         } else if seen.lasted - tick < limit {
             log::warn!(target: PROCESSES, "{name} has exceeded the step limit");
             set(&self.killed, Some((process, activity())));

@@ -69,8 +69,10 @@ impl StackCollector {
 
     /// See [`Spawner::save_stacks`](splitbrain_orchestrator::Spawner::save_stacks).
     pub fn save(&self, failure: &FailureMoment<'_>) -> String {
-        let (mut state, mut all) = (self.lock(), Vec::new());
-        state.request(if failure.stops_run { RequestCause::Stop } else { RequestCause::Failure }, &self.interruption);
+        let cause = if failure.stops_run { RequestCause::Stop } else { RequestCause::Failure };
+        let mut state = self.lock();
+        state.request(cause, &self.interruption);
+        let mut all = Vec::new();
         for (&node, (_, files)) in &state.nodes {
             let threads: Vec<_> = files.take().into_iter().map(|stack| NodeThread::new(node, stack, failure)).collect();
             if !threads.is_empty() {

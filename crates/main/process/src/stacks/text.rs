@@ -49,7 +49,8 @@ pub(super) fn full_text(node: NodeName, threads: &[NodeThread], failure: &Failur
 
 /// Groups threads with equal stacks, the most suspicious first.
 pub(super) fn grouped<'t>(threads: impl IntoIterator<Item = &'t NodeThread>) -> Vec<Vec<&'t NodeThread>> {
-    let (mut groups, mut indexes) = (Vec::new(), BTreeMap::new());
+    let mut groups = Vec::new();
+    let mut indexes = BTreeMap::new();
     for thread in threads {
         let index = *indexes.entry((thread.stack.suspicion, &thread.stack.frames)).or_insert(groups.len());
         if index == groups.len() {

@@ -14,7 +14,7 @@ use splitbrain_core::gateway::{Access, ClientCommands};
 use splitbrain_os::temporary::TemporaryDirectory;
 
 /// What a node finds in its private directories.
-pub(super) struct PrivateFolders<'a> {
+pub(super) struct NodeMounts<'a> {
     pub mounts: NodeNamespaces,
     /// The `/tmp` of the node's last start.
     pub kept_tmp: Option<&'a OwnedFd>,
@@ -22,7 +22,7 @@ pub(super) struct PrivateFolders<'a> {
     pub emulated: Option<EmulatedMounts>,
 }
 
-impl PrivateFolders<'_> {
+impl NodeMounts<'_> {
     fn nodes(&self) -> &Path {
         self.mounts.nodes.as_ref().expect("a supervised node mounts the directory of nodes")
     }
@@ -39,10 +39,17 @@ impl PrivateFolders<'_> {
 
     /// Rewrites the host paths in a configuration. The patterns are exhaustive, so that new fields get noticed.
     pub fn applied_to(&self, mut config: SupervisorConfig) -> SupervisorConfig {
-        let (mut of_supervisor, mut paths) = (vec![&mut config.file_times], Vec::new());
-        of_supervisor.extend(config.disk.as_mut().map(|DiskConfig { setup: _, log_file }| log_file));
-        of_supervisor.extend(config.stacks.as_mut().map(|files| &mut files.directory));
-        of_supervisor.extend(config.syscall_log.as_mut().map(|log| &mut log.file));
+        let mut paths = Vec::new();
+        let mut supervisor_paths = vec![&mut config.file_times];
+        if let Some(DiskConfig { setup: _, log_file }) = &mut config.disk {
+            supervisor_paths.push(log_file);
+        }
+        if let Some(stacks) = &mut config.stacks {
+            supervisor_paths.push(&mut stacks.directory);
+        }
+        if let Some(log) = &mut config.syscall_log {
+            supervisor_paths.push(&mut log.file);
+        }
         if let Some(network) = &mut config.network {
             let NetworkConfig {
                 hostname: _,
@@ -54,7 +61,7 @@ impl PrivateFolders<'_> {
                 working_directory,
                 access,
             } = network;
-            of_supervisor.extend([hosts, output_directory]);
+            supervisor_paths.extend([hosts, output_directory]);
             paths.extend(project_directory.iter_mut().chain(working_directory));
             let commands = match access {
                 Some(Access::Adapter(commands)) => commands.values_mut().collect(),
@@ -65,8 +72,9 @@ impl PrivateFolders<'_> {
                 *word = self.renamed(word);
             }
         }
+        // Only the program sees emulated mounts. Its supervisor then needs the host's paths.
         if self.emulated.is_none() {
-            paths.extend(of_supervisor);
+            paths.extend(supervisor_paths);
         }
         for path in paths {
             if let Ok(inside) = path.strip_prefix(self.nodes()) {
@@ -79,23 +87,23 @@ impl PrivateFolders<'_> {
 
 /// The directories behind the emulated mounts of a run. They exist until this is dropped.
 #[derive(Default)]
-pub(super) struct EmulatedFolders(BTreeMap<NodeName, BackingDirectories>);
+pub(super) struct EmulatedDirectories(BTreeMap<NodeName, BackingDirectories>);
 
 struct BackingDirectories {
-    lasting: TemporaryDirectory,
+    persistent: TemporaryDirectory,
     /// Those of the node's last two starts, latest first. The user's files are saved from one after the next start.
     volatile: Vec<TemporaryDirectory>,
 }
 
-impl EmulatedFolders {
+impl EmulatedDirectories {
     /// Creates the directories for a start of a node, within its own `directory`.
     pub fn create(&mut self, name: NodeName, directory: &Path, node: &NodeNamespaces) -> io::Result<EmulatedMounts> {
-        let lasting = || TemporaryDirectory::adopt(directory.join(EmulatedMounts::DIRECTORY));
-        let BackingDirectories { lasting, volatile } =
-            self.0.entry(name).or_insert_with(|| BackingDirectories { lasting: lasting(), volatile: Vec::new() });
-        fs::create_dir_all(lasting.path())?;
+        let persistent = || TemporaryDirectory::adopt(directory.join(EmulatedMounts::DIRECTORY));
+        let BackingDirectories { persistent, volatile } =
+            self.0.entry(name).or_insert_with(|| BackingDirectories { persistent: persistent(), volatile: Vec::new() });
+        fs::create_dir_all(persistent.path())?;
         volatile.truncate(1);
-        volatile.insert(0, TemporaryDirectory::new_in(lasting.path())?);
-        EmulatedMounts::create(node, lasting.path(), volatile[0].path())
+        volatile.insert(0, TemporaryDirectory::new_in(persistent.path())?);
+        EmulatedMounts::create(node, persistent.path(), volatile[0].path())
     }
 }

@@ -17,11 +17,14 @@ pub fn segment_packet(packet: &Packet) -> Vec<Packet> {
 #[cfg(target_os = "linux")]
 fn split(packet: &Packet) -> Option<Vec<Packet>> {
     const MTU: usize = 1_500;
+    /// An IPv4 header and a TCP header have up to 60 bytes each.
+    const MAX_HEADER_BYTES: usize = 120;
     let header = tun_rs::VirtioNetHdr::decode(&packet.bytes).ok().filter(|header| header.gso_size > 0)?;
     let mut whole = packet.bytes[VIRTIO_NET_HDR_LEN..].to_vec();
     let count = whole.len().div_ceil(usize::from(header.gso_size)) + 1;
     // Each part begins with a virtio header. Zeros mean that the part is a single packet.
-    let mut parts = vec![vec![0; VIRTIO_NET_HDR_LEN + MTU.max(usize::from(header.gso_size) + 120)]; count];
+    let max_length = MTU.max(usize::from(header.gso_size) + MAX_HEADER_BYTES);
+    let mut parts = vec![vec![0; VIRTIO_NET_HDR_LEN + max_length]; count];
     let mut lengths = vec![0; count];
     let is_v6 = whole.first()? >> 4 == 6;
     let count = tun_rs::gso_split(&mut whole, header, &mut parts, &mut lengths, VIRTIO_NET_HDR_LEN, is_v6).ok()?;

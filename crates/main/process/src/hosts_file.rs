@@ -1,6 +1,7 @@
 //! The hosts file with which nodes find each other, and the addresses of services outside.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 
@@ -48,39 +49,55 @@ impl HostsFile {
         self.names.extend(names);
         self.names.sort_unstable();
         self.names.dedup();
-        let nodes = self.names.iter().map(|node| {
-            let address = self.address_of()(*node);
-            let mut names = vec![node.to_string()];
-            names.extend(self.aliases.get(node).into_iter().flatten().cloned());
-            if let Some(service) = self.services.of(*node) {
-                let of_service = [self.services.name_of(*node), service.name.clone()];
-                names.retain(|name| !of_service.contains(name));
-                // A reverse lookup returns the first name, which must be the hostname.
-                names.splice(..0, of_service);
-            }
-            let lines = names.into_iter().map(|name| {
-                let v6 = if self.is_dual { format!("{} {name}\n", ipv6_of(address)) } else { String::new() };
-                format!("{address} {name}\n{v6}")
-            });
-            lines.collect::<String>()
-        });
-        let outside =
-            self.outside.iter().enumerate().map(|(number, name)| format!("{} {name}\n", relay_address(number)));
-        let v6 = if self.is_localhost { "::1 ip6-localhost ip6-loopback\n" } else { "" };
-        let text = format!("127.0.0.1 localhost\n{v6}") + &nodes.chain(outside).collect::<String>();
-        let attempt = || format!("write the file {}", self.path.display());
+        self.write().map_err(SystemError::while_trying(|| format!("write the file {}", self.path.display())))
+    }
+
+    /// Writes the hosts file, and the configuration of the resolver next to it.
+    fn write(&self) -> io::Result<()> {
         if let Some(directory) = self.path.parent() {
-            fixed_modes::create_dir_all(directory).map_err(SystemError::while_trying(attempt))?;
+            fixed_modes::create_dir_all(directory)?;
         }
-        let write = || {
-            // The file is overwritten and not replaced, because it is mounted in each node.
-            fixed_modes::write(&self.path, &text)?;
-            // These are mounted as well. They are where splitbrain-container looks for them.
-            fixed_modes::write(&self.path.with_file_name("resolv.conf"), RESOLV_CONF)?;
-            fixed_modes::write(&self.path.with_file_name("nsswitch.conf"), NSSWITCH_CONF)?;
-            fixed_modes::write(&self.path.with_file_name("gai.conf"), GAI_CONF)
-        };
-        write().map_err(SystemError::while_trying(attempt))
+        // The file is overwritten and not replaced, because it is mounted in each node.
+        fixed_modes::write(&self.path, &self.text())?;
+        // These are mounted as well. They are where splitbrain-container looks for them.
+        fixed_modes::write(&self.path.with_file_name("resolv.conf"), RESOLV_CONF)?;
+        fixed_modes::write(&self.path.with_file_name("nsswitch.conf"), NSSWITCH_CONF)?;
+        fixed_modes::write(&self.path.with_file_name("gai.conf"), GAI_CONF)
+    }
+
+    fn text(&self) -> String {
+        let mut lines = vec!["127.0.0.1 localhost\n".to_owned()];
+        if self.is_localhost {
+            lines.push("::1 ip6-localhost ip6-loopback\n".to_owned());
+        }
+        for &node in &self.names {
+            let address = self.address_of()(node);
+            for name in self.hostnames_of(node) {
+                lines.push(format!("{address} {name}\n"));
+                if self.is_dual {
+                    lines.push(format!("{} {name}\n", ipv6_of(address)));
+                }
+            }
+        }
+        for (index, name) in self.outside.iter().enumerate() {
+            lines.push(format!("{} {name}\n", relay_address(index)));
+        }
+        lines.concat()
+    }
+
+    /// Returns all names that resolve to a node.
+    fn hostnames_of(&self, node: NodeName) -> Vec<String> {
+        let mut names = vec![node.to_string()];
+        if let Some(aliases) = self.aliases.get(&node) {
+            names.extend_from_slice(aliases);
+        }
+        if let Some(service) = self.services.of(node) {
+            let service_names = [self.services.name_of(node), service.name.clone()];
+            names.retain(|name| !service_names.contains(name));
+            // A reverse lookup returns the first name, which must be the hostname.
+            names.splice(..0, service_names);
+        }
+        names
     }
 
     /// Returns an alias of a server that also stands for a server of another service.
@@ -121,8 +138,8 @@ impl HostsFile {
 
     /// Returns the route from a node to a service outside, whose host was added before.
     pub fn route_to(&self, service: &OutsideService) -> RelayRoute {
-        let number = self.outside.iter().position(|name| *name == service.name).expect("it was added");
-        let from = SocketAddrV4::new(relay_address(number), service.port);
+        let index = self.outside.iter().position(|name| *name == service.name).expect("it was added");
+        let from = SocketAddrV4::new(relay_address(index), service.port);
         RelayRoute { from, to: (service.host.clone(), service.host_port) }
     }
 
@@ -151,6 +168,6 @@ impl HostsFile {
 }
 
 /// Returns the address for a host outside. It is in the loopback network of each node, where a relay listens.
-fn relay_address(number: usize) -> Ipv4Addr {
-    Ipv4Addr::from_bits(FIRST_RELAY.to_bits() + u32::try_from(number).expect("as many as a line holds"))
+fn relay_address(index: usize) -> Ipv4Addr {
+    Ipv4Addr::from_bits(FIRST_RELAY.to_bits() + u32::try_from(index).expect("as many as a line holds"))
 }

@@ -24,15 +24,15 @@ use splitbrain_os::diagnostic_log;
 use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput};
 
 use crate::launcher::output_pipe;
-use crate::networked::device::NodeNetwork;
-use crate::networked::offload::{VIRTIO_NET_HDR_LEN, segment_packet};
 use crate::pipes::NodePipes;
+use crate::real_time::device::NodeNetwork;
+use crate::real_time::offload::{VIRTIO_NET_HDR_LEN, segment_packet};
 
 /// The most bytes that the device returns at once: a packet with its virtio header.
 const PACKET_BYTES: usize = 65_536 + VIRTIO_NET_HDR_LEN;
 
 /// A node with a network device.
-pub struct NetworkedHost {
+pub struct DeviceHost {
     pipes: NodePipes,
     network: NodeNetwork,
     /// The program `master`, which starts commands in the node.
@@ -48,7 +48,7 @@ pub struct NetworkedHost {
     late_output: Vec<LateOutput>,
 }
 
-impl NetworkedHost {
+impl DeviceHost {
     /// Takes over a process with its network. The node is ready when it has given `signs`. `log_start` is the length
     /// that its log had before this start.
     pub(crate) fn new(
@@ -59,13 +59,13 @@ impl NetworkedHost {
         log_start: u64,
         hosts: PathBuf,
     ) -> Self {
-        let readiness = ReadinessProbe::new(signs, Ports::OfProcess(network.first), &pipes.stderr, log_start);
+        let readiness = ReadinessProbe::new(signs, Ports::OfProcess(network.first_pid), &pipes.stderr, log_start);
         let packet = vec![0; PACKET_BYTES].into();
         Self { pipes, network, executable, readiness, hosts, packet, has_sent: false, late_output: Vec::new() }
     }
 }
 
-impl NetworkDevice for NetworkedHost {
+impl NetworkDevice for DeviceHost {
     fn readiness_probe(&mut self) -> &mut ReadinessProbe {
         self.pipes.flush_log();
         &mut self.readiness
@@ -103,7 +103,7 @@ impl NetworkDevice for NetworkedHost {
             for variable in diagnostic_log::VARIABLES {
                 command.env_remove(variable);
             }
-            command.arg("within").arg(self.network.first.to_string());
+            command.arg("within").arg(self.network.first_pid.to_string());
             command.arg(std::env::current_dir()?).arg("--").args(words);
             command.process_group(0).stdin(Stdio::null()).stdout(stdout).stderr(stderr);
             io::Result::Ok(NodeCommand::Process { child: command.spawn()?, files, pipes })
@@ -119,7 +119,8 @@ impl NetworkDevice for NetworkedHost {
     }
 
     fn processes_of_program(&self) -> Vec<Pid> {
-        let first = Pid::from_raw(self.network.first);
+        let first = Pid::from_raw(self.network.first_pid);
+        // The program is in the process group of the first process. Entries vanish when processes exit.
         let directories = fs::read_dir("/proc").into_iter().flatten().flatten();
         let processes =
             directories.filter_map(|directory| Some(Pid::from_raw(directory.file_name().to_str()?.parse().ok()?)));
@@ -142,7 +143,7 @@ impl NetworkDevice for NetworkedHost {
     }
 }
 
-impl WallClockProgram for NetworkedHost {
+impl WallClockProgram for DeviceHost {
     fn read_output(&mut self) -> Result<Option<ProgramOutput>, ProtocolError> {
         loop {
             match self.network.device.read(&mut self.packet) {
@@ -183,7 +184,7 @@ impl WallClockProgram for NetworkedHost {
     }
 }
 
-impl Host for NetworkedHost {
+impl Host for DeviceHost {
     fn runtime(&self) -> Runtime {
         Runtime::TunDevice
     }

@@ -28,7 +28,7 @@ pub struct StartedNode {
 pub struct NodeNetwork {
     pub device: File,
     /// The pid of the first process in the namespaces of the node.
-    pub first: i32,
+    pub first_pid: i32,
 }
 
 impl StartedNode {
@@ -70,14 +70,18 @@ fn receive_device(socket: &UnixStream) -> io::Result<(NodeNetwork, [OwnedFd; 3])
     let mut text = [0; 1024];
     let (length, files) = receive_descriptors(socket, &mut text)?;
     let text = String::from_utf8_lossy(&text[..length]).into_owned();
-    match (<[OwnedFd; 4]>::try_from(files), text.parse()) {
-        (Ok([device, directories @ ..]), Ok(first)) => {
-            Ok((NodeNetwork { device: File::from(device), first }, directories))
-        }
-        _ if text.is_empty() => Err(io::Error::other("its guard process has exited")),
-        _ => Err(io::Error::other(match text.strip_prefix(char::from(REFUSED)) {
-            Some(refusal) => format!("{refusal}; {}", HostFeature::NetworkDevices.remedy()),
-            None => text,
-        })),
+    // The text is the pid if the guard has succeeded, and otherwise its error.
+    if let Ok([device, directories @ ..]) = <[OwnedFd; 4]>::try_from(files)
+        && let Ok(first_pid) = text.parse()
+    {
+        return Ok((NodeNetwork { device: File::from(device), first_pid }, directories));
     }
+    if text.is_empty() {
+        return Err(io::Error::other("its guard process has exited"));
+    }
+    let reason = match text.strip_prefix(char::from(REFUSED)) {
+        Some(refusal) => format!("{refusal}; {}", HostFeature::NetworkDevices.remedy()),
+        None => text,
+    };
+    Err(io::Error::other(reason))
 }

@@ -15,15 +15,15 @@ use splitbrain_orchestrator::{
 use splitbrain_protocols::Consistency;
 use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput};
 
-use crate::node_line::{NodeLine, Speaker, parse};
+use crate::node_line::{AllowedSource, NodeLine, parse};
 use crate::pipes::NodePipes;
-use crate::process_host::init_of_maelstrom;
+use crate::process_host::maelstrom_init;
 
 /// The most bytes that may wait for a program that does not read its standard input.
-const UNSENT_BYTES: usize = 64 * 1024 * 1024;
+const MAX_UNSENT_BYTES: usize = 64 * 1024 * 1024;
 
 /// A program that runs in real time.
-pub(super) struct WallClockHost {
+pub struct MaelstromHost {
     name: NodeName,
     /// The name as text, which the program writes in each line.
     text: String,
@@ -40,18 +40,26 @@ pub(super) struct WallClockHost {
     age: WallClock,
 }
 
-impl WallClockHost {
+impl MaelstromHost {
     /// Takes over a process that waits for `init`.
     pub fn new(name: NodeName, pipes: NodePipes) -> Self {
-        let (text, unsent, unanswered_init, early, agreement) = (name.to_string(), Vec::new(), None, Vec::new(), None);
-        Self { name, text, pipes, unsent, unanswered_init, early, agreement, age: WallClock::from(Time(0)) }
+        Self {
+            name,
+            text: name.to_string(),
+            pipes,
+            unsent: Vec::new(),
+            unanswered_init: None,
+            early: Vec::new(),
+            agreement: None,
+            age: WallClock::from(Time(0)),
+        }
     }
 
     /// Gives the program a line, at once or as soon as there is room.
-    fn give(&mut self, line: &[u8]) -> Result<(), ProtocolError> {
-        self.pipes.note_given(line);
+    fn send(&mut self, line: &[u8]) -> Result<(), ProtocolError> {
+        self.pipes.note_input(line);
         self.unsent.extend_from_slice(line);
-        if self.unsent.len() > UNSENT_BYTES {
+        if self.unsent.len() > MAX_UNSENT_BYTES {
             return Err(ProtocolError::ReadsNothing { waiting: self.unsent.len() });
         }
         self.send_unsent()
@@ -59,17 +67,17 @@ impl WallClockHost {
 
     /// Sends as much as the pipe has room for.
     fn send_unsent(&mut self) -> Result<(), ProtocolError> {
-        let given = self.pipes.write_some(&self.unsent)?;
-        self.unsent.drain(..given);
+        let written = self.pipes.write_some(&self.unsent)?;
+        self.unsent.drain(..written);
         Ok(())
     }
 }
 
-impl WallClockProgram for WallClockHost {
+impl WallClockProgram for MaelstromHost {
     fn read_output(&mut self) -> Result<Option<ProgramOutput>, ProtocolError> {
         self.send_unsent()?;
         let Some(line) = self.pipes.try_receive()? else { return Ok(None) };
-        let parsed = match parse(&self.text, line, Speaker::Anybody) {
+        let parsed = match parse(&self.text, line, AllowedSource::Anybody) {
             Ok(parsed) => parsed,
             Err(error) => {
                 self.pipes.await_listener();
@@ -85,7 +93,7 @@ impl WallClockProgram for WallClockHost {
                 self.pipes.end_init();
                 self.agreement = answer.agreement;
                 let early = std::mem::take(&mut self.early);
-                self.give(&early)?;
+                self.send(&early)?;
                 Ok(Some(ProgramOutput::InitOk))
             }
             NodeLine::Effect(_)
@@ -116,7 +124,7 @@ impl WallClockProgram for WallClockHost {
     }
 }
 
-impl Host for WallClockHost {
+impl Host for MaelstromHost {
     fn runtime(&self) -> Runtime {
         Runtime::RealTime
     }
@@ -129,9 +137,9 @@ impl Host for WallClockHost {
             StepInput::Init(init) => {
                 self.unanswered_init = Some(init.msg_id);
                 self.pipes.begin_init(Runtime::RealTime);
-                let body = init_of_maelstrom(init);
+                let body = maelstrom_init(init);
                 write_line(&mut line, FIRST_CLIENT, self.name, |out| out.extend_from_slice(body.as_bytes()));
-                self.give(&line)
+                self.send(&line)
             }
             StepInput::Input(AnyInput::Message { from, payload }) => {
                 write_line(&mut line, from, self.name, |out| payload.encode(out));
@@ -139,7 +147,7 @@ impl Host for WallClockHost {
                     self.early.append(&mut line);
                     return Ok(());
                 }
-                self.give(&line)
+                self.send(&line)
             }
             // Timers, control messages and the state of the disk exist in lockstep only.
             StepInput::Input(_) | StepInput::DiskSpace(_) => Ok(()),

@@ -1,0 +1,183 @@
+//! The interface through which the orchestrator starts nodes and reaches their files.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use splitbrain_core::base::{NodeKind, NodeName, SystemError};
+use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_orchestrator::{
+    Beginning, FailureMoment, Host, NodeFiles, NodeStart, OptionRequirement, RunLoops, ServerProgram, Spawner,
+    Transport,
+};
+
+use crate::context::TimeMode;
+use crate::cpus::on_all_cpus;
+use crate::launcher::unusable_option;
+use crate::listener::listener_below;
+use crate::node_process::NodeProcess;
+use crate::process::Processes;
+use crate::reruns;
+use crate::stacks::StackCollector;
+use crate::starting;
+
+impl Spawner for Processes {
+    fn run_begins_by_wall_clock(&self) -> bool {
+        self.context.time_mode == TimeMode::Wall
+    }
+
+    fn fallbacks(&self) -> Vec<Gap> {
+        self.context.fallbacks.borrow().iter().map(|message| Gap::warning(GapKind::HostFallback, message)).collect()
+    }
+
+    fn missing_supervisor(&self) -> Option<String> {
+        self.context.missing_supervisor()
+    }
+
+    fn runs_nodes_in_parallel(&self) -> bool {
+        true
+    }
+
+    fn fill_in(&self, word: &str, server: NodeName) -> String {
+        self.hosts.fill_in(word, server, &self.data_as_seen_by(server))
+    }
+
+    fn files(&mut self, name: NodeName) -> NodeFiles {
+        NodeFiles::Folder(self.directory_of(name).join("data"))
+    }
+
+    fn log_of(&self, name: NodeName) -> Option<PathBuf> {
+        Some(self.directory_of(name).join("log"))
+    }
+
+    fn files_of_socket_program(&self, name: NodeName) -> Option<NodeFiles> {
+        Some(NodeFiles::Folder(self.data_of(name)))
+    }
+
+    fn prepared_listener(&self) -> Option<(NodeName, Transport)> {
+        self.prepared.iter().find_map(|(name, (_, pipes))| match pipes.process {
+            NodeProcess::Guard(guard) => Some((*name, listener_below(guard)?)),
+            NodeProcess::Node(_) => None,
+        })
+    }
+
+    fn before_command(&self, words: &[String]) {
+        // A confined program cannot move the user's files.
+        if self.confinement.is_none() {
+            self.user_files.borrow_mut().list(words);
+        }
+    }
+
+    fn save_stacks(&self, failure: &FailureMoment<'_>) -> String {
+        self.context.stacks.as_ref().map(|stacks| stacks.save(failure)).unwrap_or_default()
+    }
+
+    fn save_user_files(&self, name: NodeName) {
+        if let Some(directories) = self.directories.get(&name) {
+            directories.save_data();
+        }
+        if let Some(directories) = self.plain_directories.get(&name) {
+            directories.save_data();
+        }
+    }
+
+    fn save_all_user_files(&self) -> BTreeSet<NodeName> {
+        let plain = self.plain_directories.iter().map(|(name, directories)| (name, directories.as_ref()));
+        let mut nodes = BTreeSet::new();
+        for (name, directories) in self.directories.iter().chain(plain) {
+            directories.save_all();
+            if directories.has_had_moved_files() {
+                nodes.insert(*name);
+            }
+        }
+        nodes
+    }
+
+    fn loops(&self) -> Option<&RunLoops> {
+        Some(&self.context.loops)
+    }
+
+    fn obstacle_to_rerun(&self, is_interactive: bool) -> Option<String> {
+        let has_parallel_runs = self.context.worker.is_some() || self.confinement.is_some();
+        reruns::obstacle(&self.context, &self.nodes, is_interactive || has_parallel_runs)
+    }
+
+    fn reset(&mut self) -> Result<(), SystemError> {
+        // This ends the prepared processes, and removes the private directories.
+        *self = Self { confinement: self.confinement.take(), is_rerun: true, ..self.without_nodes() };
+        self.forget_idle_nodes();
+        // Each must be found again at the same start, which may be the one that was abandoned.
+        self.context.fallbacks.take();
+        if let Some(stacks) = &mut self.context.stacks {
+            *stacks = StackCollector::new(&self.context.interruption);
+        }
+        let attempt = || "reset the files of the run, to start it again".to_owned();
+        if let Some(confinement) = &self.confinement {
+            confinement.reset().map_err(SystemError::while_trying(attempt))?;
+        }
+        reruns::reset_files(&self.context, &self.nodes).map_err(SystemError::while_trying(attempt))
+    }
+
+    fn prepare(
+        &mut self,
+        names: &[NodeName],
+        program: &ServerProgram,
+        beginning: Beginning,
+    ) -> Result<(), SystemError> {
+        if let Some(program) = program.networked() {
+            self.add_to_hosts(names, program)?;
+            if self.uses_supervisor(program)? {
+                return Ok(());
+            }
+            for name in names {
+                let started = self.start_with_device(*name, program)?;
+                self.prepared_with_device.insert(*name, started);
+            }
+            return Ok(());
+        }
+        // How an unknown program has to start is only known when the first node has begun. The names of Maelstrom are
+        // an exception: its programs mostly run under a supervisor.
+        let is_unknown = program.spec().is_some_and(|spec| !self.context.runtimes.borrow().contains_key(&spec.words));
+        let has_other_names = names.iter().any(|name| name.kind != NodeKind::Node);
+        let has_servers = names.iter().any(|name| name.is_server());
+        let awaits_first_start = is_unknown && has_other_names && has_servers;
+        if names.len() < 2 || awaits_first_start {
+            return Ok(());
+        }
+        // The first attempt may have started them one by one.
+        if self.is_rerun {
+            return Ok(());
+        }
+        // The start of a program takes long, so all CPUs help. A program that has begun joins the master's
+        // CPU.
+        on_all_cpus(|| {
+            for name in names {
+                self.start_early(*name, program, beginning)?;
+            }
+            Ok(())
+        })
+    }
+
+    fn spawn(&mut self, node: NodeStart<'_>) -> Result<Box<dyn Host>, SystemError> {
+        let NodeStart { name, program, lines, beginning, disk, .. } = node;
+        if let Some(networked) = program.networked() {
+            if self.uses_supervisor(networked)? {
+                self.add_to_hosts(&[name], networked)?;
+                let launcher = self.launcher(name, program, beginning, disk)?;
+                return self.spawn_supervised(&launcher, networked, lines);
+            }
+            return self.spawn_with_device(name, networked);
+        }
+        if let Some(option) =
+            program.spec_of(name).and_then(|spec| spec.option_requiring(OptionRequirement::Supervisor))
+        {
+            if ![TimeMode::Auto, TimeMode::Virtual].contains(&self.context.time_mode) {
+                return Err(unusable_option(option, "it needs the supervisor, which this value of `--time` rules out"));
+            }
+            if let Some(why) = self.context.missing_supervisor() {
+                return Err(unusable_option(option, &why));
+            }
+        }
+        let launcher = self.launcher(name, program, beginning, disk)?;
+        starting::spawn(launcher, self.prepared.remove(&name), lines)
+    }
+}

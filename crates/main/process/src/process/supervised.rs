@@ -1,0 +1,180 @@
+//! Starts a TCP or UDP program in virtual time, under a supervisor.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use splitbrain_container::{NetworkConfig, NodeNamespaces, PROJECT_FOLDER, RawPath, escape_variable};
+use splitbrain_core::addresses::{SHARED_ADDRESS, address_of};
+use splitbrain_core::base::{NodeName, SystemError};
+use splitbrain_core::gateway::{Access, ClientCommands};
+use splitbrain_core::run_directory::remove_tree;
+use splitbrain_files::NodeDirectories;
+use splitbrain_orchestrator::{
+    Host, LineCapture, NodeSpec, Ports, ReadinessProbe, ReadinessSigns, Runtime, Spawner as _, WorkingDirectory,
+};
+use splitbrain_os::features::HostFeature;
+use splitbrain_os::platform::platform;
+use splitbrain_protocols::node::DATA_FOLDER;
+
+use crate::launcher::Launcher;
+use crate::private_directories::NodeMounts;
+use crate::process::{Processes, absolute, check_working_directory, create_directory};
+use crate::process_host::ProcessHost;
+use crate::project_copy::copy_working_directory;
+
+impl Processes {
+    /// Starts a server, or a client in which commands can run, under a supervisor.
+    pub(super) fn spawn_supervised(
+        &mut self,
+        launcher: &Launcher,
+        program: &NodeSpec,
+        lines: LineCapture,
+    ) -> Result<Box<dyn Host>, SystemError> {
+        let name = launcher.name;
+        let data = self.data_of(name);
+        create_directory(&data)?;
+        self.before_command(program.words_of(name.kind));
+        let commands = self.create_output_directory(name)?;
+        let fill_in = |word: &String| self.hosts.fill_in_at_start(word, name, &data);
+        let mut variables = vec![(DATA_FOLDER.to_owned(), data.display().to_string())];
+        let mut network = NetworkConfig {
+            hostname: self.hosts.services.name_of(name),
+            services: self.hosts.services.clone(),
+            address: if self.hosts.is_localhost { SHARED_ADDRESS } else { address_of(name) },
+            hosts: RawPath::from(&self.hosts.path),
+            output_directory: RawPath::from(&commands),
+            project_directory: self.prepare_project(name, program)?,
+            working_directory: None,
+            access: None,
+        };
+        let signs = ReadinessSigns::of(program, name)?;
+        let words: Vec<_> = program.words_of(name.kind).iter().map(fill_in).collect();
+        if program.has_terminal(name.kind) {
+            // Programs then neither move the cursor nor choose colors.
+            variables.push(("TERM".to_owned(), "dumb".to_owned()));
+        }
+        if !words.is_empty() {
+            variables.extend(program.environment.iter().map(|(name, value)| (escape_variable(name), fill_in(value))));
+            network.working_directory = self.working_directory(name, program, &data)?;
+        }
+        network.access = match &program.access {
+            Some(Access::Adapter(words)) => Some(Access::Adapter(self.hosts.adapter_commands(words, &data))),
+            Some(Access::Gateway(gateway, port)) if name.is_server() => {
+                Some(Access::Gateway(*gateway, signs.port.unwrap_or(*port)))
+            }
+            Some(Access::Commands(commands)) if name.is_server() => {
+                let read = commands.read.iter().map(fill_in).collect();
+                let write = commands.write.iter().map(fill_in).collect();
+                Some(Access::Commands(ClientCommands { read, write }))
+            }
+            Some(Access::Gateway(..) | Access::Commands(_)) | None => None,
+        };
+        let log_start = launcher.log_length();
+        let directory = if words.is_empty() { None } else { program.folder.path().map(fill_in) };
+        let private = self.private_directories(name, program, directory.as_deref())?;
+        let (pipes, directories) = launcher.start_with_network(network, &variables, &words, &private)?;
+        launcher.collect_stacks_of(&pipes);
+        self.renames_nodes = true;
+        self.keep_directories(name, directories);
+        let ports = if self.hosts.is_localhost { Ports::Shared(Vec::new()) } else { Ports::Reported(Vec::new()) };
+        let mut host = ProcessHost::new(launcher, pipes, Runtime::SupervisedSockets, lines);
+        host.mailbox.readiness = Some(ReadinessProbe::new(signs, ports, &launcher.log, log_start));
+        host.mailbox.output_directory = commands;
+        Ok(Box::new(host))
+    }
+
+    /// Creates an empty directory for the output of commands, and returns its absolute path.
+    fn create_output_directory(&self, name: NodeName) -> Result<PathBuf, SystemError> {
+        let directory = self.directory_of(name).join("commands");
+        // An error is ignored: the commands of the last incarnation are over, so nobody reads their output.
+        let _ = remove_tree(&directory);
+        create_directory(&directory)?;
+        Ok(absolute(&directory))
+    }
+
+    /// Returns the working directory of a program, if its `run` line names one.
+    fn working_directory(
+        &self,
+        name: NodeName,
+        program: &NodeSpec,
+        data: &Path,
+    ) -> Result<Option<RawPath>, SystemError> {
+        let fill_in = |word: &String| self.hosts.fill_in_at_start(word, name, data);
+        let directory = match &program.folder {
+            WorkingDirectory::Copy(Some(inside)) => Some(data.join(fill_in(inside)).display().to_string()),
+            other => other.path().map(fill_in),
+        };
+        let Some(directory) = directory else { return Ok(None) };
+        // The directory of a confined program exists only in its sandbox.
+        if self.confinement.is_none() {
+            check_working_directory(&directory, name)?;
+        }
+        Ok(Some(directory.into()))
+    }
+
+    /// Prepares the private directories of a supervised node. `directory` is where its program begins.
+    fn private_directories(
+        &mut self,
+        name: NodeName,
+        program: &NodeSpec,
+        directory: Option<&str>,
+    ) -> Result<NodeMounts<'_>, SystemError> {
+        let mounts = NodeNamespaces {
+            name: self.hosts.services.name_of(name),
+            shared: self.shared_directories(directory),
+            nodes: Some(absolute(&self.nodes).into()),
+            device: None,
+            user: program.options.user.clone(),
+        };
+        let needed = if mounts.user.is_some() { HostFeature::UserNamespaces } else { HostFeature::Mounts };
+        let mut emulated = None;
+        if self.context.lacks(needed) {
+            self.check_is_executable(&self.nodes, &[])?;
+            let created = self.emulated_directories.create(name, &absolute(&self.directory_of(name)), &mounts);
+            emulated =
+                Some(created.map_err(SystemError::while_trying(|| format!("create the directories of {name}")))?);
+        }
+        Ok(NodeMounts { mounts, emulated, kept_tmp: self.directories.get(&name).and_then(NodeDirectories::tmp) })
+    }
+
+    /// Warns if a node cannot execute files in one of its directories, and refuses a program that is among them.
+    fn check_is_executable(&self, directory: &Path, words: &[String]) -> Result<(), SystemError> {
+        if !platform().is_noexec(directory) {
+            return Ok(());
+        }
+        let feature = HostFeature::ExecutableTmp;
+        let why =
+            format!("the run directory is mounted with `noexec`, so {}; {}", feature.consequence(), feature.remedy());
+        if let Some(program) = words.first()
+            && program.contains('/')
+            && platform().is_noexec(&directory.join(program))
+        {
+            return Err(SystemError { attempt: format!("execute `{program}`"), source: io::Error::other(why) });
+        }
+        self.context.fallbacks.borrow_mut().insert(why);
+        Ok(())
+    }
+
+    /// Returns the directory in which a node's program and commands start, unless they inherit the master's.
+    fn prepare_project(&self, name: NodeName, program: &NodeSpec) -> Result<Option<RawPath>, SystemError> {
+        match program.folder {
+            WorkingDirectory::Project => {
+                fs::read_dir(".").map_err(SystemError::while_trying(|| "open the working directory".to_owned()))?;
+                Ok(Some(PROJECT_FOLDER.into()))
+            }
+            WorkingDirectory::Copy(_) => {
+                let data = self.data_of(name);
+                let attempt = || format!("copy the working directory for {name}");
+                let copied = match &self.confinement {
+                    Some(confinement) => confinement.move_copy(name, &data),
+                    None => copy_working_directory(&data, &self.nodes),
+                };
+                copied.map_err(SystemError::while_trying(attempt))?;
+                self.check_is_executable(&data, program.words_of(name.kind))?;
+                Ok(Some(data.into()))
+            }
+            WorkingDirectory::Inherited | WorkingDirectory::Path(_) => Ok(None),
+        }
+    }
+}
