@@ -26,8 +26,10 @@ impl FromStr for Assignment {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let (name, value) =
-            text.split_once('=').filter(|(name, _)| is_name(name)).ok_or("expected NAME=VALUE, as in servers=5")?;
+        let (name, value) = match text.split_once('=') {
+            Some((name, value)) if is_name(name) => (name, value),
+            _ => return Err("expected NAME=VALUE, as in servers=5"),
+        };
         check_value(value)?;
         Ok(Self { name: name.to_owned(), value: value.to_owned() })
     }

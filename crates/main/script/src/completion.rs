@@ -28,6 +28,19 @@ pub struct LineCompletion {
 pub struct UsedKeys(BTreeMap<String, String>);
 
 impl UsedKeys {
+    /// Returns all keys, with quotes where they need them or where the typed `prefix` has one.
+    fn spelled_for(&self, prefix: &str, is_at_console: bool) -> BTreeSet<String> {
+        let has_quote = prefix.starts_with(['\'', '"']);
+        let mut words = BTreeSet::new();
+        for (key, literal) in &self.0 {
+            // At a console a string needs no quotes, and any other key is a literal.
+            let is_bare = !has_quote && (!is_at_console || literal[1..].starts_with(key.as_str()));
+            let word = if is_bare { key } else { literal };
+            words.insert(word.clone());
+        }
+        words
+    }
+
     /// Records the keys of operations.
     pub fn note(&mut self, operations: impl IntoIterator<Item = Operation>) {
         for operation in operations {
@@ -40,7 +53,7 @@ impl UsedKeys {
 }
 
 /// The most nodes that are offered.
-const NODES_OFFERED: usize = 100;
+const MAX_NODES_OFFERED: usize = 100;
 /// A word that the parser accepts only if it accepts any word there: in a script, and at a console.
 const ANY_WORD: [&str; 2] = ["zq0zq", "'zq0zq'"];
 /// The marks after which a command begins within a line.
@@ -69,32 +82,33 @@ impl<A: Clone> LineParser<A> {
         let start = line.rfind([' ', '\t', ',', '(']).map_or(0, |at| at + 1);
         let (before, last) = line.split_at(start);
         let words_before = line[begin + name.len()..start].split([' ', '\t', ',', '(']).filter(|word| !word.is_empty());
+        // The node of a console is the first argument, but is not typed.
         let index = words_before.count() + usize::from(console.is_some());
         // Any word is accepted for a key or value, so that nodes and roles would be wrong suggestions.
-        let offered: BTreeSet<String> = if ANY_WORD.iter().any(|any| self.takes(before, any)) {
+        let offered: BTreeSet<String> = if ANY_WORD.iter().any(|any| self.accepts(before, any)) {
             let is_key = command.parameters.get(index).is_some_and(|parameter| parameter.name == "key");
-            // At a console a text needs no quotes, and any other key is a literal.
-            let is_bare = |key: &str, literal: &str| console.is_none() || literal[1..].starts_with(key);
-            let typed_bare = !last.starts_with(['\'', '"']);
-            let keys =
-                keys.0.iter().map(|(key, literal)| if typed_bare && is_bare(key, literal) { key } else { literal });
-            if is_key { keys.cloned().collect() } else { BTreeSet::new() }
+            if is_key { keys.spelled_for(last, console.is_some()) } else { BTreeSet::new() }
         } else {
-            let nodes = self.known.nodes.iter().map(|node| self.known.nodes.text(node));
-            let roles = Role::EVERY.iter().map(|role| role.word().to_owned()).chain(self.known.servers.keys().cloned());
-            let all = nodes.filter(|node| node.starts_with(last)).take(NODES_OFFERED).chain(roles);
-            let all = all.chain(command.parameters.iter().flat_map(words_of));
-            // `key=` has no value yet, which would be an error.
-            all.filter(|word| word.starts_with(last) && (word.ends_with('=') || self.takes(before, word))).collect()
+            self.accepted_words(command, before, last)
         };
         LineCompletion { start, words: offered.into_iter().filter(|word| word.starts_with(last)).collect() }
+    }
+
+    /// Returns the nodes, roles and keywords that begin with `last`, and are valid after `before`.
+    fn accepted_words(&self, command: &CommandInfo, before: &str, last: &str) -> BTreeSet<String> {
+        let nodes = self.known.nodes.iter().map(|node| self.known.nodes.text(node));
+        let roles = Role::EVERY.iter().map(|role| role.word().to_owned()).chain(self.known.servers.keys().cloned());
+        let all = nodes.filter(|node| node.starts_with(last)).take(MAX_NODES_OFFERED).chain(roles);
+        let all = all.chain(command.parameters.iter().flat_map(words_of));
+        // `key=` has no value yet, which would be an error.
+        all.filter(|word| word.starts_with(last) && (word.ends_with('=') || self.accepts(before, word))).collect()
     }
 
     /// Returns the byte at which the last command of the line begins, and the kind of the console's node, if it is
     /// typed at one.
     fn command_begin(&self, line: &str) -> (usize, Option<NodeKind>) {
-        let behind = |mark: &&str| line.rfind(*mark).map(|at| at + mark.len());
-        let begin = BEFORE_COMMANDS.iter().filter_map(behind).max().unwrap_or(0);
+        let following = |mark: &&str| line.rfind(*mark).map(|at| at + mark.len());
+        let begin = BEFORE_COMMANDS.iter().filter_map(following).max().unwrap_or(0);
         // Servers follow the `=` of `let`.
         let begin = if line.trim_start().starts_with("let ") { 0 } else { begin };
         let node = line[..begin].trim().strip_suffix(':').and_then(|node| node.parse::<NodeName>().ok());
@@ -104,9 +118,9 @@ impl<A: Clone> LineParser<A> {
 
     /// Returns whether the parser finds no error up to the end of `word`, if it follows `before`. Later
     /// errors only say that the line is incomplete.
-    fn takes(&self, before: &str, word: &str) -> bool {
+    fn accepts(&self, before: &str, word: &str) -> bool {
         let line = format!("{before}{word}");
-        let errors = self.clone().parse_line(1, &line).err().unwrap_or_default();
+        let Err(errors) = self.clone().parse_line(1, &line) else { return true };
         errors.iter().all(|error| error.place.start >= line.len())
     }
 }

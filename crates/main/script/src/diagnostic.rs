@@ -16,7 +16,7 @@ use crate::doubtful_words::DoubtfulWords;
 use crate::excerpt::Excerpt;
 use crate::names::SoughtId;
 use crate::reference::SourceSpan;
-use crate::source::{LinesBeforeTyping, Source};
+use crate::source::{OriginalLines, Source};
 
 /// An error in a script.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,7 +57,10 @@ impl Diagnostic {
     /// Appends a line to the correction.
     #[must_use]
     pub(super) fn more_help(self, help: &str) -> Self {
-        let help = self.help.as_ref().map_or_else(|| help.to_owned(), |before| format!("{before}\n{help}"));
+        let help = match &self.help {
+            Some(before) => format!("{before}\n{help}"),
+            None => help.to_owned(),
+        };
         self.help(help)
     }
 
@@ -72,7 +75,7 @@ impl Diagnostic {
 
     /// Appends the name and column of the first invisible character or look-alike in the line, if there is one.
     #[must_use]
-    pub(super) fn name_disguised(self, line: &str) -> Self {
+    pub(super) fn with_look_alike_help(self, line: &str) -> Self {
         let Some((at, c)) = first_disguised(line) else { return self };
         let column = line[..at].chars().count() + 1;
         self.more_help(&format!("column {column} of the line contains {}", name_of_disguised(c)))
@@ -144,12 +147,15 @@ impl DiagnosticReport {
 
     /// Returns the lines with errors. `None` if some errors are not shown, so that their lines are unknown.
     pub(super) fn lines_with_errors(&self) -> Option<BTreeSet<usize>> {
-        (self.count == self.shown.len()).then(|| self.shown.iter().map(|error| error.place.line).collect())
+        if self.count != self.shown.len() {
+            return None;
+        }
+        Some(self.shown.iter().map(|error| error.place.line).collect())
     }
 
     /// Converts the errors of a changed source to those of the original `source`, given the original text of the
     /// changed lines. The help of an error names a look-alike or invisible character in its line.
-    pub(super) fn before_typing(mut self, source: &Source, before: &LinesBeforeTyping<'_>) -> Self {
+    pub(super) fn in_original_source(mut self, source: &Source, before: &OriginalLines<'_>) -> Self {
         self.lines = source.lines_of(&self.lines.keys().copied().collect());
         for error in &mut self.shown {
             error.place = before.place(error.place);
@@ -157,7 +163,7 @@ impl DiagnosticReport {
                 *also = before.place(*also);
             }
             if let Some(line) = self.lines.get(&error.place.line) {
-                *error = error.clone().name_disguised(line);
+                *error = error.clone().with_look_alike_help(line);
             }
         }
         self
@@ -176,8 +182,8 @@ impl DiagnosticReport {
     #[must_use]
     pub fn brief(&self) -> String {
         let Some(error) = self.shown.first() else { return String::new() };
-        let report = title(Level::ERROR, &error.message)
-            + &self.drawing(error, self.written(error.place.line).1.to_string().len());
+        let width = self.number_width(error.place.line);
+        let report = title(Level::ERROR, &error.message) + &self.drawing(error, width);
         // The frame that is drawn around a line has lines with nothing but a bar.
         let says_something = |line: &&str| line.trim() != "|";
         report.lines().filter(says_something).collect::<Vec<_>>().join("\n")
@@ -185,7 +191,7 @@ impl DiagnosticReport {
 
     /// Returns the text of one error, drawn as compilers do, with a line end.
     fn report(&self, error: &Diagnostic) -> String {
-        let width = error.lines().map(|line| self.written(line).1).max().map_or(1, |line| line.to_string().len());
+        let width = error.lines().map(|line| self.number_width(line)).max().unwrap_or(1);
         let mut report = title(Level::ERROR, &error.message);
         report.push_str(&self.origin(error.place, width));
         report.push_str(&self.drawing(error, width));
@@ -205,12 +211,23 @@ impl DiagnosticReport {
         let before = self.lines.get(&place.line).and_then(|line| line.get(..place.start));
         let column = before.map_or(place.start, |before| before.chars().count()) + 1;
         let (name, line) = self.written(place.line);
+        // A control character in a file name could move the terminal's cursor.
         let name: String = name.chars().map(|c| if c.is_control() { '?' } else { c }).collect();
         format!("{:width$}--> {name}:{line}:{column}\n", "")
     }
 
+    /// Returns the file and the number with which a line is shown.
     fn written(&self, line: usize) -> (&str, usize) {
-        self.written.get(&line).map_or((&self.source_name, line), |(name, line)| (name, *line))
+        match self.written.get(&line) {
+            Some((name, number)) => (name, *number),
+            None => (&self.source_name, line),
+        }
+    }
+
+    /// Returns how many digits the number of a line has when it is shown.
+    fn number_width(&self, line: usize) -> usize {
+        let (_, number) = self.written(line);
+        number.to_string().len()
     }
 
     /// Draws the line with its caret and label, and the help below it.
@@ -220,8 +237,8 @@ impl DiagnosticReport {
             let excerpt = Excerpt::of(line, error.place.range());
             let label = (!error.label.is_empty()).then_some(error.label.as_str());
             let annotation = AnnotationKind::Primary.span(excerpt.marked).label(label);
-            let snippet =
-                Snippet::source(excerpt.text).line_start(self.written(error.place.line).1).annotation(annotation);
+            let (_, number) = self.written(error.place.line);
+            let snippet = Snippet::source(excerpt.text).line_start(number).annotation(annotation);
             group = group.element(snippet);
         }
         if let Some(help) = &error.help {
@@ -230,7 +247,7 @@ impl DiagnosticReport {
         if group.is_empty() {
             return String::new();
         }
-        indented(&RENDERER.render(&[group]), width - self.written(error.place.line).1.to_string().len())
+        indented(&RENDERER.render(&[group]), width - self.number_width(error.place.line))
     }
 }
 
@@ -277,14 +294,15 @@ pub(super) struct Diagnostics {
 impl Diagnostics {
     /// Adds an error. `make` is only called if the error is kept.
     pub(super) fn add(&mut self, make: impl FnOnce() -> Diagnostic) {
-        let made = self.keeps().then(make);
-        self.add_made(made);
+        if self.keeps() {
+            self.kept.push(make());
+        }
+        self.count += 1;
     }
 
-    /// Adds an error, which is `None` if it [is not kept](Self::keeps).
-    pub(super) fn add_made(&mut self, made: Option<Diagnostic>) {
+    /// Counts an error that [is not kept](Self::keeps).
+    pub(super) fn add_hidden(&mut self) {
         self.count += 1;
-        self.kept.extend(made);
     }
 
     /// Replaces all errors after the first `count` by one that explains them.

@@ -97,7 +97,10 @@ pub(super) fn meant_directive(word: &str, rest: &str, is_yaml: bool) -> Option<S
         return Some(format!("write `{name}` {place}\n{}", directive_in_yaml(name)?));
     }
     let directive = find_directive(name)?;
-    let line = meant_arguments(name, rest).map_or(directive.example.to_owned(), |words| format!("{name} {words}"));
+    let line = match meant_arguments(name, rest) {
+        Some(arguments) => format!("{name} {arguments}"),
+        None => directive.example.to_owned(),
+    };
     Some(format!("write `{line}` on its own line\nusage: {}\n{}", directive.usage(), directive.summary))
 }
 
@@ -107,15 +110,22 @@ fn meant_arguments(directive: &str, rest: &str) -> Option<String> {
     match directive {
         REPEAT => {
             let mut words = words(" \t=.,:;(){}");
+            // The last number is the count, also in a range such as `1..5`.
             let times = words.clone().rfind(|word| word.starts_with('$') || word.parse().is_ok_and(|n: u32| n > 0))?;
             let counter = words.find(|word| is_name(word) && !["as", "in", "times", "do"].contains(word));
-            Some(counter.map_or(times.to_owned(), |counter| format!("{times} as {counter}")))
+            match counter {
+                Some(counter) => Some(format!("{times} as {counter}")),
+                None => Some(times.to_owned()),
+            }
         }
         PARAM => {
             let mut words = words(" \t=,:|[]");
-            let name = words.next().filter(|name| is_name(name) && !rest.contains('"'))?;
+            let name = words.next()?;
             let values: Vec<_> = words.collect();
-            (!values.is_empty()).then(|| format!("{name} = {}", values.join(" | ")))
+            if !is_name(name) || rest.contains('"') || values.is_empty() {
+                return None;
+            }
+            Some(format!("{name} = {}", values.join(" | ")))
         }
         _ => words(" \t\"").next().map(str::to_owned),
     }
@@ -126,7 +136,8 @@ pub(super) fn leading_name(text: &str) -> &str {
     if !text.starts_with(|c: char| c.is_ascii_alphabetic()) {
         return "";
     }
-    &text[..text.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(text.len())]
+    let end = text.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(text.len());
+    &text[..end]
 }
 
 pub(super) fn is_name(text: &str) -> bool {

@@ -16,7 +16,7 @@ use crate::source_line::SourceLine;
 
 /// The warnings about the keys and values of a script.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct DoubtfulWords(BTreeMap<Doubt, FirstPlace>);
+pub struct DoubtfulWords(BTreeMap<Doubt, FirstOccurrence>);
 
 /// The reason why a word was probably not meant as it is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,7 +39,7 @@ enum Doubt {
 
 /// The first word with this reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct FirstPlace {
+struct FirstOccurrence {
     line: usize,
     text: String,
     /// The number of further words with this reason.
@@ -48,15 +48,17 @@ struct FirstPlace {
 
 impl DoubtfulWords {
     /// Checks a key or value.
-    pub(super) fn look_at(&mut self, word: &str, line: &SourceLine<'_>) {
+    pub(super) fn check_datum(&mut self, word: &str, line: &SourceLine<'_>) {
+        let Some((doubt, text)) = doubt(word) else { return };
         // In YAML a quote can only be in the text itself: the document's own quotes were removed.
-        let is_meant = |doubt: &Doubt| line.is_mapped() && matches!(doubt, Doubt::Quotes | Doubt::OpenQuote);
-        let Some((doubt, text)) = doubt(word).filter(|(doubt, _)| !is_meant(doubt)) else { return };
+        if line.is_mapped() && matches!(doubt, Doubt::Quotes | Doubt::OpenQuote) {
+            return;
+        }
         self.add(doubt, text, line);
     }
 
     /// Checks a text in which a `$` may be meant as it is, such as a quoted one, for a `$` before a name for servers.
-    pub(super) fn look_for_servers(&mut self, text: &str, line: &SourceLine<'_>, known: &KnownNames) {
+    pub(super) fn check_server_references(&mut self, text: &str, line: &SourceLine<'_>, known: &KnownNames) {
         let Some(name) = unreplaced_names(text, known).find(|name| known.servers.contains_key(*name)) else { return };
         let warning = format!(
             "`${name}` is not replaced, because `{name}` names servers and has no value; for a value, write `param \
@@ -66,7 +68,7 @@ impl DoubtfulWords {
     }
 
     /// Checks a key or value without quotes for any `$name`.
-    pub(super) fn look_for_parameters(&mut self, word: &str, line: &SourceLine<'_>, known: &KnownNames) {
+    pub(super) fn check_parameter_references(&mut self, word: &str, line: &SourceLine<'_>, known: &KnownNames) {
         // Names in capitals are left to the shell, and `Outer$Inner` and password hashes such as `$2a$10$abc` are data.
         let is_hash = word.split('$').skip(1).any(|rest| rest.starts_with(|first: char| first.is_ascii_digit()));
         let looks_like_parameter = |name: &str| name.starts_with(char::is_lowercase) && !is_hash;
@@ -79,7 +81,7 @@ impl DoubtfulWords {
                 );
                 self.add(Doubt::Undeclared, warning, line);
             }
-            Some(_) | None => self.look_for_servers(word, line, known),
+            Some(_) | None => self.check_server_references(word, line, known),
         }
     }
 
@@ -91,21 +93,21 @@ impl DoubtfulWords {
     }
 
     fn add(&mut self, doubt: Doubt, text: String, line: &SourceLine<'_>) {
-        let first = FirstPlace { line: line.number, text, more: 0 };
+        let first = FirstOccurrence { line: line.number, text, more: 0 };
         self.0.entry(doubt).and_modify(|first| first.more += 1).or_insert(first);
     }
 
     pub(super) fn change_lines(&mut self, change: impl Fn(usize) -> usize) {
-        for place in self.0.values_mut() {
-            place.line = change(place.line);
+        for warning in self.0.values_mut() {
+            warning.line = change(warning.line);
         }
     }
 
     /// Returns the warnings in the order of the script.
     pub fn gaps(&self) -> impl Iterator<Item = Gap> {
-        let mut places: Vec<_> = self.0.values().collect();
-        places.sort_by_key(|place| place.line);
-        places.into_iter().map(move |FirstPlace { line, text, more }| {
+        let mut warnings: Vec<_> = self.0.values().collect();
+        warnings.sort_by_key(|warning| warning.line);
+        warnings.into_iter().map(move |FirstOccurrence { line, text, more }| {
             let more = if *more > 0 { format!(" (and {more} more like it)") } else { String::new() };
             Gap::warning(GapKind::Other, format!("{text}{more}")).at(*line)
         })
@@ -128,25 +130,31 @@ fn doubt(word: &str) -> Option<(Doubt, String)> {
         let text = format!("the key or value {} contains {}", stored(), name_of_disguised(c));
         return Some((Doubt::Disguised, text));
     }
-    if let Some(last) = word.chars().next_back().filter(|last| word.len() > 1 && [';', ','].contains(last)) {
+    // A single punctuation mark is meant as it is.
+    if word.len() <= 1 {
+        return None;
+    }
+    if let Some(last @ (';' | ',')) = word.chars().next_back() {
         return Some((
             Doubt::Separator,
             format!("{} is stored with its trailing `{last}`; arguments are separated by spaces", stored()),
         ));
     }
-    let quote = word.chars().next().filter(|first| word.len() > 1 && ['"', '\''].contains(first))?;
+    let Some(quote @ ('"' | '\'')) = word.chars().next() else { return None };
     if word.ends_with(quote) {
         let advice = if quote == '"' { "; add `quoted` after the last key or value to remove them" } else { "" };
         return Some((Doubt::Quotes, format!("{} is stored with its quotes{advice}", stored())));
     }
-    let text = || {
-        format!(
-            "{} has no closing quote, so the opening quote is stored too; if a `#` or `//` comment cut the string \
+    let is_unclosed = quote == '"' && !word[1..].contains(quote);
+    if !is_unclosed {
+        return None;
+    }
+    let text = format!(
+        "{} has no closing quote, so the opening quote is stored too; if a `#` or `//` comment cut the string \
              short, write the space before the comment as `\\u0020`",
-            stored()
-        )
-    };
-    (quote == '"' && !word[1..].contains(quote)).then(|| (Doubt::OpenQuote, text()))
+        stored()
+    );
+    Some((Doubt::OpenQuote, text))
 }
 
 /// Returns a word without the quotes around it and the separator after it, which its author may not mean as text.

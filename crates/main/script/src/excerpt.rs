@@ -65,14 +65,20 @@ pub(super) fn boundary_before(text: &str, at: usize) -> usize {
     (0..=at).rev().find(|&at| text.is_char_boundary(at)).unwrap_or(0)
 }
 
-/// Returns the length of the first `most` characters of `text` in bytes, and their number.
-fn first_characters(text: &str, most: usize) -> (usize, usize) {
-    text.chars().take(most).fold((0, 0), |(bytes, count), c| (bytes + c.len_utf8(), count + 1))
+/// Returns the length of the first `limit` characters of `text` in bytes, and their number.
+fn first_characters(text: &str, limit: usize) -> (usize, usize) {
+    let mut bytes = 0;
+    let mut count = 0;
+    for character in text.chars().take(limit) {
+        bytes += character.len_utf8();
+        count += 1;
+    }
+    (bytes, count)
 }
 
-/// Returns the byte at which the last `most` characters of `text` begin.
-fn last_characters(text: &str, most: usize) -> usize {
-    text.len() - text.chars().rev().take(most).map(char::len_utf8).sum::<usize>()
+/// Returns the byte at which the last `limit` characters of `text` begin.
+fn last_characters(text: &str, limit: usize) -> usize {
+    text.len() - text.chars().rev().take(limit).map(char::len_utf8).sum::<usize>()
 }
 
 #[cfg(test)]

@@ -20,7 +20,7 @@ use crate::reference::{
 };
 
 /// The most nodes that a help lists.
-const IDS_LISTED: usize = 10;
+const MAX_IDS_LISTED: usize = 10;
 /// The fewest digits of a number for which a similar one is suggested. Shorter numbers are similar to all others.
 const NEAR_ID_DIGITS: usize = 3;
 /// The distance between the ports of one server in the courses, which add a multiple of this to the server's number:
@@ -107,24 +107,31 @@ impl KnownNames {
 
     /// Defines the names of a service and of its members.
     pub(super) fn note_service(&mut self, service: &NamedService) {
-        let members = service.members().map(|(name, _)| (name, true));
-        for (name, is_single) in members.chain([(service.name.clone(), service.numbers.len() == 1)]) {
+        let mut define = |name: String, is_single| {
             self.servers.insert(name.clone(), NamedServers { name, is_single });
+        };
+        for (member, _) in service.members() {
+            define(member, true);
         }
+        define(service.name.clone(), service.numbers.len() == 1);
         self.services.add(service);
     }
 
     /// Parses a word that stands for one fixed node: `1`, `s1`, `db2`, or `db` if that service has one server.
     pub(super) fn node_id(&self, word: &str) -> Option<NodeId> {
-        NodeId::of(word).or_else(|| match self.services.resolve(word)[..] {
+        if let Some(id) = NodeId::of(word) {
+            return Some(id);
+        }
+        match self.services.resolve(word)[..] {
             [NodeName { kind, number }] => Some(NodeId { kind: Some(kind), number }),
             _ => None,
-        })
+        }
     }
 
     /// Returns a node that the script has written as `word`.
     pub(super) fn reference_as(&self, name: NodeName, word: &str) -> NodeReference {
-        NodeReference { alias: self.servers.contains_key(word).then(|| word.into()), ..self.nodes.reference(name) }
+        let alias = if self.servers.contains_key(word) { Some(word.into()) } else { None };
+        NodeReference { alias, ..self.nodes.reference(name) }
     }
 
     /// Returns whether two targets are certain to have a node in common.
@@ -143,27 +150,31 @@ impl KnownNames {
     }
 
     /// Returns the place where a name was first used in this way.
-    pub(super) fn first_use(&self, way: NameUse, name: &str) -> Option<SourceSpan> {
-        self.named.get(&(way, name.to_owned())).copied()
+    pub(super) fn first_use(&self, name_use: NameUse, name: &str) -> Option<SourceSpan> {
+        self.named.get(&(name_use, name.to_owned())).copied()
     }
 
     /// Returns the names of all operations that were begun.
     pub(super) fn operations(&self) -> impl Iterator<Item = &str> {
-        self.named.keys().filter(|(way, _)| *way == NameUse::Begins).map(|(_, name)| name.as_str())
+        self.named.keys().filter(|(name_use, _)| *name_use == NameUse::Begins).map(|(_, name)| name.as_str())
     }
 
     /// Gives the nodes that a line joins the current readers.
     pub(super) fn note_readers(&mut self, new: &NewNames) {
-        let numbered = new
-            .numbers
-            .iter()
-            .flat_map(|(&kind, numbers)| new.shifted(kind, numbers).map(move |number| NodeName { kind, number }));
-        for node in new.joined.iter().map(|(node, _)| node.name).chain(numbered) {
-            let reader = self.consoles.of(node.kind);
-            // A client that joins another server keeps its program.
-            if node.is_server() || !self.readers.contains_key(&node) {
-                self.readers.insert(node, reader);
+        for (node, _) in &new.joined {
+            self.note_reader(node.name);
+        }
+        for (&kind, numbers) in &new.numbers {
+            for number in new.shifted(kind, numbers) {
+                self.note_reader(NodeName { kind, number });
             }
+        }
+    }
+
+    fn note_reader(&mut self, node: NodeName) {
+        // A client that joins another server keeps its program.
+        if node.is_server() || !self.readers.contains_key(&node) {
+            self.readers.insert(node, self.consoles.of(node.kind));
         }
     }
 
@@ -174,8 +185,8 @@ impl KnownNames {
     }
 
     /// Records a use of a name.
-    pub(super) fn note(&mut self, way: NameUse, name: &str, place: SourceSpan) {
-        self.named.entry((way, name.to_owned())).or_insert(place);
+    pub(super) fn note(&mut self, name_use: NameUse, name: &str, place: SourceSpan) {
+        self.named.entry((name_use, name.to_owned())).or_insert(place);
     }
 }
 
@@ -205,9 +216,14 @@ pub(super) struct NodeId {
 impl NodeId {
     /// Parses a number or a name. Services are refused, since scripts cannot name them.
     pub(super) fn of(word: &str) -> Option<Self> {
-        let name = || word.parse::<NodeName>().ok().filter(|name| name.service().is_none());
-        let name = || name().map(|name| Self { kind: Some(name.kind), number: name.number });
-        parse_number(word).map(|number| Self { kind: None, number }).or_else(name)
+        if let Some(number) = parse_number(word) {
+            return Some(Self { kind: None, number });
+        }
+        let name: NodeName = word.parse().ok()?;
+        if name.service().is_some() {
+            return None;
+        }
+        Some(Self { kind: Some(name.kind), number: name.number })
     }
 }
 
@@ -300,7 +316,9 @@ impl JoinedNodes {
         let first = self.conflicting_node(name).map_or(name, |first| first.name);
         let new = JoinedNode { name: first, place, doubtful: false };
         let joined = self.joined.entry((first.number, first.kind)).or_insert(new);
-        joined.doubtful |= first != name || is_misnamed;
+        if first != name || is_misnamed {
+            joined.doubtful = true;
+        }
     }
 
     /// Returns all nodes that have joined, ordered by number.
@@ -329,17 +347,10 @@ impl JoinedNodes {
         let fits = move |name: &NodeName| wanted.is_none_or(|kind| kind.is_server() == name.is_server());
         let fitting = || self.iter().filter(fits);
         let what = wanted.map_or_else(|| "node".to_owned(), |kind| kind.to_string());
-        let typed = number.to_string();
-        if typed.len() >= NEAR_ID_DIGITS {
-            let numbers = fitting().map(|name| (name, name.number.to_string()));
-            // A number whose length differs by two digits or more is hardly a typing error.
-            let known: Vec<_> = numbers.filter(|(_, known)| known.len().abs_diff(typed.len()) <= 1).collect();
-            let near = nearest(&typed, known.iter().map(|(_, known)| known.as_str()));
-            if let Some((name, _)) = near.and_then(|near| known.iter().find(|(_, known)| known == near)) {
-                return format!("did you mean {}, which is a {what}?", self.text(*name));
-            }
+        if let Some(similar) = with_similar_number(number, fitting()) {
+            return format!("did you mean {}, which is a {what}?", self.text(similar));
         }
-        let listed: Vec<_> = fitting().take(IDS_LISTED).map(|name| self.text(name)).collect();
+        let listed: Vec<_> = fitting().take(MAX_IDS_LISTED).map(|name| self.text(name)).collect();
         let more = fitting().count() - listed.len();
         let (none, one, several) = if self.is_standalone {
             ("is in the cluster", "in the cluster", "in the cluster")
@@ -356,4 +367,18 @@ impl JoinedNodes {
             (_, _) => format!("the {what}s {several} are {} and {more} more", listed.join(", ")),
         }
     }
+}
+
+/// Returns the node of which `number` is probably a typo.
+fn with_similar_number(number: u32, nodes: impl Iterator<Item = NodeName>) -> Option<NodeName> {
+    let typed = number.to_string();
+    if typed.len() < NEAR_ID_DIGITS {
+        return None;
+    }
+    let numbers = nodes.map(|name| (name, name.number.to_string()));
+    // A number whose length differs by two digits or more is hardly a typing error.
+    let candidates: Vec<_> = numbers.filter(|(_, digits)| digits.len().abs_diff(typed.len()) <= 1).collect();
+    let near = nearest(&typed, candidates.iter().map(|(_, digits)| digits.as_str()))?;
+    let (name, _) = candidates.iter().find(|(_, digits)| digits == near)?;
+    Some(*name)
 }

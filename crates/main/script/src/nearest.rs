@@ -5,13 +5,13 @@
 //! Deliberately missing: suggestions by meaning.
 
 /// The longest word that is compared, in bytes.
-const COMPARED_BYTES: usize = 64;
+const MAX_COMPARED_BYTES: usize = 64;
 
 /// Returns the most similar word of `known`, if one is similar enough: equal but for case, or with at most a third of
-/// its letters different.
+/// its characters different.
 #[must_use]
 pub fn nearest<'k>(typed: &str, known: impl IntoIterator<Item = &'k str>) -> Option<&'k str> {
-    if typed.len() > COMPARED_BYTES {
+    if typed.len() > MAX_COMPARED_BYTES {
         return None;
     }
     let typed = typed.to_lowercase();
@@ -24,7 +24,7 @@ pub fn nearest<'k>(typed: &str, known: impl IntoIterator<Item = &'k str>) -> Opt
 }
 
 /// The shortest word that counts as a part of another, in bytes. Shorter ones are in too many words by chance.
-const PART_BYTES: usize = 3;
+const MIN_PART_BYTES: usize = 3;
 
 /// Returns the [`nearest`] of some enumerated values, or else the first that contains `typed` or is contained in it,
 /// whatever their case: `multi-paxos` for `Paxos`.
@@ -32,7 +32,9 @@ const PART_BYTES: usize = 3;
 pub fn nearest_choice<'k>(typed: &str, known: impl IntoIterator<Item = &'k str>) -> Option<&'k str> {
     let known: Vec<_> = known.into_iter().collect();
     let is_part = |part: &str, whole: &str| {
-        part.len() >= PART_BYTES && whole.len() <= COMPARED_BYTES && whole.to_lowercase().contains(&part.to_lowercase())
+        part.len() >= MIN_PART_BYTES
+            && whole.len() <= MAX_COMPARED_BYTES
+            && whole.to_lowercase().contains(&part.to_lowercase())
     };
     nearest(typed, known.iter().copied())
         .or_else(|| known.into_iter().find(|word| is_part(typed, word) || is_part(word, typed)))
@@ -45,7 +47,7 @@ mod tests {
     const KNOWN: [&str; 6] = ["put", "get", "e", "killServer", "breakConnection", "exit"];
 
     #[test]
-    fn a_slip_is_understood() {
+    fn typo_gets_a_suggestion() {
         for (typed, meant) in [
             ("putt", "put"),
             ("gte", "get"),
@@ -59,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_far_has_no_neighbour() {
+    fn dissimilar_word_gets_no_suggestion() {
         for typed in ["", "x", "frobnicate", &"put".repeat(100)] {
             assert_eq!(nearest(typed, KNOWN), None, "{typed}");
         }

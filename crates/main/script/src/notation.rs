@@ -69,7 +69,8 @@ impl fmt::Display for Notation {
 fn key_of(line: &str) -> Option<&str> {
     let ends_key = |(at, _): &(usize, _)| line[at + 1..].chars().next().is_none_or(|next| SPACES.contains(&next));
     let (end, _) = line.match_indices(':').find(ends_key)?;
-    Some(line[..end].trim_matches(SPACES).trim_matches(['"', '\''])).filter(|key| !key.is_empty())
+    let key = line[..end].trim_matches(SPACES).trim_matches(['"', '\'']);
+    if key.is_empty() { None } else { Some(key) }
 }
 
 /// Returns whether a word may be meant as the console of a node: `c1`, `2`, `Server1`.
@@ -82,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_line_that_says_something_tells_the_notation() {
+    fn notation_is_detected_from_first_significant_line() {
         for yaml in
             ["---", "# a claim\n\n--- # here", "{\"steps\": []}", "steps:", "'cluster' : {servers: 3}", "network:\t[]"]
         {

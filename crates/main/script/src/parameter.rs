@@ -3,7 +3,7 @@
 //! Deliberately missing: the parsing of arguments, which is in `arguments`.
 
 /// The most choices that a usage line lists after a key. For more, it has the name of the parameter.
-const CHOICES_BEHIND_KEY: usize = 3;
+const MAX_CHOICES_AFTER_KEY: usize = 3;
 
 /// One parameter of a command.
 #[derive(Clone, Debug)]
@@ -149,7 +149,7 @@ impl Parameter {
     pub(super) fn shown(&self) -> String {
         let name = self.in_capitals();
         match (self.place, self.syntax) {
-            (ArgumentPosition::Key(_), Syntax::Choice) if self.choices.len() > CHOICES_BEHIND_KEY => name,
+            (ArgumentPosition::Key(_), Syntax::Choice) if self.choices.len() > MAX_CHOICES_AFTER_KEY => name,
             _ => (self.usage)(&name) + self.syntax.mark(),
         }
     }

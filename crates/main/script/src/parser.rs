@@ -29,21 +29,21 @@ use crate::excerpt::{boundary_before, in_backquotes};
 use crate::names::{JoinedNode, KnownNames, NewNames, NodeId};
 use crate::nearest::nearest;
 use crate::notation::Notation;
-use crate::parser::console::{NOWHERE, meant_console, no_command, written_apart};
+use crate::parser::console::{NOWHERE, meant_console, name_split_in_two, unknown_command};
 use crate::parser::order::{OuterCommand, PlacedCommand, ScriptOrder};
 use crate::parser::parsed_lines::ParsedLines;
 use crate::parser::skipped_checks::warn_of_skipped_checks;
 use crate::quoting::begins_comment;
 use crate::reference::{Numbering, SourceSpan};
 use crate::remarks::{LineRemarks, Remarks};
-use crate::source::{FIRST_LINE, LinesBeforeTyping, Source};
+use crate::source::{FIRST_LINE, OriginalLines, Source};
 use crate::source_line::{LineOrigin, SourceLine};
 use crate::table::{FoundCommand, ParsedCommand, Script, Statement, Table};
 use crate::words::{SPACES, TypedCommand, Words, command_name, command_separator};
 use crate::{expansion, yaml};
 
 /// The deepest nesting of commands in one line.
-const NESTING_DEPTH: usize = 8;
+const MAX_NESTING_DEPTH: usize = 8;
 
 /// Parses a script in its notation, up to the command that ends it.
 ///
@@ -86,9 +86,10 @@ fn parse_without_directives<A>(table: &'static Table<A>, source: &Source) -> Res
         Err(errors) => errors,
     };
     let failing = errors.lines_with_errors();
-    let in_these_lines = source.as_typed(|line| failing.as_ref().is_none_or(|failing| failing.contains(&line)));
+    let in_these_lines =
+        source.without_look_alikes(|line| failing.as_ref().is_none_or(|failing| failing.contains(&line)));
     // A character in one line may cause an error that is found in another, such as a node that has not joined.
-    let everywhere = source.as_typed(|_| true);
+    let everywhere = source.without_look_alikes(|_| true);
     let mut reports = Vec::new();
     for (typed, before) in in_these_lines.into_iter().chain(everywhere) {
         match parse_source_verbatim(table, &typed) {
@@ -99,10 +100,10 @@ fn parse_without_directives<A>(table: &'static Table<A>, source: &Source) -> Res
                 }
                 return Ok(script);
             }
-            Err(errors) => reports.push(errors.before_typing(source, &before)),
+            Err(errors) => reports.push(errors.in_original_source(source, &before)),
         }
     }
-    reports.push(errors.before_typing(source, &LinesBeforeTyping::default()));
+    reports.push(errors.in_original_source(source, &OriginalLines::default()));
     Err(reports.into_iter().min_by_key(|report| report.count).expect("there is at least one"))
 }
 
@@ -168,15 +169,20 @@ impl<A> LineParser<A> {
         A: Clone,
     {
         // Only a line with look-alikes is parsed a second time, and needs the parser as it was before the line.
-        let before = first_disguised(text).map(|_| self.clone());
-        let read = self.parse_verbatim(line_number, text);
-        let (Err(errors), Some(mut before)) = (&read, before) else { return read };
+        if first_disguised(text).is_none() {
+            return self.parse_verbatim(line_number, text);
+        }
+        let mut before = self.clone();
+        let errors = match self.parse_verbatim(line_number, text) {
+            Ok(statement) => return Ok(statement),
+            Err(errors) => errors,
+        };
         match before.parse_verbatim(line_number, &typed(text)) {
             Ok(statement) => {
                 *self = before;
                 Ok(statement)
             }
-            Err(_) => Err(errors.iter().map(|error| error.clone().name_disguised(text)).collect()),
+            Err(_) => Err(errors.into_iter().map(|error| error.with_look_alike_help(text)).collect()),
         }
     }
 
@@ -193,6 +199,7 @@ impl<A> LineParser<A> {
         }
         let mut errors = std::mem::take(&mut self.diagnostics).into_kept();
         for error in &mut errors {
+            // No line has joined the nodes of a standalone cluster, so a note has nothing to show.
             error.also.take_if(|(place, _)| *place == NOWHERE);
         }
         Err(errors)
@@ -228,11 +235,11 @@ impl<A> LineParser<A> {
         parsed.reserve(source.lines().count() - remarks, remarks)?;
         for line in source.lines() {
             parsed.check_memory(line.text)?;
-            let remark = if let Some(remark) = remark(line.text) {
-                Some(remark.map(Box::from))
+            if let Some(remark) = remark(line.text) {
+                parsed.add_remark(line.number, remark.map(Box::from))?;
             } else if self.ended() {
                 // Lines after the end of the script are kept as comments, so that the formatter can write them again.
-                Some(Some(as_comment(line.text)))
+                parsed.add_remark(line.number, Some(as_comment(line.text)))?;
             } else {
                 self.comment = None;
                 if let Some(statement) = self.read_line(line) {
@@ -241,9 +248,10 @@ impl<A> LineParser<A> {
                 if std::mem::take(&mut self.has_defined) {
                     parsed.forget_lines();
                 }
-                self.comment.take().map(|at| Some(without_mark(&line.text[at..]).into()))
-            };
-            remark.map_or(Ok(()), |remark| parsed.add_remark(line.number, remark))?;
+                if let Some(at) = self.comment.take() {
+                    parsed.add_remark(line.number, Some(comment_text(&line.text[at..]).into()))?;
+                }
+            }
         }
         Ok(())
     }
@@ -255,11 +263,9 @@ impl<A> LineParser<A> {
         for step in &steps {
             if step.is_refused {
                 // Its errors are reported already. It is parsed only to record the nodes that it joins.
-                let reported = std::mem::take(&mut self.diagnostics);
-                self.read_line(SourceLine::of_mapped(step));
-                self.diagnostics = reported;
-            } else {
-                statements.extend(self.read_line(SourceLine::of_mapped(step)));
+                self.read_line_quietly(SourceLine::of_mapped(step));
+            } else if let Some(statement) = self.read_line(SourceLine::of_mapped(step)) {
+                statements.push(statement);
             }
         }
         (statements, remarks)
@@ -294,8 +300,18 @@ impl<A> LineParser<A> {
         if statement.is_none() {
             self.known.note_attempted_name(line.text);
             // An error may have ended the line early. Its remaining words have no known syntax.
-            self.comment = self.comment.or_else(|| Words::comment_after(line.text, &name));
+            if self.comment.is_none() {
+                self.comment = Words::comment_after(line.text, &name);
+            }
         }
+        statement
+    }
+
+    /// Parses a line, and drops its errors and warnings.
+    pub(super) fn read_line_quietly(&mut self, line: SourceLine<'_>) -> Option<Statement<A>> {
+        let reported = std::mem::take(&mut self.diagnostics);
+        let statement = self.read_line(line);
+        self.diagnostics = reported;
         statement
     }
 
@@ -307,9 +323,10 @@ impl<A> LineParser<A> {
             return;
         }
         let Some(mark) = command_separator(line.text) else { return };
-        let Some(second) = command_name(line.text, mark.end).filter(|second| self.begins_command(second.text)) else {
+        let Some(second) = command_name(line.text, mark.end) else { return };
+        if !self.begins_command(second.text) {
             return;
-        };
+        }
         self.diagnostics.replace_since(before, || {
             let next = in_backquotes(line.text[second.range.start..].trim_end());
             Diagnostic::new("two commands on one line", line.place(mark.clone()))
@@ -336,17 +353,7 @@ impl<A> LineParser<A> {
     /// Parses a command from its name to the end of the line. `outer` is the command in which it is nested.
     fn read_command(&mut self, typed: &TypedCommand<'_>, outer: Option<OuterCommand>) -> Option<Statement<A>> {
         let TypedCommand { line, node, name } = typed;
-        let found = if let Some(node) = node {
-            self.find_at_console(typed, node)?
-        } else if let Some(found) = self.table.entry(name.text, name.range.end) {
-            found
-        } else if let Some(error) = misplaced_directive(typed) {
-            self.diagnostics.add(|| error);
-            return None;
-        } else {
-            self.report_unknown_command(typed);
-            return None;
-        };
+        let found = self.find_command(typed)?;
         let command = &found.entry.info;
         let before = self.diagnostics.count();
         let place = line.place(node.as_ref().unwrap_or(name).range.start..found.end);
@@ -359,9 +366,11 @@ impl<A> LineParser<A> {
         let action = (found.entry.read)(&mut reader);
         let ParsedLine { arguments, keys, selectors, message_types, new_names, nested_at, comment_at } = reader.parsed;
         self.comment = comment_at;
-        if let Some(consoles) = self.table.typing.as_ref().and_then(|it| (it.consoles_after)(command, action.as_ref()))
+        if let Some(typing) = &self.table.typing
+            && let Some(consoles) = (typing.consoles_after)(command, action.as_ref())
         {
-            (self.known.consoles, self.has_defined) = (consoles, true);
+            self.known.consoles = consoles;
+            self.has_defined = true;
         }
         self.known.note_readers(&new_names);
         self.note_settings(command, *line, &keys);
@@ -371,14 +380,17 @@ impl<A> LineParser<A> {
                 let placed = PlacedCommand { command, line: *line, place };
                 self.order.note(placed, first_node, new_names.service.is_some(), &mut self.diagnostics);
             }
-            Some(outer) => outer.check_joins_nobody_new(&new_names, &self.known, place, &mut self.diagnostics),
+            Some(outer) => outer.check_no_new_nodes(&new_names, &self.known, place, &mut self.diagnostics),
         }
-        let is_sound = self.diagnostics.count() == before;
+        let is_valid = self.diagnostics.count() == before;
         // A line with errors joins its nodes all the same. Otherwise each later line that names them would have an
         // error too.
-        self.note_names(command, &new_names, place, is_sound);
+        self.note_names(command, &new_names, place, is_valid);
         let nested = nested_at.and_then(|at| self.read_nested(command, *line, at, outer)).map(Box::new);
-        let console = node.as_ref().zip(found.console).and_then(|(node, console)| self.node_of_console(node, console));
+        let console = match (node, found.console) {
+            (Some(node), Some(form)) => self.node_of_console(node, form),
+            _ => None,
+        };
         // Also an error in the nested command makes the whole statement invalid.
         if self.diagnostics.count() != before {
             return None;
@@ -395,6 +407,21 @@ impl<A> LineParser<A> {
             message_types: message_types.into(),
         };
         Some(Statement { parsed: Arc::new(parsed), nested, place })
+    }
+
+    /// Looks up the command that a line names. If there is none, that is reported.
+    fn find_command(&mut self, typed: &TypedCommand<'_>) -> Option<FoundCommand<A>> {
+        if let Some(node) = &typed.node {
+            return self.find_at_console(typed, node);
+        }
+        if let Some(found) = self.table.entry(typed.name.text, typed.name.range.end) {
+            return Some(found);
+        }
+        match misplaced_directive(typed) {
+            Some(error) => self.diagnostics.add(|| error),
+            None => self.report_unknown_command(typed),
+        }
+        None
     }
 
     /// Returns whether quotes enclose the keys and values of a command. They do only if the line has fewer errors
@@ -424,11 +451,11 @@ impl<A> LineParser<A> {
     ) -> Option<Statement<A>> {
         let name = command_name(line.text, at)?;
         let depth = outer.map_or(1, |outer| outer.depth + 1);
-        if depth > NESTING_DEPTH {
+        if depth > MAX_NESTING_DEPTH {
             self.diagnostics.add(|| {
                 Diagnostic::new("commands are nested too deeply", line.place(name.range.clone()))
                     .label("exceeds the nesting limit")
-                    .help(format!("the maximum nesting depth is {NESTING_DEPTH}"))
+                    .help(format!("the maximum nesting depth is {MAX_NESTING_DEPTH}"))
             });
             return None;
         }
@@ -440,8 +467,11 @@ impl<A> LineParser<A> {
     /// its own.
     fn note_settings(&mut self, command: &CommandInfo, line: SourceLine<'_>, keys: &[Option<Range<usize>>]) {
         for (parameter, range) in command.parameters.iter().zip(keys) {
-            let setting = parameter.key().and_then(|key| self.table.find(key));
-            if let (Some(setting), Some(range)) = (setting.filter(|known| known.phase == Phase::Setting), range) {
+            let Some(range) = range else { continue };
+            if let Some(key) = parameter.key()
+                && let Some(setting) = self.table.find(key)
+                && setting.phase == Phase::Setting
+            {
                 let placed = PlacedCommand { command: setting, line, place: line.place(range.clone()) };
                 self.order.note_setting(placed, &mut self.diagnostics);
             }
@@ -450,37 +480,46 @@ impl<A> LineParser<A> {
 
     /// Records the names that a line defines, even if the line has errors. If it is then unknown how many nodes the
     /// line joins, the greatest possible number is assumed.
-    fn note_names(&mut self, command: &CommandInfo, new: &NewNames, place: SourceSpan, is_sound: bool) {
+    fn note_names(&mut self, command: &CommandInfo, new: &NewNames, place: SourceSpan, is_valid: bool) {
         self.has_defined |= !new.joined.is_empty() || !new.others.is_empty() || command.phase == Phase::ClusterSetup;
         for (node, is_misnamed) in &new.joined {
             self.known.nodes.join(node.name, *is_misnamed, place);
         }
         if command.phase == Phase::ClusterSetup {
-            self.known.nodes.numbering = Numbering::PerKind;
-            for (kind, first, most) in [
-                (NodeKind::Server, 1, limits::CLUSTER_SERVERS),
-                (NodeKind::Node, 0, limits::CLUSTER_SERVERS),
-                (NodeKind::Client, 1, limits::CLUSTER_CLIENTS),
-            ] {
-                // Only a command without keys joins servers with the names of Maelstrom; all others have keys, as in
-                // `servers=3`.
-                let may_join = (kind == NodeKind::Node) == command.parameters.iter().all(|one| one.key().is_none());
-                let assumed = if is_sound || !may_join { 0 } else { most };
-                let numbers = new.shifted(kind, new.numbers.get(&kind).unwrap_or(&(first..first + assumed)));
-                if let (NodeKind::Server, Some(service)) = (kind, &new.service) {
-                    self.known.note_service(&NamedService { name: service.name.clone(), numbers: numbers.clone() });
-                }
-                for number in numbers {
-                    self.known.nodes.join(NodeName { kind, number }, false, place);
-                }
-            }
+            self.join_cluster(command, new, place, is_valid);
         }
         if let Some(named) = &new.servers {
             self.known.servers.insert(named.name.clone(), named.clone());
             self.has_defined = true;
         }
-        for (way, name) in &new.others {
-            self.known.note(*way, name, place);
+        for (name_use, name) in &new.others {
+            self.known.note(*name_use, name, place);
+        }
+    }
+
+    /// Joins the nodes of a command that starts a cluster or a service.
+    fn join_cluster(&mut self, command: &CommandInfo, new: &NewNames, place: SourceSpan, is_valid: bool) {
+        self.known.nodes.numbering = Numbering::PerKind;
+        for (kind, first, max_count) in [
+            (NodeKind::Server, 1, limits::CLUSTER_SERVERS),
+            (NodeKind::Node, 0, limits::CLUSTER_SERVERS),
+            (NodeKind::Client, 1, limits::CLUSTER_CLIENTS),
+        ] {
+            // Only a command without keys joins servers with the names of Maelstrom; all others have keys, as in
+            // `servers=3`.
+            let has_maelstrom_names = command.parameters.iter().all(|parameter| parameter.key().is_none());
+            let may_join = (kind == NodeKind::Node) == has_maelstrom_names;
+            let assumed_count = if is_valid || !may_join { 0 } else { max_count };
+            let assumed = first..first + assumed_count;
+            let numbers = new.shifted(kind, new.numbers.get(&kind).unwrap_or(&assumed));
+            if kind == NodeKind::Server
+                && let Some(service) = &new.service
+            {
+                self.known.note_service(&NamedService { name: service.name.clone(), numbers: numbers.clone() });
+            }
+            for number in numbers {
+                self.known.nodes.join(NodeName { kind, number }, false, place);
+            }
         }
     }
 
@@ -507,28 +546,35 @@ impl<A> LineParser<A> {
     fn report_unknown_command(&mut self, typed: &TypedCommand<'_>) {
         let name = typed.name.text;
         // No suggestion is computed for errors that are only counted: that would take most of the time.
-        let looked_for = self.diagnostics.keeps() && meant_console(name).is_none() && !name.ends_with(':');
-        let near = || written_apart(typed, self.table.names()).or_else(|| nearest(name, self.table.names()));
-        let near = if looked_for { near() } else { None };
-        let made = self.diagnostics.keeps().then(|| {
-            let help = match near.and_then(|near| Some((near, self.table.find(near)?))) {
-                Some((near, command)) => format!("did you mean `{near}`?\n{}", typed.line.hint(command, None)),
-                None => self.where_typed(typed),
-            };
-            let error = no_command(typed, help);
-            match console::named(&self.table.console_names, name) {
-                Some(_) => error.label("not a script command"),
-                None => error,
-            }
-        });
-        self.diagnostics.add_made(made);
+        if !self.diagnostics.keeps() {
+            self.diagnostics.add_hidden();
+            return;
+        }
+        let is_console_or_yaml = meant_console(name).is_some() || name.ends_with(':');
+        let near = if is_console_or_yaml {
+            None
+        } else {
+            name_split_in_two(typed, self.table.names()).or_else(|| nearest(name, self.table.names()))
+        };
+        let help = if let Some(near) = near
+            && let Some(command) = self.table.find(near)
+        {
+            format!("did you mean `{near}`?\n{}", typed.line.hint(command, None))
+        } else {
+            self.help_for_unknown_command(typed)
+        };
+        let mut error = unknown_command(typed, help);
+        if console::named(&self.table.console_names, name).is_some() {
+            error = error.label("not a script command");
+        }
+        self.diagnostics.add(|| error);
         if let Some(near) = near {
             self.read_names_as(near, typed);
         }
     }
 
     /// Returns the help for an unknown command, which may be one of a console or of a script in YAML.
-    fn where_typed(&self, typed: &TypedCommand<'_>) -> String {
+    fn help_for_unknown_command(&self, typed: &TypedCommand<'_>) -> String {
         let name = typed.name.text;
         if let Some(node) = meant_console(name) {
             let example = if node.is_server() { "printStore" } else { "get 'a'" };
@@ -590,16 +636,15 @@ fn misplaced_directive(TypedCommand { line, name, .. }: &TypedCommand<'_>) -> Op
 /// Returns the comment of a line without a command, without its mark, or `Some(None)` for a blank line. `None` if the
 /// line may have a command.
 pub(super) fn remark(line: &str) -> Option<Option<&str>> {
-    match line.trim_matches(SPACES) {
-        "" => Some(None),
-        text if begins_comment(text)
-            && !text.contains(is_control_except_tab)
-            && text.len() <= limits::SCRIPT_LINE_BYTES =>
-        {
-            Some(Some(without_mark(text)))
-        }
-        _ => None,
+    let text = line.trim_matches(SPACES);
+    if text.is_empty() {
+        return Some(None);
     }
+    // An invalid comment is left to the parser, which reports it.
+    if !begins_comment(text) || text.contains(is_control_except_tab) || text.len() > limits::SCRIPT_LINE_BYTES {
+        return None;
+    }
+    Some(Some(comment_text(text)))
 }
 
 fn without_control_characters(text: &str) -> String {
@@ -607,7 +652,7 @@ fn without_control_characters(text: &str) -> String {
 }
 
 /// Returns a comment without its mark.
-pub(super) fn without_mark(comment: &str) -> &str {
+pub(super) fn comment_text(comment: &str) -> &str {
     comment.strip_prefix('#').or_else(|| comment.strip_prefix("//")).unwrap_or(comment).trim_end()
 }
 
@@ -618,7 +663,8 @@ pub(super) fn as_comment(line: &str) -> Box<str> {
 
 /// Returns whether a line is short enough and has no control characters. If not, that is reported.
 pub(super) fn is_readable(line: SourceLine<'_>, diagnostics: &mut Diagnostics) -> bool {
-    let (text, limit) = (line.text, limits::SCRIPT_LINE_BYTES);
+    let text = line.text;
+    let limit = limits::SCRIPT_LINE_BYTES;
     if text.len() > limit {
         diagnostics.add(|| {
             let start = boundary_before(text, limit);

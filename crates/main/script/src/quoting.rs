@@ -53,5 +53,6 @@ pub(super) fn json_string(text: &str) -> String {
 /// Parses the JSON string at the beginning of `text`. Returns it with its length in `text`.
 pub(super) fn read_json_string(text: &str) -> Option<(String, usize)> {
     let mut strings = serde_json::Deserializer::from_str(text).into_iter::<String>();
-    Some((strings.next()?.ok()?, strings.byte_offset()))
+    let string = strings.next()?.ok()?;
+    Some((string, strings.byte_offset()))
 }

@@ -108,7 +108,7 @@ impl Exclusion {
 
 impl fmt::Display for Exclusion {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{} {EXCEPT} {}", in_a_list(&self.candidates, ","), in_a_list(&self.excluded, ","))
+        write!(formatter, "{} {EXCEPT} {}", join_targets(&self.candidates, ","), join_targets(&self.excluded, ","))
     }
 }
 
@@ -231,7 +231,7 @@ impl fmt::Display for Target {
 }
 
 /// Returns the text of several targets with a separator between them.
-pub(super) fn in_a_list(targets: &[Target], separator: &str) -> String {
+pub(super) fn join_targets(targets: &[Target], separator: &str) -> String {
     targets.iter().map(Target::to_string).collect::<Vec<_>>().join(separator)
 }
 
@@ -249,7 +249,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_role_and_its_word_are_one() {
+    fn role_round_trips() {
         for role in Role::EVERY {
             assert_eq!(Role::of(role.word()), Some(role));
         }
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn what_looks_like_an_id_is_no_name() {
+    fn node_id_is_not_a_name() {
         for word in ["write", "read_ok", "AppendEntries", "append-entries", "stop", "c", "_"] {
             assert!(looks_like_a_name(word), "{word}");
         }

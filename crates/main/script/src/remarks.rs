@@ -15,13 +15,18 @@ impl Remarks {
     /// Assigns each comment on the line of a command to the last command of that line, and all other comments and blank
     /// lines to the next command. `commands` are the lines of the commands.
     pub(super) fn new(mut remarks: LineRemarks, commands: impl Iterator<Item = usize>) -> Self {
-        let (mut commands, mut next, mut last) = (commands.peekable(), 0, None);
-        for (place, remark) in &mut remarks {
+        let mut commands = commands.peekable();
+        let mut next = 0;
+        let mut last = None;
+        for (position, remark) in &mut remarks {
             // `next` becomes the index of the first command after this line.
-            while let Some(line) = commands.next_if(|command| command <= place) {
-                (next, last) = (next + 1, Some(line));
+            while let Some(line) = commands.next_if(|command| command <= position) {
+                next = next + 1;
+                last = Some(line);
             }
-            *place = 2 * next - usize::from(remark.is_some() && last == Some(*place));
+            let follows_command = remark.is_some() && last == Some(*position);
+            // The line number becomes a slot, so that no second list is allocated.
+            *position = if follows_command { slot_after(next - 1) } else { slot_before(next) };
         }
         Self(remarks)
     }
@@ -39,7 +44,7 @@ impl Remarks {
         let Self(mut remarks) = Self::new(remarks, written.iter().map(|(line, _)| *line));
         for (slot, _) in &mut remarks[header..] {
             if let Some((_, index)) = written.get(*slot / 2) {
-                *slot = 2 * index + *slot % 2;
+                *slot = if *slot % 2 == 0 { slot_before(*index) } else { slot_after(*index) };
             }
         }
         remarks.sort_by_key(|(slot, _)| *slot);
@@ -53,19 +58,27 @@ impl Remarks {
 
     /// Returns the comments and blank lines before the command with this index, as lines of a script.
     pub(super) fn before(&self, index: usize) -> impl Iterator<Item = String> {
-        self.in_slot(2 * index).map(|line| line.map(marked).unwrap_or_default())
+        self.in_slot(slot_before(index)).map(|line| line.map(marked).unwrap_or_default())
     }
 
     /// Returns the comment after the command with this index, with a space and a mark before it. The text is empty if
     /// there is none.
-    pub(super) fn behind(&self, index: usize) -> String {
-        self.in_slot(2 * index + 1).flatten().map(|comment| format!(" {}", marked(comment))).collect()
+    pub(super) fn after(&self, index: usize) -> String {
+        self.in_slot(slot_after(index)).flatten().map(|comment| format!(" {}", marked(comment))).collect()
     }
 
     fn in_slot(&self, slot: usize) -> impl Iterator<Item = Option<&str>> {
         let from = &self.0[self.0.partition_point(|(other, _)| *other < slot)..];
         from.iter().take_while(move |(other, _)| *other == slot).map(|(_, remark)| remark.as_deref())
     }
+}
+
+fn slot_before(command: usize) -> usize {
+    2 * command
+}
+
+fn slot_after(command: usize) -> usize {
+    2 * command + 1
 }
 
 /// Returns a comment with the mark that both notations have.

@@ -81,16 +81,19 @@ impl Source {
     /// Returns the source with look-alikes of spaces and quotes replaced and invisible characters removed, in the lines
     /// that `is_meant` selects. Also returns these lines before that change. `None` if none of them has such a
     /// character.
-    pub(super) fn as_typed(&self, is_meant: impl Fn(usize) -> bool) -> Option<(Self, LinesBeforeTyping<'_>)> {
+    pub(super) fn without_look_alikes(&self, is_meant: impl Fn(usize) -> bool) -> Option<(Self, OriginalLines<'_>)> {
         // Most scripts have no such character at all.
         first_disguised(&self.text)?;
         let lines = self.lines().filter(|line| is_meant(line.number) && first_disguised(line.text).is_some());
         let lines: BTreeMap<_, _> = lines.map(|line| (line.number, line.text)).collect();
+        if lines.is_empty() {
+            return None;
+        }
         // `split_inclusive` keeps the line ends, so that the numbers of the lines stay the same.
         let numbered = (1..).zip(self.text.split_inclusive('\n'));
         let text =
             numbered.map(|(line, text)| if lines.contains_key(&line) { typed(text) } else { text.into() }).collect();
-        (!lines.is_empty()).then_some((self.with_text(text), LinesBeforeTyping(lines)))
+        Some((self.with_text(text), OriginalLines(lines)))
     }
 
     /// Returns a source without lines, to which a prompt adds the lines that are typed.
@@ -124,8 +127,8 @@ impl Source {
 
     /// Returns the text of the lines with these numbers.
     pub(super) fn lines_of(&self, numbers: &BTreeSet<usize>) -> BTreeMap<usize, String> {
-        let wanted =
-            self.lines().take(numbers.last().copied().unwrap_or(0)).filter(|line| numbers.contains(&line.number));
+        let last = numbers.last().copied().unwrap_or(0);
+        let wanted = self.lines().take(last).filter(|line| numbers.contains(&line.number));
         wanted.map(|line| (line.number, line.text.to_owned())).collect()
     }
 
@@ -138,18 +141,15 @@ impl Source {
     }
 }
 
-/// The original text of the lines that [`Source::as_typed`] changed, by their numbers.
+/// The original text of the lines that [`Source::without_look_alikes`] changed, by their numbers.
 #[derive(Default)]
-pub(super) struct LinesBeforeTyping<'s>(BTreeMap<usize, &'s str>);
+pub(super) struct OriginalLines<'s>(BTreeMap<usize, &'s str>);
 
-impl LinesBeforeTyping<'_> {
+impl OriginalLines<'_> {
     /// Converts a place in the changed lines to the place in the original ones.
     pub(super) fn place(&self, place: SourceSpan) -> SourceSpan {
-        self.0.get(&place.line).map_or(place, |line| SourceSpan {
-            start: byte_before_typing(line, place.start),
-            end: byte_before_typing(line, place.end),
-            ..place
-        })
+        let Some(line) = self.0.get(&place.line) else { return place };
+        SourceSpan { start: byte_before_typing(line, place.start), end: byte_before_typing(line, place.end), ..place }
     }
 }
 

@@ -49,7 +49,7 @@ impl<'t> SourceLine<'t> {
 
     /// Returns a line that was composed from a script in YAML. Its number is that of its first part.
     pub(super) fn of_mapped(mapped: &'t MappedLine) -> Self {
-        let number = mapped.parts.first().map_or(1, |(_, place)| place.line);
+        let number = mapped.parts.first().map_or(1, |part| part.place.line);
         Self { number, text: &mapped.text, origin: LineOrigin::Mapped(mapped) }
     }
 
@@ -119,7 +119,7 @@ impl<'t> SourceLine<'t> {
 #[derive(Clone, Debug, Default)]
 pub(super) struct MappedLine {
     pub(super) text: String,
-    parts: Vec<(Range<usize>, SourceSpan)>,
+    parts: Vec<LinePart>,
     /// The keys and values that are not single words, each with the byte at which its placeholder begins.
     data: Vec<(usize, String)>,
     /// The bytes at which the other keys and values begin.
@@ -143,7 +143,9 @@ impl MappedLine {
     pub(super) fn push_datum(&mut self, text: &str, place: SourceSpan) {
         self.separate();
         self.data.push((self.text.len(), text.to_owned()));
-        self.glue(&json_string(text).replace('"', "'").replace(' ', "\\x20"), place);
+        // The parser must take it for one word, so it has no spaces and no double quotes.
+        let placeholder = json_string(text).replace('"', "'").replace(' ', "\\x20");
+        self.glue(&placeholder, place);
     }
 
     /// Appends a space, unless the line is empty.
@@ -157,12 +159,12 @@ impl MappedLine {
     pub(super) fn glue(&mut self, text: &str, place: SourceSpan) {
         let start = self.text.len();
         self.text.push_str(text);
-        self.parts.push((start..self.text.len(), place));
+        self.parts.push(LinePart { range: start..self.text.len(), place });
     }
 
     /// Appends a mark that lines have and YAML does not, such as `:`. Its place is the end of the part before it.
     pub(super) fn mark(&mut self, text: &str) {
-        if let Some((_, before)) = self.parts.last().cloned() {
+        if let Some(&LinePart { place: before, .. }) = self.parts.last() {
             self.glue(text, SourceSpan { start: before.end, ..before });
         }
     }
@@ -170,27 +172,46 @@ impl MappedLine {
     /// Returns the place of the bytes `range` in the script. If they come from several lines of the script, the place
     /// ends with the first part.
     pub(super) fn place(&self, range: Range<usize>) -> SourceSpan {
-        let begun_before = |at: usize| self.parts.partition_point(|(part, _)| part.start < at).saturating_sub(1);
+        let begun_before = |at: usize| self.parts.partition_point(|part| part.range.start < at).saturating_sub(1);
         let mut first = begun_before(range.start + 1);
         // The space between two parts belongs to neither. A range that begins there is shown from the next part on.
-        if !range.is_empty() && range.start >= self.parts[first].0.end && begun_before(range.end) > first {
+        if !range.is_empty() && range.start >= self.parts[first].range.end && begun_before(range.end) > first {
             first += 1;
         }
-        let (first, last) = (&self.parts[first], &self.parts[begun_before(range.end)]);
-        let start = byte_in_script(first, range.start, first.1.start);
-        let end = if last.1.line == first.1.line { byte_in_script(last, range.end, last.1.end) } else { first.1.end };
-        SourceSpan { line: first.1.line, start, end: if range.is_empty() { start } else { end.max(start) } }
+        let first = &self.parts[first];
+        let last = &self.parts[begun_before(range.end)];
+        let start = first.byte_in_script(range.start).unwrap_or(first.place.start);
+        let end = if range.is_empty() {
+            start
+        } else if last.place.line == first.place.line {
+            last.byte_in_script(range.end).unwrap_or(last.place.end)
+        } else {
+            first.place.end
+        };
+        SourceSpan { line: first.place.line, start, end: end.max(start) }
     }
 }
 
-/// Returns the byte in the script for the byte `at` of the line. If `at` is inside a part whose text differs in the
-/// script, returns `within`.
-fn byte_in_script((part, place): &(Range<usize>, SourceSpan), at: usize, within: usize) -> usize {
-    match at {
-        _ if at <= part.start => place.start,
-        _ if at >= part.end => place.end,
-        _ if part.len() == place.range().len() => place.start + at - part.start,
-        _ => within,
+/// Some bytes of a [`MappedLine`], and where the script has them.
+#[derive(Clone, Debug)]
+struct LinePart {
+    range: Range<usize>,
+    place: SourceSpan,
+}
+
+impl LinePart {
+    /// Converts the byte `at` of the line. Returns `None` inside a part whose text differs in the script.
+    fn byte_in_script(&self, at: usize) -> Option<usize> {
+        let Self { range, place } = self;
+        if at <= range.start {
+            Some(place.start)
+        } else if at >= range.end {
+            Some(place.end)
+        } else if range.len() == place.range().len() {
+            Some(place.start + at - range.start)
+        } else {
+            None
+        }
     }
 }
 
@@ -214,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_in_the_line_is_shown_where_it_stands_in_the_script() {
+    fn line_ranges_map_to_source_spans() {
         let composed = example();
         let line = SourceLine::of_mapped(&composed);
         assert_eq!((line.text, line.number), ("put c1 b é", 7));
@@ -227,7 +248,7 @@ mod tests {
         assert_eq!(place(7..8), (7, 12, 18), "what has an escape, as a whole");
         assert_eq!(place(9..11), (7, 20, 22), "a letter of two bytes");
         assert_eq!(place(4..11), (7, 8, 22), "several words");
-        assert_eq!(place(11..11), (7, 22, 22), "behind the last word");
+        assert_eq!(place(11..11), (7, 22, 22), "after the last word");
         assert_eq!(place(6..7), (7, 10, 10), "a blank that the script does not have");
     }
 }

@@ -88,7 +88,8 @@ impl<A> Table<A> {
     /// Returns the table of these commands.
     #[must_use]
     pub fn new(entries: Vec<Entry<A>>) -> Self {
-        let (mut names, mut console_names) = (BTreeMap::new(), Vec::new());
+        let mut names = BTreeMap::new();
+        let mut console_names = Vec::new();
         for (command, Entry { info, .. }) in entries.iter().enumerate() {
             names.extend(info.names().map(|name| (name, command)));
             for &form in info.consoles {
@@ -161,7 +162,7 @@ impl<A> Script<A> {
             for remark in self.remarks.before(index) {
                 line(&remark);
             }
-            line(&format!("{}{}", statement.canonical(), self.remarks.behind(index)));
+            line(&format!("{}{}", statement.canonical(), self.remarks.after(index)));
         }
         for remark in self.remarks.before(self.statements.len()) {
             line(&remark);
@@ -301,7 +302,9 @@ impl<A> Statement<A> {
         let mut next = Some(&mut named);
         while let Some(statement) = next {
             for (parameter, argument) in statement.command.parameters.iter().zip(&mut statement.arguments) {
-                if let Some(nodes) = argument.as_mut().filter(|nodes| parameter.syntax.names_nodes(nodes)) {
+                if let Some(nodes) = argument
+                    && parameter.syntax.names_nodes(nodes)
+                {
                     *nodes = with_service_names(nodes, services);
                 }
             }
@@ -327,12 +330,18 @@ impl<A> Statement<A> {
         let mut arguments = String::new();
         self.write_arguments(&mut arguments);
         // The node of the console is not repeated as the first argument.
-        let behind = arguments.strip_prefix(' ').and_then(|arguments| arguments.strip_prefix(&console));
-        let behind = behind.filter(|behind| behind.is_empty() || behind.starts_with(' ')).unwrap_or(&arguments);
-        line.extend([&console, ": ", self.typed_name, behind]);
+        let mut shown = arguments.as_str();
+        if let Some(words) = arguments.strip_prefix(' ')
+            && let Some(rest) = words.strip_prefix(&console)
+            && (rest.is_empty() || rest.starts_with(' '))
+        {
+            shown = rest;
+        }
+        line.extend([&console, ": ", self.typed_name, shown]);
     }
 
     fn write_arguments(&self, line: &mut String) {
+        // Quotes apply to all keys and values of a line together. At a console these are literals, and need none.
         let data = self.command.parameters.iter().zip(&self.arguments);
         let data = data.filter(|(parameter, _)| parameter.syntax == Syntax::Datum && self.console.is_none());
         let mut quoted = quote_all(data.filter_map(|(_, text)| text.as_deref())).into_iter().flatten();
@@ -364,7 +373,10 @@ fn with_service_names(argument: &str, services: &NamedServices) -> String {
     let mut named = String::new();
     for piece in argument.split_inclusive(SEPARATORS) {
         let word = piece.trim_end_matches(SEPARATORS);
-        named += &services.member(word).map_or_else(|| word.to_owned(), |member| services.name_of(member));
+        match services.member(word) {
+            Some(member) => named += &services.name_of(member),
+            None => named += word,
+        }
         named += &piece[word.len()..];
     }
     named

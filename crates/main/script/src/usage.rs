@@ -22,9 +22,15 @@ impl CommandInfo {
         for parameter in &self.parameters {
             // A parameter that needs the one before it is written inside the brackets of that one: `pop` removes the
             // closing bracket.
-            let inner =
-                matches!(parameter.place, ArgumentPosition::Behind { needs: Some(_), .. }) && usage.pop().is_some();
-            usage.push_str(&format!(" {}{}", parameter.in_usage(), if inner { "]" } else { "" }));
+            let is_inner = matches!(parameter.place, ArgumentPosition::Behind { needs: Some(_), .. });
+            if is_inner {
+                usage.pop();
+            }
+            usage.push(' ');
+            usage.push_str(&parameter.in_usage());
+            if is_inner {
+                usage.push(']');
+            }
         }
         usage
     }
@@ -37,13 +43,13 @@ impl CommandInfo {
 
     /// Returns the usage line at a console, with this name of the command.
     pub(super) fn usage_at(&self, console: ConsoleForm, name: &str) -> String {
-        let behind = |parameters: &[Parameter]| -> String {
+        let usage_of = |parameters: &[Parameter]| -> String {
             parameters.iter().map(|parameter| format!(" {}", parameter.in_usage())).collect()
         };
         match console.shape {
-            ConsoleShape::Own => format!("{name}{}", behind(&self.parameters[1..])),
-            ConsoleShape::OwnUnlessNamed => format!("{name} [{}]", behind(&self.parameters).trim_start()),
-            ConsoleShape::Whole => format!("{name}{}", behind(&self.parameters)),
+            ConsoleShape::Own => format!("{name}{}", usage_of(&self.parameters[1..])),
+            ConsoleShape::OwnUnlessNamed => format!("{name} [{}]", usage_of(&self.parameters).trim_start()),
+            ConsoleShape::Whole => format!("{name}{}", usage_of(&self.parameters)),
             ConsoleShape::Link => format!("{name} [SRC] DEST"),
         }
     }
@@ -113,7 +119,8 @@ fn example_in_yaml(command: &CommandInfo) -> String {
 fn pairs_of_example(words: &str, parameters: &[Parameter]) -> Option<Vec<String>> {
     let words: Vec<_> = words.split(' ').collect();
     let are_single = parameters.iter().take(words.len()).all(|parameter| parameter.syntax.is_one_word());
-    if words.len() < 2 && !words[0].contains('=') || words.len() > parameters.len() || !are_single {
+    let is_one_bare_word = words.len() < 2 && !words[0].contains('=');
+    if is_one_bare_word || words.len() > parameters.len() || !are_single {
         return None;
     }
     let pair = |(word, parameter): (&&str, &Parameter)| match word.split_once('=') {
@@ -170,7 +177,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_text_has_quotes_where_it_needs_them() {
+    fn scalar_is_quoted_only_if_necessary() {
         for plain in ["a", "s1 -> s3", "s1 s2 | s3", "1.5", "+5s", "/x", "true", "é"] {
             assert_eq!(flow_scalar(plain), plain);
         }

@@ -145,11 +145,11 @@ impl<'l> Words<'l> {
     pub(super) fn after(line: &'l str, head: &Word<'_>, parenthesis: SeparateParenthesis) -> Self {
         let end = head.range.end;
         let mut words = Self { line, at: end, form: Form::Plain, end, saw_ordinary_quote: false, error: None };
-        let at_once = words.rest().starts_with('(');
+        let touches_name = words.rest().starts_with('(');
         words.skip_spaces();
-        if words.rest().starts_with('(') && (at_once || parenthesis == SeparateParenthesis::Error) {
-            if !at_once {
-                words.note(WordError::SpaceBeforeParenthesis, words.at..words.at + 1);
+        if words.rest().starts_with('(') && (touches_name || parenthesis == SeparateParenthesis::Error) {
+            if !touches_name {
+                words.record_error(WordError::SpaceBeforeParenthesis, words.at..words.at + 1);
             }
             words.at += 1;
             words.form = Form::List;
@@ -192,14 +192,14 @@ impl<'l> Words<'l> {
         loop {
             self.skip_spaces();
             if self.at_end() {
-                self.note(WordError::MissingParenthesis, self.end..self.end);
+                self.record_error(WordError::MissingParenthesis, self.end..self.end);
                 self.form = Form::Closed;
                 return None;
             }
             let here = self.at..self.at + 1;
             if self.rest().starts_with(')') {
                 if self.form == Form::ListAfterComma {
-                    self.note(WordError::MissingWord, here);
+                    self.record_error(WordError::MissingWord, here);
                 }
                 self.close();
                 return None;
@@ -213,7 +213,7 @@ impl<'l> Words<'l> {
                 return Some(word);
             }
             // A comma without a word before it: the word after it is returned all the same.
-            self.note(WordError::MissingWord, here);
+            self.record_error(WordError::MissingWord, here);
             self.at += 1;
             self.form = Form::ListAfterComma;
         }
@@ -229,7 +229,7 @@ impl<'l> Words<'l> {
         } else if self.rest().starts_with(')') {
             self.close();
         } else if !self.at_end() {
-            self.note(WordError::MissingComma, self.at..self.at + self.word_length());
+            self.record_error(WordError::MissingComma, self.at..self.at + self.word_length());
         }
     }
 
@@ -241,7 +241,7 @@ impl<'l> Words<'l> {
         self.skip_spaces();
         let glued = self.at == after && !self.rest().is_empty();
         if glued || !self.at_end() {
-            self.note(WordError::SurplusAfterParenthesis, self.at..self.line.trim_end_matches(SPACES).len());
+            self.record_error(WordError::SurplusAfterParenthesis, self.at..self.line.trim_end_matches(SPACES).len());
         }
     }
 
@@ -265,7 +265,7 @@ impl<'l> Words<'l> {
             _ => self.word_length(),
         };
         if value.is_some() && form != WordForm::Literal && glued > 0 {
-            self.note(WordError::MissingSpace, self.at..self.at + glued);
+            self.record_error(WordError::MissingSpace, self.at..self.at + glued);
         }
         self.at += glued;
         self.end = self.at;
@@ -298,7 +298,7 @@ impl<'l> Words<'l> {
             }
             error => WordError::Literal(error),
         };
-        self.note(error, start + range.start..start + range.end);
+        self.record_error(error, start + range.start..start + range.end);
         // The end of an invalid literal is unknown, so nothing after it can be parsed.
         self.at = self.line.trim_end_matches(SPACES).len();
         self.form = Form::Closed;
@@ -308,7 +308,8 @@ impl<'l> Words<'l> {
     /// Reports `mark` and the characters after it that touch the key or value that begins at the byte `start`. Returns
     /// their length in bytes.
     fn note_glued(&mut self, mark: char, start: usize) -> usize {
-        let (here, length) = (self.at, self.word_length());
+        let here = self.at;
+        let length = self.word_length();
         let is_separator = SEPARATORS.contains(&mark);
         // In parentheses, a wrong separator is reported by `take_separator`.
         if length == 0 || is_separator && !self.are_plain() {
@@ -316,9 +317,9 @@ impl<'l> Words<'l> {
         }
         let is_in_word = MARKS_OF_LITERALS.contains(&mark) && !self.line[start..].starts_with(MARKS_OF_LITERALS);
         if is_separator || is_in_word {
-            self.note(WordError::Mark(mark), here..here + mark.len_utf8());
+            self.record_error(WordError::Mark(mark), here..here + mark.len_utf8());
         } else {
-            self.note(WordError::Literal(LiteralError::TrailingText), here..here + length);
+            self.record_error(WordError::Literal(LiteralError::TrailingText), here..here + length);
         }
         length
     }
@@ -349,7 +350,7 @@ impl<'l> Words<'l> {
                 }
                 '\\' => match characters.next() {
                     Some((_, escaped @ ('"' | '\\'))) => text.push(escaped),
-                    Some((after, other)) => self.note(WordError::UnknownEscape, at..after + other.len_utf8()),
+                    Some((after, other)) => self.record_error(WordError::UnknownEscape, at..after + other.len_utf8()),
                     // A backslash at the end of the line: the missing quote is reported below.
                     None => {}
                 },
@@ -357,7 +358,7 @@ impl<'l> Words<'l> {
             }
         }
         self.at = self.line.len();
-        self.note(WordError::MissingQuote, start..self.line.trim_end_matches(SPACES).len());
+        self.record_error(WordError::MissingQuote, start..self.line.trim_end_matches(SPACES).len());
         text
     }
 
@@ -376,7 +377,7 @@ impl<'l> Words<'l> {
     }
 
     /// Records a syntax error, unless there was one before. Later errors are often a consequence of the first.
-    fn note(&mut self, error: WordError, range: Range<usize>) {
+    fn record_error(&mut self, error: WordError, range: Range<usize>) {
         self.error.get_or_insert((error, range));
     }
 }
@@ -398,10 +399,12 @@ const MARKS_OF_LITERALS: [char; 9] = ['\'', '"', ',', '(', ')', '[', ']', '{', '
 /// Returns whether one pair of parentheses encloses the whole text, except for a comment after it.
 pub(super) fn is_in_parentheses(text: &str) -> bool {
     let text = text.trim_start_matches(SPACES);
-    let (mut at, mut depth) = (0, 0_usize);
-    while text.starts_with('(')
-        && let Some(c) = text[at..].chars().next()
-    {
+    if !text.starts_with('(') {
+        return false;
+    }
+    let mut at = 0;
+    let mut depth = 0_usize;
+    while let Some(c) = text[at..].chars().next() {
         let mut length = c.len_utf8();
         match c {
             '\'' | '"' => match literal::read(&text[at..]) {
@@ -415,8 +418,8 @@ pub(super) fn is_in_parentheses(text: &str) -> bool {
         }
         at += length;
         if depth == 0 {
-            let behind = text[at..].trim_start_matches(SPACES);
-            return behind.is_empty() || begins_comment(behind);
+            let rest = text[at..].trim_start_matches(SPACES);
+            return rest.is_empty() || begins_comment(rest);
         }
     }
     false
@@ -425,7 +428,8 @@ pub(super) fn is_in_parentheses(text: &str) -> bool {
 /// Returns the first `;` or `&&` that is neither in quotes nor in a comment. Other languages separate commands by
 /// these.
 pub(super) fn command_separator(line: &str) -> Option<Range<usize>> {
-    let (mut quote, mut before) = (None, ' ');
+    let mut quote = None;
+    let mut before = ' ';
     for (at, c) in line.char_indices() {
         // A quote only opens a text at the beginning of a word: `it's` has none.
         let begins_word = [' ', '\t', '(', ',', '[', '{', ':'].contains(&before);

@@ -46,11 +46,11 @@ impl<T: 'static> Choice<T> {
     /// Returns a choice that is a word followed by an argument, which usage lines write as `name`.
     pub fn with<K: ParameterKind>(word: &'static str, name: &'static str, make: fn(K::Value) -> T) -> Self {
         let read: ReadChoice<T> = Box::new(move |reader, typed| {
-            let Some(behind) = reader.next(K::SYNTAX) else {
+            let Some(following) = reader.next(K::SYNTAX) else {
                 reader.report_missing_after(typed, &K::usage(name));
                 return None;
             };
-            let (value, text) = K::read(reader, name, &behind)?;
+            let (value, text) = K::read(reader, name, &following)?;
             Some((make(value), format!("{word} {text}")))
         });
         Self { word, usage: format!("{word} {}", K::usage(name)), read }
@@ -80,7 +80,7 @@ impl<T: Choices> ParameterKind for T {
         match choices.iter().find(|choice| choice.word == word.text) {
             Some(choice) => (choice.read)(reader, word),
             None => {
-                reader.report_no_choice(&words_of(&choices), word);
+                reader.report_invalid_choice(&words_of(&choices), word);
                 // The words after an unknown choice may belong to it. Among keys, they do only if choices take arguments.
                 let has_keys = reader.command.parameters.iter().any(|parameter| parameter.key().is_some());
                 if !has_keys || <Self as ParameterKind>::choices().iter().any(|choice| choice.contains(' ')) {
@@ -144,15 +144,19 @@ impl<'r> ArgumentReader<'r> {
                 Some(choice) if found.iter().any(|(known, _)| *known == choice.word) => {
                     self.refuse::<()>(word, "is listed twice", "repeated here");
                 }
-                Some(choice) => found.extend((choice.read)(self, word).map(|(value, _)| (choice.word, value))),
-                None => self.report_no_choice(&words_of(&choices), word),
+                Some(choice) => {
+                    if let Some((value, _)) = (choice.read)(self, word) {
+                        found.push((choice.word, value));
+                    }
+                }
+                None => self.report_invalid_choice(&words_of(&choices), word),
             }
         }
         found
     }
 
     /// Reports a word that is none of the choices.
-    pub(super) fn report_no_choice(&mut self, choices: &[&'static str], word: &Word<'_>) {
+    pub(super) fn report_invalid_choice(&mut self, choices: &[&'static str], word: &Word<'_>) {
         self.report(word.range.clone(), |reader, place| {
             let meant = nearest_choice(word.text, choices.iter().copied());
             let invalid = format!("invalid argument {} for `{}`", in_backquotes(word.text), reader.typed);

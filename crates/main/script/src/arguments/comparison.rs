@@ -34,6 +34,7 @@ impl NumberCondition {
     /// Returns whether [`fits`](Self::fits) has this result for every number.
     #[must_use]
     pub fn is_always(self, result: bool) -> bool {
+        // The result depends only on whether a number is less, equal or greater, and these cover all three.
         [0, self.number, u64::MAX].into_iter().all(|found| self.fits(found) == result)
     }
 }
@@ -52,11 +53,12 @@ impl fmt::Display for NumberCondition {
 impl ArgumentReader<'_> {
     /// Parses an operator and a number after the word `before`.
     pub(super) fn number_condition(&mut self, before: &Word<'_>) -> Option<NumberCondition> {
-        let word = self.word_behind(before, "== N")?;
+        let word = self.word_after(before, "== N")?;
         let Some((operator, accepted)) = OPERATORS.into_iter().find(|(operator, _)| *operator == word.text) else {
-            return if self.lacks_spaces(&word) { None } else { self.refuse_in_place_of("== N", &word) };
+            return if self.reports_missing_spaces(&word) { None } else { self.refuse_in_place_of("== N", &word) };
         };
-        let number = self.word_behind(&word, "N")?;
-        self.number(&number).map(|(number, _)| NumberCondition { operator, accepted, number })
+        let number = self.word_after(&word, "N")?;
+        let (number, _) = self.number(&number)?;
+        Some(NumberCondition { operator, accepted, number })
     }
 }

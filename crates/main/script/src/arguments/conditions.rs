@@ -6,9 +6,9 @@
 use std::fmt;
 
 use crate::arguments::kind::{ReadValue, parameter_kinds, with_text};
-use crate::arguments::links::EVERYBODY;
+use crate::arguments::links::ALL_NODES;
 use crate::arguments::reader::ArgumentReader;
-use crate::reference::{Target, in_a_list};
+use crate::reference::{Target, join_targets};
 use crate::words::Word;
 
 const SENDS: &str = "sends";
@@ -60,15 +60,18 @@ pub struct SendingPoint {
 impl fmt::Display for WhenCondition {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Sends(from, message) => write!(formatter, "{} {message}", in_a_list(from, ",")),
-            Self::Dies(nodes) => write!(formatter, "{} dies", in_a_list(nodes, ",")),
+            Self::Sends(from, message) => write!(formatter, "{} {message}", join_targets(from, ",")),
+            Self::Dies(nodes) => write!(formatter, "{} dies", join_targets(nodes, ",")),
         }
     }
 }
 
 impl fmt::Display for MessagePattern {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let to = self.to.as_ref().map_or_else(|| EVERYBODY.to_owned(), |nodes| in_a_list(nodes, ","));
+        let to = match &self.to {
+            Some(nodes) => join_targets(nodes, ","),
+            None => ALL_NODES.to_owned(),
+        };
         write!(formatter, "{SENDS} {} {TO} {to}", self.kind)
     }
 }
@@ -92,7 +95,7 @@ impl<'r> ArgumentReader<'r> {
             self.cut_at(':', &dies)?;
             return nodes.map(WhenCondition::Dies);
         }
-        let sends = match self.word_behind(word, SENDS)? {
+        let sends = match self.word_after(word, SENDS)? {
             sends if sends.text == SENDS => sends,
             other => return self.refuse_rest("sends` or `dies", &other),
         };
@@ -106,23 +109,24 @@ impl<'r> ArgumentReader<'r> {
 
     /// Parses the type and the recipients of a message, which follow `sends`, and the colon after them.
     fn message_before_colon(&mut self, sends: &Word<'r>) -> Option<MessagePattern> {
-        let kind = self.word_behind(sends, "TYPE to B")?;
+        let kind = self.word_after(sends, "TYPE to B")?;
         // Only a colon at its end is no part of a type: `tcp:80`.
         if let Some(kind) = kind.text.strip_suffix(':').filter(|kind| !kind.is_empty())
             && self.peek().is_none_or(|word| word.text != TO)
         {
             return Some(self.message_pattern(kind, None));
         }
-        let to = self.keyword_behind(&kind, TO)?;
-        let first = self.word_behind(&to, "B")?;
+        let to = self.keyword_after(&kind, TO)?;
+        let first = self.word_after(&to, "B")?;
         let mut recipients = self.list_words(&first);
+        // The words after the colon belong to the nested command.
         if let Some(last) = recipients.iter().position(|word| word.text.contains(':')) {
             recipients.truncate(last + 1);
         }
         let last = recipients.pop()?;
         recipients.push(self.cut_at(':', &last)?);
         let to = match &recipients[..] {
-            [only] if only.text == EVERYBODY => None,
+            [only] if only.text == ALL_NODES => None,
             _ => Some(self.targets(None, &recipients)?),
         };
         Some(self.message_pattern(kind.text, to))
@@ -130,17 +134,20 @@ impl<'r> ArgumentReader<'r> {
 
     /// Parses a point before or after the sending of a message.
     fn sending_point(&mut self, word: &Word<'r>) -> ReadValue<SendingPoint> {
-        let (mut from, mut sends) = (None, word.clone());
+        let mut from = None;
+        let mut sends = word.clone();
         if word.text != SENDS {
             if !self.known.are_targets(word.text.trim_end_matches(',')) {
                 return self.refuse_rest(SENDS, word);
             }
             from = Some(self.listed_targets(None, word)?);
-            sends = self.keyword_behind(word, SENDS)?;
+            sends = self.keyword_after(word, SENDS)?;
         }
         let message = self.message_for_one(&sends)?;
-        let mut text = from.as_ref().map_or_else(String::new, |from| in_a_list(from, ",") + " ");
-        text += &message.to_string();
+        let mut text = match &from {
+            Some(senders) => format!("{} {message}", join_targets(senders, ",")),
+            None => message.to_string(),
+        };
         let side = self.peek().map(|word| word.text).filter(|word| SIDES.contains(word));
         if let Some(side) = side {
             self.next_word();
@@ -151,14 +158,14 @@ impl<'r> ArgumentReader<'r> {
 
     /// Parses the type of a message, which follows `sends`, and its recipient, if there is one.
     fn message_for_one(&mut self, sends: &Word<'r>) -> Option<MessagePattern> {
-        let kind = self.word_behind(sends, "TYPE to B")?;
+        let kind = self.word_after(sends, "TYPE to B")?;
         if self.peek().is_none_or(|word| SIDES.contains(&word.text)) {
             return Some(self.message_pattern(kind.text, None));
         }
-        let to = self.keyword_behind(&kind, TO)?;
-        let recipient = self.word_behind(&to, "B")?;
+        let to = self.keyword_after(&kind, TO)?;
+        let recipient = self.word_after(&to, "B")?;
         let to = match recipient.text {
-            EVERYBODY => None,
+            ALL_NODES => None,
             _ => Some(vec![self.single_target(None, &recipient)?]),
         };
         Some(self.message_pattern(kind.text, to))

@@ -40,7 +40,7 @@ use crate::excerpt::in_backquotes;
 use crate::nearest::nearest_choice;
 use crate::parameter::Syntax;
 use crate::quoting::quote_all;
-use crate::reference::{NodeReference, Role, Target, in_a_list};
+use crate::reference::{NodeReference, Role, Target, join_targets};
 use crate::table::in_quotes;
 use crate::words::Word;
 
@@ -166,9 +166,11 @@ impl WantedOutput {
         // The cut may have split a character.
         let beginning = beginning.trim_end_matches(char::REPLACEMENT_CHARACTER);
         match self {
-            Self::Equal(text) => (!text.starts_with(beginning.trim_end_matches(['\n', '\r']))).then_some(false),
-            Self::Containing(text) => beginning.contains(text).then_some(true),
-            Self::Matching(pattern) => pattern.matches_before_end(beginning).then_some(true),
+            // More output cannot undo a difference, nor remove a match.
+            Self::Equal(text) if !text.starts_with(beginning.trim_end_matches(['\n', '\r'])) => Some(false),
+            Self::Containing(text) if beginning.contains(text) => Some(true),
+            Self::Matching(pattern) if pattern.matches_before_end(beginning) => Some(true),
+            Self::Equal(_) | Self::Containing(_) | Self::Matching(_) => None,
             Self::Ambiguous { literal, .. } => literal.fits_beginning(beginning),
         }
     }
@@ -230,7 +232,7 @@ impl fmt::Display for Expectation {
         let equals = if self.is_inequality { " != " } else { " == " };
         let of = |targets: &[Target]| match targets {
             [] => String::new(),
-            targets => format!(" {}", in_a_list(targets, ",")),
+            targets => format!(" {}", join_targets(targets, ",")),
         };
         let entry = |key: &str, value: &str| match quote_all([key, value].into_iter()) {
             Some(words) => words.join(equals),
@@ -285,16 +287,16 @@ parameter_kinds! {
 impl<'r> ArgumentReader<'r> {
     fn expectation(&mut self, word: &Word<'r>) -> Option<Expectation> {
         let (written, subject) = match word.text {
-            "not" => (ClaimSense::HoldsNot, self.word_behind(word, &SUBJECTS.join("|"))?),
+            "not" => (ClaimSense::HoldsNot, self.word_after(word, &SUBJECTS.join("|"))?),
             _ => (ClaimSense::Holds, word.clone()),
         };
         let mut sense = written;
-        let claim = self.claim(&subject, &mut sense);
-        if claim.is_none() {
+        let Some(claim) = self.claim(&subject, &mut sense) else {
             // The words after an invalid claim may belong to it.
             self.skip_rest();
-        }
-        claim.map(|claim| Expectation { sense, claim, is_inequality: sense != written })
+            return None;
+        };
+        Some(Expectation { sense, claim, is_inequality: sense != written })
     }
 
     /// Parses the claim that begins with `subject`. A `!=` that means `not` changes `sense`.
@@ -314,24 +316,24 @@ impl<'r> ArgumentReader<'r> {
             }
             "chains" => self.equal_servers(subject).map(Claim::ChainsEqual),
             "chain" => self.chain_claim(subject),
-            "alive" => self.servers_behind(subject).map(|(servers, _)| Claim::Alive(servers)),
+            "alive" => self.servers_after(subject).map(|(servers, _)| Claim::Alive(servers)),
             "answered" => {
-                let name = self.word_behind(subject, "NAME")?;
+                let name = self.word_after(subject, "NAME")?;
                 if self.has_begun(&name) { Some(Claim::Answered(name.text.to_owned())) } else { None }
             }
             "exec" => self.exec_claim(subject, sense),
             "output" => {
-                let word = self.word_behind(subject, "NODES contains TEXT")?;
+                let word = self.word_after(subject, "NODES contains TEXT")?;
                 let nodes = self.listed_targets(None, &word);
                 let wanted = self.wanted_output(&word, sense)?;
                 Some(Claim::Output(nodes?, wanted))
             }
             "outputs" => self.equal_servers(subject).map(Claim::OutputsEqual),
             "exit" => {
-                let word = self.word_behind(subject, "NODES")?;
+                let word = self.word_after(subject, "NODES")?;
                 self.listed_targets(None, &word).map(Claim::Exit)
             }
-            _ if self.lacks_spaces(subject) => None,
+            _ if self.reports_missing_spaces(subject) => None,
             _ => {
                 self.report(subject.range.clone(), |_, place| {
                     Diagnostic::new(format!("unknown assertion {}", in_backquotes(subject.text)), place)
@@ -345,51 +347,55 @@ impl<'r> ArgumentReader<'r> {
 
     /// Parses `get C KEY == VALUE`.
     fn get_claim(&mut self, subject: &Word<'r>, sense: &mut ClaimSense) -> Option<Claim> {
-        let client = self.word_behind(subject, "CLIENT KEY == VALUE")?;
+        let client = self.word_after(subject, "CLIENT KEY == VALUE")?;
         // An unknown client is no reason to stop: the words after it are checked as well.
         let reference = self.known_node(Some(NodeKind::Client), &client);
-        let (key, value) = self.entry_behind(&client, sense)?;
+        let (key, value) = self.entry_after(&client, sense)?;
         Some(Claim::Get { client: reference?, key, value })
     }
 
     /// Parses `store SERVERS KEY == VALUE`.
     fn store_claim(&mut self, subject: &Word<'r>, sense: &mut ClaimSense) -> Option<Claim> {
-        let (servers, word) = self.servers_behind(subject)?;
-        let (key, value) = self.entry_behind(&word, sense)?;
+        let (servers, word) = self.servers_after(subject)?;
+        let (key, value) = self.entry_after(&word, sense)?;
         Some(Claim::Store { servers, key, value })
     }
 
     /// Parses `KEY == VALUE` or `KEY != VALUE` after the word `before`.
-    fn entry_behind(&mut self, before: &Word<'_>, sense: &mut ClaimSense) -> Option<(String, String)> {
-        let (word, key) = self.datum_behind(before, "KEY == VALUE")?;
-        let equals = self.equals_behind(&word, "VALUE")?;
+    fn entry_after(&mut self, before: &Word<'_>, sense: &mut ClaimSense) -> Option<(String, String)> {
+        let (word, key) = self.datum_after(before, "KEY == VALUE")?;
+        let equals = self.equals_after(&word, "VALUE")?;
         self.negate_if_unequal(&equals, sense)?;
-        let (_, value) = self.datum_behind(&equals, "VALUE")?;
+        let (_, value) = self.datum_after(&equals, "VALUE")?;
         Some((key, value))
     }
 
     /// Negates the claim if its operator is `!=`. Reports a second negation.
     fn negate_if_unequal(&mut self, operator: &Word<'_>, sense: &mut ClaimSense) -> Option<()> {
-        if operator.text == "!=" && std::mem::replace(sense, ClaimSense::HoldsNot) == ClaimSense::HoldsNot {
+        if operator.text != "!=" {
+            return Some(());
+        }
+        if *sense == ClaimSense::HoldsNot {
             return self.refuse(operator, "cannot be combined with `not`", "remove `not`, and write `==`");
         }
+        *sense = ClaimSense::HoldsNot;
         Some(())
     }
 
     /// Parses the key or value after the word `before`. Returns its word and its text.
-    fn datum_behind(&mut self, before: &Word<'_>, missing: &str) -> Option<(Word<'r>, String)> {
-        let word =
-            self.argument_behind(before, if self.reads_quotes { Syntax::Datum } else { Syntax::Word }, missing)?;
-        self.look_for_names(&word);
+    fn datum_after(&mut self, before: &Word<'_>, missing: &str) -> Option<(Word<'r>, String)> {
+        let syntax = if self.reads_quotes { Syntax::Datum } else { Syntax::Word };
+        let word = self.argument_after(before, syntax, missing)?;
+        self.warn_of_unreplaced_names(&word);
         let text = self.quoted_datum(&word).unwrap_or_else(|| word.text.to_owned());
         Some((word, text))
     }
 
     /// Parses `exec NODES "COMMAND" == TEXT`, or the same with `contains TEXT` or `matches REGEX`.
     fn exec_claim(&mut self, subject: &Word<'r>, sense: &mut ClaimSense) -> Option<Claim> {
-        let node = self.word_behind(subject, "NODES \"COMMAND\" == TEXT")?;
+        let node = self.word_after(subject, "NODES \"COMMAND\" == TEXT")?;
         let nodes = self.listed_targets(None, &node);
-        let command = self.argument_behind(&node, Syntax::Text, "\"COMMAND\"")?;
+        let command = self.argument_after(&node, Syntax::Text, "\"COMMAND\"")?;
         let (words, text) = self.command_line("COMMAND", &command)?;
         let wanted = self.wanted_output(&command, sense)?;
         Some(Claim::Exec { nodes: nodes?, command: (text, words), wanted })
@@ -397,17 +403,18 @@ impl<'r> ArgumentReader<'r> {
 
     /// Parses `== TEXT`, `contains TEXT` or `matches REGEX` after the word `before`.
     fn wanted_output(&mut self, before: &Word<'_>, sense: &mut ClaimSense) -> Option<WantedOutput> {
-        let relation = self.word_behind(before, "== TEXT")?;
+        let relation = self.word_after(before, "== TEXT")?;
         if !["==", "!=", "contains", "matches"].contains(&relation.text) {
             return self.refuse_in_place_of("==`, `contains` or `matches", &relation);
         }
         self.negate_if_unequal(&relation, sense)?;
         let is_quoted = self.peek().is_some_and(|word| word.text.starts_with('"'));
-        let word = self.argument_behind(&relation, if is_quoted { Syntax::Text } else { Syntax::Word }, "TEXT")?;
+        let syntax = if is_quoted { Syntax::Text } else { Syntax::Word };
+        let word = self.argument_after(&relation, syntax, "TEXT")?;
         let wanted = if is_quoted { self.text("TEXT", &word)?.0 } else { word.text.to_owned() };
         // In a regular expression, `$` is an anchor, and `\$` is meant as it is.
         if !is_quoted && (relation.text != "matches" || word.text.starts_with('$')) {
-            self.look_for_names(&word);
+            self.warn_of_unreplaced_names(&word);
         }
         let condition = |text: &str| match relation.text {
             "==" | "!=" => Ok(WantedOutput::Equal(text.to_owned())),
@@ -418,6 +425,7 @@ impl<'r> ArgumentReader<'r> {
             Ok(literal) => literal,
             Err(reason) => return self.refuse(&word, "is not a valid regular expression", &reason),
         };
+        // With its quotes taken literally, `not ... contains 'error'` would pass on an output that has `error`.
         let bare = without_punctuation(&wanted);
         let has_other_quotes = !is_quoted && (bare.is_empty() || !wanted.starts_with(bare));
         if *sense == ClaimSense::HoldsNot
@@ -433,8 +441,8 @@ impl<'r> ArgumentReader<'r> {
     fn leader_claim(&mut self, subject: &Word<'r>) -> Option<Claim> {
         let is_counted = self.peek().is_some_and(|word| word.text.split("==").next() == Some("count"));
         if !is_counted {
-            let equals = self.equals_behind(subject, "SERVER")?;
-            let word = self.word_behind(&equals, "SERVER")?;
+            let equals = self.equals_after(subject, "SERVER")?;
+            let word = self.word_after(&equals, "SERVER")?;
             return match self.target(Some(NodeKind::Server), &word)? {
                 // The result would follow from the role, or from a random choice.
                 Target::Role(_) => {
@@ -444,8 +452,8 @@ impl<'r> ArgumentReader<'r> {
                 server => Some(Claim::OtherLeader(server)),
             };
         }
-        let count = self.word_behind(subject, "count")?;
-        if self.lacks_spaces(&count) {
+        let count = self.word_after(subject, "count")?;
+        if self.reports_missing_spaces(&count) {
             return None;
         }
         self.number_condition(&count).map(Claim::LeaderCount)
@@ -453,7 +461,7 @@ impl<'r> ArgumentReader<'r> {
 
     /// Parses `term SERVERS == N`.
     fn term_claim(&mut self, subject: &Word<'r>) -> Option<Claim> {
-        let (servers, word) = self.servers_behind(subject)?;
+        let (servers, word) = self.servers_after(subject)?;
         let wanted = self.number_condition(&word)?;
         let is_leader = servers == [Target::Role(Role::Leader)];
         Some(if is_leader { Claim::LeaderTerm(wanted) } else { Claim::Term(servers, wanted) })
@@ -461,15 +469,15 @@ impl<'r> ArgumentReader<'r> {
 
     /// Parses `equal`, and the servers after it, if there are any.
     fn equal_servers(&mut self, subject: &Word<'r>) -> Option<Vec<Target>> {
-        self.keyword_behind(subject, "equal")?;
+        self.keyword_after(subject, "equal")?;
         // The next word may belong to another parameter of the command instead of being a list of servers.
-        let goes_on = |word: &Word<'_>| {
+        let begins_next_argument = |word: &Word<'_>| {
             let is_keyword = self.not_given().any(|parameter| parameter.keyword() == Some(word.text));
             // Released scripts may have given this name to servers.
             let is_name = word.text == "for" && self.known.servers.contains_key(word.text);
             word.text.starts_with('"') || is_keyword && !is_name
         };
-        if self.peek().is_none_or(|word| goes_on(&word)) {
+        if self.peek().is_none_or(|word| begins_next_argument(&word)) {
             return Some(Vec::new());
         }
         let servers = self.next_word()?;
@@ -478,14 +486,14 @@ impl<'r> ArgumentReader<'r> {
 
     /// Parses `chain SERVERS length == N` or `chain S prefix-of S`.
     fn chain_claim(&mut self, subject: &Word<'r>) -> Option<Claim> {
-        let (servers, first) = self.servers_behind(subject)?;
-        let relation = self.word_behind(&first, "length|prefix-of")?;
+        let (servers, first) = self.servers_after(subject)?;
+        let relation = self.word_after(&first, "length|prefix-of")?;
         match relation.text {
             "length" => return Some(Claim::ChainLength(servers, self.number_condition(&relation)?)),
             "prefix-of" => {}
             _ => return self.refuse_in_place_of("length` or `prefix-of", &relation),
         }
-        let (others, second) = self.servers_behind(&relation)?;
+        let (others, second) = self.servers_after(&relation)?;
         match (&servers[..], &others[..]) {
             ([part], [whole]) if part == whole => {
                 let expected = "a chain is always a prefix of itself; expected a different server";
@@ -499,30 +507,31 @@ impl<'r> ArgumentReader<'r> {
     }
 
     /// Parses the servers after the word `before`. Also returns their first word.
-    fn servers_behind(&mut self, before: &Word<'_>) -> Option<(Vec<Target>, Word<'r>)> {
-        let word = self.word_behind(before, "SERVER")?;
-        self.listed_targets(Some(NodeKind::Server), &word).map(|servers| (servers, word))
+    fn servers_after(&mut self, before: &Word<'_>) -> Option<(Vec<Target>, Word<'r>)> {
+        let word = self.word_after(before, "SERVER")?;
+        let servers = self.listed_targets(Some(NodeKind::Server), &word)?;
+        Some((servers, word))
     }
 
     /// Returns `==` or `!=` after the word `before`. If `==` is a part of one of its neighbours, that is reported.
-    fn equals_behind(&mut self, before: &Word<'r>, behind: &str) -> Option<Word<'r>> {
+    fn equals_after(&mut self, before: &Word<'r>, following: &str) -> Option<Word<'r>> {
         match self.next_word() {
             Some(word) if ["==", "!="].contains(&word.text) => Some(word),
             Some(word) if word.text.starts_with("==") => {
-                self.lacks_spaces(&word);
+                self.reports_missing_spaces(&word);
                 None
             }
-            _ if self.lacks_spaces(before) => None,
-            Some(word) => self.refuse_in_place_of(&format!("== {behind}"), &word),
+            _ if self.reports_missing_spaces(before) => None,
+            Some(word) => self.refuse_in_place_of(&format!("== {following}"), &word),
             None => {
-                self.report_missing_after(before, &format!("== {behind}"));
+                self.report_missing_after(before, &format!("== {following}"));
                 None
             }
         }
     }
 
     /// Returns whether `==` is a part of the word instead of a word of its own. If it is, that is reported.
-    pub(super) fn lacks_spaces(&mut self, word: &Word<'_>) -> bool {
+    pub(super) fn reports_missing_spaces(&mut self, word: &Word<'_>) -> bool {
         let Some((one, other)) = word.text.split_once("==") else { return false };
         let written = format!("{one} == {other}");
         self.refuse::<()>(word, "needs spaces around `==`", format!("expected `{}`", written.trim()));

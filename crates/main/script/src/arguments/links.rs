@@ -22,7 +22,7 @@ use crate::arguments::choices::{Choices, words_of};
 use crate::arguments::kind::{ParameterKind, ReadValue, parameter_kinds, with_text};
 use crate::arguments::reader::ArgumentReader;
 use crate::parameter::Syntax;
-use crate::reference::{ARROW, Role, Target, in_a_list, looks_like_a_name};
+use crate::reference::{ARROW, Role, Target, join_targets, looks_like_a_name};
 use crate::words::{Word, WordForm};
 
 /// The links that a command names.
@@ -55,7 +55,7 @@ pub enum LinkWays {
 }
 
 /// The word for all nodes as the end of links.
-pub(super) const EVERYBODY: &str = "*";
+pub(super) const ALL_NODES: &str = "*";
 /// The word before a number of messages.
 const NEXT: &str = "next";
 
@@ -114,8 +114,8 @@ impl fmt::Display for LinkSelector {
 impl fmt::Display for LinkEnd {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::All => formatter.write_str(EVERYBODY),
-            Self::Nodes(targets) => formatter.write_str(&in_a_list(targets, ",")),
+            Self::All => formatter.write_str(ALL_NODES),
+            Self::Nodes(targets) => formatter.write_str(&join_targets(targets, ",")),
         }
     }
 }
@@ -201,7 +201,7 @@ impl<S: Choices> ParameterKind for Groups<S> {
             return S::read(reader, name, word).map(|(shape, text)| (Grouping::Shape(shape), text));
         }
         let groups = reader.groups(&shapes, word)?;
-        let written: Vec<_> = groups.iter().map(|group| in_a_list(group, " ")).collect();
+        let written: Vec<_> = groups.iter().map(|group| join_targets(group, " ")).collect();
         Some((Grouping::Named(groups), written.join(" | ")))
     }
 }
@@ -225,7 +225,7 @@ impl<'r> ArgumentReader<'r> {
         let mut ways = LinkWays::Both;
         if second.text == ARROW {
             ways = LinkWays::One;
-            second = self.word_behind(&second, "B")?;
+            second = self.word_after(&second, "B")?;
         }
         let to = self.link_end(&second);
         // `?` comes only here, so that errors at both ends are reported.
@@ -246,7 +246,7 @@ impl<'r> ArgumentReader<'r> {
             self.skip_rest();
             return None;
         }
-        if word.text == EVERYBODY {
+        if word.text == ALL_NODES {
             return Some(LinkEnd::All);
         }
         let words = self.list_words(word);
@@ -259,15 +259,19 @@ impl<'r> ArgumentReader<'r> {
         let mut word = first.clone();
         let mut next = None;
         if first.text == NEXT {
-            word = self.word_behind(first, MISSING)?;
+            word = self.word_after(first, MISSING)?;
             next = Some(1);
             // A number after `next` is a count unless an arrow follows: `next 2 -> 3` is the next message from 2 to 3.
-            if parse_number(word.text).is_some() && self.peek().is_none_or(|behind| behind.text != ARROW) {
-                next = parse_number(word.text).filter(|count| *count > 0).map(u64::from);
-                if next.is_none() {
+            if let Some(count) = parse_number(word.text)
+                && self.peek().is_none_or(|following| following.text != ARROW)
+            {
+                if count == 0 {
                     self.refuse::<()>(&word, "is not a valid message count", "expected 1 or more");
+                    next = None;
+                } else {
+                    next = Some(u64::from(count));
                 }
-                word = self.word_behind(&word, MISSING)?;
+                word = self.word_after(&word, MISSING)?;
             }
         }
         if !self.is_message_type(word.text) {
@@ -275,7 +279,7 @@ impl<'r> ArgumentReader<'r> {
         }
         let kind = word.text.to_owned();
         self.parsed.message_types.push(kind.clone());
-        let first = self.word_behind(&word, "A [->] B")?;
+        let first = self.word_after(&word, "A [->] B")?;
         Some(MessageSelector { next, kind: Some(kind), links: self.links(&first)? })
     }
 
@@ -287,13 +291,16 @@ impl<'r> ArgumentReader<'r> {
         // A user's program may have messages of this type. They are meant if two more ends follow.
         let may_be_type = Role::of(word) == Some(Role::Follower) || self.known.servers.contains_key(word);
         let mut ahead = self.words.clone();
-        let (mut ends, mut previous) = (0, word);
+        let mut ends = 0;
+        let mut previous = word;
         while let Some(Word { text, .. }) = ahead.next(WordForm::Plain) {
             let continues = text == ARROW || text.starts_with(',') || previous.ends_with(',');
-            if !continues && text != EVERYBODY && !self.known.are_targets(text.trim_end_matches(',')) {
+            if !continues && text != ALL_NODES && !self.known.are_targets(text.trim_end_matches(',')) {
                 break;
             }
-            ends += usize::from(!continues);
+            if !continues {
+                ends += 1;
+            }
             previous = text;
         }
         may_be_type && ends >= 2
@@ -304,33 +311,37 @@ impl<'r> ArgumentReader<'r> {
     fn groups(&mut self, shapes: &[&'static str], first: &Word<'r>) -> Option<Vec<Vec<Target>>> {
         let words: Vec<_> = self.take_rest(first).iter().flat_map(split_at_bars).collect();
         let mut groups: Vec<Vec<Target>> = Vec::new();
-        let mut is_whole = true;
+        let mut is_valid = true;
         for group in words.split(|word| word.text == "|") {
             groups.push(Vec::new());
             // An exclusion is one target that consists of all words of its group.
             let words_per_target = if self.find_except(group).is_some() { group.len() } else { 1 };
             for member in group.chunks(words_per_target) {
                 let is_last_word = words.last().is_some_and(|last| last.range == member[0].range);
-                if is_last_word && groups.len() == 1 && groups[0].is_empty() && looks_like_a_name(member[0].text) {
-                    self.report_no_choice(shapes, &member[0]);
+                let is_only_target = is_last_word && groups.len() == 1 && groups[0].is_empty();
+                if is_only_target && looks_like_a_name(member[0].text) {
+                    self.report_invalid_choice(shapes, &member[0]);
                     return None;
                 }
                 let Some(target) = self.targets(None, member).and_then(|mut targets| targets.pop()) else {
-                    is_whole = false;
+                    is_valid = false;
                     continue;
                 };
                 if groups.iter().flatten().any(|other| self.known.overlap(other, &target)) {
                     self.refuse::<()>(&member[0], "is named twice in the partition", "a node can be in only one group");
-                    is_whole = false;
+                    is_valid = false;
                 }
                 groups.last_mut().expect("one was just added").push(target);
             }
         }
-        if is_whole && groups.iter().any(Vec::is_empty) {
+        if !is_valid {
+            return None;
+        }
+        if groups.iter().any(Vec::is_empty) {
             let expected = "each group needs at least one node; separate groups with `|`";
             return self.refuse_as(first, "the partition has an empty group", expected);
         }
-        is_whole.then_some(groups)
+        Some(groups)
     }
 }
 
@@ -364,7 +375,7 @@ mod tests {
     }
 
     #[test]
-    fn directed_links_are_each_there_once_and_none_is_of_a_node_with_itself() {
+    fn directed_links_have_no_duplicates_or_self_loops() {
         let all = [S(0), S(1), C(2), C(3)];
         let links = |from, to, ways| LinkSelector { from, to, ways }.directed(&all, |_| vec![S(1), S(0)]);
         assert_eq!(links(end(&[S(0)]), end(&[S(1)]), LinkWays::One), [(S(0), S(1))]);
@@ -379,7 +390,7 @@ mod tests {
     }
 
     #[test]
-    fn the_text_is_the_scripts() {
+    fn links_are_displayed_in_script_syntax() {
         let text = |from, to, ways| LinkSelector { from, to, ways }.to_string();
         assert_eq!(text(end(&[S(0), S(1)]), end(&[C(7)]), LinkWays::One), "0,1 -> 7");
         assert_eq!(text(LinkEnd::All, end(&[S(1)]), LinkWays::Both), "* 1");

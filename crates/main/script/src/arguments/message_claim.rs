@@ -66,7 +66,7 @@ impl<'r> ArgumentReader<'r> {
         let mut next = self.word_before_operator();
         let mut kind = None;
         if let Some(word) = next.take_if(|word| self.is_message_type(word.text)) {
-            if self.lacks_spaces(&word) {
+            if self.reports_missing_spaces(&word) {
                 return None;
             }
             next = self.word_before_operator();
@@ -90,21 +90,25 @@ impl<'r> ArgumentReader<'r> {
             last = Word::at(first.range.start, &self.line.text[first.range.start..self.words.end]);
         }
         let wanted = self.number_condition(&last)?;
-        let since =
-            if self.peek().is_some_and(|word| word.text == SINCE) { Some(self.first_operation()?) } else { None };
+        let since = if self.peek().is_some_and(|word| word.text == SINCE) { Some(self.since_clause()?) } else { None };
         Some(MessageCountClaim { kind, links, wanted, since })
     }
 
     /// Returns the next word, unless that is the operator.
     fn word_before_operator(&mut self) -> Option<Word<'r>> {
-        self.peek().filter(|word| !word.text.starts_with(['=', '!', '<', '>']))?;
+        if self.peek()?.text.starts_with(['=', '!', '<', '>']) {
+            return None;
+        }
         self.next_word()
     }
 
     /// Parses `since NAME`, and returns the name.
-    fn first_operation(&mut self) -> Option<String> {
+    fn since_clause(&mut self) -> Option<String> {
         let keyword = self.next_word()?;
-        let name = self.word_behind(&keyword, "NAME")?;
-        self.has_begun(&name).then(|| name.text.to_owned())
+        let name = self.word_after(&keyword, "NAME")?;
+        if !self.has_begun(&name) {
+            return None;
+        }
+        Some(name.text.to_owned())
     }
 }

@@ -19,10 +19,12 @@ parameter_kinds! {
 impl ArgumentReader<'_> {
     fn new_service(&mut self, word: &Word<'_>) -> ReadValue<ServiceStart> {
         let name = word.text;
-        let [first_server, first_client] = [NodeKind::Server, NodeKind::Client].map(|kind| {
+        let next_number = |kind: NodeKind| {
             let earlier = self.known.nodes.iter().filter(|node| node.is_server() == kind.is_server());
             earlier.map(|node| node.number.saturating_add(1)).max().unwrap_or(1)
-        });
+        };
+        let first_server = next_number(NodeKind::Server);
+        let first_client = next_number(NodeKind::Client);
         let start = ServiceStart { name: name.to_owned(), first_server, first_client };
         // Even an invalid name is defined, so that one error does not cause twenty.
         self.parsed.new_names.service = Some(start.clone());
@@ -33,6 +35,7 @@ impl ArgumentReader<'_> {
                 format!("use at most {MAX_NAME_BYTES} lowercase letters, digits and `-`, with a letter at both ends");
             return self.refuse(word, "is not a valid service name", expected);
         }
+        // The first member of a service `s` would be `s1`, which is a node ID.
         if is_reserved(name) || ["localhost", "servers"].contains(&name) || !looks_like_a_name(&format!("{name}1")) {
             return self.refuse(word, "is a reserved word", "choose another name, such as `db`");
         }

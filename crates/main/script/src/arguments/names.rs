@@ -8,7 +8,7 @@ use crate::diagnostic::Diagnostic;
 use crate::excerpt::in_backquotes;
 use crate::names::NameUse;
 use crate::nearest::nearest;
-use crate::reference::{NamedServers, Role, Target, in_a_list, looks_like_a_name};
+use crate::reference::{NamedServers, Role, Target, join_targets, looks_like_a_name};
 use crate::words::Word;
 
 parameter_kinds! {
@@ -26,7 +26,7 @@ parameter_kinds! {
         if let Some(named) = &mut reader.parsed.new_names.servers {
             named.is_single = matches!(&targets[..], [only] if only.is_single());
         }
-        let text = in_a_list(&targets, ",");
+        let text = join_targets(&targets, ",");
         Some((targets, text))
     };
 }
@@ -102,8 +102,8 @@ impl ArgumentReader<'_> {
             return self.refuse(word, "is not a valid snapshot name", expected);
         }
         if word.text.len() > limits::SNAPSHOT_NAME_BYTES {
-            let most = format!("at most {} characters", limits::SNAPSHOT_NAME_BYTES);
-            return self.refuse(word, "is too long for a snapshot name", most);
+            let label = format!("at most {} characters", limits::SNAPSHOT_NAME_BYTES);
+            return self.refuse(word, "is too long for a snapshot name", label);
         }
         if word.text.eq_ignore_ascii_case(TRANSCRIPT) {
             return self.refuse(word, "is reserved and cannot be used as a snapshot name", "choose another name");
@@ -112,20 +112,20 @@ impl ArgumentReader<'_> {
     }
 
     /// Records a name that the line defines, and reports it if an earlier line defined it in the same way.
-    fn new_name(&mut self, way: NameUse, name: &Word<'_>) -> ReadValue<String> {
+    fn new_name(&mut self, name_use: NameUse, name: &Word<'_>) -> ReadValue<String> {
         // Golden files whose names differ only in case would be one file on macOS and Windows.
-        let key = if way == NameUse::Snapshot { name.text.to_ascii_lowercase() } else { name.text.to_owned() };
-        if let Some(first) = self.known.first_use(way, &key) {
-            let things = if way == NameUse::Snapshot { "snapshots" } else { "operations" };
+        let key = if name_use == NameUse::Snapshot { name.text.to_ascii_lowercase() } else { name.text.to_owned() };
+        if let Some(first) = self.known.first_use(name_use, &key) {
+            let things = if name_use == NameUse::Snapshot { "snapshots" } else { "operations" };
             self.report(name.range.clone(), |_, place| {
                 let error = Diagnostic::new(format!("two {things} are named {}", in_backquotes(name.text)), place)
                     .label("used again here")
                     .also(first, "the name is first used here");
                 let help = "snapshot names become file names, so each must be unique, ignoring letter case";
-                if way == NameUse::Snapshot { error.help(help) } else { error }
+                if name_use == NameUse::Snapshot { error.help(help) } else { error }
             });
         }
-        self.parsed.new_names.others.push((way, key));
+        self.parsed.new_names.others.push((name_use, key));
         Some((name.text.to_owned(), name.text.to_owned()))
     }
 
@@ -134,11 +134,10 @@ impl ArgumentReader<'_> {
         let has_begun = self.known.first_use(NameUse::Begins, word.text).is_some();
         if !has_begun {
             self.report(word.range.clone(), |reader, place| {
-                let near = nearest(word.text, reader.known.operations());
-                let help = near.map_or_else(
-                    || "start an operation with `async NAME = put CLIENT KEY VALUE`".to_owned(),
-                    |near| format!("did you mean `{near}`?"),
-                );
+                let help = match nearest(word.text, reader.known.operations()) {
+                    Some(near) => format!("did you mean `{near}`?"),
+                    None => "start an operation with `async NAME = put CLIENT KEY VALUE`".to_owned(),
+                };
                 Diagnostic::new(format!("no operation named {} has been started", in_backquotes(word.text)), place)
                     .label("not known here")
                     .help(help)

@@ -55,7 +55,9 @@ impl<'r> ArgumentReader<'r> {
 
     /// Returns the index of the `except` between two lists.
     pub(super) fn find_except(&self, words: &[Word<'r>]) -> Option<usize> {
-        words.iter().position(|word| self.is_except(word)).filter(|at| *at > 0 && at + 1 < words.len())
+        let index = words.iter().position(|word| self.is_except(word))?;
+        let is_between_lists = index > 0 && index + 1 < words.len();
+        is_between_lists.then_some(index)
     }
 
     fn is_except(&self, word: &Word<'_>) -> bool {
@@ -70,14 +72,18 @@ impl<'r> ArgumentReader<'r> {
 
     /// Looks for further nodes after the elements of a list.
     fn find_spaced_list(&self, list: &[Word<'r>]) -> Option<SpacedList> {
-        let (first, last) = (list.first()?, list.last()?);
+        let first = list.first()?;
+        let last = list.last()?;
         let is_node = |word: &Word<'_>| match parse_number(word.text) {
             // After `s1`, a number is more likely a time or a factor.
             Some(number) => parse_number(last.text).is_some() && self.known.nodes.iter().any(|it| it.number == number),
             None => self.known.are_targets(word.text),
         };
         let mut ahead = self.words.clone();
-        let next = ahead.next(WordForm::Plain).filter(|word| self.console.is_none() && is_node(word))?;
+        let next = ahead.next(WordForm::Plain)?;
+        if self.console.is_some() || !is_node(&next) {
+            return None;
+        }
         let mut corrected = format!("{},{}", &self.line.text[first.range.start..last.range.end], next.text);
         let mut last_suspect = next.range.start;
         while let Some(word) = ahead.next(WordForm::Plain) {

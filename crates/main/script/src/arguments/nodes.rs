@@ -12,20 +12,20 @@ use crate::diagnostic::Diagnostic;
 use crate::excerpt::in_backquotes;
 use crate::names::{JoinedNode, NodeId};
 use crate::nearest::nearest_choice;
-use crate::reference::{EXCEPT, NodeReference, Role, Target, in_a_list, looks_like_a_name};
+use crate::reference::{EXCEPT, NodeReference, Role, Target, join_targets, looks_like_a_name};
 use crate::words::Word;
 
 parameter_kinds! {
     /// A server that this command joins: a new one, or one that joined as a server before.
-    NewServer: NodeName, Node => |reader, _, word| reader.new_node(NodeKind::Server, word).as_ref().map(one);
+    NewServer: NodeName, Node => |reader, _, word| reader.new_node(NodeKind::Server, word).as_ref().map(node_with_text);
     /// A client that this command joins: a new one, or one that joined as a client before.
-    NewClient: NodeName, Node => |reader, _, word| reader.new_node(NodeKind::Client, word).as_ref().map(one);
+    NewClient: NodeName, Node => |reader, _, word| reader.new_node(NodeKind::Client, word).as_ref().map(node_with_text);
     /// The number of servers that this command joins. They are numbered from 1, and from here on servers and clients
     /// are numbered separately.
     NewServers: u32, Word => |reader, _, word| reader.new_nodes(NodeKind::Server, 1..=limits::CLUSTER_SERVERS, word);
     /// The numbers of the servers that this command joins with the names of Maelstrom: `5` stands for n0 to n4, and
     /// `n1..n5` for n1 to n5.
-    NewNodes: Range<u32>, Word => |reader, _, word| match numbers_of_names(word.text) {
+    NewNodes: Range<u32>, Word => |reader, _, word| match parse_node_range(word.text) {
         Some(numbers) => {
             reader.parsed.new_names.numbers.insert(NodeKind::Node, numbers.clone());
             Some((numbers, word.text.to_owned()))
@@ -41,46 +41,51 @@ parameter_kinds! {
     /// One server, by name or by role.
     Server: Target, Node => |reader, _, word| reader.single_target(Some(NodeKind::Server), word).map(with_text);
     /// A client that joined on an earlier line.
-    Client: NodeName, Node => |reader, _, word| reader.known_node(Some(NodeKind::Client), word).as_ref().map(one);
+    Client: NodeName, Node => |reader, _, word| reader.known_node(Some(NodeKind::Client), word).as_ref().map(node_with_text);
     /// A server or client that joined on an earlier line.
-    Node: NodeName, Node => |reader, _, word| reader.known_node(None, word).as_ref().map(one);
+    Node: NodeName, Node => |reader, _, word| reader.known_node(None, word).as_ref().map(node_with_text);
     /// One end of a connection. The two ends of a command must be different nodes, and not both built-in clients.
     ConnectionEnd: Target, LinkEnd => |reader, _, word| reader.connection_end(word).map(with_text);
 
     /// Servers separated by commas, by name or by role.
     Servers: Vec<Target>, Nodes => |reader, _, word| {
-        reader.listed_targets(Some(NodeKind::Server), word).map(|targets| several(targets, ","))
+        reader.listed_targets(Some(NodeKind::Server), word).map(|targets| list_with_text(targets, ","))
     };
     /// Servers separated by commas, by name or by role, and also clients if these run a user program.
     Programs: Vec<Target>, Nodes => |reader, _, word| {
         let kind = if reader.known.has_client_programs() { None } else { Some(NodeKind::Server) };
-        reader.listed_targets(kind, word).map(|targets| several(targets, ","))
+        reader.listed_targets(kind, word).map(|targets| list_with_text(targets, ","))
     };
     /// Nodes separated by commas, by name or by role.
     Nodes: Vec<Target>, Nodes => |reader, _, word| {
-        reader.listed_targets(None, word).map(|targets| several(targets, ","))
+        reader.listed_targets(None, word).map(|targets| list_with_text(targets, ","))
     };
     /// Servers separated by spaces or commas, up to the end of the line, by name or by role.
     ServerList: Vec<Target>, Phrase, |name| format!("{name}...") => |reader, _, word| {
         let words = reader.take_rest(word);
-        reader.targets(Some(NodeKind::Server), &words).map(|targets| several(targets, " "))
+        reader.targets(Some(NodeKind::Server), &words).map(|targets| list_with_text(targets, " "))
     };
 }
 
 /// Returns the numbers in a range of nodes with the names of Maelstrom: `n1..n5`.
-fn numbers_of_names(text: &str) -> Option<Range<u32>> {
+fn parse_node_range(text: &str) -> Option<Range<u32>> {
     let (first, last) = text.split_once("..")?;
     let number = |name: &str| parse_number(name.strip_prefix('n')?);
-    let (first, end) = (number(first)?, number(last)?.checked_add(1)?);
-    (1..=limits::CLUSTER_SERVERS).contains(&end.checked_sub(first)?).then_some(first..end)
+    let first = number(first)?;
+    let end = number(last)?.checked_add(1)?;
+    let count = end.checked_sub(first)?;
+    if count == 0 || count > limits::CLUSTER_SERVERS {
+        return None;
+    }
+    Some(first..end)
 }
 
-fn one(node: &NodeReference) -> (NodeName, String) {
+fn node_with_text(node: &NodeReference) -> (NodeName, String) {
     (node.name, node.to_string())
 }
 
-fn several(targets: Vec<Target>, separator: &str) -> (Vec<Target>, String) {
-    let text = in_a_list(&targets, separator);
+fn list_with_text(targets: Vec<Target>, separator: &str) -> (Vec<Target>, String) {
+    let text = join_targets(&targets, separator);
     (targets, text)
 }
 
@@ -115,14 +120,18 @@ impl<'r> ArgumentReader<'r> {
             let reason = if word.text.len() > 1 && word.text.starts_with('0') { ": it has a leading zero" } else { "" };
             return self.refuse(word, &format!("is not a valid number of {kind}s{reason}"), expected);
         };
-        let first = u32::from(kind != NodeKind::Node);
+        // Maelstrom numbers its nodes from 0.
+        let first = match kind {
+            NodeKind::Node => 0,
+            _ => 1,
+        };
         self.parsed.new_names.numbers.insert(kind, first..first + number);
         Some((number, number.to_string()))
     }
 
     /// Parses a node that joined on an earlier line, of the kind `wanted` or of any kind.
     pub(super) fn known_node(&mut self, wanted: Option<NodeKind>, word: &Word<'_>) -> Option<NodeReference> {
-        if wanted == Some(NodeKind::Client) && self.is_selector(word.text) && word.range.end >= self.behind_name {
+        if wanted == Some(NodeKind::Client) && self.is_selector(word.text) && word.range.end >= self.name_end {
             return self.refuse(word, "stands for servers", "this argument needs a client, such as c1");
         }
         let id = self.id(word)?;
@@ -154,12 +163,14 @@ impl<'r> ArgumentReader<'r> {
     fn standalone_client(&self, id: NodeId) -> Option<NodeName> {
         let is_link = self.console.is_some_and(|console| console.shape == ConsoleShape::Link);
         let is_client = id.kind == Some(NodeKind::Client);
-        (is_link && is_client && self.known.nodes.is_standalone).then(|| NodeName::client(id.number))
+        if is_link && is_client && self.known.nodes.is_standalone { Some(NodeName::client(id.number)) } else { None }
     }
 
     /// Returns the server that listens at a port, if this console accepts ports.
     fn at_port(&self, id: NodeId) -> Option<&'r JoinedNode> {
-        self.console.filter(|console| console.shape == ConsoleShape::Link && id.kind.is_none())?;
+        if self.console?.shape != ConsoleShape::Link || id.kind.is_some() {
+            return None;
+        }
         self.known.nodes.at_port(id.number)
     }
 
@@ -185,7 +196,7 @@ impl<'r> ArgumentReader<'r> {
         if target.is_single() {
             return Some(target);
         }
-        let expected = self.members_like(word.text);
+        let expected = self.expected_members(word.text);
         let expected = expected.as_deref().unwrap_or("expected one server, such as s1, `leader` or `follower`");
         self.refuse(word, "does not name a single server", expected)
     }
@@ -210,7 +221,7 @@ impl<'r> ArgumentReader<'r> {
                 "write, for example, `all except s1,s2`",
             );
         }
-        if let Some(members) = self.members_like(word.text) {
+        if let Some(members) = self.expected_members(word.text) {
             return self.refuse(word, "is not a server of its service", members);
         }
         // `server1` and `server 1` are common attempts to name `s1`.
@@ -236,7 +247,7 @@ impl<'r> ArgumentReader<'r> {
     }
 
     /// Returns the names to choose from, if a word is the name of a service with or without a number.
-    fn members_like(&self, word: &str) -> Option<String> {
+    fn expected_members(&self, word: &str) -> Option<String> {
         let NamedService { name, numbers } =
             self.known.services.named(word.trim_end_matches(|c: char| c.is_ascii_digit()))?;
         Some(match numbers.len() {
@@ -247,22 +258,24 @@ impl<'r> ArgumentReader<'r> {
 
     /// Parses the number or the name of a node.
     fn id(&mut self, word: &Word<'_>) -> Option<NodeId> {
-        let id = self.known.node_id(word.text);
-        if id.is_none()
-            && let Some(members) = self.members_like(word.text)
-        {
+        if let Some(id) = self.known.node_id(word.text) {
+            return Some(id);
+        }
+        if let Some(members) = self.expected_members(word.text) {
             return self.refuse(word, "does not name a single server", members);
         }
-        match id {
-            Some(id) => Some(id),
-            None if word.range.end < self.behind_name => {
-                self.refuse(word, "cannot stand before this command", "expected a single node, such as s1 or c1")
-            }
-            None if self.is_selector(word.text) => {
-                self.refuse(word, "is only known at run time", "this argument needs a fixed node, such as s1 or c1")
-            }
-            None => self.refuse(word, "is not a node ID such as 1, s1 or c1", what_an_id_is(word.text)),
+        let is_console_prefix = word.range.end < self.name_end;
+        if is_console_prefix {
+            return self.refuse(word, "cannot stand before this command", "expected a single node, such as s1 or c1");
         }
+        if self.is_selector(word.text) {
+            return self.refuse(
+                word,
+                "is only known at run time",
+                "this argument needs a fixed node, such as s1 or c1",
+            );
+        }
+        self.refuse(word, "is not a node ID such as 1, s1 or c1", advice_for_invalid_id(word.text))
     }
 }
 
@@ -277,11 +290,11 @@ pub(crate) fn spelled_out(word: &str) -> Option<NodeName> {
 }
 
 /// Returns the correction for a word that is neither the number nor the name of a node.
-fn what_an_id_is(word: &str) -> String {
-    if let Some((last, _)) = word.char_indices().next_back().filter(|(last, _)| NodeId::of(&word[..*last]).is_some())
-        && word.ends_with([',', ';', ':', '.'])
+fn advice_for_invalid_id(word: &str) -> String {
+    if let Some(id) = word.strip_suffix([',', ';', ':', '.'])
+        && NodeId::of(id).is_some()
     {
-        return format!("remove the `{}`: arguments are separated by spaces", &word[last..]);
+        return format!("remove the `{}`: arguments are separated by spaces", &word[id.len()..]);
     }
     if let Some(node) = spelled_out(word) {
         return format!("write {} as {node}", node.in_words());

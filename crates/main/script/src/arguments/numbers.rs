@@ -111,20 +111,22 @@ impl ArgumentReader<'_> {
 
     fn actions(&mut self, word: &Word<'_>) -> ReadValue<Actions> {
         let number = self.number(word);
-        let unit = self.word_behind(word, "outputs|calls")?;
+        let unit = self.word_after(word, "outputs|calls")?;
         let (actions, noun): (fn(u64) -> Actions, _) = match unit.text {
             "outputs" | "output" => (Actions::Outputs, "output"),
             "calls" | "call" => (Actions::Calls, "call"),
             _ => return self.refuse_in_place_of("outputs|calls", &unit),
         };
-        number.map(|(number, _)| (actions(number), counted(number, noun)))
+        // `?` comes only here, so that a wrong unit is reported even after a wrong number.
+        let (number, _) = number?;
+        Some((actions(number), counted(number, noun)))
     }
 
     fn call_number(&mut self, word: &Word<'_>) -> ReadValue<CallNumber> {
         if word.text != "call" {
             return self.refuse_rest("call", word);
         }
-        let digits = self.word_behind(word, "N")?;
+        let digits = self.word_after(word, "N")?;
         let outcome = self.peek().and_then(|next| CrashOutcome::ALL.into_iter().find(|one| one.word() == next.text));
         let mut suffix = String::new();
         if let Some(outcome) = outcome {
@@ -148,18 +150,19 @@ impl ArgumentReader<'_> {
 }
 
 const ONE_PERCENT: u64 = 10_000;
-const PLACES: usize = 4;
+const PERCENT_DECIMAL_PLACES: usize = 4;
 
 impl Percent {
     /// Parses a percentage, in millionths. Returns `None` if the text is no percentage.
     fn parse(text: &str) -> Option<u64> {
-        parse_decimal(text.strip_suffix('%')?, PLACES).filter(|millionths| *millionths <= 100 * ONE_PERCENT)
+        parse_decimal(text.strip_suffix('%')?, PERCENT_DECIMAL_PLACES)
+            .filter(|millionths| *millionths <= 100 * ONE_PERCENT)
     }
 
     /// Returns the text of a percentage in millionths, without trailing zeros.
     #[must_use]
     pub fn text(millionths: u64) -> String {
-        decimal(millionths, PLACES) + "%"
+        decimal(millionths, PERCENT_DECIMAL_PLACES) + "%"
     }
 }
 
@@ -175,14 +178,18 @@ impl Rate {
             return Some(0);
         }
         let (unit, bits) = UNITS.into_iter().find(|(unit, _)| text.ends_with(unit))?;
-        whole_number(text.strip_suffix(unit)?)?.checked_mul(bits).filter(|rate| *rate > 0)
+        let count = whole_number(text.strip_suffix(unit)?)?;
+        count.checked_mul(bits).filter(|rate| *rate > 0)
     }
 
     /// Returns the text of a rate, in the largest unit in which it is a whole number.
     #[must_use]
     pub fn text(rate: u64) -> String {
         let unit = UNITS.into_iter().find(|(_, bits)| rate > 0 && rate.is_multiple_of(*bits));
-        unit.map_or_else(|| OFF.to_owned(), |(unit, bits)| format!("{}{unit}", rate / bits))
+        match unit {
+            Some((unit, bits)) => format!("{}{unit}", rate / bits),
+            None => OFF.to_owned(),
+        }
     }
 }
 
@@ -191,7 +198,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_percentage_and_its_text_are_one() {
+    fn percentage_round_trips() {
         let pairs = [("0%", 0), ("5%", 50_000), ("0.25%", 2_500), ("99.9999%", 999_999), ("100%", 1_000_000)];
         for (written, millionths) in pairs {
             assert_eq!((Percent::parse(written), Percent::text(millionths).as_str()), (Some(millionths), written));
@@ -200,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_percentage_is_none() {
+    fn invalid_percentage_is_rejected() {
         for text in ["", "%", "5", "-1%", "+1%", "101%", "100.0001%", "1.%", ".5%", "1.23456%", "1,5%", "5 %", "1000%"]
         {
             assert_eq!(Percent::parse(text), None, "{text}");
@@ -208,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rate_and_its_text_are_one() {
+    fn rate_round_trips() {
         for (written, rate) in
             [("1mbit", 1_000_000), ("64kbit", 64_000), ("1500bit", 1_500), ("off", 0), ("2gbit", 2_000_000_000)]
         {
@@ -218,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_rate_is_none() {
+    fn invalid_rate_is_rejected() {
         for text in
             ["", "bit", "1", "0bit", "-1bit", "+1bit", "1.5mbit", "1mb", "1 mbit", "1mbps", "99999999999gbit", "é1bit"]
         {

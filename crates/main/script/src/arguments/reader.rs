@@ -50,8 +50,11 @@ pub(super) struct SpacedList {
 /// which is the console's node, unless the form is [`ConsoleShape::Whole`]. Not valid for [`ConsoleShape::Link`], which
 /// may omit either.
 pub(super) fn typed_parameters(command: &'static CommandInfo, console: Option<ConsoleForm>) -> &'static [Parameter] {
-    let untyped = usize::from(console.is_some_and(|console| console.shape != ConsoleShape::Whole));
-    command.parameters.get(untyped..).unwrap_or_default()
+    let omits_node = console.is_some_and(|console| console.shape != ConsoleShape::Whole);
+    match command.parameters.as_slice() {
+        [_node, others @ ..] if omits_node => others,
+        all => all,
+    }
 }
 
 /// Parses the argument that begins with a word into one field, and returns its canonical text.
@@ -63,7 +66,7 @@ pub struct ArgumentReader<'r> {
     /// The name under which the command was typed.
     pub(super) typed: &'static str,
     /// The byte after the name.
-    pub(super) behind_name: usize,
+    pub(super) name_end: usize,
     pub(super) line: SourceLine<'r>,
     pub(super) words: Words<'r>,
     /// The node of the console, as long as it stands for the first word and was not returned yet.
@@ -72,7 +75,8 @@ pub struct ArgumentReader<'r> {
     pub(super) known: &'r KnownNames,
     pub(super) diagnostics: &'r mut Diagnostics,
     /// The number of errors before the arguments of this line.
-    earlier: usize,
+    earlier_errors: usize,
+    /// The first end of a connection and its bytes in the line, against which the second end is checked.
     pub(super) first_end: Option<(NodeName, Range<usize>)>,
     /// The last list of nodes, if more nodes follow it without a comma.
     pub(super) spaced_list: Option<SpacedList>,
@@ -92,7 +96,9 @@ impl<'r> ArgumentReader<'r> {
     ) -> Self {
         let TypedCommand { line, node, name } = typed;
         let FoundCommand { entry, console, end, typed_name } = found;
-        let (line, console, command) = (*line, *console, &entry.info);
+        let line = *line;
+        let console = *console;
+        let command = &entry.info;
         // A parenthesis after a space may begin the first argument, if that can be a key that is a tuple. But if one
         // pair of parentheses encloses the rest of the line, and there are further parameters, it encloses the
         // arguments.
@@ -114,13 +120,13 @@ impl<'r> ArgumentReader<'r> {
         Self {
             command,
             typed: typed_name,
-            behind_name: *end,
+            name_end: *end,
             line,
             words,
             node,
             console,
             known,
-            earlier: diagnostics.count(),
+            earlier_errors: diagnostics.count(),
             diagnostics,
             first_end: None,
             spaced_list: None,
@@ -131,7 +137,7 @@ impl<'r> ArgumentReader<'r> {
 
     /// Parses all arguments into the fields of the command, one for each parameter.
     pub fn read(&mut self, fields: &mut [FieldReader<'_>]) {
-        self.settle_node();
+        self.resolve_console_node();
         if self.read_in_order(fields) {
             self.skip_quoted_mark();
             if self.command.nested.is_some() {
@@ -166,7 +172,10 @@ impl<'r> ArgumentReader<'r> {
             Syntax::Datum if self.reads_quotes => WordForm::Json,
             _ => WordForm::Plain,
         };
-        self.node.take().cloned().or_else(|| self.words.next(form))
+        if let Some(node) = self.node.take() {
+            return Some(node.clone());
+        }
+        self.words.next(form)
     }
 
     /// Returns the next word without special characters.
@@ -175,12 +184,12 @@ impl<'r> ArgumentReader<'r> {
     }
 
     /// Returns the next word, which must be there. If it is not, reports that `missing` must follow `before`.
-    pub(super) fn word_behind(&mut self, before: &Word<'_>, missing: &str) -> Option<Word<'r>> {
-        self.argument_behind(before, Syntax::Word, missing)
+    pub(super) fn word_after(&mut self, before: &Word<'_>, missing: &str) -> Option<Word<'r>> {
+        self.argument_after(before, Syntax::Word, missing)
     }
 
     /// Returns the next word in this syntax. If there is none, reports that `missing` must follow `before`.
-    pub(super) fn argument_behind(&mut self, before: &Word<'_>, syntax: Syntax, missing: &str) -> Option<Word<'r>> {
+    pub(super) fn argument_after(&mut self, before: &Word<'_>, syntax: Syntax, missing: &str) -> Option<Word<'r>> {
         let word = self.next(syntax);
         if word.is_none() {
             self.report_missing_after(before, missing);
@@ -189,8 +198,8 @@ impl<'r> ArgumentReader<'r> {
     }
 
     /// Returns the next word, which must be `keyword`. Another one is reported, and the words after it are skipped.
-    pub(super) fn keyword_behind(&mut self, before: &Word<'_>, keyword: &str) -> Option<Word<'r>> {
-        let word = self.word_behind(before, keyword)?;
+    pub(super) fn keyword_after(&mut self, before: &Word<'_>, keyword: &str) -> Option<Word<'r>> {
+        let word = self.word_after(before, keyword)?;
         if word.text == keyword { Some(word) } else { self.refuse_rest(keyword, &word) }
     }
 
@@ -211,14 +220,24 @@ impl<'r> ArgumentReader<'r> {
     /// Returns the elements of the list that begins with `first`. Commas separate them, with or without spaces.
     pub(super) fn comma_separated(&mut self, first: &Word<'r>) -> Vec<Word<'r>> {
         let mut elements: Vec<_> = first.split(',').collect();
-        while let Some(next) = self.peek().filter(|next| self.words.are_plain() && !next.text.contains('=')) {
+        while let Some(next) = self.peek() {
+            // In parentheses a comma ends the argument, and `key=value` begins the next one.
+            if !self.words.are_plain() || next.text.contains('=') {
+                break;
+            }
+            // The list continues only if exactly one comma is between the two words.
             let ends_with_comma = elements.last().is_some_and(|last| last.text.is_empty());
             if ends_with_comma == next.text.starts_with(',') {
                 break;
             }
             self.next_word();
-            elements.truncate(elements.len() - usize::from(ends_with_comma));
-            elements.extend(next.split(',').skip(usize::from(!ends_with_comma)));
+            // That comma leaves an empty element on its side.
+            if ends_with_comma {
+                elements.pop();
+                elements.extend(next.split(','));
+            } else {
+                elements.extend(next.split(',').skip(1));
+            }
         }
         elements
     }
@@ -243,23 +262,23 @@ impl<'r> ArgumentReader<'r> {
             self.words.at = start + length + end.len_utf8();
             return Some(Word::at(start, &word.text[..length]));
         }
-        let behind = self.word_behind(word, &end.to_string())?;
-        if !behind.text.starts_with(end) {
-            return self.refuse_rest(&end.to_string(), &behind);
+        let following = self.word_after(word, &end.to_string())?;
+        if !following.text.starts_with(end) {
+            return self.refuse_rest(&end.to_string(), &following);
         }
-        self.words.at = behind.range.start + end.len_utf8();
+        self.words.at = following.range.start + end.len_utf8();
         Some(word.clone())
     }
 
     /// Parses the argument that begins with `word` for the parameter `index`.
-    fn fill(&mut self, fields: &mut [FieldReader<'_>], index: usize, word: &Word<'r>) {
+    fn read_field(&mut self, fields: &mut [FieldReader<'_>], index: usize, word: &Word<'r>) {
         let name = self.command.parameters[index].in_capitals();
         self.parsed.arguments[index] = fields[index](self, &name, word);
     }
 
     /// Decides whether the node of the console stands for the first argument. It does not if the line has that argument
     /// itself: both ends of a link, or all parameters.
-    fn settle_node(&mut self) {
+    fn resolve_console_node(&mut self) {
         let (Some(node), Some(console)) = (self.node, self.console) else { return };
         let mut ahead = self.words.clone();
         let first = ahead.next(WordForm::Plain);
@@ -285,7 +304,7 @@ impl<'r> ArgumentReader<'r> {
         // A nested command is the last parameter, and has no field.
         for (index, parameter) in self.command.parameters.iter().take(fields.len()).take_while(in_order).enumerate() {
             match self.next(parameter.syntax) {
-                Some(word) => self.fill(fields, index, &word),
+                Some(word) => self.read_field(fields, index, &word),
                 None if parameter.is_optional => {}
                 None => {
                     self.report_missing(&self.command.parameters[index..]);
@@ -300,17 +319,19 @@ impl<'r> ArgumentReader<'r> {
     /// value.
     fn explain_missing_node(&mut self) {
         let Some(node) = self.command.parameters.first().filter(|first| first.syntax == Syntax::Node) else { return };
-        let behind = &self.line.text[self.behind_name..];
-        let first = behind.trim_start_matches([' ', '\t', '(']);
+        let following = &self.line.text[self.name_end..];
+        let first = following.trim_start_matches([' ', '\t', '(']);
         if self.console.is_some() || self.parsed.arguments[0].is_some() || !looks_like_a_name(first) {
             return;
         }
-        let (at, name) = (self.behind_name + behind.len() - first.len(), node.called());
-        let (place, noun) = (self.line.place(at..at), described(&name));
+        let at = self.name_end + following.len() - first.len();
+        let name = node.called();
+        let place = self.line.place(at..at);
+        let noun = described(&name);
         let error = Diagnostic::new(format!("`{}` is missing {noun}", self.typed), place)
             .label(format!("{name} expected before this"))
             .help(self.line.hint(self.command, None));
-        self.diagnostics.replace_since(self.earlier, || error);
+        self.diagnostics.replace_since(self.earlier_errors, || error);
     }
 
     /// Finds the beginning of the nested command, after the `before` other arguments.
@@ -341,23 +362,23 @@ impl<'r> ArgumentReader<'r> {
                 if value.is_empty() {
                     self.report_missing_value(&keyword, &self.command.parameters[index]);
                 } else {
-                    self.fill(fields, index, &Word::at(keyword.range.end - value.len(), value));
+                    self.read_field(fields, index, &Word::at(keyword.range.end - value.len(), value));
                 }
                 continue;
             }
             let found = self.command.parameters.iter().position(|known| known.keyword() == Some(keyword.text));
             // After an unknown word the meaning of the others is unknown, so that one report is for all of them.
-            let Some(index) = found else { return self.report_surplus(&keyword, &self.left()) };
-            if !self.read_behind_keyword(fields, index, keyword) {
+            let Some(index) = found else { return self.report_surplus(&keyword, &self.remaining_keywords()) };
+            if !self.read_after_keyword(fields, index, keyword) {
                 return;
             }
         }
-        self.report_missing_company();
+        self.report_missing_prerequisites();
     }
 
-    /// Parses the argument behind the keyword of the parameter with this index. Returns whether there is one, and reports it
+    /// Parses the argument after the keyword of the parameter with this index. Returns whether there is one, and reports it
     /// if not.
-    fn read_behind_keyword(&mut self, fields: &mut [FieldReader<'_>], index: usize, keyword: Word<'_>) -> bool {
+    fn read_after_keyword(&mut self, fields: &mut [FieldReader<'_>], index: usize, keyword: Word<'_>) -> bool {
         if let Some(first) = self.parsed.keys[index].clone() {
             self.report_repeated_keyword(&keyword, first);
         }
@@ -366,7 +387,7 @@ impl<'r> ArgumentReader<'r> {
             self.report_missing_after(&keyword, &parameter.shown());
             return false;
         };
-        self.fill(fields, index, &word);
+        self.read_field(fields, index, &word);
         self.parsed.keys[index] = Some(keyword.range);
         true
     }
@@ -382,11 +403,11 @@ impl<'r> ArgumentReader<'r> {
         // Parsing again from the character after `=` lets quotes enclose spaces.
         self.words.at = word.range.start + key.len() + 1;
         let Some(text) = self.next(Syntax::Text) else { return true };
-        let said = text.value.clone().unwrap_or_else(|| Value::text(value));
-        if said == Value::text("") {
+        let unquoted = text.value.clone().unwrap_or_else(|| Value::text(value));
+        if unquoted == Value::text("") {
             self.report_missing_value(&Word::at(word.range.start, key), &self.command.parameters[index]);
         } else {
-            self.fill(fields, index, &Word { value: Some(said), ..text });
+            self.read_field(fields, index, &Word { value: Some(unquoted), ..text });
         }
         true
     }
@@ -395,10 +416,12 @@ impl<'r> ArgumentReader<'r> {
     /// was such a text.
     fn read_at_end(&mut self, fields: &mut [FieldReader<'_>]) -> bool {
         let last = self.command.parameters.iter().position(|parameter| parameter.place == ArgumentPosition::AtEnd);
-        let begins = self.peek().is_some_and(|word| word.text.starts_with('"'));
-        let (Some(index), true) = (last, begins) else { return false };
+        let Some(index) = last else { return false };
+        if !self.peek().is_some_and(|word| word.text.starts_with('"')) {
+            return false;
+        }
         if let Some(word) = self.next(Syntax::Text) {
-            self.fill(fields, index, &word);
+            self.read_field(fields, index, &word);
         }
         if let Some(surplus) = self.next_word() {
             self.report_surplus(&surplus, &[]);
@@ -407,10 +430,12 @@ impl<'r> ArgumentReader<'r> {
     }
 
     /// Returns the beginnings of the arguments that may still follow, as usage lines write them.
-    fn left(&self) -> Vec<String> {
+    fn remaining_keywords(&self) -> Vec<String> {
         let begins = |parameter: &Parameter| match parameter.place {
             ArgumentPosition::AtEnd => Some(parameter.shown()),
-            _ => parameter.keyword().map(str::to_owned).or_else(|| parameter.key().map(|key| format!("{key}="))),
+            ArgumentPosition::Behind { keyword, .. } => Some(keyword.to_owned()),
+            ArgumentPosition::Key(key) => Some(format!("{key}=")),
+            ArgumentPosition::InOrder => None,
         };
         self.not_given().filter_map(begins).collect()
     }
@@ -429,16 +454,16 @@ impl<'r> ArgumentReader<'r> {
         }
     }
 
-    /// Parses the arguments of the form `key=value`, and those behind a keyword, in any order.
+    /// Parses the arguments of the form `key=value`, and those after a keyword, in any order.
     fn read_with_keys(&mut self, fields: &mut [FieldReader<'_>]) {
-        let mut were_known = true;
+        let mut all_keys_known = true;
         loop {
             if self.read_text_with_key(fields) {
                 continue;
             }
             let Some(word) = self.next_word() else { break };
             if let Some(index) = self.command.parameters.iter().position(|known| known.keyword() == Some(word.text)) {
-                if !self.read_behind_keyword(fields, index, word) {
+                if !self.read_after_keyword(fields, index, word) {
                     return;
                 }
                 continue;
@@ -448,7 +473,7 @@ impl<'r> ArgumentReader<'r> {
             let found = self.command.parameters.iter().position(|known| known.key() == Some(key.text));
             let Some(index) = found else {
                 self.report_unknown_key(&word, key.text);
-                were_known = false;
+                all_keys_known = false;
                 continue;
             };
             self.note_key(index, key);
@@ -456,28 +481,30 @@ impl<'r> ArgumentReader<'r> {
                 self.report_missing_value(&word, &self.command.parameters[index]);
                 self.skip_detached_value(&word);
             } else {
-                self.fill(fields, index, &Word::at(word.range.end - value.len(), value));
+                self.read_field(fields, index, &Word::at(word.range.end - value.len(), value));
             }
         }
         // After an unknown key nothing is reported as missing, since that key may be a mistyped required one.
-        let left: Vec<_> = self.not_given().filter(|left| were_known && left.key().is_some()).collect();
-        self.report_missing(left);
+        if all_keys_known {
+            let absent: Vec<_> = self.not_given().filter(|parameter| parameter.key().is_some()).collect();
+            self.report_missing(absent);
+        }
     }
 
     /// Skips the value that a user separated from the key `word` by spaces around the `=`: `servers = 3`. The error
     /// was reported.
     fn skip_detached_value(&mut self, word: &Word<'_>) {
-        let mut is_open = word.text.ends_with('=');
+        let mut has_equals_sign = word.text.ends_with('=');
         while let Some(next) = self.peek() {
-            let belongs = if is_open { !next.text.contains('=') } else { next.text.starts_with('=') };
+            let belongs = if has_equals_sign { !next.text.contains('=') } else { next.text.starts_with('=') };
             if !belongs {
                 return;
             }
             self.next_word();
-            if is_open || next.text != "=" {
+            if has_equals_sign || next.text != "=" {
                 return;
             }
-            is_open = true;
+            has_equals_sign = true;
         }
     }
 }

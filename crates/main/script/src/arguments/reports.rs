@@ -27,14 +27,16 @@ impl ArgumentReader<'_> {
     /// help.
     pub(super) fn report(&mut self, range: Range<usize>, make: impl FnOnce(&Self, SourceSpan) -> Diagnostic) {
         // Errors that are not shown are only counted: computing a suggestion costs more than parsing the line.
-        let made = self.diagnostics.keeps().then(|| {
-            let mut error = make(self, self.line.place(range.clone()));
-            if let Some(advice) = self.advice_about_nodes(range) {
-                error = error.more_help(&advice);
-            }
-            self.with_hint(error)
-        });
-        self.diagnostics.add_made(made);
+        if !self.diagnostics.keeps() {
+            self.diagnostics.add_hidden();
+            return;
+        }
+        let mut error = make(self, self.line.place(range.clone()));
+        if let Some(advice) = self.advice_about_nodes(range) {
+            error = error.more_help(&advice);
+        }
+        let error = self.with_hint(error);
+        self.diagnostics.add(|| error);
     }
 
     /// Returns advice for an error at these bytes, if it comes from a common mistake with lists or names of servers.
@@ -61,7 +63,10 @@ impl ArgumentReader<'_> {
         }
         let name = &self.parsed.new_names.servers.as_ref()?.name;
         let is_value = marked.starts_with(|first: char| first.is_ascii_digit());
-        is_value.then(|| format!("`let` only names servers; for a value, write `param {name} = {marked}`"))
+        if !is_value {
+            return None;
+        }
+        Some(format!("`let` only names servers; for a value, write `param {name} = {marked}`"))
     }
 
     fn with_hint(&self, error: Diagnostic) -> Diagnostic {
@@ -115,7 +120,8 @@ impl ArgumentReader<'_> {
 
     /// Reports a name whose kind differs from that of the node `joined` with the same number.
     pub(super) fn report_misnamed(&mut self, typed: NodeKind, joined: &JoinedNode, word: &Word<'_>) {
-        let (kind, number) = (joined.name.kind, joined.name.number);
+        let kind = joined.name.kind;
+        let number = joined.name.number;
         self.report(word.range.clone(), |_, place| {
             Diagnostic::new(
                 format!("there is no {typed} {}: ID {number} belongs to a {kind}", in_backquotes(word.text)),
@@ -130,27 +136,31 @@ impl ArgumentReader<'_> {
     pub(super) fn report_misused(&mut self, wanted: NodeKind, joined: &JoinedNode, word: &Word<'_>) {
         self.report(word.range.clone(), |reader, place| {
             let nodes = &reader.known.nodes;
-            let (is, node) = (joined.name.kind, nodes.text(joined.name));
-            let message = format!("`{}` expects a {wanted} here, but node {node} is a {is}", reader.typed);
+            let kind = joined.name.kind;
+            let node = nodes.text(joined.name);
+            let message = format!("`{}` expects a {wanted} here, but node {node} is a {kind}", reader.typed);
             Diagnostic::new(message, place)
-                .label(format!("a {is}"))
+                .label(format!("a {kind}"))
                 .help(nodes.suggest(joined.name.number, Some(wanted)))
-                .also(joined.place, format!("node {node} joined as a {is} here"))
+                .also(joined.place, format!("node {node} joined as a {kind} here"))
         });
     }
 
     /// Reports two ends of a link between which there can be no link.
     pub(super) fn check_ends(&mut self, one: &(NodeName, Range<usize>), other: &(NodeName, Range<usize>)) {
-        if one.0 == other.0 {
-            self.report(other.1.clone(), |_, place| {
-                Diagnostic::new(format!("there is no link from {} to itself", one.0), place)
+        let (first, first_range) = one;
+        let (second, second_range) = other;
+        if first == second {
+            self.report(second_range.clone(), |_, place| {
+                Diagnostic::new(format!("there is no link from {first} to itself"), place)
                     .label("the same node again")
                     .help("a link connects two servers, or a client and a server")
             });
-        } else if !one.0.is_server() && !other.0.is_server() && !self.known.consoles.are_on_hosts() {
-            let both = one.1.start.min(other.1.start)..one.1.end.max(other.1.end);
-            self.report(both, |_, place| {
-                Diagnostic::new(format!("there is no link between {} and {}: both are clients", one.0, other.0), place)
+        } else if !first.is_server() && !second.is_server() && !self.known.consoles.are_on_hosts() {
+            let start = first_range.start.min(second_range.start);
+            let end = first_range.end.max(second_range.end);
+            self.report(start..end, |_, place| {
+                Diagnostic::new(format!("there is no link between {first} and {second}: both are clients"), place)
                     .label("two clients")
                     .help("at least one end of a link must be a server")
             });
@@ -190,12 +200,11 @@ impl ArgumentReader<'_> {
     }
 
     /// Reports each keyword that has no meaning without another one, if that one is absent.
-    pub(super) fn report_missing_company(&mut self) {
+    pub(super) fn report_missing_prerequisites(&mut self) {
         let missing: Vec<_> = self.not_given().filter_map(Parameter::keyword).collect();
         for (parameter, key) in self.command.parameters.iter().zip(self.parsed.keys.clone()) {
-            let (ArgumentPosition::Behind { keyword, needs: Some(needs) }, Some(range)) = (parameter.place, key) else {
-                continue;
-            };
+            let ArgumentPosition::Behind { keyword, needs: Some(needs) } = parameter.place else { continue };
+            let Some(range) = key else { continue };
             if missing.contains(&needs) {
                 self.report_at(range, &format!("`{keyword}` requires `{needs}`"), &format!("`{needs}` is missing"));
             }
@@ -259,34 +268,41 @@ impl ArgumentReader<'_> {
                     .label(expected_one_of(keywords))
                     .did_you_mean(nearest(word, keywords.iter().map(String::as_str)))
             };
-            let typed = reader.line.text[reader.behind_name..].trim_start_matches([' ', '\t', '(']);
-            let typed = typed.split([' ', '\t', ',']).next().unwrap_or_default();
-            if reader.console.is_some() && typed.parse::<NodeName>().is_ok() {
-                return error
-                    .more_help(&format!("omit `{typed}`: a console command applies to the console's own node"));
-            }
-            if keywords.is_empty() && reader.command.parameters.iter().any(|one| one.place == ArgumentPosition::AtEnd) {
-                return error.more_help("the quoted message must be the last argument");
-            }
-            // A key or value in quotes with spaces in it probably caused the additional words.
-            if reader.words.saw_ordinary_quote && reader.command.takes_datum() {
-                error.more_help("if a key or value has spaces, put all of it in one pair of double quotes")
-            } else {
-                error
+            match reader.advice_about_surplus(keywords) {
+                Some(advice) => error.more_help(&advice),
+                None => error,
             }
         });
+    }
+
+    /// Returns the likely cause of extra words. `keywords` are those that may still follow.
+    fn advice_about_surplus(&self, keywords: &[String]) -> Option<String> {
+        let arguments = self.line.text[self.name_end..].trim_start_matches([' ', '\t', '(']);
+        let first = arguments.split([' ', '\t', ',']).next().unwrap_or_default();
+        if self.console.is_some() && first.parse::<NodeName>().is_ok() {
+            return Some(format!("omit `{first}`: a console command applies to the console's own node"));
+        }
+        let takes_message = self.command.parameters.iter().any(|parameter| parameter.place == ArgumentPosition::AtEnd);
+        if keywords.is_empty() && takes_message {
+            return Some("the quoted message must be the last argument".to_owned());
+        }
+        // A key or value in quotes with spaces in it probably caused the additional words.
+        if self.words.saw_ordinary_quote && self.command.takes_datum() {
+            return Some("if a key or value has spaces, put all of it in one pair of double quotes".to_owned());
+        }
+        None
     }
 
     /// Reports a character at a console that does not belong there: a comma or similar between words or after the last
     /// one, or a quote or bracket in a word.
     fn report_mark(&mut self, mark: char, range: Range<usize>) {
         self.report(range, |reader, place| {
-            let error =
-                |message: &str, label| Diagnostic::new(message.replace('_', &mark.to_string()), place).label(label);
             if !SEPARATORS.contains(&mark) {
-                return error("a string that contains `_` must be quoted", "not allowed without quotes");
+                let message = format!("a string that contains `{mark}` must be quoted");
+                return Diagnostic::new(message, place).label("not allowed without quotes");
             }
-            let error = error("arguments are separated by spaces, not by `_`", "remove this");
+            let message = format!("arguments are separated by spaces, not by `{mark}`");
+            let error = Diagnostic::new(message, place).label("remove this");
             if mark != ',' {
                 return error.help(format!("if `{mark}` is part of a key or value, put that key or value in quotes"));
             }

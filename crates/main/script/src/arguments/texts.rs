@@ -38,24 +38,26 @@ fn in_quotes(name: &str) -> String {
 
 impl ArgumentReader<'_> {
     fn datum(&mut self, word: &Word<'_>) -> ReadValue<Value> {
-        self.look_for_names(word);
-        if self.console.is_none() {
-            let text = self.quoted_datum(word).unwrap_or_else(|| {
-                self.diagnostics.warnings.look_at(word.text, &self.line);
-                word.text.to_owned()
-            });
+        self.warn_of_unreplaced_names(word);
+        if self.console.is_some() {
+            // A word without a value is an invalid literal, which is the syntax error of the line.
+            let value = word.value.as_ref()?;
+            return Some((value.clone(), value.repr().to_string()));
+        }
+        if let Some(text) = self.quoted_datum(word) {
             return Some((Value::text(&text), text));
         }
-        word.value.clone().map(|value| (value.clone(), value.repr().to_string()))
+        self.diagnostics.warnings.check_datum(word.text, &self.line);
+        Some((Value::text(word.text), word.text.to_owned()))
     }
 
     /// Warns of a `$name` in a key, a value or an expected output, which would be taken as it is written.
-    pub(super) fn look_for_names(&mut self, word: &Word<'_>) {
+    pub(super) fn warn_of_unreplaced_names(&mut self, word: &Word<'_>) {
         let warnings = &mut self.diagnostics.warnings;
         if word.text.contains(['"', '\'']) {
-            warnings.look_for_servers(word.text, &self.line, self.known);
+            warnings.check_server_references(word.text, &self.line, self.known);
         } else {
-            warnings.look_for_parameters(word.text, &self.line, self.known);
+            warnings.check_parameter_references(word.text, &self.line, self.known);
         }
     }
 
@@ -68,7 +70,7 @@ impl ArgumentReader<'_> {
     }
 
     pub(super) fn text(&mut self, name: &str, word: &Word<'_>) -> ReadValue<String> {
-        self.diagnostics.warnings.look_for_servers(word.text, &self.line, self.known);
+        self.diagnostics.warnings.check_server_references(word.text, &self.line, self.known);
         self.quoted_text(name, word)
     }
 
@@ -88,12 +90,13 @@ impl ArgumentReader<'_> {
         let rest = &self.line.text[start..];
         // The iterator parses one JSON value and knows where it ends, though more text follows.
         let mut objects = serde_json::Deserializer::from_str(rest).into_iter::<Json>();
-        let (read, length) = (objects.next(), objects.byte_offset());
+        let read = objects.next();
+        let length = objects.byte_offset();
         let expected = match read {
             Some(Ok(object)) if object["type"].is_string() => {
                 // The words after the object are parsed like those after any other argument.
                 self.words.at = start + length;
-                self.diagnostics.warnings.look_for_servers(&rest[..length], &self.line, self.known);
+                self.diagnostics.warnings.check_server_references(&rest[..length], &self.line, self.known);
                 return Some((object, rest[..length].to_owned()));
             }
             Some(Err(error)) => format!("{}", error).replace(" at line 1", ""),
@@ -118,7 +121,7 @@ impl ArgumentReader<'_> {
             Some(words) => {
                 // An argument with spaces may be a script for a shell, which has its own variables.
                 for argument in words.iter().filter(|argument| !argument.contains(char::is_whitespace)) {
-                    self.diagnostics.warnings.look_for_servers(argument, &self.line, self.known);
+                    self.diagnostics.warnings.check_server_references(argument, &self.line, self.known);
                 }
                 Some((words, text))
             }

@@ -54,6 +54,7 @@ impl Bindings {
         let mut found = Replacements::new();
         let mut end = 0;
         for (at, _) in text.match_indices(['$', '{']) {
+            // The `{` of `${` and the second `$` of `$$` belong to the previous match.
             if at < end {
                 continue;
             }
@@ -61,7 +62,9 @@ impl Bindings {
             let name = leading_name(&text[at + mark.len()..]);
             end = at + mark.len() + name.len();
             let is_closed = mark.ends_with('{') && text[end..].starts_with('}');
-            end += usize::from(is_closed);
+            if is_closed {
+                end += 1;
+            }
             let outcome = match (mark, self.values.get(name)) {
                 _ if name.is_empty() => continue,
                 ("$$" | "$${", _) => {

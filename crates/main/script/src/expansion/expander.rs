@@ -20,7 +20,7 @@ use crate::expansion::origins::{ExpansionFrame, Origins};
 use crate::expansion::template::{ItemKind, Template, TemplateItem};
 use crate::nearest::nearest;
 use crate::notation::Notation;
-use crate::parser::{LineParser, without_mark};
+use crate::parser::{LineParser, comment_text};
 use crate::reference::SourceSpan;
 use crate::remarks::LineRemarks;
 use crate::source::{FIRST_LINE, Source};
@@ -64,6 +64,14 @@ pub(crate) struct ReplacedFile {
     pub text: String,
 }
 
+/// What the parser has found out about a command of the main script.
+pub(super) struct ExpandedCommand {
+    /// The index of the statement from its first expansion.
+    pub first_statement: usize,
+    /// The length of its line without the comment, in bytes.
+    pub length: usize,
+}
+
 /// The state of an expansion, and its result.
 pub(super) struct Expander<A: 'static> {
     pub parser: LineParser<A>,
@@ -72,9 +80,8 @@ pub(super) struct Expander<A: 'static> {
     pub origins: Origins,
     /// All comments and blank lines of the main script.
     pub remarks: LineRemarks,
-    /// For the index of each command of the main script: the index of its first statement, and its length without its
-    /// comment.
-    pub commands: BTreeMap<usize, (usize, usize)>,
+    /// The commands of the main script, by the index of their item.
+    pub commands: BTreeMap<usize, ExpandedCommand>,
     pub matrix: Vec<Vec<Assignment>>,
     pub included: BTreeSet<PathBuf>,
     pub diverted: BTreeSet<DivertedInclude>,
@@ -131,6 +138,13 @@ impl<A> Expander<A> {
     fn attempt(table: &'static Table<A>, source: &Source, hints: ReadingHints) -> Self {
         let (main, errors) = read_template(table, source, &hints);
         let frame = ExpansionFrame { file: Rc::clone(&main), include: None, context: "".into(), depth: 0 };
+        let mut open_files = Vec::new();
+        // A script whose name is no path cannot include itself.
+        if !source.is_standard_input
+            && let Ok(path) = fs::canonicalize(&source.name)
+        {
+            open_files.push(path);
+        }
         let mut expander = Self {
             parser: LineParser::new(table),
             remarks: main.remarks.clone(),
@@ -144,7 +158,7 @@ impl<A> Expander<A> {
             bindings: Bindings::default(),
             declarations: BTreeMap::new(),
             files: BTreeMap::new(),
-            open_files: fs::canonicalize(&source.name).into_iter().filter(|_| !source.is_standard_input).collect(),
+            open_files,
             reported: BTreeSet::new(),
             hints,
             lines: 0,
@@ -152,8 +166,10 @@ impl<A> Expander<A> {
         };
         expander.parser.known.has_parameters = true;
         let result = expander.expand_file(&frame, errors).and_then(|()| expander.check_parameters(&frame));
-        for error in result.err().unwrap_or_default() {
-            expander.parser.diagnostics.add(|| error);
+        if let Err(errors) = result {
+            for error in errors {
+                expander.parser.diagnostics.add(|| error);
+            }
         }
         expander.remarks.sort_by_key(|(line, _)| *line);
         expander
@@ -218,8 +234,13 @@ impl<A> Expander<A> {
         let earlier_errors = self.parser.diagnostics.count();
         let statement = self.parse(&line, frame, index);
         // YAML has removed its own comments.
-        let comment = self.parser.comment.filter(|_| !frame.file.is_yaml()).map(|at| line.place(at..at).start);
-        references.retain(|reference| comment.is_none_or(|start| reference.place.start < start));
+        let comment = match self.parser.comment {
+            Some(at) if !frame.file.is_yaml() => Some(line.place(at..at).start),
+            _ => None,
+        };
+        if let Some(start) = comment {
+            references.retain(|reference| reference.place.start < start);
+        }
         if let Err(errors) = self.note_references(references) {
             // What the parser has found in this line follows from the missing value.
             self.parser.diagnostics.keep_first(earlier_errors);
@@ -240,8 +261,11 @@ impl<A> Expander<A> {
         }
         if frame.include.is_none() && !self.commands.contains_key(&index) {
             let text = &item.line.text;
-            self.remarks.extend(comment.map(|at| (item.place().line, Some(without_mark(&text[at..]).into()))));
-            self.commands.insert(index, (self.statements.len(), comment.unwrap_or(text.len())));
+            if let Some(at) = comment {
+                self.remarks.push((item.place().line, Some(comment_text(&text[at..]).into())));
+            }
+            let length = comment.unwrap_or(text.len());
+            self.commands.insert(index, ExpandedCommand { first_statement: self.statements.len(), length });
         }
         self.statements.push(statement);
         Ok(())
@@ -251,13 +275,14 @@ impl<A> Expander<A> {
     fn parse(&mut self, line: &MappedLine, frame: &ExpansionFrame, index: usize) -> Option<Statement<A>> {
         let origin = if frame.file.is_yaml() { LineOrigin::Mapped(line) } else { LineOrigin::Expanded(line) };
         let line = SourceLine::new(line.place(0..0).line, &line.text, origin);
-        let (item, before) = ((frame.file.source.name.clone(), index), self.parser.diagnostics.count());
-        let earlier = self.reported.contains(&item).then(|| std::mem::take(&mut self.parser.diagnostics));
+        let item = (frame.file.source.name.clone(), index);
         self.parser.comment = None;
+        if self.reported.contains(&item) {
+            return self.parser.read_line_quietly(line);
+        }
+        let before = self.parser.diagnostics.count();
         let statement = self.parser.read_line(line);
-        if let Some(earlier) = earlier {
-            self.parser.diagnostics = earlier;
-        } else if self.parser.diagnostics.count() > before {
+        if self.parser.diagnostics.count() > before {
             self.reported.insert(item);
         }
         statement
@@ -284,9 +309,12 @@ impl<A> Expander<A> {
             return refuse("an included file cannot list several values", place, "list them in the main script");
         }
         // A file that is included again computes its default again, which may depend on a counter.
-        let (here, earlier) = (self.origins.written(place.line), self.declarations.get(name));
-        if self.bindings.values.contains_key(name) && !(is_included && earlier == Some(&here)) {
-            if is_included && earlier.is_none_or(|(file, _)| *file != here.0) {
+        let here = self.origins.written(place.line);
+        let earlier = self.declarations.get(name);
+        let is_included_again = is_included && earlier == Some(&here);
+        if self.bindings.values.contains_key(name) && !is_included_again {
+            let (this_file, _) = &here;
+            if is_included && earlier.is_none_or(|(file, _)| file != this_file) {
                 return self.check_override(name, &values[0], place);
             }
             let help = "declare it once, before any `include` that gives it a default";
@@ -305,7 +333,10 @@ impl<A> Expander<A> {
     fn value_of(&mut self, name: &str, default: &str, place: SourceSpan) -> Expanded<String> {
         let default = self.substitute(default, place)?;
         let assigned = self.main.source.assignments.iter().find(|assignment| assignment.name == name);
-        Ok(assigned.map_or(default, |assigned| assigned.value.clone()))
+        match assigned {
+            Some(assignment) => Ok(assignment.value.clone()),
+            None => Ok(default),
+        }
     }
 
     /// Lets only an including file override a default. Any other file may have the same name by accident.
@@ -325,7 +356,8 @@ impl<A> Expander<A> {
             let message = format!("the parameters have more than {MAX_COMBINATIONS} combinations");
             return refuse(message, place, "list fewer values");
         }
-        if values.iter().map(|value| value.to_lowercase()).collect::<BTreeSet<_>>().len() < values.len() {
+        let distinct: BTreeSet<_> = values.iter().map(|value| value.to_lowercase()).collect();
+        if distinct.len() < values.len() {
             let help = "values become directory names, so each must be unique, ignoring letter case";
             return refuse(format!("`{name}` lists a value twice"), place, help);
         }
@@ -354,11 +386,15 @@ impl<A> Expander<A> {
             let message = format!("{} is not a count from 1 to {}", in_backquotes(&text), MAX_EXPANDED_LINES - 1);
             return refuse(message, place, meant_directive(REPEAT, "", frame.file.is_yaml()).unwrap_or_default());
         };
-        if let Some(name) = counter.filter(|name| self.bindings.values.contains_key(*name)) {
+        if let Some(name) = counter
+            && self.bindings.values.contains_key(name)
+        {
             return refuse(format!("`{name}` is already declared"), place, "give the counter another name");
         }
         for round in 1..=times {
-            self.bindings.values.extend(counter.map(|name| (name.to_owned(), round.to_string())));
+            if let Some(name) = counter {
+                self.bindings.values.insert(name.to_owned(), round.to_string());
+            }
             self.expand(&frame.inside(&format!("round {round} of {times}")), body.clone())?;
         }
         if let Some(name) = counter {
@@ -388,18 +424,7 @@ impl<A> Expander<A> {
             self.diverted.insert(DivertedInclude { line, read: path.clone(), by_name });
         }
         self.included.insert(canonical.clone());
-        let (file, errors) = match self.files.get(&path) {
-            Some(file) => (Rc::clone(file), Vec::new()),
-            None => {
-                let mut source = Source::from_file(&path).map_err(unreadable)?;
-                if let Some(file) = self.hints.replaced.as_ref().filter(|file| file.path == canonical) {
-                    source.notation = Notation::of_file(&source.name, &file.text);
-                    source.text.clone_from(&file.text);
-                }
-                self.bytes += source.text.len();
-                read_template(self.parser.table, &source, &self.hints)
-            }
-        };
+        let (file, errors) = self.load(&path, &canonical).map_err(unreadable)?;
         self.files.insert(path, Rc::clone(&file));
         let include = Some(self.origins.in_main_script(place));
         let inner = ExpansionFrame { file, include, ..frame.inside(&format!("included at {name}:{line}")) };
@@ -407,6 +432,22 @@ impl<A> Expander<A> {
         self.expand_file(&inner, errors)?;
         self.open_files.pop();
         Ok(())
+    }
+
+    /// Returns an included file. Only the first call for a path reads it, and returns its errors.
+    fn load(&mut self, path: &Path, canonical: &Path) -> io::Result<(Rc<Template>, Vec<Diagnostic>)> {
+        if let Some(file) = self.files.get(path) {
+            return Ok((Rc::clone(file), Vec::new()));
+        }
+        let mut source = Source::from_file(path)?;
+        if let Some(file) = &self.hints.replaced
+            && file.path == canonical
+        {
+            source.notation = Notation::of_file(&source.name, &file.text);
+            source.text.clone_from(&file.text);
+        }
+        self.bytes += source.text.len();
+        Ok(read_template(self.parser.table, &source, &self.hints))
     }
 
     /// Refuses values that change nothing, since the run would not test what its user believes.
@@ -418,11 +459,13 @@ impl<A> Expander<A> {
             if let ItemKind::Param { name, .. } = &item.kind
                 && !self.bindings.used.contains(name)
             {
-                let (place, help) = (self.origins.add(frame, item.place()), format!("write `${name}` for its value"));
+                let place = self.origins.add(frame, item.place());
+                let help = format!("write `${name}` for its value");
                 return refuse(format!("the parameter `{name}` is never used"), place, help);
             }
         }
-        let (place, mut seen) = (self.origins.add(frame, FIRST_LINE), BTreeSet::new());
+        let place = self.origins.add(frame, FIRST_LINE);
+        let mut seen = BTreeSet::new();
         for Assignment { name, .. } in &frame.file.source.assignments {
             if !self.bindings.used.contains(name) {
                 let error = Diagnostic::new(format!("--set {name}: the script uses no such parameter"), place)
@@ -458,8 +501,12 @@ fn read_template<A>(table: &Table<A>, source: &Source, hints: &ReadingHints) -> 
         errors.add(|| Diagnostic::new(message, FIRST_LINE));
         Source::empty(&source.name)
     } else {
-        let typed = source.as_typed(|line| hints.retyped.contains(&(source.name.clone(), line)));
-        typed.map_or_else(|| source.clone(), |(typed, _)| typed)
+        let typed = source.without_look_alikes(|line| hints.retyped.contains(&(source.name.clone(), line)));
+        match typed {
+            Some((typed, _)) => typed,
+            None => source.clone(),
+        }
     };
-    (Rc::new(Template::read(table, source, &hints.server_names, &mut errors)), errors.into_kept())
+    let template = Template::read(table, source, &hints.server_names, &mut errors);
+    (Rc::new(template), errors.into_kept())
 }

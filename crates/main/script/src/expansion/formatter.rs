@@ -55,17 +55,20 @@ impl<A> Expander<A> {
         Remarks::of_reordered(self.remarks.clone(), lines.map(|item| item.place().line), header.count())
     }
 
-    /// Returns the remarks before an item and the comment behind it. `count` counts the items that can have remarks.
+    /// Returns the remarks before an item and the comment after it. `count` counts the items that can have remarks.
     fn remarks_of(&self, remarks: &Remarks, index: usize, count: &mut usize) -> (Vec<String>, String) {
         if self.main.is_yaml() && self.main.lines[index].name() == Phase::BLOCK_END {
             return Default::default();
         }
+        let command = *count;
         *count += 1;
-        (remarks.before(*count - 1).collect(), remarks.behind(*count - 1))
+        (remarks.before(command).collect(), remarks.after(command))
     }
 
     fn in_lines(&self, remarks: &Remarks) -> String {
-        let (mut text, mut depth, mut count) = (String::new(), 0, 0);
+        let mut text = String::new();
+        let mut depth = 0;
+        let mut count = 0;
         let quoted = |value: &String| {
             if is_word(value) && !value.contains(['|', '[']) && !value.ends_with(',') {
                 value.clone()
@@ -74,7 +77,7 @@ impl<A> Expander<A> {
             }
         };
         for (index, item) in self.main.lines.iter().enumerate() {
-            let (before, behind) = self.remarks_of(remarks, index, &mut count);
+            let (before, trailing) = self.remarks_of(remarks, index, &mut count);
             write(&mut text, depth, before);
             let line = match &item.kind {
                 ItemKind::Param { name, values } => {
@@ -87,33 +90,50 @@ impl<A> Expander<A> {
                     depth -= 1;
                     Phase::BLOCK_END.to_owned()
                 }
-                ItemKind::Command | ItemKind::Invalid => {
-                    self.constant(index).map_or_else(|| self.written(index), Statement::canonical)
-                }
+                ItemKind::Command | ItemKind::Invalid => match self.constant(index) {
+                    Some(statement) => statement.canonical(),
+                    None => self.written(index),
+                },
             };
-            write(&mut text, depth, [line + &behind]);
-            depth += usize::from(item.name() == REPEAT);
+            write(&mut text, depth, [line + &trailing]);
+            if item.name() == REPEAT {
+                depth += 1;
+            }
         }
         write(&mut text, 0, remarks.before(count));
         text
     }
 
     fn in_yaml(&self, remarks: &Remarks) -> String {
-        let ([cluster, _, steps], items) = (SECTIONS, &self.main.lines);
+        let [cluster, _, steps] = SECTIONS;
+        let items = &self.main.lines;
         let parameters = items.iter().take_while(|item| item.name() == PARAM).count();
-        let first_step = parameters + usize::from(items.get(parameters).is_some_and(|item| item.name() == cluster));
-        let (mut text, mut count, mut depth, mut outer) = (String::new(), 0, 1, Vec::new());
+        let has_cluster = items.get(parameters).is_some_and(|item| item.name() == cluster);
+        let first_step = if has_cluster { parameters + 1 } else { parameters };
+        let mut text = String::new();
+        let mut count = 0;
+        let mut depth = 1;
+        let mut outer_depths = Vec::new();
         for (index, item) in items.iter().enumerate() {
-            let (mut before, behind) = self.remarks_of(remarks, index, &mut count);
-            if index == 0 || (parameters..=first_step).contains(&index) {
+            let (mut before, trailing) = self.remarks_of(remarks, index, &mut count);
+            // The comments before a section's first item go above its key.
+            let begins_section = index == 0 || (parameters..=first_step).contains(&index);
+            if begins_section {
                 write(&mut text, 0, std::mem::take(&mut before));
             }
-            write(&mut text, 0, (index == 0 && parameters > 0).then(|| format!("{PARAM}:")));
-            write(&mut text, 0, (index == first_step).then(|| format!("{steps}:")));
+            if index == 0 && parameters > 0 {
+                write(&mut text, 0, [format!("{PARAM}:")]);
+            }
+            if index == first_step {
+                write(&mut text, 0, [format!("{steps}:")]);
+            }
             write(&mut text, depth, before);
             if item.name() == Phase::BLOCK_END {
-                depth = outer.pop().expect("the blocks match");
-                write(&mut text, depth, behind.strip_prefix(' ').map(str::to_owned));
+                depth = outer_depths.pop().expect("the blocks match");
+                // YAML has no `end`, so its comment gets a line of its own.
+                if let Some(comment) = trailing.strip_prefix(' ') {
+                    write(&mut text, depth, [comment.to_owned()]);
+                }
                 continue;
             }
             let step = self.step(index);
@@ -123,15 +143,17 @@ impl<A> Expander<A> {
                 _ if index < first_step => (0, step),
                 _ => (depth, format!("- {step}")),
             };
-            write(&mut text, indent, [line + &behind]);
+            write(&mut text, indent, [line + &trailing]);
             if [REPEAT, Phase::BLOCK].contains(&item.name()) {
-                outer.push(depth);
+                outer_depths.push(depth);
                 depth += 2;
             }
             if let ItemKind::Repeat { times, counter, .. } = &item.kind {
                 let [times_key, counter_key, body_key] = REPEAT_KEYS;
                 write(&mut text, depth, [format!("{times_key}: {}", flow_scalar(times))]);
-                write(&mut text, depth, counter.iter().map(|name| format!("{counter_key}: {name}")));
+                if let Some(name) = counter {
+                    write(&mut text, depth, [format!("{counter_key}: {name}")]);
+                }
                 write(&mut text, depth, [format!("{body_key}:")]);
                 depth += 1;
             }
@@ -159,15 +181,19 @@ impl<A> Expander<A> {
 
     /// Returns the statement of a command that is the same for all values.
     fn constant(&self, index: usize) -> Option<&Statement<A>> {
-        let (statement, length) = *self.commands.get(&index)?;
-        (!self.main.lines[index].line.text[..length].contains('$')).then(|| &self.statements[statement])
+        let command = self.commands.get(&index)?;
+        let text = &self.main.lines[index].line.text[..command.length];
+        if text.contains('$') {
+            return None;
+        }
+        Some(&self.statements[command.first_statement])
     }
 
     /// Returns a command as a line, without its comment.
     fn written(&self, index: usize) -> String {
         let line = &self.main.lines[index].line;
         match self.commands.get(&index) {
-            Some((_, length)) if !self.main.is_yaml() => line.text[..*length].trim_matches(SPACES).to_owned(),
+            Some(command) if !self.main.is_yaml() => line.text[..command.length].trim_matches(SPACES).to_owned(),
             Some(_) | None => line.with_quoted_data().trim_matches(SPACES).to_owned(),
         }
     }
@@ -175,7 +201,11 @@ impl<A> Expander<A> {
 
 fn write(text: &mut String, depth: usize, lines: impl IntoIterator<Item = String>) {
     for line in lines {
-        text.extend([&"  ".repeat(if line.is_empty() { 0 } else { depth }), &line, "\n"]);
+        if !line.is_empty() {
+            text.push_str(&"  ".repeat(depth));
+        }
+        text.push_str(&line);
+        text.push('\n');
     }
 }
 
@@ -187,7 +217,8 @@ fn line_as_step<A>(table: &Table<A>, line: &str) -> String {
     let rest = line[head.range.end..].trim_matches(SPACES);
     if rest.starts_with('(') && !parameters.is_empty() {
         let mut words = Words::after(line, &head, SeparateParenthesis::Word);
-        return format!("{name}: {}", yaml::list(std::iter::from_fn(|| Some(words.next(WordForm::Plain)?.text))));
+        let arguments = std::iter::from_fn(|| words.next(WordForm::Plain)).map(|word| word.text);
+        return format!("{name}: {}", yaml::list(arguments));
     }
     // A string after a command such as `run` would be its first argument as a whole, so the others need their keys.
     if let [first, others @ ..] = parameters

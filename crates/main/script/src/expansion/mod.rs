@@ -62,14 +62,18 @@ pub fn expand_each<A>(
     if !has_directives(table, source) {
         return None;
     }
-    let (mut expander, mut included) = (Expander::run(table, source), BTreeSet::new());
+    let mut expander = Expander::run(table, source);
+    let mut included = BTreeSet::new();
     for (index, assignments) in std::mem::take(&mut expander.matrix).into_iter().enumerate() {
         // The first combination consists of the defaults.
         if index > 0 {
             expander = Expander::run(table, &Source { assignments: assignments.clone(), ..source.clone() });
         }
         included.append(&mut expander.included);
-        visit(assignments, expander.result().is_ok().then_some(&expander.statements));
+        match expander.result() {
+            Ok(()) => visit(assignments, Some(&expander.statements)),
+            Err(_) => visit(assignments, None),
+        }
     }
     Some(included)
 }
@@ -94,6 +98,7 @@ pub(super) fn parse<A>(
     expander.result()?;
     let mut seen = BTreeSet::new();
     for error in check(&expander.statements) {
+        // All rounds of a repeated line have the same error, which is shown once.
         if seen.insert((expander.origins.written(error.place.line), error.message.clone())) {
             expander.parser.diagnostics.add(|| error);
         }

@@ -34,7 +34,9 @@ pub(super) struct Origins(Vec<(ExpansionFrame, usize)>);
 impl Origins {
     /// Converts a place in the file of a frame to one in the expansion.
     pub fn add(&mut self, frame: &ExpansionFrame, place: SourceSpan) -> SourceSpan {
-        if !self.0.last().is_some_and(|(last, line)| *line == place.line && Rc::ptr_eq(&last.context, &frame.context)) {
+        let is_same_line =
+            self.0.last().is_some_and(|(last, line)| *line == place.line && Rc::ptr_eq(&last.context, &frame.context));
+        if !is_same_line {
             self.0.push((frame.clone(), place.line));
         }
         SourceSpan { line: self.0.len(), ..place }
@@ -55,24 +57,34 @@ impl Origins {
     /// Says where a repeated or included line comes from.
     pub fn describe(&self, line: usize) -> Option<String> {
         let (frame, line) = &self.0[line - 1];
-        (frame.depth > 0).then(|| format!("{}:{line}{}", frame.file.source.name, frame.context))
+        if frame.depth == 0 {
+            return None;
+        }
+        Some(format!("{}:{line}{}", frame.file.source.name, frame.context))
     }
 
+    /// Returns the report of these errors, each with the line that its author wrote.
     pub fn report(&self, main: &Template, errors: Diagnostics) -> DiagnosticReport {
         let mut report = errors.into_report(&main.source);
-        let (mut texts, mut written) = (BTreeMap::new(), BTreeMap::new());
+        let mut texts = BTreeMap::new();
+        let mut written = BTreeMap::new();
         for error in &mut report.shown {
             for number in error.lines() {
                 let (frame, line) = &self.0[number - 1];
-                texts.extend(frame.file.source.lines_of(&BTreeSet::from([*line])).remove(line).map(|it| (number, it)));
+                let mut lines = frame.file.source.lines_of(&BTreeSet::from([*line]));
+                if let Some(text) = lines.remove(line) {
+                    texts.insert(number, text);
+                }
                 written.insert(number, self.written(number));
             }
-            *error = error.clone().name_disguised(texts.get(&error.place.line).map_or("", String::as_str));
-            if let Some(context) = self.0[error.place.line - 1].0.context.strip_prefix(", ") {
+            *error = error.clone().with_look_alike_help(texts.get(&error.place.line).map_or("", String::as_str));
+            let (frame, _) = &self.0[error.place.line - 1];
+            if let Some(context) = frame.context.strip_prefix(", ") {
                 error.message += &format!(" ({context})");
             }
         }
-        (report.lines, report.written) = (texts, written);
+        report.lines = texts;
+        report.written = written;
         report
     }
 }

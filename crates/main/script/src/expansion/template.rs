@@ -8,7 +8,7 @@ use crate::command::Phase;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::directives::{INCLUDE, NAMES, PARAM, REPEAT, is_name, leading_name, meant_directive};
 use crate::notation::Notation;
-use crate::parser::{as_comment, is_readable, remark, without_mark};
+use crate::parser::{as_comment, comment_text, is_readable, remark};
 use crate::reference::SourceSpan;
 use crate::remarks::LineRemarks;
 use crate::source::Source;
@@ -58,7 +58,8 @@ impl TemplateItem {
 
     pub fn place(&self) -> SourceSpan {
         let text = &self.line.text;
-        self.line.place(text.len() - text.trim_start_matches(SPACES).len()..text.len())
+        let indentation = text.len() - text.trim_start_matches(SPACES).len();
+        self.line.place(indentation..text.len())
     }
 }
 
@@ -81,10 +82,10 @@ pub(crate) fn has_directives<A>(table: &Table<A>, source: &Source) -> bool {
         Notation::Lines => {
             source.lines().take_while(|line| !table.ends_script(line.text)).any(|line| is_directive(line.text))
         }
-        Notation::Yaml => yaml::read(table, &source.text, &BTreeSet::new(), &mut Diagnostics::default())
-            .0
-            .iter()
-            .any(|line| is_directive(&line.text)),
+        Notation::Yaml => {
+            let (steps, _) = yaml::read(table, &source.text, &BTreeSet::new(), &mut Diagnostics::default());
+            steps.iter().any(|line| is_directive(&line.text))
+        }
     }
 }
 
@@ -123,7 +124,8 @@ impl Template {
         if item.line.is_refused || !is_readable(SourceLine::of_mapped(&item.line), errors) {
             return None;
         }
-        let (text, place) = (&item.line.text, item.place());
+        let text = &item.line.text;
+        let place = item.place();
         let head = command_name(text, 0)?;
         let Some((kind, comment)) = parse_directive(text, &head) else {
             let help = meant_directive(head.text, &text[head.range.end..], self.is_yaml());
@@ -137,16 +139,20 @@ impl Template {
             errors.add(|| Diagnostic::new(message, place));
             return None;
         }
-        self.remarks.extend(comment.map(|at| (place.line, Some(without_mark(&text[at..]).into()))));
+        if let Some(at) = comment {
+            self.remarks.push((place.line, Some(comment_text(&text[at..]).into())));
+        }
         Some(kind)
     }
 
     /// Finds the `end` of each `repeat`. A block must end in the file in which it begins.
     fn match_blocks(&mut self, errors: &mut Diagnostics) {
-        let (mut open, mut unmatched) = (Vec::new(), Vec::new());
+        let mut open = Vec::new();
+        let mut unmatched = Vec::new();
         for index in self.all() {
             let item = &self.lines[index];
-            let (name, place) = (item.name(), item.place());
+            let name = item.name();
+            let place = item.place();
             if [REPEAT, Phase::BLOCK].contains(&name) {
                 open.push(index);
             } else if name == PARAM && !open.is_empty() {
@@ -156,7 +162,8 @@ impl Template {
                     Some(begin) => self.close(begin, index, errors),
                     None => unmatched.push(place),
                 }
-            } else if let (ItemKind::Command, Some(head)) = (&item.kind, command_name(&item.line.text, 0))
+            } else if matches!(item.kind, ItemKind::Command)
+                && let Some(head) = command_name(&item.line.text, 0)
                 && !name.ends_with(':')
                 && let Some(help) = meant_directive(name, &item.line.text[head.range.end..], self.is_yaml())
             {
@@ -176,13 +183,15 @@ impl Template {
         }
     }
 
+    /// Links the `end` at `index` to the item `begin`, if that is a `repeat`. The `end` of `par` stays a command.
     fn close(&mut self, begin: usize, index: usize, errors: &mut Diagnostics) {
         let ItemKind::Repeat { end, .. } = &mut self.lines[begin].kind else { return };
         *end = index;
         let item = &mut self.lines[index];
         item.kind = ItemKind::RepeatEnd;
         match remark(&item.line.text.trim_start()[Phase::BLOCK_END.len()..]) {
-            Some(comment) => self.remarks.extend(comment.map(|text| (item.place().line, Some(text.into())))),
+            Some(Some(comment)) => self.remarks.push((item.place().line, Some(comment.into()))),
+            Some(None) => {}
             None => errors.add(|| Diagnostic::new("`end` takes no arguments", item.place())),
         }
         if index == begin + 1 && errors.count() == 0 {
@@ -192,7 +201,9 @@ impl Template {
 }
 
 fn split_lines<A>(table: &Table<A>, source: &Source) -> (Vec<MappedLine>, LineRemarks) {
-    let (mut lines, mut remarks, mut has_ended) = (Vec::new(), LineRemarks::new(), false);
+    let mut lines = Vec::new();
+    let mut remarks = LineRemarks::new();
+    let mut has_ended = false;
     for line in source.lines() {
         if let Some(remark) = remark(line.text) {
             remarks.push((line.number, remark.map(Box::from)));
@@ -219,6 +230,7 @@ fn parse_directive(line: &str, head: &Word<'_>) -> Option<(ItemKind, Option<usiz
     let words: Vec<_> = std::iter::from_fn(|| reader.next(WordForm::Text)).map(|word| word.text).collect();
     let unquoted = |word: &str| word.strip_prefix('"').and_then(|it| it.strip_suffix('"')).unwrap_or(word).to_owned();
     let is_value = |word: &str| word.starts_with('"') || !word.contains(['|', '[']) && !word.ends_with(',');
+    // Values and bars must alternate: `3 | 5 | 7`.
     let is_list = words.len() % 2 == 1
         && words.chunks(2).all(|pair| is_value(pair[0]) && pair.get(1).is_none_or(|mark| *mark == "|"));
     let kind = match (head.text, &words[..]) {
@@ -232,5 +244,8 @@ fn parse_directive(line: &str, head: &Word<'_>) -> Option<(ItemKind, Option<usiz
         }
         _ => return None,
     };
-    reader.error.is_none().then(|| (kind, reader.comment()))
+    if reader.error.is_some() {
+        return None;
+    }
+    Some((kind, reader.comment()))
 }

@@ -52,8 +52,12 @@ pub fn convert<A>(table: &'static Table<A>, source: &Source, to: Notation) -> Re
 /// Returns the line of the first statement of `before` that `after` lacks, or 1 if `after` has more statements.
 fn first_changed_line<A>(before: &[Statement<A>], after: &[Statement<A>]) -> Option<usize> {
     let mut after = after.iter().map(Statement::canonical);
-    let changed = before.iter().find(|statement| Some(statement.canonical()) != after.next());
-    changed.map(|statement| statement.place.line).or_else(|| after.next().map(|_| 1))
+    for statement in before {
+        if Some(statement.canonical()) != after.next() {
+            return Some(statement.place.line);
+        }
+    }
+    if after.next().is_some() { Some(1) } else { None }
 }
 
 /// Returns the comments in a form that stays equal when they move, or when two of them share a line.
@@ -78,6 +82,7 @@ fn first_line_changed_by_values<A>(table: &'static Table<A>, before: &Source, af
     if !before.text.contains('$') {
         return None;
     }
+    // If numbers do not fit the original, there is nothing to compare. An error in the result alone is a change.
     let before = parse(table, &with_values(before)).ok()?;
     let after = parse(table, &with_values(after)).map(|script| script.statements).unwrap_or_default();
     first_changed_line(&before.statements, &after)
@@ -92,12 +97,15 @@ fn with_values(source: &Source) -> Source {
             Some(inner) => after_name(inner).and_then(|rest| rest.strip_prefix('}')),
             None => after_name(piece),
         };
-        text.extend(rest.map_or(["$", piece], |rest| ["1", rest]));
+        match rest {
+            Some(rest) => text.extend(["1", rest]),
+            None => text.extend(["$", piece]),
+        }
     }
     source.with_text(text)
 }
 
 fn after_name(text: &str) -> Option<&str> {
     let name = leading_name(text);
-    (!name.is_empty()).then(|| &text[name.len()..])
+    if name.is_empty() { None } else { Some(&text[name.len()..]) }
 }

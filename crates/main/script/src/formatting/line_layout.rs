@@ -33,7 +33,10 @@ pub(super) fn format<A>(table: &Table<A>, source: &Source) -> String {
         }
     }
     // The lines after the end of the script are free text.
-    text.extend(lines.flat_map(|line| [line, "\n"]));
+    for line in lines {
+        text.push_str(line);
+        text.push('\n');
+    }
     text
 }
 
@@ -79,7 +82,8 @@ fn with_single_spaces<A>(table: &Table<A>, line: &str) -> String {
     if line.contains('$') || first_disguised(command).is_some() {
         return [command, rest].concat();
     }
-    let (words, typed_text) = command.split_at(console_text_start(table, command).unwrap_or(command.len()));
+    let text_start = console_text_start(table, command).unwrap_or(command.len());
+    let (words, typed_text) = command.split_at(text_start);
     let mut strings = PossibleStrings::of(line);
     let mut text = String::with_capacity(line.len());
     for (at, c) in words.char_indices() {

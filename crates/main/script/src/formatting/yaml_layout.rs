@@ -16,9 +16,10 @@ use crate::yaml::{WrittenScalar, written_scalars};
 const INDENTATION: usize = 2;
 
 pub(super) fn format(text: &str) -> String {
-    let Some(scalars) = written_scalars(text).filter(|scalars| !depends_on_look_alikes(text, scalars)) else {
+    let Some(scalars) = written_scalars(text) else { return text.to_owned() };
+    if depends_on_look_alikes(text, &scalars) {
         return text.to_owned();
-    };
+    }
     let mut layout = YamlLayout { text, scalars, ..YamlLayout::default() };
     let mut start = 0;
     for line in text.split_terminator('\n') {
@@ -104,7 +105,9 @@ impl<'t> YamlLayout<'t> {
         let column = column_of(line);
         let content = line.trim_start_matches(SPACES);
         let is_block_text = self.scalar_at(range.end - content.len()).is_some_and(|scalar| scalar.is_block);
-        self.in_block_scalar &= content.is_empty() || is_block_text;
+        if !content.is_empty() && !is_block_text {
+            self.in_block_scalar = false;
+        }
         let continues_scalar = self.scalar_at(range.start).is_some_and(|scalar| scalar.bytes.start < range.start);
         let shifted = if line.is_empty() { 0 } else { self.innermost().shift(column) };
         if self.in_block_scalar {
@@ -135,8 +138,10 @@ impl<'t> YamlLayout<'t> {
             &tokens[entries..],
             [YamlToken { kind: YamlTokenKind::Scalar, .. }, YamlToken { kind: YamlTokenKind::Colon, .. }, ..]
         );
+        // `- - key: value` begins three collections: one for each dash, and one for the key.
+        let collections = if has_key { entries + 1 } else { entries };
         let mut first = None;
-        for token in &tokens[..entries + usize::from(has_key)] {
+        for token in &tokens[..collections] {
             let column = self.enter(token.start - line_start);
             first = first.or(Some(column));
         }
@@ -188,12 +193,17 @@ impl<'t> YamlLayout<'t> {
         let mut content = String::new();
         let mut previous = None;
         for token in tokens {
-            content.extend(previous.map(|previous| separator(previous, token)));
+            if let Some(previous) = previous {
+                content += separator(previous, token);
+            }
             content += token.text;
             previous = Some(token.kind);
-            self.open_brackets += usize::from(token.kind == YamlTokenKind::Open);
-            self.open_brackets = self.open_brackets.saturating_sub(usize::from(token.kind == YamlTokenKind::Close));
-            self.in_block_scalar |= token.kind == YamlTokenKind::BlockHeader;
+            match token.kind {
+                YamlTokenKind::Open => self.open_brackets += 1,
+                YamlTokenKind::Close => self.open_brackets = self.open_brackets.saturating_sub(1),
+                YamlTokenKind::BlockHeader => self.in_block_scalar = true,
+                _ => {}
+            }
         }
         self.write_line(column, &content);
     }

@@ -57,15 +57,15 @@ pub(super) fn take_console<'l>(
         return Some(TypedCommand { line, node: None, name });
     };
     let node = Word::at(name.range.start, id);
-    let behind = command_name(line.text, node.range.end + 1);
-    if behind.is_none() {
+    let Some(command) = command_name(line.text, node.range.end + 1) else {
         diagnostics.add(|| {
             Diagnostic::new(format!("`{id}:` must be followed by a command"), line.place(name.range))
                 .label("expected a command after this")
                 .help("the rest of the line is sent to that node's console, as in `s1: printStore`")
         });
-    }
-    Some(TypedCommand { line, node: Some(node), name: behind? })
+        return None;
+    };
+    Some(TypedCommand { line, node: Some(node), name: command })
 }
 
 /// Returns the node whose console a name was probably meant to begin, though it is not a name followed by a colon:
@@ -129,7 +129,8 @@ impl<A> LineParser<A> {
     /// Returns the kind of a console's node, if it is known. A number that may stand for two nodes does not determine
     /// it.
     fn kind_of_console(&self, node: &Word<'_>) -> Option<NodeKind> {
-        let (nodes, id) = (&self.known.nodes, NodeId::of(node.text)?);
+        let nodes = &self.known.nodes;
+        let id = NodeId::of(node.text)?;
         if id.kind.is_some() || nodes.numbering == Numbering::PerKind {
             return id.kind;
         }
@@ -144,14 +145,16 @@ impl<A> LineParser<A> {
 
     /// Reports that a command is unknown at this console. It may be a command of a script, or of another console.
     fn report_not_at_console(&mut self, typed: &TypedCommand<'_>, node: &Word<'_>, kind: Option<NodeKind>) {
-        let made = self.diagnostics.keeps().then(|| {
-            if typed.line.is_standalone() {
+        if self.diagnostics.keeps() {
+            let error = if typed.line.is_standalone() {
                 self.not_at_standalone_console(typed, node.text, kind)
             } else {
                 self.not_at_console(typed, node, kind)
-            }
-        });
-        self.diagnostics.add_made(made);
+            };
+            self.diagnostics.add(|| error);
+        } else {
+            self.diagnostics.add_hidden();
+        }
         if !typed.line.is_standalone() {
             self.read_names_as(typed.name.text, typed);
         }
@@ -159,19 +162,21 @@ impl<A> LineParser<A> {
 
     /// Returns the command with this name at the consoles of nodes of another kind.
     fn named_elsewhere(&self, name: &str, kind: Option<NodeKind>) -> Option<&'static ConsoleName> {
-        named(self.names_at(None).filter(|known| kind.is_some_and(|kind| kind != known.form.of)), name)
+        let kind = kind?;
+        named(self.names_at(None).filter(|known| known.form.of != kind), name)
     }
 
     /// Returns the error for an unknown command in a script, at the console of a node of this kind.
     fn not_at_console(&self, typed: &TypedCommand<'_>, node: &Word<'_>, kind: Option<NodeKind>) -> Diagnostic {
-        let (line, name) = (typed.line, typed.name.text);
+        let line = typed.line;
+        let name = typed.name.text;
         // The kind is unknown if the node has not joined. Most consoles belong to servers.
-        let is = kind.unwrap_or(NodeKind::Server);
+        let actual = kind.unwrap_or(NodeKind::Server);
         if let Some(other) = self.named_elsewhere(name, kind) {
             let of = other.form.of;
-            let message = format!("`{name}` is a {of} console command, but {} is a {is}", node.text);
+            let message = format!("`{name}` is a {of} console command, but {} is a {actual}", node.text);
             let hint = line.hint(&self.table.entries[other.command].info, Some(other.form));
-            return Diagnostic::new(message, line.place(node.range.clone())).label(format!("a {is}")).help(hint);
+            return Diagnostic::new(message, line.place(node.range.clone())).label(format!("a {actual}")).help(hint);
         }
         if let Some(command) = self.table.find(name) {
             let place = line.place(node.range.start..node.range.end + 1);
@@ -188,15 +193,16 @@ impl<A> LineParser<A> {
             Some(near) => format!("did you mean `{near}`?"),
             None => {
                 let names: Vec<_> = self.names_at(kind).map(|known| known.name).collect();
-                format!("the {is} console commands are {}", names.join(", "))
+                format!("the {actual} console commands are {}", names.join(", "))
             }
         };
-        no_command(typed, help)
+        unknown_command(typed, help)
     }
 
     /// Returns the error for an unknown command at the console of a standalone node.
     fn not_at_standalone_console(&self, typed: &TypedCommand<'_>, node: &str, kind: Option<NodeKind>) -> Diagnostic {
-        let (line, name) = (typed.line, typed.name.text);
+        let line = typed.line;
+        let name = typed.name.text;
         let error =
             |message: String, label| Diagnostic::new(message, line.place(typed.name.range.clone())).label(label);
         if let Some(other) = meant_console(name) {
@@ -222,15 +228,19 @@ impl<A> LineParser<A> {
             let message = format!("`{name}` is a script command and is not available in a console");
             error(message, "not known here").help(help)
         } else {
-            let near = written_apart(typed, self.names_at(kind).map(|known| known.name));
+            let near = name_split_in_two(typed, self.names_at(kind).map(|known| known.name));
             let near = near.or_else(|| nearest_name(name, self.names_at(kind)));
-            no_command(typed, near.map_or_else(|| HELP_LISTS.to_owned(), |near| format!("did you mean `{near}`?")))
+            let help = match near {
+                Some(near) => format!("did you mean `{near}`?"),
+                None => HELP_LISTS.to_owned(),
+            };
+            unknown_command(typed, help)
         }
     }
 }
 
 /// Returns the error for a name without a command.
-pub(super) fn no_command(TypedCommand { line, name, .. }: &TypedCommand<'_>, help: String) -> Diagnostic {
+pub(super) fn unknown_command(TypedCommand { line, name, .. }: &TypedCommand<'_>, help: String) -> Diagnostic {
     Diagnostic::new(format!("unknown command {}", in_backquotes(name.text)), line.place(name.range.clone()))
         .label("not a command")
         .help(help)
@@ -265,7 +275,7 @@ fn nearest_name(typed: &str, names: impl Iterator<Item = &'static ConsoleName>) 
 }
 
 /// Returns the name that a line writes in two words by accident: `fail link 2` for `failLink 2`.
-pub(super) fn written_apart(
+pub(super) fn name_split_in_two(
     typed: &TypedCommand<'_>,
     mut names: impl Iterator<Item = &'static str>,
 ) -> Option<&'static str> {
@@ -282,7 +292,8 @@ fn report_second_word(
     names: &[&'static str],
     diagnostics: &mut Diagnostics,
 ) {
-    let (line, name) = (typed.line, typed.name.text);
+    let line = typed.line;
+    let name = typed.name.text;
     diagnostics.add(|| {
         let listed = known.join(", ");
         let Some(word) = word else {

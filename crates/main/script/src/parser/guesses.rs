@@ -55,6 +55,7 @@ impl<A> LineParser<A> {
 
     /// Returns the valid lines to which the fewest corrections lead.
     fn corrected(&self, line: SourceLine<'_>, words: &[&str]) -> Option<String> {
+        // `cut s1 s2 for 3s` becomes three lines: the fault, a wait, and the end of the fault.
         if let [name, arguments @ .., "for", time] = words
             && let Some(end) = end_of_fault(name, &arguments.join(" "))
         {
@@ -64,6 +65,7 @@ impl<A> LineParser<A> {
             let lines = format!("{fault}\nwait {time}\n{end}");
             return lines.lines().all(|text| self.is_valid(line, text)).then_some(lines);
         }
+        // The search is breadth-first, so the first valid line has the fewest corrections.
         let mut candidates = vec![words.join(" ")];
         for _ in 0..MAX_CORRECTIONS {
             candidates =
@@ -99,7 +101,9 @@ impl<A> LineParser<A> {
         let is_keyword = |word| command.parameters.iter().any(|parameter| parameter.keyword() == Some(word));
         let is_key = |word| command.parameters.iter().any(|parameter| parameter.key() == Some(word));
         for index in 1..words.len() {
-            let (before, word, after) = (words[..index].join(" "), words[index], words[index + 1..].join(" "));
+            let before = words[..index].join(" ");
+            let word = words[index];
+            let after = words[index + 1..].join(" ");
             let line = match word.split_once('=') {
                 Some(("", "")) if command.name == "expect" => format!("{before} == {after}"),
                 Some((keyword, value)) if is_keyword(keyword) => format!("{before} {keyword} {value} {after}"),

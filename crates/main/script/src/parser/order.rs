@@ -18,7 +18,7 @@ pub(super) struct ScriptOrder {
     /// The first command that is no setting.
     first_step: Option<SourceSpan>,
     /// The command that starts the nodes of a cluster.
-    founding: Option<SourceSpan>,
+    cluster_setup: Option<SourceSpan>,
     /// The name and the place of the command that begins the open block.
     pub(super) block: Option<(&'static str, SourceSpan)>,
     pub(super) has_ended: bool,
@@ -45,17 +45,21 @@ impl ScriptOrder {
         let PlacedCommand { command, place, .. } = placed;
         self.check_block(command, place, diagnostics);
         match command.phase {
-            // These commands do not end the part of the script in which settings are allowed.
-            Phase::Setting => return self.note_setting(placed, diagnostics),
-            Phase::BlockEnd => return self.block = None,
-            Phase::End => return self.has_ended = true,
+            Phase::Setting => self.note_setting(placed, diagnostics),
+            Phase::BlockEnd => self.block = None,
+            Phase::End => self.has_ended = true,
             // A block in a block was reported above; the outer one stays open.
-            Phase::Block => drop(self.block.get_or_insert((command.name, place))),
-            Phase::ClusterSetup if starts_service && self.founding.is_some() => {}
+            Phase::Block => {
+                self.block.get_or_insert((command.name, place));
+            }
+            Phase::ClusterSetup if starts_service && self.cluster_setup.is_some() => {}
             Phase::ClusterSetup => self.note_cluster_setup(placed, first_node, diagnostics),
             Phase::Step | Phase::Operation | Phase::TakesTime => {}
         }
-        self.first_step.get_or_insert(place);
+        let allows_later_settings = matches!(command.phase, Phase::Setting | Phase::BlockEnd | Phase::End);
+        if !allows_later_settings {
+            self.first_step.get_or_insert(place);
+        }
     }
 
     /// Records a setting, which may be an argument of another command.
@@ -92,7 +96,7 @@ impl ScriptOrder {
         let PlacedCommand { command, line, place } = placed;
         let name = command.name;
         let hint = || line.hint(command, None);
-        if let Some(first) = self.founding {
+        if let Some(first) = self.cluster_setup {
             diagnostics.add(|| {
                 Diagnostic::new(format!("`{name}` appears more than once"), place)
                     .label("repeated here")
@@ -112,7 +116,7 @@ impl ScriptOrder {
                     .too_late_at(line)
             });
         }
-        self.founding.get_or_insert(place);
+        self.cluster_setup.get_or_insert(place);
     }
 
     /// Reports a block that is still open at the end of the script.
@@ -217,14 +221,17 @@ impl OuterCommand {
 
     /// Reports new nodes that the nested command joins. It may never be executed, so that later lines could not rely on
     /// these nodes.
-    pub(super) fn check_joins_nobody_new(
+    pub(super) fn check_no_new_nodes(
         self,
         new: &NewNames,
         known: &KnownNames,
         place: SourceSpan,
         diagnostics: &mut Diagnostics,
     ) {
-        for (node, _) in new.joined.iter().filter(|(node, _)| !known.nodes.iter().any(|name| name == node.name)) {
+        for (node, _) in &new.joined {
+            if known.nodes.iter().any(|name| name == node.name) {
+                continue;
+            }
             diagnostics.add(|| {
                 let kind = node.name.kind;
                 let nested = match self.name {

@@ -66,6 +66,8 @@ impl<'s, A> ParsedLines<'s, A> {
     }
 
     pub fn add_remark(&mut self, line: usize, remark: Remark) -> Result<(), TryReserveError> {
-        self.remarks.try_reserve(1).map(|()| self.remarks.push((line, remark)))
+        self.remarks.try_reserve(1)?;
+        self.remarks.push((line, remark));
+        Ok(())
     }
 }

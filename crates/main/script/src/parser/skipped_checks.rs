@@ -16,7 +16,10 @@ use crate::yaml;
 
 /// Adds the warning to a script that was parsed from `source`.
 pub(super) fn warn_of_skipped_checks<A>(table: &Table<A>, source: &Source, script: &mut Script<A>) {
-    let Some(end) = script.statements.last().filter(|last| last.command.phase == Phase::End) else { return };
+    let Some(end) = script.statements.last() else { return };
+    if end.command.phase != Phase::End {
+        return;
+    }
     let steps;
     let lines: Box<dyn Iterator<Item = SourceLine<'_>>> = match source.notation {
         Notation::Lines => Box::new(source.lines()),
@@ -26,7 +29,9 @@ pub(super) fn warn_of_skipped_checks<A>(table: &Table<A>, source: &Source, scrip
         }
     };
     for line in lines.skip_while(|line| !table.ends_script(line.text)) {
-        if let Some(name) = command_name(line.text, 0).filter(|name| may_check(table, name.text)) {
+        if let Some(name) = command_name(line.text, 0)
+            && may_check(table, name.text)
+        {
             script.warnings.note_skipped_check(name.text, end.place.line, &line);
         }
     }

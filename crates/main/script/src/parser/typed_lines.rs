@@ -26,7 +26,9 @@ impl<A> LineParser<A> {
         name: Word<'_>,
         outer: Option<OuterCommand>,
     ) -> Option<Statement<A>> {
-        if let Some((typing, nodes)) = self.table.typing.as_ref().zip(self.nodes_that_read(line, &name)) {
+        if let Some(typing) = &self.table.typing
+            && let Some(nodes) = self.nodes_that_read(line, &name)
+        {
             return self.read_typed_line(typing.command, line, &nodes, outer);
         }
         if let Some(typed) = self.at_selected_consoles(line, &name) {
@@ -52,11 +54,15 @@ impl<A> LineParser<A> {
 
     /// Returns the nodes before the colon, if their programs get the text after it.
     fn nodes_that_read<'l>(&self, line: SourceLine<'l>, name: &Word<'l>) -> Option<Word<'l>> {
-        let (nodes, _) = name.text.split_once(':').filter(|(nodes, _)| self.known.are_targets(nodes))?;
+        let (nodes, _) = name.text.split_once(':')?;
+        if !self.known.are_targets(nodes) {
+            return None;
+        }
         let nodes = Word::at(name.range.start, nodes);
         let text = line.text[nodes.range.end + 1..].trim_matches(SPACES);
         let single = self.known.node_id(nodes.text);
         let joined = single.and_then(|id| self.known.nodes.find(id, None)).map(|joined| joined.name);
+        // The first member of a service stands for all of them.
         let member = || self.known.services.resolve(nodes.text.split(',').next()?).first().copied();
         let joined = joined.or_else(member);
         let kind = single.and_then(|id| id.kind).or(joined.map(|node| node.kind)).unwrap_or(NodeKind::Server);
@@ -75,12 +81,15 @@ impl<A> LineParser<A> {
         let second = command_name(text, first.range.end).map(|second| format!("{} {}", first.text, second.text));
         let known = self.table.console_names.iter().filter(|known| known.form.of.is_server() == kind.is_server());
         let names = known.map(|known| known.name);
+        if names.clone().any(|name| name == first.text || Some(name) == second.as_deref()) {
+            return true;
+        }
         // A typo of a fault stays an error. Short words resemble each other by chance.
-        let long_names = names.clone().filter(|name| name.len() >= LONG_NAME_BYTES && !name.contains(' '));
-        names.into_iter().any(|name| name == first.text || Some(name) == second.as_deref())
-            || first.text.len() + 1 >= LONG_NAME_BYTES && nearest(first.text, long_names).is_some()
+        let long_names = names.filter(|name| name.len() >= LONG_NAME_BYTES && !name.contains(' '));
+        first.text.len() + 1 >= LONG_NAME_BYTES && nearest(first.text, long_names).is_some()
     }
 
+    /// Rewrites `NODES: TEXT` as `COMMAND NODES "TEXT"`, and parses that.
     fn read_typed_line(
         &mut self,
         command: &str,
@@ -105,6 +114,7 @@ impl<A> LineParser<A> {
         self.comment = comment.map(|at| start + at);
         let mut statement = statement?;
         let parsed = Arc::get_mut(&mut statement.parsed).expect("no other line shares it yet");
+        // The short form would lose outer spaces, and whatever looks like a comment.
         parsed.is_typed_line = comment_start(text).is_none() && text == text.trim_matches(SPACES);
         Some(statement)
     }
@@ -122,8 +132,11 @@ fn comment_start(text: &str) -> Option<usize> {
         }
         // An apostrophe within a word opens nothing.
         let may_open = !text[..at].ends_with(char::is_alphanumeric) && ['"', '\''].contains(&first);
-        let quoted = if may_open { rest[1..].find(first) } else { None };
-        at += quoted.map_or(first.len_utf8(), |length| length + 2);
+        if may_open && let Some(length) = rest[1..].find(first) {
+            at += length + 2;
+        } else {
+            at += first.len_utf8();
+        }
     }
     None
 }
@@ -133,7 +146,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_comment_starts_at_a_mark_that_is_a_word_outside_quotes() {
+    fn comment_starts_at_unquoted_standalone_marker() {
         for (text, typed) in [
             ("put a 1 # why", "put a 1 "),
             ("put a 1\t//", "put a 1\t"),

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use crate::quoting::{is_word, quote_all};
 use crate::reference::SourceSpan;
-use crate::source_line::{MappedLine, SourceLine};
+use crate::source_line::{LinePart, MappedLine, SourceLine};
 
 /// Ranges of a text in ascending order, each with its new text.
 pub(crate) type Replacements = Vec<(Range<usize>, String)>;
@@ -23,9 +23,11 @@ pub(crate) fn part_of(place: SourceSpan, text: &str, range: Range<usize>) -> Sou
 
 /// Returns the pieces of the new text, each with its range in the old one.
 fn pieces<'t>(text: &'t str, replacements: &'t Replacements) -> Vec<(Range<usize>, &'t str)> {
-    let (mut pieces, mut at) = (Vec::new(), 0);
+    let mut pieces = Vec::new();
+    let mut at = 0;
     for (range, new) in replacements {
-        pieces.extend([(at..range.start, &text[at..range.start]), (range.clone(), new.as_str())]);
+        pieces.push((at..range.start, &text[at..range.start]));
+        pieces.push((range.clone(), new.as_str()));
         at = range.end;
     }
     pieces.push((at..text.len(), &text[at..]));
@@ -34,16 +36,17 @@ fn pieces<'t>(text: &'t str, replacements: &'t Replacements) -> Vec<(Range<usize
 
 impl MappedLine {
     pub(crate) fn change_places(&mut self, mut change: impl FnMut(SourceSpan) -> SourceSpan) {
-        for (_, place) in &mut self.parts {
-            *place = change(*place);
+        for part in &mut self.parts {
+            part.place = change(part.place);
         }
     }
 
     /// Returns the line with the replacements that `find` returns for each part. A key or value of a script in YAML
     /// remains one argument, whatever is inserted.
     pub(crate) fn with_replacements(&self, mut find: impl FnMut(&str, SourceSpan) -> Replacements) -> Self {
-        let (mut line, mut at) = (Self::default(), 0);
-        for (range, place) in &self.parts {
+        let mut line = Self::default();
+        let mut at = 0;
+        for LinePart { range, place } in &self.parts {
             let datum = self.datum_in(range);
             let text = datum.unwrap_or(&self.text[range.clone()]);
             let replacements = find(text, *place);
@@ -72,13 +75,15 @@ impl MappedLine {
 
     /// Returns the text as the line format has it, with quotes in place of placeholders.
     pub(crate) fn with_quoted_data(&self) -> String {
-        let data = self.parts.iter().filter_map(|(range, _)| Some((range.clone(), self.datum_in(range)?)));
+        let data = self.parts.iter().filter_map(|LinePart { range, .. }| Some((range.clone(), self.datum_in(range)?)));
         let quoted = quote_all(data.clone().map(|(_, text)| text)).unwrap_or_default();
         replaced(&self.text, &data.map(|(range, _)| range).zip(quoted).collect())
     }
 
     fn datum_in(&self, part: &Range<usize>) -> Option<&str> {
-        let plain = self.plain_data.contains(&part.start).then(|| &self.text[part.clone()]);
-        plain.or(SourceLine::of_mapped(self).datum_at(part.start))
+        if self.plain_data.contains(&part.start) {
+            return Some(&self.text[part.clone()]);
+        }
+        SourceLine::of_mapped(self).datum_at(part.start)
     }
 }

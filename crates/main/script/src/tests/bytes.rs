@@ -70,7 +70,7 @@ fn tabs_and_wide_characters() {
 }
 
 #[test]
-fn bytes_that_are_not_utf_8() {
+fn invalid_utf_8_is_rejected() {
     insta::assert_snapshot!(reading(b"\xef\xbb\xbfjoinServer 0\nput 2 caf\xc3\xa9 \xe9\xff\nok\n\xc0"), @r#"
     error: the byte 0xE9 is not valid UTF-8
      --> a.txt:2:12
@@ -93,7 +93,7 @@ fn bytes_that_are_not_utf_8() {
 }
 
 #[test]
-fn words_that_were_probably_meant_otherwise_are_stored_with_a_warning() {
+fn suspicious_values_are_stored_with_a_warning() {
     let text = format!(
         "{NODES}put 2 a 1;\nput 2 'b' \"2\"\nput 2 c\u{a0}d 3,\nput 2 ; ,\nc2: put 'e' \"f\"\n\
                         put 2 g \"issue #12\"\n"
@@ -111,7 +111,7 @@ fn words_that_were_probably_meant_otherwise_are_stored_with_a_warning() {
 }
 
 #[test]
-fn characters_in_disguise_are_read_as_typed_or_named() {
+fn look_alikes_are_normalized_or_reported() {
     let line = |text: &str| reading(format!("{NODES}{text}")).lines().skip(4).collect::<Vec<_>>().join("\n");
     assert_eq!(line("killServer\u{a0}0\n\u{feff}put\u{2003}2 a\u{200b} 1\n"), "killServer 0\nput 2 a 1");
     // The mistake is found on another line than the one with the character.
@@ -147,7 +147,7 @@ fn characters_in_disguise_are_read_as_typed_or_named() {
 }
 
 #[test]
-fn a_line_that_is_too_long() {
+fn oversized_line_is_rejected() {
     let text = format!("joinServer 0\nput 2 a {}\nstabilize", "é".repeat(limits::SCRIPT_LINE_BYTES / 2));
     let shown = reading(text);
     assert!(shown.contains("error: the line is longer than 1048576 bytes\n --> a.txt:2:524293\n"), "{shown}");
@@ -155,7 +155,7 @@ fn a_line_that_is_too_long() {
 }
 
 #[test]
-fn a_long_line_is_shortened_around_its_mistake() {
+fn long_line_is_truncated_around_its_error() {
     let text = format!("{NODES}\nput 2 {} v surplus {}", "k".repeat(500), "x".repeat(500));
     insta::assert_snapshot!(reading(text), @r#"
     error: too many arguments for `put`
@@ -172,7 +172,7 @@ fn a_long_line_is_shortened_around_its_mistake() {
 }
 
 #[test]
-fn a_script_that_is_too_long() {
+fn oversized_script_is_rejected() {
     let comment = format!("#{}\n", " ".repeat(limits::SCRIPT_LINE_BYTES / 2 - 2));
     let text = comment.repeat(limits::SCRIPT_BYTES / comment.len()) + "stabilize";
     let mistakes = Source::from_bytes("a.txt", text.into_bytes()).unwrap_err();
@@ -190,7 +190,7 @@ fn a_script_that_is_too_long() {
 }
 
 #[test]
-fn mistakes_beyond_those_shown_are_counted() {
+fn errors_beyond_the_limit_are_counted() {
     let shown = reading("frobnicate\n".repeat(100_000));
     assert_eq!(shown.matches("error:").count(), limits::MISTAKES_SHOWN);
     assert!(shown.ends_with("\nfurther errors not shown: 99900\n100000 errors; nothing was started"), "{shown}");
@@ -218,7 +218,7 @@ fn a_note_on_a_line_with_a_longer_number_is_aligned() {
 }
 
 #[test]
-fn a_mistake_on_a_line_that_is_not_kept_is_reported_without_it() {
+fn error_without_source_line_has_no_snippet() {
     let mut source = Source::empty("prompt");
     source.push_line("joinServer 0");
     let mut parser = LineParser::new(&TABLE);

@@ -13,7 +13,7 @@ fn read(lines: &str) -> String {
 }
 
 #[test]
-fn keys_and_values_are_literals_and_stand_in_canonical_lines_as_python_prints_them() {
+fn console_literals_are_canonicalized_like_python_repr() {
     assert_eq!(
         read("c2: put 'a' {'x':1, 'y' : [2,3]}\n2: put(\"it's\", (1, 'a)'))\nc2: put 0x10 -1_0 # {\n"),
         "2: put 'a' {'x': 1, 'y': [2, 3]}\n2: put \"it's\" (1, 'a)')\n2: put 16 -10\n"
@@ -25,7 +25,7 @@ fn keys_and_values_are_literals_and_stand_in_canonical_lines_as_python_prints_th
 
 /// Input of a console may begin with a byte-order mark, and may have look-alikes of blanks.
 #[test]
-fn a_console_by_hand_reads_what_was_typed() {
+fn standalone_console_parses_input() {
     let mut console = LineParser::for_console(&TABLE, NodeName::client(2), &[NodeName::server(1)]);
     let mut value = |line: &str| action::<Put>(&console.parse_line(1, line).unwrap().unwrap()).value.clone();
     assert_eq!(value("\u{feff}put 'a' 1"), Value::Integer(1));

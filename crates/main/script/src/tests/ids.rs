@@ -3,7 +3,7 @@
 use crate::tests::{NODES, reading};
 
 #[test]
-fn an_id_that_is_no_id() {
+fn malformed_id_is_rejected() {
     insta::assert_snapshot!(reading("joinServer a\njoinServer 01\npause m1\njoinClient -1 s0x"), @r#"
     error: `a` is not a node ID such as 1, s1 or c1
      --> a.txt:1:12
@@ -55,7 +55,7 @@ fn an_id_that_is_no_id() {
 }
 
 #[test]
-fn an_id_that_never_joined() {
+fn unknown_id_is_rejected() {
     insta::assert_snapshot!(reading("killServer 5\njoinServer 8002\n\
         killServer 8020\nkillServer 7\nbreakConnection c4 8002"), @r#"
     error: server 5 has not joined the cluster
@@ -103,7 +103,7 @@ fn an_id_that_never_joined() {
 }
 
 #[test]
-fn an_id_that_joins_later() {
+fn use_before_join_is_rejected() {
     insta::assert_snapshot!(reading(format!("{NODES}put 2 a 1\nbreakConnection 0 8\n\njoinServer 8")), @r#"
     error: node 8 has not joined the cluster
      --> a.txt:6:19
@@ -123,7 +123,7 @@ fn an_id_that_joins_later() {
 }
 
 #[test]
-fn a_node_of_the_wrong_kind() {
+fn node_of_wrong_kind_is_rejected() {
     insta::assert_snapshot!(reading(format!("{NODES}printStore 2\nput 1 a 1")), @r#"
     error: `printStore` expects a server here, but node 2 is a client
      --> a.txt:5:12
@@ -160,7 +160,7 @@ fn a_node_of_the_wrong_kind() {
 }
 
 #[test]
-fn a_name_of_the_wrong_kind() {
+fn name_of_wrong_kind_is_rejected() {
     insta::assert_snapshot!(reading(format!("{NODES}killServer c1\njoinServer c7\nkillServer 7\nkillServer c7")), @r#"
     error: there is no client `c1`: ID 1 belongs to a server
      --> a.txt:5:12
@@ -190,7 +190,7 @@ fn a_name_of_the_wrong_kind() {
 }
 
 #[test]
-fn one_id_for_a_server_and_a_client() {
+fn server_and_client_cannot_share_an_id() {
     insta::assert_snapshot!(reading("joinServer 0\njoinServer 1\njoinClient 1 0\nput 1 a 1\nkillServer 1"), @r#"
     error: node 1 is already a server and cannot join as a client
      --> a.txt:3:12
@@ -212,7 +212,7 @@ fn one_id_for_a_server_and_a_client() {
 }
 
 #[test]
-fn a_link_of_two_clients() {
+fn link_between_clients_is_rejected() {
     insta::assert_snapshot!(reading(format!("{NODES}breakConnection 2 c3")), @r#"
     error: there is no link between c2 and c3: both are clients
      --> a.txt:5:17
@@ -229,7 +229,7 @@ fn a_link_of_two_clients() {
 }
 
 #[test]
-fn a_link_of_a_node_with_itself() {
+fn link_to_self_is_rejected() {
     insta::assert_snapshot!(reading(format!("{NODES}failLink(0, s0)")), @r#"
     error: there is no link from s0 to itself
      --> a.txt:5:13

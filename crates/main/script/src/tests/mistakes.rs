@@ -6,7 +6,7 @@
 use crate::tests::{NODES, reading};
 
 #[test]
-fn an_unknown_command_that_is_near_a_known_one() {
+fn mistyped_command_gets_a_suggestion() {
     insta::assert_snapshot!(reading("joinSever 0\nkillServer 0\nKILLSERVER 0"), @r#"
     error: unknown command `joinSever`
      --> a.txt:1:1
@@ -33,7 +33,7 @@ fn an_unknown_command_that_is_near_a_known_one() {
 }
 
 #[test]
-fn an_unknown_command_that_is_near_none() {
+fn dissimilar_command_gets_no_suggestion() {
     insta::assert_snapshot!(reading("frobnicate 1 2 # why not"), @r#"
     error: unknown command `frobnicate`
      --> a.txt:1:1
@@ -48,7 +48,7 @@ fn an_unknown_command_that_is_near_none() {
 }
 
 #[test]
-fn too_few_words() {
+fn missing_arguments_are_reported() {
     insta::assert_snapshot!(reading(format!("{NODES}put 2 a  # no value\nstabilize\nget")), @r#"
     error: `put` is missing a value
      --> a.txt:5:8
@@ -73,7 +73,7 @@ fn too_few_words() {
 }
 
 #[test]
-fn too_many_words() {
+fn extra_arguments_are_rejected() {
     insta::assert_snapshot!(reading(format!("{NODES}killServer 0 1 2 # both\nstabilize now")), @r#"
     error: too many arguments for `killServer`
      --> a.txt:5:14
@@ -98,7 +98,7 @@ fn too_many_words() {
 }
 
 #[test]
-fn a_value_in_quotes_with_a_blank() {
+fn quoted_value_with_a_space() {
     insta::assert_snapshot!(reading(format!("{NODES}put 2 a \"hello there\" b")), @r#"
     error: too many arguments for `put`
      --> a.txt:5:16
@@ -115,7 +115,7 @@ fn a_value_in_quotes_with_a_blank() {
 }
 
 #[test]
-fn a_bad_duration() {
+fn invalid_duration_is_rejected() {
     insta::assert_snapshot!(reading(format!("{NODES}delay 0 1 50\ndelay 0 1 0.5us\ndelay 0 1 1s jitter soon")), @r#"
     error: `50` has no unit; expected a duration such as 50ms
      --> a.txt:5:11
@@ -149,7 +149,7 @@ fn a_bad_duration() {
 }
 
 #[test]
-fn a_bad_seed() {
+fn invalid_seed_is_rejected() {
     insta::assert_snapshot!(reading("seed -1"), @r#"
     error: `-1` is not a valid seed
      --> a.txt:1:6
@@ -165,7 +165,7 @@ fn a_bad_seed() {
 }
 
 #[test]
-fn a_seed_that_is_too_great() {
+fn seed_out_of_range_is_rejected() {
     insta::assert_snapshot!(reading("seed 9007199254740992"), @r#"
     error: `9007199254740992` is not a valid seed
      --> a.txt:1:6
@@ -181,7 +181,7 @@ fn a_seed_that_is_too_great() {
 }
 
 #[test]
-fn an_unknown_choice() {
+fn unknown_choice_is_rejected() {
     insta::assert_snapshot!(reading("protocol rft"), @r#"
     error: invalid argument `rft` for `protocol`; expected `gossip`, `raft` or `multi_paxos`
      --> a.txt:1:10
@@ -198,7 +198,7 @@ fn an_unknown_choice() {
 }
 
 #[test]
-fn a_list_with_a_word_twice() {
+fn duplicate_list_element_is_rejected() {
     insta::assert_snapshot!(reading("protocol raft gossip raft"), @r#"
     error: `raft` is listed twice
      --> a.txt:1:22
@@ -226,7 +226,7 @@ fn a_list_with_a_word_twice() {
 }
 
 #[test]
-fn a_choice_that_is_near_none() {
+fn dissimilar_choice_gets_no_suggestion() {
     insta::assert_snapshot!(reading("protocol zab"), @r#"
     error: invalid argument `zab` for `protocol`; expected `gossip`, `raft` or `multi_paxos`
      --> a.txt:1:10
@@ -242,7 +242,7 @@ fn a_choice_that_is_near_none() {
 }
 
 #[test]
-fn a_command_line_that_is_no_words() {
+fn malformed_command_line_is_rejected() {
     insta::assert_snapshot!(reading("run \"sh -c 'exit\"\nrun \"# mine\""), @r##"
     error: `"sh -c 'exit"` contains an unclosed quote or escape
      --> a.txt:1:5
@@ -267,7 +267,7 @@ fn a_command_line_that_is_no_words() {
 }
 
 #[test]
-fn a_text_without_quotes() {
+fn unquoted_string_is_rejected() {
     insta::assert_snapshot!(reading("run python3 server.py # mine"), @r#"
     error: the COMMAND argument of `run` must be in double quotes
      --> a.txt:1:5
@@ -283,7 +283,7 @@ fn a_text_without_quotes() {
 }
 
 #[test]
-fn a_text_without_its_last_quote() {
+fn unterminated_string_is_rejected() {
     insta::assert_snapshot!(reading("run \"python3 server.py # mine"), @r#"
     error: the closing quote is missing
      --> a.txt:1:5
@@ -299,7 +299,7 @@ fn a_text_without_its_last_quote() {
 }
 
 #[test]
-fn a_text_with_a_wrong_escape() {
+fn invalid_escape_is_rejected() {
     insta::assert_snapshot!(reading("run \"a\\nb\""), @r#"
     error: only \" and \\ may follow a backslash in quotes
      --> a.txt:1:7
@@ -315,7 +315,7 @@ fn a_text_with_a_wrong_escape() {
 }
 
 #[test]
-fn a_text_with_something_after_its_quote() {
+fn text_after_closing_quote_is_rejected() {
     insta::assert_snapshot!(reading("run \"a\"b"), @r#"
     error: a space must follow the closing quote
      --> a.txt:1:8
@@ -331,7 +331,7 @@ fn a_text_with_something_after_its_quote() {
 }
 
 #[test]
-fn an_unknown_keyword() {
+fn unknown_keyword_is_rejected() {
     insta::assert_snapshot!(reading(format!("{NODES}delay 0 1 50ms jiter 10ms\ndelay 0 1 50ms 10ms")), @r#"
     error: unexpected argument `jiter` for `delay`
      --> a.txt:5:16
@@ -357,7 +357,7 @@ fn an_unknown_keyword() {
 }
 
 #[test]
-fn a_keyword_twice() {
+fn duplicate_keyword_is_rejected() {
     insta::assert_snapshot!(reading(format!("{NODES}delay 0 1 50ms jitter 10ms jitter 20ms")), @r#"
     error: `jitter` is given twice
      --> a.txt:5:28
@@ -378,7 +378,7 @@ fn a_keyword_twice() {
 }
 
 #[test]
-fn a_keyword_without_its_value() {
+fn keyword_without_value_is_rejected() {
     insta::assert_snapshot!(reading(format!("{NODES}delay 0 1 50ms jitter\ndelay(0, 1, 50ms, note)")), @r#"
     error: expected a duration after `jitter`
      --> a.txt:5:22
@@ -403,7 +403,7 @@ fn a_keyword_without_its_value() {
 }
 
 #[test]
-fn a_setting_after_the_first_step() {
+fn setting_after_first_step_is_rejected() {
     insta::assert_snapshot!(reading("seed 1\n\njoinServer 0\nprotocol raft\nseed 1"), @r#"
     error: the setting `protocol` must come before other commands
      --> a.txt:4:1
@@ -436,7 +436,7 @@ fn a_setting_after_the_first_step() {
 }
 
 #[test]
-fn a_parenthesis_that_is_not_closed() {
+fn unclosed_parenthesis_is_rejected() {
     insta::assert_snapshot!(reading(format!("{NODES}put(2, a, 1 # one")), @r#"
     error: the closing parenthesis is missing
      --> a.txt:5:12
@@ -452,7 +452,7 @@ fn a_parenthesis_that_is_not_closed() {
 }
 
 #[test]
-fn a_parenthesis_after_a_blank() {
+fn space_before_parenthesis_is_rejected() {
     insta::assert_snapshot!(reading(format!("{NODES}breakConnection (0, 1)")), @r#"
     error: the opening parenthesis must directly follow the command name
      --> a.txt:5:17
@@ -468,7 +468,7 @@ fn a_parenthesis_after_a_blank() {
 }
 
 #[test]
-fn something_after_the_parenthesis() {
+fn text_after_closing_parenthesis_is_rejected() {
     insta::assert_snapshot!(reading(format!("{NODES}put(2, a, 1); # one\nput(2, a, f(x))")), @r#"
     error: only a space and a comment may follow the closing parenthesis
      --> a.txt:5:13
@@ -495,7 +495,7 @@ fn something_after_the_parenthesis() {
 }
 
 #[test]
-fn a_word_missing_between_parentheses() {
+fn empty_argument_is_rejected() {
     insta::assert_snapshot!(reading(format!("{NODES}put(2, , 1)\nget(2, a,)\nget(,)")), @r#"
     error: the argument list has an empty entry
      --> a.txt:5:8
@@ -532,7 +532,7 @@ fn a_word_missing_between_parentheses() {
 }
 
 #[test]
-fn a_comma_missing_between_parentheses() {
+fn missing_comma_is_reported() {
     insta::assert_snapshot!(reading(format!("{NODES}put(2 a, 1)")), @r#"
     error: missing comma between two arguments
      --> a.txt:5:7
@@ -548,7 +548,7 @@ fn a_comma_missing_between_parentheses() {
 }
 
 #[test]
-fn an_end_with_words() {
+fn end_of_script_takes_no_arguments() {
     insta::assert_snapshot!(reading("exit now\nnot read"), @r#"
     error: too many arguments for `exit`
      --> a.txt:1:6

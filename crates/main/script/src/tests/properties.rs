@@ -429,12 +429,12 @@ proptest! {
     }
 
     #[test]
-    fn no_bytes_make_it_panic_or_point_beside_a_line(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
+    fn arbitrary_bytes_cause_no_panic_or_invalid_span(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
         check(&bytes);
     }
 
     #[test]
-    fn nothing_like_a_script_makes_it_panic_or_point_beside_a_line(bytes in almost_a_script()) {
+    fn malformed_scripts_cause_no_panic_or_invalid_span(bytes in almost_a_script()) {
         check(&bytes);
     }
 }

@@ -21,7 +21,7 @@ fn a_script_without_commands_is_valid() {
 }
 
 #[test]
-fn blanks_line_ends_and_comments_do_not_matter() {
+fn whitespace_and_comments_are_ignored() {
     let text = "\u{feff}  joinServer\t0 \r\n\n# a comment\njoinClient 1   0//x is a value, no comment? no: s0";
     assert!(reading(text).contains("`0//x` is not a node ID such as 1, s1 or c1"));
     let text = "\u{feff}  joinServer\t0 \r\n\n\t# a comment\njoinClient 1   0 //comment\nput 1 a#b http://c #d\nexit";
@@ -41,7 +41,7 @@ fn a_comment_may_begin_after_a_comma() {
 }
 
 #[test]
-fn keys_and_values_are_words_as_they_stand() {
+fn keys_and_values_are_taken_verbatim() {
     assert_eq!(
         reading("joinServer 0\njoinClient 1 0\nput 1 (a, \"b\nget 1 \\\""),
         "joinServer 0\njoinClient 1 0\nput 1 (a, \"b\nget 1 \\\"\n"
@@ -49,7 +49,7 @@ fn keys_and_values_are_words_as_they_stand() {
 }
 
 #[test]
-fn what_follows_the_end_is_not_read() {
+fn lines_after_the_end_are_not_parsed() {
     for end in ["exit", "done", "exit()", " done # comment"] {
         let read = statements(&format!("joinServer 0\n{end}\nfrobnicate\0\n"));
         assert_eq!(read.len(), 2);
@@ -97,7 +97,7 @@ fn a_list_keeps_the_order_in_which_it_was_written() {
 }
 
 #[test]
-fn a_prompt_keeps_what_joined() {
+fn prompt_remembers_joined_nodes() {
     let mut parser = LineParser::new(&TABLE);
     assert!(parser.parse_line(1, "joinServer 0").unwrap().is_some());
     assert!(parser.parse_line(2, "  # nothing").unwrap().is_none());

@@ -45,7 +45,7 @@ fn as_step(line: &str) -> String {
 }
 
 #[test]
-fn every_way_to_write_a_step_is_the_line_that_says_it() {
+fn each_step_form_equals_its_line() {
     let same = [
         ("- stabilize", "stabilize"),
         ("- killServer: 0", "killServer 0"),
@@ -101,7 +101,7 @@ fn every_way_to_write_a_step_is_the_line_that_says_it() {
 }
 
 #[test]
-fn lines_that_start_at_one_instant_are_a_list() {
+fn par_block_is_a_list() {
     assert_eq!(
         in_lines("- par:\n  - put: [2, x, 1]\n  - kill: 0\n- par: []"),
         ["par", "put 2 x 1", "kill 0", "end", "par", "end"]
@@ -109,7 +109,7 @@ fn lines_that_start_at_one_instant_are_a_list() {
 }
 
 #[test]
-fn sections_are_carried_out_in_their_order() {
+fn sections_run_in_fixed_order() {
     let script = sound("steps: [stabilize]\nnetwork: [{cut: [1, 2]}]\ncluster: {servers: 2, clients: 1, seed: 7}\n");
     let lines: Vec<_> = script.statements.iter().map(Statement::canonical).collect();
     assert_eq!(lines, ["cluster servers=2 clients=1 seed=7", "cut s1 s2", "stabilize"]);
@@ -136,7 +136,7 @@ fn json_is_yaml() {
 }
 
 #[test]
-fn each_step_has_its_place_in_the_document() {
+fn each_step_has_its_source_span() {
     let script = sound("cluster: {servers: 2,\n  clients: 1}\nsteps:\n- stabilize\n- {put: [c1,\n    x, 1]}\n");
     let places: Vec<_> = script.statements.iter().map(|one| (one.place.line, one.place.start)).collect();
     assert_eq!(places, [(1, 0), (4, 2), (5, 3)]);
@@ -259,7 +259,7 @@ proptest! {
     }
 
     #[test]
-    fn nothing_like_a_document_makes_it_panic_or_point_beside_a_line(bytes in almost_a_document()) {
+    fn malformed_yaml_causes_no_panic_or_invalid_span(bytes in almost_a_document()) {
         check(&bytes);
     }
 }
@@ -270,7 +270,7 @@ fn canonical_remarks(script: &Script<Rc<dyn Any>>) -> crate::Remarks {
 }
 
 #[test]
-fn a_place_is_where_its_text_stands() {
+fn span_points_to_its_text() {
     let text = "steps:\n- joinServer: \"é0\"\n";
     let mistakes = read(text).unwrap_err();
     let SourceSpan { line, start, end } = mistakes.shown()[0].place;

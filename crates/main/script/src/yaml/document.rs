@@ -97,6 +97,7 @@ pub(super) fn read(text: &str, diagnostics: &mut Diagnostics) -> (Option<Node>, 
         had_anchor: false,
         had_alias: false,
     };
+    // The reader has added the reason for an error to the diagnostics.
     let root = reader.document().unwrap_or_default();
     (root, reader.comments)
 }
@@ -177,7 +178,8 @@ impl<'t> Reader<'_, 't> {
         while let Some(event) = self.parser.next_event() {
             let (event, span) = event.map_err(|error| {
                 let place = self.lines.place(&Span::empty(*error.marker()));
-                let (line, bracket) = (self.lines.line(place.line), self.brackets.last().copied());
+                let line = self.lines.line(place.line);
+                let bracket = self.brackets.last().copied();
                 let mut error = explain(error.kind(), line, place, bracket);
                 if line.contains("${") {
                     error = error.more_help("inside `[…]` and `{…}`, write `$name`, or quote the string: \"${name}\"");
@@ -191,7 +193,8 @@ impl<'t> Reader<'_, 't> {
                 }
                 // Only the first anchor is reported: removing them is one correction.
                 Event::Anchor(_, name) => {
-                    if !std::mem::replace(&mut self.had_anchor, true) {
+                    if !self.had_anchor {
+                        self.had_anchor = true;
                         let what = format!(
                             "the YAML anchor {} is not allowed in a script",
                             in_backquotes(&format!("&{name}"))
@@ -219,7 +222,9 @@ impl<'t> Reader<'_, 't> {
             Event::SequenceStart(style, ..) | Event::MappingStart(style, ..) => {
                 let is_list = matches!(event, Event::SequenceStart(..));
                 let has_bracket = style == StructureStyle::Flow;
-                self.brackets.extend(has_bracket.then_some(place));
+                if has_bracket {
+                    self.brackets.push(place);
+                }
                 let content = if is_list { self.list()? } else { self.mapping()? };
                 if has_bracket {
                     self.brackets.pop();
@@ -227,7 +232,8 @@ impl<'t> Reader<'_, 't> {
                 content
             }
             Event::Alias(_) | Event::UnresolvedAlias(_) => {
-                if !std::mem::replace(&mut self.had_alias, true) {
+                if !self.had_alias {
+                    self.had_alias = true;
                     self.refuse(place, "YAML aliases are not allowed in a script", "write the full value instead");
                 }
                 Content::Refused
@@ -247,13 +253,16 @@ impl<'t> Reader<'_, 't> {
     }
 
     fn mapping(&mut self) -> Result<Content, Unreadable> {
-        let (mut entries, mut is_whole, mut seen) = (Vec::new(), true, BTreeMap::new());
+        let mut entries = Vec::new();
+        let mut is_whole = true;
+        let mut seen = BTreeMap::new();
         while let Some(node) = self.node()? {
             let key = self.key(node, &mut seen);
-            // `zip` gets the value even if the key was refused, so that the next node is a key again.
-            match key.zip(self.node()?) {
-                Some((key, value)) => entries.push(Entry { key, value }),
-                None => is_whole = false,
+            // The value is read even if the key was refused, so that the next node is a key again.
+            let value = self.node()?;
+            match (key, value) {
+                (Some(key), Some(value)) => entries.push(Entry { key, value }),
+                _ => is_whole = false,
             }
         }
         Ok(Content::Map { entries, is_whole })
@@ -354,7 +363,8 @@ impl<'t> Lines<'t> {
         // shown.
         let byte = |marker: Marker| boundary_before(self.text, marker.byte_offset().unwrap_or(self.end).min(self.end));
         let number = self.starts.partition_point(|&begin| begin <= byte(span.start));
-        let (begin, line) = (self.starts[number - 1], self.line(number));
+        let begin = self.starts[number - 1];
+        let line = self.line(number);
         let start = (byte(span.start) - begin).min(line.len());
         let end = byte(span.end).saturating_sub(begin).clamp(start, line.len());
         SourceSpan { line: number, start, end: start + line[start..end].trim_end().len() }
@@ -363,8 +373,8 @@ impl<'t> Lines<'t> {
     /// Returns the scalar with the value `text`. Its place is that between its quotes, if the document has the value
     /// there byte for byte.
     fn text(&self, text: String, style: ScalarStyle, place: SourceSpan) -> Text {
-        let quote = usize::from(matches!(style, ScalarStyle::SingleQuoted | ScalarStyle::DoubleQuoted));
-        let start = place.start + quote;
+        let is_quoted = matches!(style, ScalarStyle::SingleQuoted | ScalarStyle::DoubleQuoted);
+        let start = if is_quoted { place.start + 1 } else { place.start };
         let inner = SourceSpan { start, end: start + text.len(), ..place };
         let is_verbatim = self.line(place.line).get(inner.range()) == Some(&text);
         Text { text, place: if is_verbatim { inner } else { place } }

@@ -53,7 +53,10 @@ pub(super) fn read<A>(
         return (Vec::new(), LineRemarks::new());
     }
     let (root, mut remarks) = document::read(text, diagnostics);
-    let steps = root.map(|root| steps::in_lines(table, &root, server_names, diagnostics)).unwrap_or_default();
+    let steps = match root {
+        Some(root) => steps::in_lines(table, &root, server_names, diagnostics),
+        None => Vec::new(),
+    };
     // Spaces at the end of the text are removed first, since they are no blank line.
     let lines = (1..).zip(text.trim_end_matches([' ', '\t']).lines());
     let blank = lines.filter(|(_, line)| line.trim().is_empty()).map(|(number, _)| (number, None));

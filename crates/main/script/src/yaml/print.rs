@@ -17,9 +17,10 @@ pub(crate) fn print<A>(script: &Script<A>) -> String {
     // `cluster` has a key of its own. All other commands are steps: `network` is only for people who write YAML.
     let mut rest = script.statements.iter().enumerate().peekable();
     printer.remarks(script, 0);
-    if let Some((_, founding)) = rest.next_if(|(_, first)| first.typed_name == cluster && first.console.is_none()) {
-        let behind = script.remarks.behind(0);
-        printer.line(&format!("{cluster}: {}{behind}", pairs(founding)));
+    if let Some((_, cluster_setup)) = rest.next_if(|(_, first)| first.typed_name == cluster && first.console.is_none())
+    {
+        let trailing = script.remarks.after(0);
+        printer.line(&format!("{cluster}: {}{trailing}", pairs(cluster_setup)));
     }
     // A script of comments only would not be recognized as YAML without this key.
     if rest.peek().is_none() {
@@ -32,21 +33,21 @@ pub(crate) fn print<A>(script: &Script<A>) -> String {
         if index > 0 {
             printer.remarks(script, index);
         }
-        let behind = script.remarks.behind(index);
+        let trailing = script.remarks.after(index);
         match statement.command.phase {
             Phase::Block => {
-                printer.line(&format!("- {}:{behind}", statement.typed_name));
+                printer.line(&format!("- {}:{trailing}", statement.typed_name));
                 // A block is a list within the step: one level for the step, and one for the list.
                 printer.indent += 2;
             }
             // The end of the list ends the block; the comment of `end` gets a line of its own.
             Phase::BlockEnd => {
                 printer.indent -= 2;
-                if !behind.is_empty() {
-                    printer.line(behind.trim_start());
+                if !trailing.is_empty() {
+                    printer.line(trailing.trim_start());
                 }
             }
-            _ => printer.line(&format!("- {}{behind}", step(statement))),
+            _ => printer.line(&format!("- {}{trailing}", step(statement))),
         }
     }
     if !script.statements.is_empty() {
@@ -105,7 +106,7 @@ pub(crate) fn step<A>(statement: &Statement<A>) -> String {
 /// Returns the arguments of a statement in YAML. `None` if it has none.
 fn arguments<A>(statement: &Statement<A>) -> Option<String> {
     let given: Vec<_> = statement.given().collect();
-    let any = |is_so: fn(&Parameter) -> bool| given.iter().any(|(parameter, _)| is_so(parameter));
+    let any = |predicate: fn(&Parameter) -> bool| given.iter().any(|(parameter, _)| predicate(parameter));
     let texts = || given.iter().map(|(_, text)| text.as_str());
     // The first form that is unambiguous for these arguments: a text, a list, the words of a line, or a mapping.
     let written = match given.as_slice() {
@@ -138,13 +139,16 @@ fn nested<A>(statement: &Statement<A>) -> String {
 
 /// Returns the arguments by name: `{servers: 3, clients: 1}`.
 fn pairs<A>(statement: &Statement<A>) -> String {
-    let pairs = statement.given().map(|(parameter, text)| {
+    let mut pairs = Vec::new();
+    for (parameter, text) in statement.given() {
         let is_list = parameter.key().is_some() && parameter.syntax != Syntax::Text && text.contains(',');
         let value = if is_list { list(text.split(',')) } else { flow_scalar(text) };
-        format!("{}: {value}", key_in_yaml(parameter))
-    });
-    let nested = statement.nested.iter().map(|_| format!("{NESTED_KEY}: {}", nested(statement)));
-    format!("{{{}}}", pairs.chain(nested).collect::<Vec<_>>().join(", "))
+        pairs.push(format!("{}: {value}", key_in_yaml(parameter)));
+    }
+    if statement.nested.is_some() {
+        pairs.push(format!("{NESTED_KEY}: {}", nested(statement)));
+    }
+    format!("{{{}}}", pairs.join(", "))
 }
 
 /// Returns words as a list: `[c1, color, blue]`.

@@ -58,7 +58,8 @@ pub fn schema<A>(table: &Table<A>) -> Value {
 
 /// Adds the definitions `step` and `command`, with this suffix.
 fn define_steps<A>(table: &Table<A>, suffix: &str, definitions: &mut Value) {
-    let (mut commands, mut bare) = (Map::new(), Vec::new());
+    let mut commands = Map::new();
+    let mut bare = Vec::new();
     for command in table.commands().chain(&*DIRECTIVES).filter(|command| command.phase != Phase::BlockEnd) {
         for name in command.names().map(name_in_yaml) {
             if command.phase != Phase::Block && command.parameters.iter().all(|parameter| parameter.is_optional) {
@@ -72,7 +73,8 @@ fn define_steps<A>(table: &Table<A>, suffix: &str, definitions: &mut Value) {
     let keys = AT_KEYS.iter().map(|key| ((*key).to_owned(), json!({"type": SCALAR}))).collect();
     commands.insert(AT.to_owned(), mapping(Value::Object(keys), &AT_KEYS));
     let node = format!("([snc]?[0-9]+|{})", Role::EVERY.map(Role::word).join("|"));
-    let (consoles, command) = (format!("^{node}(,{node})*$|[$]"), format!("command{suffix}"));
+    let consoles = format!("^{node}(,{node})*$|[$]");
+    let command = format!("command{suffix}");
     let other_keys = if suffix == WITH_NAMES { json!({"type": SCALAR}) } else { json!(false) };
     definitions[format!("step{suffix}")] = json!({"anyOf": [reference(&command), {"enum": bare}, containing("[$]")]});
     definitions[&command] = json!({
@@ -98,7 +100,10 @@ fn typos(name: &str) -> String {
     let (first, rest) = name.split_at(1);
     let mut edits = vec![format!("{rest}.")];
     for at in 0..rest.len() {
-        let (before, letter, after) = (&rest[..at], &rest[at..=at], &rest[at + 1..]);
+        let before = &rest[..at];
+        let letter = &rest[at..=at];
+        let after = &rest[at + 1..];
+        // This matches an inserted, a replaced and a missing character. The next pattern matches two swapped ones.
         edits.push(format!("{before}.?{letter}?{after}"));
         if let Some((next, after)) = after.split_at_checked(1) {
             edits.push(format!("{before}{next}{letter}{after}"));

@@ -76,34 +76,20 @@ impl<A> StepWriter<'_, A> {
     /// Converts a whole script: first `param`, then `cluster`, then `network`, then `steps`, in whichever order the document has
     /// them.
     fn script(&mut self, root: &Node) {
-        let help = || format!("the top-level keys are `cluster`, `network` and `steps`, as in:\n{SKELETON}");
         let entries = match &root.content {
             Content::Map { entries, .. } => entries,
             Content::Refused => return,
             other => {
                 let what = format!("a YAML script must be a mapping, found {}", other.called());
-                return self.refuse(root.place, what, "expected cluster:, network: or steps:", help());
+                return self.refuse(root.place, what, "expected cluster:, network: or steps:", sections_help());
             }
         };
         for Entry { key, value } in entries.iter().filter(|entry| !SECTIONS.contains(&entry.key.text.as_str())) {
             if key.text == PARAM {
                 self.directive(key, value);
-                continue;
+            } else {
+                self.refuse_section(key);
             }
-            let Some(command) = self.table.find(&key.text) else {
-                let of = "at the top level of the script";
-                match meant_directive(&key.text, "", true) {
-                    // A refused directive ends the expansion before each `$name` becomes an error too.
-                    Some(help) => {
-                        self.add_line(PARAM, key.place, |writer| writer.refuse_key(of, key, &SECTIONS, &help));
-                    }
-                    None => self.refuse_key(of, key, &SECTIONS, &help()),
-                }
-                continue;
-            };
-            let what = format!("the command {} must be listed under `steps`", in_backquotes(&key.text));
-            let help = format!("steps:\n  - {}: ...\n{}", command.name, self.hint(command));
-            self.refuse(key.place, what, "expected cluster, network or steps", help);
         }
         let [cluster, network, steps] = SECTIONS.map(|name| entries.iter().find(|entry| entry.key.text == name));
         if let Some(Entry { key, value }) = cluster {
@@ -116,6 +102,24 @@ impl<A> StepWriter<'_, A> {
         if let Some(Entry { key, value }) = steps {
             self.list(key, value);
         }
+    }
+
+    /// Reports a top-level key that is no section.
+    fn refuse_section(&mut self, key: &Text) {
+        let Some(command) = self.table.find(&key.text) else {
+            let of = "at the top level of the script";
+            match meant_directive(&key.text, "", true) {
+                // A refused directive ends the expansion before each `$name` becomes an error too.
+                Some(help) => {
+                    self.add_line(PARAM, key.place, |writer| writer.refuse_key(of, key, &SECTIONS, &help));
+                }
+                None => self.refuse_key(of, key, &SECTIONS, &sections_help()),
+            }
+            return;
+        };
+        let what = format!("the command {} must be listed under `steps`", in_backquotes(&key.text));
+        let help = format!("steps:\n  - {}: ...\n{}", command.name, self.hint(command));
+        self.refuse(key.place, what, "expected cluster, network or steps", help);
     }
 
     /// Reports commands in the section `network` that are not about the network.
@@ -190,14 +194,15 @@ impl<A> StepWriter<'_, A> {
 
     /// Converts a block, whose steps start at one instant. In lines, commands mark its beginning and its end.
     fn block(&mut self, name: &Text, value: &Node) {
-        for marker in [Phase::BLOCK, Phase::BLOCK_END] {
-            let mut line = MappedLine::default();
-            line.push(marker, name.place);
-            self.steps.push(line);
-            if marker == Phase::BLOCK {
-                self.list(name, value);
-            }
-        }
+        self.block_marker(Phase::BLOCK, name.place);
+        self.list(name, value);
+        self.block_marker(Phase::BLOCK_END, name.place);
+    }
+
+    fn block_marker(&mut self, marker: &str, place: SourceSpan) {
+        let mut line = MappedLine::default();
+        line.push(marker, place);
+        self.steps.push(line);
     }
 
     /// Converts a step to one line.
@@ -239,7 +244,7 @@ impl<A> StepWriter<'_, A> {
         }
         let Some(value) = value else { return };
         match (&value.content, found) {
-            (Content::Null, _) => self.refuse_nothing(name, value, found),
+            (Content::Null, _) => self.refuse_null(name, value, found),
             (Content::Refused, _) => self.line.is_refused = true,
             (_, None) if name.text.contains('$') => {
                 self.refuse(
@@ -251,30 +256,7 @@ impl<A> StepWriter<'_, A> {
             }
             // The arguments of an unknown command cannot be checked; reading the line reports the name.
             (_, None) => {}
-            (Content::Text(text), Some(command)) => match command.parameters.as_slice() {
-                // A single text or value is one argument, spaces included. Further parameters have keywords, and are
-                // only written by name in YAML.
-                [first, behind @ ..]
-                    if matches!(first.syntax, Syntax::Text | Syntax::Datum)
-                        && behind.iter().all(|other| other.place != ArgumentPosition::InOrder) =>
-                {
-                    self.argument(command, first.syntax, value);
-                }
-                // A part in quotes may contain several spaces, which `words` would not keep.
-                parameters
-                    if text.text.contains('"')
-                        && parameters.iter().any(|one| match one.syntax {
-                            Syntax::Datum => !data::would_lose_text(&text.text),
-                            other => matches!(other, Syntax::Text | Syntax::Phrase),
-                        }) =>
-                {
-                    self.whole(text);
-                }
-                parameters => {
-                    let has_data = parameters.iter().any(|one| one.syntax == Syntax::Datum);
-                    self.words(text, has_data || command.takes_datum() && data::is_get_claim(&text.text));
-                }
-            },
+            (Content::Text(text), Some(command)) => self.in_one_string(command, text, value),
             (Content::List(nodes), Some(command)) => self.in_order(command, nodes),
             (Content::Map { entries, is_whole }, Some(command)) => {
                 let takes_only_a_command =
@@ -283,7 +265,9 @@ impl<A> StepWriter<'_, A> {
                 if takes_only_a_command && matches!(entries.as_slice(), [Entry { key, .. }] if key.text != NESTED_KEY) {
                     return self.nested(value);
                 }
-                self.line.is_refused |= !is_whole;
+                if !is_whole {
+                    self.line.is_refused = true;
+                }
                 self.by_name(command, entries);
             }
         }
@@ -346,8 +330,32 @@ impl<A> StepWriter<'_, A> {
     fn console_line(&mut self, console: &Text, typed: &Text) {
         if self.word(console) {
             self.line.mark(":");
-            self.whole(typed);
+            self.verbatim(typed);
         }
+    }
+
+    /// Appends the arguments of a command that are given as one string: the `text` of `node`.
+    fn in_one_string(&mut self, command: &CommandInfo, text: &Text, node: &Node) {
+        let parameters = command.parameters.as_slice();
+        // A single text or value is one argument, spaces included. Further parameters have keywords, and are only
+        // written by name in YAML.
+        if let [first, others @ ..] = parameters
+            && matches!(first.syntax, Syntax::Text | Syntax::Datum)
+            && others.iter().all(|other| other.place != ArgumentPosition::InOrder)
+        {
+            return self.argument(command, first.syntax, node);
+        }
+        // A part in quotes may contain several spaces, which `words` would not keep.
+        let reads_quotes = |parameter: &Parameter| match parameter.syntax {
+            Syntax::Datum => !data::would_lose_text(&text.text),
+            other => matches!(other, Syntax::Text | Syntax::Phrase),
+        };
+        if text.text.contains('"') && parameters.iter().any(reads_quotes) {
+            return self.verbatim(text);
+        }
+        let has_data = parameters.iter().any(|parameter| parameter.syntax == Syntax::Datum);
+        let has_claim_with_data = command.takes_datum() && data::is_get_claim(&text.text);
+        self.words(text, has_data || has_claim_with_data);
     }
 
     /// Appends the arguments of a command that are given as a list.
@@ -369,27 +377,26 @@ impl<A> StepWriter<'_, A> {
             }
             _ => 0,
         };
-        let (first, nodes) = nodes.split_at(if targets > 1 { targets } else { 0 });
-        if !first.is_empty() {
-            self.joined(first);
+        let mut nodes = nodes;
+        let mut first_index = 0;
+        if targets > 1 {
+            self.joined(&nodes[..targets]);
+            nodes = &nodes[targets..];
+            first_index = 1;
         }
         // An element may be the keyword of a parameter. Then the next element is the argument of that parameter.
-        let mut behind_keyword = None;
-        for (index, node) in (usize::from(!first.is_empty())..).zip(nodes) {
-            let has_place =
-                |parameter: &&Parameter| matches!(parameter.place, ArgumentPosition::InOrder | ArgumentPosition::AtEnd);
-            // A parameter that refines another one, as in `within 5s every 1s`, shares its element. So does `for`
-            // after a claim, whose message is the third element.
-            let shares_element = |one: &Parameter| {
-                matches!(one.place, ArgumentPosition::Behind { needs: Some(_), .. })
-                    || has_claim && one.keyword() == Some(data::FOR)
-            };
-            let mut counted = parameters.iter().filter(|one| !shares_element(one));
+        let mut after_keyword = None;
+        for (index, node) in (first_index..).zip(nodes) {
             let is_lasting = has_claim && matches!(&node.content, Content::Text(text) if data::is_lasting(&text.text));
-            let parameter = behind_keyword.take().or_else(|| counted.nth(index).filter(has_place));
-            let parameter = parameter.filter(|_| !is_lasting);
-            if let (Content::Text(text), None) = (&node.content, parameter) {
-                behind_keyword = parameters.iter().find(|parameter| parameter.keyword() == Some(&text.text));
+            let parameter = match after_keyword.take() {
+                _ if is_lasting => None,
+                Some(parameter) => Some(parameter),
+                None => positional_parameter(parameters, index, has_claim),
+            };
+            if parameter.is_none()
+                && let Content::Text(text) = &node.content
+            {
+                after_keyword = parameters.iter().find(|parameter| parameter.keyword() == Some(&text.text));
             }
             self.element(command, parameter.map_or(Syntax::Phrase, |parameter| parameter.syntax), node);
         }
@@ -429,7 +436,7 @@ impl<A> StepWriter<'_, A> {
             (_, Syntax::Command) => self.nested(node),
             (Content::Text(text), Syntax::Text) => self.in_quotes(text, ""),
             (Content::Text(text), Syntax::Datum) => self.datum(text),
-            (Content::Text(text), Syntax::Claim) if text.text.contains('"') => self.whole(text),
+            (Content::Text(text), Syntax::Claim) if text.text.contains('"') => self.verbatim(text),
             (Content::Text(text), Syntax::Name) => {
                 self.word(text);
                 self.line.mark(syntax.mark());
@@ -473,7 +480,7 @@ impl<A> StepWriter<'_, A> {
     /// Appends a nested command.
     fn nested(&mut self, node: &Node) {
         match &node.content {
-            Content::Text(text) if text.text.contains(' ') => self.whole(text),
+            Content::Text(text) if text.text.contains(' ') => self.verbatim(text),
             _ => match self.named(node) {
                 Some((name, value)) => self.command(name, value),
                 None => self.line.is_refused = true,
@@ -495,7 +502,7 @@ impl<A> StepWriter<'_, A> {
                 self.refuse(node.place, what, "not expected here", "write related arguments as a flat list of strings");
                 continue;
             };
-            if is_exclusion(&text.text) || self.is_word(text) {
+            if is_exclusion(&text.text) || self.check_word(text) {
                 if index > 0 {
                     self.line.mark(",");
                 }
@@ -527,7 +534,7 @@ impl<A> StepWriter<'_, A> {
 
     /// Appends a text as one word. Returns whether it was one. If not, that is reported.
     fn word(&mut self, text: &Text) -> bool {
-        let is_word = self.is_word(text);
+        let is_word = self.check_word(text);
         if is_word {
             self.line.push(&text.text, text.place);
         }
@@ -535,7 +542,7 @@ impl<A> StepWriter<'_, A> {
     }
 
     /// Returns whether a text is one word. If not, that is reported.
-    fn is_word(&mut self, Text { text, place }: &Text) -> bool {
+    fn check_word(&mut self, Text { text, place }: &Text) -> bool {
         let (what, label, help) = if text.is_empty() {
             ("this argument cannot be an empty string".to_owned(), "expected a value", "")
         } else if text.contains(char::is_control) {
@@ -558,8 +565,8 @@ impl<A> StepWriter<'_, A> {
     /// Appends the words of a text, each with its own place. With `has_data`, a word may be a key or value.
     fn words(&mut self, text: &Text, has_data: bool) {
         if text.text.trim_matches(' ').is_empty() || text.text.contains(char::is_control) {
-            // `is_word` reports the text.
-            self.is_word(text);
+            // `check_word` reports the text.
+            self.check_word(text);
             return;
         }
         let mut start = 0;
@@ -575,9 +582,9 @@ impl<A> StepWriter<'_, A> {
     }
 
     /// Appends a text unchanged.
-    fn whole(&mut self, text: &Text) {
+    fn verbatim(&mut self, text: &Text) {
         if text.text.trim_matches(' ').is_empty() || text.text.contains(char::is_control) {
-            self.is_word(text);
+            self.check_word(text);
         } else {
             self.line.push(&text.text, text.place);
         }
@@ -586,14 +593,14 @@ impl<A> StepWriter<'_, A> {
     /// Appends a text in double quotes, after its key if it has one.
     fn in_quotes(&mut self, text: &Text, key: &str) {
         if text.text.contains(char::is_control) {
-            self.is_word(text);
+            self.check_word(text);
         } else {
             self.line.push(&(key.to_owned() + &in_quotes(&text.text)), text.place);
         }
     }
 
     /// Reports that the value of `name` is absent or `null`.
-    fn refuse_nothing(&mut self, name: &Text, value: &Node, command: Option<&CommandInfo>) {
+    fn refuse_null(&mut self, name: &Text, value: &Node, command: Option<&CommandInfo>) {
         if command.is_some_and(|command| command.parameters.is_empty()) {
             let what = format!("unexpected colon after `{}`", name.text);
             return self.refuse(
@@ -615,11 +622,15 @@ impl<A> StepWriter<'_, A> {
 
     /// Reports an unknown key of a mapping. `of` says which mapping, with its preposition.
     fn refuse_key(&mut self, of: &str, key: &Text, known: &[&str], help: &str) {
-        let near = nearest(&key.text, known.iter().copied());
-        let near = near.map_or_else(String::new, |near| format!("did you mean `{near}`?\n"));
-        let near = guesses::advice_for_key(&key.text, known).map_or(near, |advice| advice + "\n");
+        let help = if let Some(advice) = guesses::advice_for_key(&key.text, known) {
+            format!("{advice}\n{help}")
+        } else if let Some(near) = nearest(&key.text, known.iter().copied()) {
+            format!("did you mean `{near}`?\n{help}")
+        } else {
+            help.to_owned()
+        };
         let label = expected_one_of(known);
-        self.refuse(key.place, format!("unknown key {} {of}", in_backquotes(&key.text)), &label, near + help);
+        self.refuse(key.place, format!("unknown key {} {of}", in_backquotes(&key.text)), &label, help);
     }
 
     /// Returns the usage of a command for the help of an error. It is empty if the error will only be counted.
@@ -630,8 +641,24 @@ impl<A> StepWriter<'_, A> {
     /// Reports an error, and marks the line as incomplete, so that it is not executed.
     fn refuse(&mut self, place: SourceSpan, what: impl Into<String>, label: &str, help: impl Into<String>) {
         self.line.is_refused = true;
-        let help = Some(help.into()).filter(|help| !help.is_empty());
+        let help: String = help.into();
+        let help = if help.is_empty() { None } else { Some(help) };
         self.diagnostics.add(|| Diagnostic { help, ..Diagnostic::new(what, place).label(label) });
+    }
+}
+
+/// Returns the parameter for the element `index` of a list of arguments, unless it needs a keyword or key.
+fn positional_parameter(parameters: &[Parameter], index: usize, has_claim: bool) -> Option<&Parameter> {
+    // A parameter that refines another one, as in `within 5s every 1s`, shares its element. So does `for` after a
+    // claim, whose message is the third element.
+    let shares_element = |parameter: &Parameter| {
+        matches!(parameter.place, ArgumentPosition::Behind { needs: Some(_), .. })
+            || has_claim && parameter.keyword() == Some(data::FOR)
+    };
+    let parameter = parameters.iter().filter(|parameter| !shares_element(parameter)).nth(index)?;
+    match parameter.place {
+        ArgumentPosition::InOrder | ArgumentPosition::AtEnd => Some(parameter),
+        ArgumentPosition::Behind { .. } | ArgumentPosition::Key(_) => None,
     }
 }
 
@@ -649,6 +676,10 @@ fn names_node(node: &Node) -> bool {
 fn is_exclusion(text: &str) -> bool {
     let words: Vec<_> = text.split(' ').collect();
     words.contains(&EXCEPT) && !text.contains(char::is_control) && !words.into_iter().any(begins_comment)
+}
+
+fn sections_help() -> String {
+    format!("the top-level keys are `cluster`, `network` and `steps`, as in:\n{SKELETON}")
 }
 
 /// Returns whether a command changes links and nothing else.

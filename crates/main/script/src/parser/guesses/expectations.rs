@@ -59,7 +59,8 @@ fn messages(condition: &[&str]) -> Option<String> {
             Some(joined(&format!("{} == 0", joined("messages", &rest[..end])), &rest[end..]))
         }
         ["messages", rest @ ..] => {
-            let (filters, comparison) = rest.split_at(rest.iter().position(|word| is_operator(word))?);
+            let operator = rest.iter().position(|word| is_operator(word))?;
+            let (filters, comparison) = rest.split_at(operator);
             Some(joined(&message_filters(filters)?, comparison))
         }
         _ => None,
@@ -83,7 +84,10 @@ fn message_filters(filters: &[&str]) -> Option<String> {
     if sender.is_some() || recipient.is_some() {
         others.extend([sender.unwrap_or("*"), "->", recipient.unwrap_or("*")]);
     }
-    (others != filters).then(|| joined("messages", &others))
+    if others == filters {
+        return None;
+    }
+    Some(joined("messages", &others))
 }
 
 fn lasting(condition: &[&str]) -> Option<String> {

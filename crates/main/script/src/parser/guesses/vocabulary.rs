@@ -80,11 +80,15 @@ pub(super) fn rephrased(words: &[&str]) -> Vec<String> {
     let [name, arguments @ ..] = words else { return Vec::new() };
     let forms = VERBS.iter().filter(|(names, _)| names.contains(name)).flat_map(|(_, forms)| *forms);
     let mut lines: Vec<_> = forms.map(|form| form.replace('@', &arguments.join(" ")).trim_end().to_owned()).collect();
-    lines.extend(command(words));
+    if let Some(line) = command(words) {
+        lines.push(line);
+    }
     if *name == "expect" {
         let end = arguments.iter().position(|word| ["within", "for"].contains(word)).unwrap_or(arguments.len());
         let (guess, time) = arguments.split_at(end);
-        lines.extend(condition(guess).map(|meant| [&["expect", meant.as_str()], time].concat().join(" ")));
+        if let Some(meant) = condition(guess) {
+            lines.push([&["expect", meant.as_str()], time].concat().join(" "));
+        }
     }
     lines
 }

@@ -22,18 +22,23 @@ impl<A> StepWriter<'_, A> {
         let is = |index: usize, word: &str| {
             nodes.get(index).is_some_and(|node| matches!(&node.content, Content::Text(text) if text.text == word))
         };
-        let get = usize::from(is(0, "not"));
-        if !(is(get, "get") || is(get, "store")) || !(is(get + 3, "==") || is(get + 3, "!=")) {
+        let subject = usize::from(is(0, "not"));
+        let key = subject + 2;
+        let operator = subject + 3;
+        let value = subject + 4;
+        let has_subject = is(subject, "get") || is(subject, "store");
+        let has_operator = is(operator, "==") || is(operator, "!=");
+        if !has_subject || !has_operator {
             return false;
         }
-        let mut message = get + 5;
+        let mut message = value + 1;
         // As the last element, `every` or `for` is the message.
         while is(message, "within") || (is(message, "every") || is(message, FOR)) && message + 1 < nodes.len() {
             message += 2;
         }
         for (index, node) in nodes.iter().enumerate() {
             let syntax = match &node.content {
-                _ if index == get + 2 || index == get + 4 => Syntax::Datum,
+                _ if index == key || index == value => Syntax::Datum,
                 Content::Text(text) if index == message && !is_lasting(&text.text) && !text.text.starts_with('"') => {
                     Syntax::Text
                 }
@@ -47,13 +52,16 @@ impl<A> StepWriter<'_, A> {
 
 /// Returns whether a string has an unclosed quote, or a comment outside of quotes. As a line it could then lose its end.
 pub(super) fn would_lose_text(text: &str) -> bool {
-    let (mut is_quoted, mut previous) = (false, ' ');
+    let mut is_quoted = false;
+    let mut previous = ' ';
     for (at, character) in text.char_indices() {
         let is_escaped = is_quoted && previous == '\\';
         if !is_quoted && previous.is_whitespace() && (character == '#' || text[at..].starts_with("//")) {
             return true;
         }
-        is_quoted ^= character == '"' && !is_escaped;
+        if character == '"' && !is_escaped {
+            is_quoted = !is_quoted;
+        }
         // An escaped backslash escapes nothing.
         previous = if is_escaped { '_' } else { character };
     }

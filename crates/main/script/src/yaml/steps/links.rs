@@ -35,9 +35,16 @@ impl<A> StepWriter<'_, A> {
         let given = |name: &str| entries.iter().find(|entry| entry.key.text == name);
         let taken = |name: &str| if keys.contains(&name) { given(name) } else { None };
         let Some(any) = keys.iter().find_map(|key| given(key)) else { return keys };
-        let (from, to, between) = (given(FROM), given(TO), given(BETWEEN));
-        let own_keys = command.parameters.iter().filter(|one| one.syntax == first.syntax).map(key_in_yaml);
-        if let Some(other) = own_keys.filter_map(|key| given(&key)).next().or(from.or(to).and(between)) {
+        let from = given(FROM);
+        let to = given(TO);
+        let between = given(BETWEEN);
+        // A step may select its links in only one way: by the parameter's name, by `from` and `to`, or by `between`.
+        let mut own_keys = command.parameters.iter().filter(|one| one.syntax == first.syntax).map(key_in_yaml);
+        let mut conflict = own_keys.find_map(|key| given(&key));
+        if conflict.is_none() && (from.is_some() || to.is_some()) {
+            conflict = between;
+        }
+        if let Some(other) = conflict {
             let what = format!("`{}` cannot be combined with {}", any.key.text, in_backquotes(&other.key.text));
             self.refuse(other.key.place, what, "this also selects links", self.hint(command));
             return keys;

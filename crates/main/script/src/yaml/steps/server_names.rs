@@ -13,7 +13,9 @@ use crate::yaml::steps::StepWriter;
 impl<A> StepWriter<'_, A> {
     /// Records the name that the current line gives to servers, if it does.
     pub(super) fn note_server_name(&mut self) {
-        self.server_names.extend(name_given_by(&self.line.text).map(str::to_owned));
+        if let Some(name) = name_given_by(&self.line.text) {
+            self.server_names.insert(name.to_owned());
+        }
         if let Some(options) = self.line.text.strip_prefix("cluster ") {
             let value = |key: &str| options.split(' ').find_map(|option| option.strip_prefix(key));
             let Some(name) = value("service=") else { return };
