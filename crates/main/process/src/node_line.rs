@@ -26,7 +26,7 @@ pub(super) enum NodeLine {
     Done(Done),
     /// A shim begins to speak for the program.
     Shim,
-    /// A shim gives envelope, because the program does something that it cannot control, such as a fork.
+    /// A shim gives up, because the program does something that it cannot control, such as a fork.
     Escape,
     /// A supervisor ends its program.
     GiveUp(GiveUp),

@@ -7,39 +7,37 @@
 //! A line may have a command nested in another one (`async a = put 2 x 1`), and lines may form a block (`par`, `end`).
 
 mod console;
+mod definitions;
 mod guesses;
 mod order;
 mod parsed_lines;
 mod skipped_checks;
 mod typed_lines;
+mod unknown_names;
 
 use std::collections::{BTreeSet, TryReserveError};
-use std::ops::Range;
 use std::sync::Arc;
 
 use splitbrain_core::base::input_text::{first_disguised, typed};
-use splitbrain_core::base::{NamedService, NodeKind, NodeName, limits};
+use splitbrain_core::base::{NodeName, limits};
 
 use crate::arguments::{ArgumentReader, ParsedLine};
-use crate::command::{CommandInfo, Phase};
+use crate::command::CommandInfo;
 use crate::diagnostic::{Diagnostic, DiagnosticReport, Diagnostics};
-use crate::directives::{find_directive, meant_directive};
 use crate::doubtful_words::DoubtfulWords;
-use crate::excerpt::{boundary_before, in_backquotes};
-use crate::names::{JoinedNode, KnownNames, NewNames, NodeId};
-use crate::nearest::nearest;
+use crate::excerpt::boundary_before;
+use crate::names::KnownNames;
 use crate::notation::Notation;
-use crate::parser::console::{NOWHERE, meant_console, name_split_in_two, unknown_command};
+use crate::parser::console::NOWHERE;
 use crate::parser::order::{OuterCommand, PlacedCommand, ScriptOrder};
 use crate::parser::parsed_lines::ParsedLines;
 use crate::parser::skipped_checks::warn_of_skipped_checks;
 use crate::quoting::begins_comment;
-use crate::reference::{Numbering, SourceSpan};
 use crate::remarks::{LineRemarks, Remarks};
 use crate::source::{FIRST_LINE, OriginalLines, Source};
 use crate::source_line::{LineOrigin, SourceLine};
 use crate::table::{FoundCommand, ParsedCommand, Script, Statement, Table};
-use crate::words::{SPACES, TypedCommand, Words, command_name, command_separator};
+use crate::words::{SPACES, TypedCommand, Words, command_name};
 use crate::{expansion, yaml};
 
 /// The deepest nesting of commands in one line.
@@ -315,41 +313,6 @@ impl<A> LineParser<A> {
         statement
     }
 
-    /// If a line has errors and contains a second command, replaces them by one error that says so. `before` is the
-    /// number of errors in earlier lines.
-    fn explain_second_command(&mut self, line: SourceLine<'_>, before: usize) {
-        // In YAML there is no next line for the second command, so this explanation would not help.
-        if self.diagnostics.count() == before || line.is_mapped() {
-            return;
-        }
-        let Some(mark) = command_separator(line.text) else { return };
-        let Some(second) = command_name(line.text, mark.end) else { return };
-        if !self.begins_command(second.text) {
-            return;
-        }
-        self.diagnostics.replace_since(before, || {
-            let next = in_backquotes(line.text[second.range.start..].trim_end());
-            Diagnostic::new("two commands on one line", line.place(mark.clone()))
-                .label("only one command per line is allowed")
-                .help(format!("write {next} on the next line"))
-        });
-        // Later lines may name the nodes that any of the commands joins.
-        let mut rest = line.text;
-        while let Some(mark) = command_separator(rest) {
-            self.read_for_names(line.with_text(&rest[..mark.start]));
-            rest = &rest[mark.end..];
-        }
-        self.read_for_names(line.with_text(rest));
-    }
-
-    /// Returns whether a line can begin with this word.
-    fn begins_command(&self, word: &str) -> bool {
-        let is_console = |(id, _)| NodeId::of(id).is_some();
-        self.table.find(word).is_some()
-            || console::named(&self.table.console_names, word).is_some()
-            || word.split_once(':').is_some_and(is_console)
-    }
-
     /// Parses a command from its name to the end of the line. `outer` is the command in which it is nested.
     fn read_command(&mut self, typed: &TypedCommand<'_>, outer: Option<OuterCommand>) -> Option<Statement<A>> {
         let TypedCommand { line, node, name } = typed;
@@ -409,21 +372,6 @@ impl<A> LineParser<A> {
         Some(Statement { parsed: Arc::new(parsed), nested, place })
     }
 
-    /// Looks up the command that a line names. If there is none, that is reported.
-    fn find_command(&mut self, typed: &TypedCommand<'_>) -> Option<FoundCommand<A>> {
-        if let Some(node) = &typed.node {
-            return self.find_at_console(typed, node);
-        }
-        if let Some(found) = self.table.entry(typed.name.text, typed.name.range.end) {
-            return Some(found);
-        }
-        match misplaced_directive(typed) {
-            Some(error) => self.diagnostics.add(|| error),
-            None => self.report_unknown_command(typed),
-        }
-        None
-    }
-
     /// Returns whether quotes enclose the keys and values of a command. They do only if the line has fewer errors
     /// then, since quotes are part of keys and values in lines that are valid that way.
     fn reads_quotes(&self, typed: &TypedCommand<'_>, found: &FoundCommand<A>) -> bool {
@@ -462,175 +410,6 @@ impl<A> LineParser<A> {
         let outer = OuterCommand { name: command.name, takes: command.nested?, depth };
         self.read_from(line, name, Some(outer))
     }
-
-    /// Records the settings among the arguments of a command, such as `cluster protocol=raft`, as if each had a line of
-    /// its own.
-    fn note_settings(&mut self, command: &CommandInfo, line: SourceLine<'_>, keys: &[Option<Range<usize>>]) {
-        for (parameter, range) in command.parameters.iter().zip(keys) {
-            let Some(range) = range else { continue };
-            if let Some(key) = parameter.key()
-                && let Some(setting) = self.table.find(key)
-                && setting.phase == Phase::Setting
-            {
-                let placed = PlacedCommand { command: setting, line, place: line.place(range.clone()) };
-                self.order.note_setting(placed, &mut self.diagnostics);
-            }
-        }
-    }
-
-    /// Records the names that a line defines, even if the line has errors. If it is then unknown how many nodes the
-    /// line joins, the greatest possible number is assumed.
-    fn note_names(&mut self, command: &CommandInfo, new: &NewNames, place: SourceSpan, is_valid: bool) {
-        self.has_defined |= !new.joined.is_empty() || !new.others.is_empty() || command.phase == Phase::ClusterSetup;
-        for (node, is_misnamed) in &new.joined {
-            self.known.nodes.join(node.name, *is_misnamed, place);
-        }
-        if command.phase == Phase::ClusterSetup {
-            self.join_cluster(command, new, place, is_valid);
-        }
-        if let Some(named) = &new.servers {
-            self.known.servers.insert(named.name.clone(), named.clone());
-            self.has_defined = true;
-        }
-        for (name_use, name) in &new.others {
-            self.known.note(*name_use, name, place);
-        }
-    }
-
-    /// Joins the nodes of a command that starts a cluster or a service.
-    fn join_cluster(&mut self, command: &CommandInfo, new: &NewNames, place: SourceSpan, is_valid: bool) {
-        self.known.nodes.numbering = Numbering::PerKind;
-        for (kind, first, max_count) in [
-            (NodeKind::Server, 1, limits::CLUSTER_SERVERS),
-            (NodeKind::Node, 0, limits::CLUSTER_SERVERS),
-            (NodeKind::Client, 1, limits::CLUSTER_CLIENTS),
-        ] {
-            // Only a command without keys joins servers with the names of Maelstrom; all others have keys, as in
-            // `servers=3`.
-            let has_maelstrom_names = command.parameters.iter().all(|parameter| parameter.key().is_none());
-            let may_join = (kind == NodeKind::Node) == has_maelstrom_names;
-            let assumed_count = if is_valid || !may_join { 0 } else { max_count };
-            let assumed = first..first + assumed_count;
-            let numbers = new.shifted(kind, new.numbers.get(&kind).unwrap_or(&assumed));
-            if kind == NodeKind::Server
-                && let Some(service) = &new.service
-            {
-                self.known.note_service(&NamedService { name: service.name.clone(), numbers: numbers.clone() });
-            }
-            for number in numbers {
-                self.known.nodes.join(NodeName { kind, number }, false, place);
-            }
-        }
-    }
-
-    /// Parses a line that was reported already, without its control characters, only to record the nodes that it joins.
-    fn read_for_names(&mut self, line: SourceLine<'_>) {
-        let text = without_control_characters(line.text);
-        if let Some(name) = command_name(&text, 0) {
-            self.read_names_as(name.text, &TypedCommand { line: line.with_text(&text), node: None, name });
-        }
-    }
-
-    /// Parses a line that was reported already as the command `name`, only to record the nodes that it joins.
-    fn read_names_as(&mut self, name: &str, typed: &TypedCommand<'_>) {
-        let Some(found) = self.table.entry(name, typed.name.range.end) else { return };
-        // The errors of this second attempt would only repeat or contradict the reported one.
-        let mut diagnostics = Diagnostics::default();
-        let mut reader = ArgumentReader::new(typed, &found, &self.known, &mut diagnostics);
-        (found.entry.read)(&mut reader);
-        let new = NewNames { others: Vec::new(), ..reader.parsed.new_names };
-        self.note_names(&found.entry.info, &new, typed.line.place(0..0), false);
-    }
-
-    /// Reports an unknown command. If a command with a similar name joins nodes, the line joins them too.
-    fn report_unknown_command(&mut self, typed: &TypedCommand<'_>) {
-        let name = typed.name.text;
-        // No suggestion is computed for errors that are only counted: that would take most of the time.
-        if !self.diagnostics.keeps() {
-            self.diagnostics.add_hidden();
-            return;
-        }
-        let is_console_or_yaml = meant_console(name).is_some() || name.ends_with(':');
-        let near = if is_console_or_yaml {
-            None
-        } else {
-            name_split_in_two(typed, self.table.names()).or_else(|| nearest(name, self.table.names()))
-        };
-        let help = if let Some(near) = near
-            && let Some(command) = self.table.find(near)
-        {
-            format!("did you mean `{near}`?\n{}", typed.line.hint(command, None))
-        } else {
-            self.help_for_unknown_command(typed)
-        };
-        let mut error = unknown_command(typed, help);
-        if console::named(&self.table.console_names, name).is_some() {
-            error = error.label("not a script command");
-        }
-        self.diagnostics.add(|| error);
-        if let Some(near) = near {
-            self.read_names_as(near, typed);
-        }
-    }
-
-    /// Returns the help for an unknown command, which may be one of a console or of a script in YAML.
-    fn help_for_unknown_command(&self, typed: &TypedCommand<'_>) -> String {
-        let name = typed.name.text;
-        if let Some(node) = meant_console(name) {
-            let example = if node.is_server() { "printStore" } else { "get 'a'" };
-            return format!(
-                "to send a command to a node's console, start the line with `{node}:`\nexample: {node}: {example}"
-            );
-        }
-        if name == "-" || name.strip_suffix(':').is_some_and(|name| !name.is_empty()) {
-            return "this looks like YAML; start the script with `cluster:`, `network:` or `steps:`, give it the \
-                extension .yaml, or pass --format yaml"
-                .to_owned();
-        }
-        if name == "fails" {
-            return "in the line format, write `!` instead of `fails`\nexample: ! put c1 x 1".to_owned();
-        }
-        match console::named(&self.table.console_names, name) {
-            Some(known) => {
-                let example = console::example_of(known.form, name);
-                let of = known.form.of;
-                format!("`{name}` is a console command; start the line with a {of} name and `:`\nexample: {example}")
-            }
-            None if typed.line.is_at_prompt() => "`help` lists the commands".to_owned(),
-            None => "`master help commands` lists the commands".to_owned(),
-        }
-    }
-
-    /// Explains an error about an unknown node if the node joins on a later line. Only valid at the end of the script.
-    /// `number` converts the line of a place to the number that the user sees.
-    pub(super) fn explain_unknown_id(
-        &self,
-        error: &mut Diagnostic,
-        id: NodeId,
-        wanted: Option<NodeKind>,
-        number: impl Fn(usize) -> usize,
-    ) {
-        let Some(&JoinedNode { name, place, .. }) = self.known.nodes.find(id, wanted) else { return };
-        if place.line > error.place.line {
-            error.help = Some(format!(
-                "the node joins later, on line {}; a node must join before it is used",
-                number(place.line)
-            ));
-            error.also = Some((place, format!("node {} joins as a {} here", self.known.nodes.text(name), name.kind)));
-        }
-    }
-}
-
-/// Returns the error for a directive where none is expanded, or for a guess at one.
-fn misplaced_directive(TypedCommand { line, name, .. }: &TypedCommand<'_>) -> Option<Diagnostic> {
-    let help = meant_directive(name.text, &line.text[name.range.end..], line.is_mapped())?;
-    let message = match find_directive(name.text) {
-        Some(_) => format!("`{}` is not allowed here", name.text),
-        None => format!("unknown command `{}`", name.text),
-    };
-    let at_prompt = "`param`, `repeat` and `include` work only in scripts; run one with `master SCRIPT`";
-    let error = Diagnostic::new(message, line.place(name.range.clone()));
-    Some(error.help(if line.is_at_prompt() { at_prompt } else { &help }))
 }
 
 /// Returns the comment of a line without a command, without its mark, or `Some(None)` for a blank line. `None` if the

@@ -17,9 +17,13 @@ use crate::words::Word;
 
 parameter_kinds! {
     /// A server that this command joins: a new one, or one that joined as a server before.
-    NewServer: NodeName, Node => |reader, _, word| reader.new_node(NodeKind::Server, word).as_ref().map(node_with_text);
+    NewServer: NodeName, Node => |reader, _, word| {
+        reader.new_node(NodeKind::Server, word).as_ref().map(node_with_text)
+    };
     /// A client that this command joins: a new one, or one that joined as a client before.
-    NewClient: NodeName, Node => |reader, _, word| reader.new_node(NodeKind::Client, word).as_ref().map(node_with_text);
+    NewClient: NodeName, Node => |reader, _, word| {
+        reader.new_node(NodeKind::Client, word).as_ref().map(node_with_text)
+    };
     /// The number of servers that this command joins. They are numbered from 1, and from here on servers and clients
     /// are numbered separately.
     NewServers: u32, Word => |reader, _, word| reader.new_nodes(NodeKind::Server, 1..=limits::CLUSTER_SERVERS, word);
@@ -41,7 +45,9 @@ parameter_kinds! {
     /// One server, by name or by role.
     Server: Target, Node => |reader, _, word| reader.single_target(Some(NodeKind::Server), word).map(with_text);
     /// A client that joined on an earlier line.
-    Client: NodeName, Node => |reader, _, word| reader.known_node(Some(NodeKind::Client), word).as_ref().map(node_with_text);
+    Client: NodeName, Node => |reader, _, word| {
+        reader.known_node(Some(NodeKind::Client), word).as_ref().map(node_with_text)
+    };
     /// A server or client that joined on an earlier line.
     Node: NodeName, Node => |reader, _, word| reader.known_node(None, word).as_ref().map(node_with_text);
     /// One end of a connection. The two ends of a command must be different nodes, and not both built-in clients.

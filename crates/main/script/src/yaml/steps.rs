@@ -7,16 +7,17 @@
 //!
 //! Deliberately missing: the meaning of the words, which is determined when the line is parsed.
 
+mod arguments;
 mod data;
 mod directives;
 mod guesses;
 mod links;
+mod scalars;
 mod server_names;
 
 use std::collections::BTreeSet;
 
 use splitbrain_core::base::NodeName;
-use splitbrain_core::base::identity::parse_number;
 
 use crate::arguments::expected_one_of;
 use crate::command::{CommandInfo, Phase};
@@ -26,12 +27,11 @@ use crate::excerpt::in_backquotes;
 use crate::names::name_given_by;
 use crate::nearest::nearest;
 use crate::notation::{SECTIONS, SKELETON};
-use crate::parameter::{ArgumentPosition, Parameter, Syntax};
-use crate::quoting::begins_comment;
-use crate::reference::{EXCEPT, Role, SourceSpan};
+use crate::parameter::{Parameter, Syntax};
+use crate::reference::SourceSpan;
 use crate::source_line::MappedLine;
-use crate::table::{Table, in_quotes};
-use crate::usage::{FAILS, MUST_FAIL, NESTED_KEY, PAR_EXAMPLE, flow_scalar, hint_in_yaml, key_in_yaml};
+use crate::table::Table;
+use crate::usage::{FAILS, MUST_FAIL, NESTED_KEY, PAR_EXAMPLE, flow_scalar, hint_in_yaml};
 use crate::yaml::document::{Content, Entry, Node, Text};
 
 pub(super) use links::link_keys;
@@ -334,271 +334,6 @@ impl<A> StepWriter<'_, A> {
         }
     }
 
-    /// Appends the arguments of a command that are given as one string: the `text` of `node`.
-    fn in_one_string(&mut self, command: &CommandInfo, text: &Text, node: &Node) {
-        let parameters = command.parameters.as_slice();
-        // A single text or value is one argument, spaces included. Further parameters have keywords, and are only
-        // written by name in YAML.
-        if let [first, others @ ..] = parameters
-            && matches!(first.syntax, Syntax::Text | Syntax::Datum)
-            && others.iter().all(|other| other.place != ArgumentPosition::InOrder)
-        {
-            return self.argument(command, first.syntax, node);
-        }
-        // A part in quotes may contain several spaces, which `words` would not keep.
-        let reads_quotes = |parameter: &Parameter| match parameter.syntax {
-            Syntax::Datum => !data::would_lose_text(&text.text),
-            other => matches!(other, Syntax::Text | Syntax::Phrase),
-        };
-        if text.text.contains('"') && parameters.iter().any(reads_quotes) {
-            return self.verbatim(text);
-        }
-        let has_data = parameters.iter().any(|parameter| parameter.syntax == Syntax::Datum);
-        let has_claim_with_data = command.takes_datum() && data::is_get_claim(&text.text);
-        self.words(text, has_data || has_claim_with_data);
-    }
-
-    /// Appends the arguments of a command that are given as a list.
-    fn in_order(&mut self, command: &CommandInfo, nodes: &[Node]) {
-        let parameters = &command.parameters;
-        let has_claim = parameters.first().is_some_and(|first| first.syntax == Syntax::Claim);
-        if has_claim && self.get_claim(command, nodes) {
-            return;
-        }
-        let are_lists = nodes.iter().all(|node| matches!(node.content, Content::List(_)));
-        if are_lists && nodes.len() > 1 && parameters.iter().any(|parameter| parameter.syntax == Syntax::Groups) {
-            return self.groups(nodes);
-        }
-        // If the first parameter takes several nodes, all nodes at the beginning of the list are one argument:
-        // `crash: [s1, s2]`.
-        let targets = match parameters.first() {
-            Some(Parameter { syntax: Syntax::Nodes, .. }) => {
-                nodes.iter().take_while(|node| names_node(node) || self.is_server_name(command, node)).count()
-            }
-            _ => 0,
-        };
-        let mut nodes = nodes;
-        let mut first_index = 0;
-        if targets > 1 {
-            self.joined(&nodes[..targets]);
-            nodes = &nodes[targets..];
-            first_index = 1;
-        }
-        // An element may be the keyword of a parameter. Then the next element is the argument of that parameter.
-        let mut after_keyword = None;
-        for (index, node) in (first_index..).zip(nodes) {
-            let is_lasting = has_claim && matches!(&node.content, Content::Text(text) if data::is_lasting(&text.text));
-            let parameter = match after_keyword.take() {
-                _ if is_lasting => None,
-                Some(parameter) => Some(parameter),
-                None => positional_parameter(parameters, index, has_claim),
-            };
-            if parameter.is_none()
-                && let Content::Text(text) = &node.content
-            {
-                after_keyword = parameters.iter().find(|parameter| parameter.keyword() == Some(&text.text));
-            }
-            self.element(command, parameter.map_or(Syntax::Phrase, |parameter| parameter.syntax), node);
-        }
-    }
-
-    /// Appends the arguments of a command that are given by name, in the order of the parameters.
-    fn by_name(&mut self, command: &CommandInfo, entries: &[Entry]) {
-        let keys: Vec<_> = command.parameters.iter().map(key_in_yaml).collect();
-        let link_keys = self.links_by_name(command, entries);
-        for (parameter, name) in command.parameters.iter().zip(&keys) {
-            let Some(Entry { key, value }) = entries.iter().find(|entry| entry.key.text == *name) else { continue };
-            if let Some(keyword) = parameter.keyword() {
-                self.line.push(keyword, key.place);
-            }
-            match (parameter.key(), &value.content) {
-                (Some(name), Content::Text(text)) if parameter.syntax == Syntax::Text => {
-                    self.in_quotes(text, &format!("{name}="));
-                }
-                (Some(name), Content::Text(_) | Content::List(_)) if parameter.syntax != Syntax::Text => {
-                    self.line.push(&format!("{name}="), key.place);
-                    self.glued(value.as_list());
-                }
-                _ => self.argument(command, parameter.syntax, value),
-            }
-        }
-        let known: Vec<_> = keys.iter().map(String::as_str).chain(link_keys.iter().copied()).collect();
-        for Entry { key, .. } in entries.iter().filter(|entry| !known.contains(&entry.key.text.as_str())) {
-            self.refuse_key(&format!("for `{}`", command.name), key, &known, &self.hint(command));
-            // The unknown key stays in the line, so that its parser assumes as many nodes as there may be.
-            self.word(key);
-        }
-    }
-
-    /// Appends the argument for one parameter.
-    fn argument(&mut self, command: &CommandInfo, syntax: Syntax, node: &Node) {
-        match (&node.content, syntax) {
-            (_, Syntax::Command) => self.nested(node),
-            (Content::Text(text), Syntax::Text) => self.in_quotes(text, ""),
-            (Content::Text(text), Syntax::Datum) => self.datum(text),
-            (Content::Text(text), Syntax::Claim) if text.text.contains('"') => self.verbatim(text),
-            (Content::Text(text), Syntax::Name) => {
-                self.word(text);
-                self.line.mark(syntax.mark());
-            }
-            (Content::Text(text), _) => {
-                self.words(text, syntax == Syntax::Claim && data::is_get_claim(&text.text));
-                if !text.text.ends_with(syntax.mark()) {
-                    self.line.mark(syntax.mark());
-                }
-            }
-            (Content::List(nodes), Syntax::Nodes) => self.joined(nodes),
-            (Content::List(nodes), Syntax::Groups) => self.groups(nodes),
-            (Content::List(nodes), _) if !syntax.is_one_word() && syntax != Syntax::Text => {
-                if syntax != Syntax::Claim || !self.get_claim(command, nodes) {
-                    for node in nodes.iter() {
-                        self.element(command, Syntax::Phrase, node);
-                    }
-                }
-            }
-            (Content::Refused, _) => self.line.is_refused = true,
-            (Content::Null, _) => {
-                let what = format!("`{}` expects a value, found null", command.name);
-                self.refuse(node.place, what, NULL_LABEL, self.hint(command));
-            }
-            (other, _) => {
-                let what = format!("`{}` expects a string here, found {}", command.name, other.called());
-                self.refuse(node.place, what, "expected a string", self.hint(command));
-            }
-        }
-    }
-
-    /// Appends an element of a list of arguments. An element that is a list itself stands for words separated by
-    /// commas, except for a key or value.
-    fn element(&mut self, command: &CommandInfo, syntax: Syntax, node: &Node) {
-        match &node.content {
-            Content::List(nodes) if syntax != Syntax::Datum => self.joined(nodes),
-            _ => self.argument(command, syntax, node),
-        }
-    }
-
-    /// Appends a nested command.
-    fn nested(&mut self, node: &Node) {
-        match &node.content {
-            Content::Text(text) if text.text.contains(' ') => self.verbatim(text),
-            _ => match self.named(node) {
-                Some((name, value)) => self.command(name, value),
-                None => self.line.is_refused = true,
-            },
-        }
-    }
-
-    /// Appends words separated by commas, as one word of the line.
-    fn joined(&mut self, nodes: &[Node]) {
-        self.line.separate();
-        self.glued(nodes);
-    }
-
-    /// Appends words separated by commas, without a space before the first.
-    fn glued(&mut self, nodes: &[Node]) {
-        for (index, node) in nodes.iter().enumerate() {
-            let Content::Text(text) = &node.content else {
-                let what = format!("expected a string, found {}", node.content.called());
-                self.refuse(node.place, what, "not expected here", "write related arguments as a flat list of strings");
-                continue;
-            };
-            if is_exclusion(&text.text) || self.check_word(text) {
-                if index > 0 {
-                    self.line.mark(",");
-                }
-                self.line.glue(&text.text, text.place);
-            }
-        }
-    }
-
-    /// Appends groups of nodes, separated by `|`.
-    fn groups(&mut self, nodes: &[Node]) {
-        for (index, node) in nodes.iter().enumerate() {
-            if index > 0 {
-                self.line.mark(" |");
-            }
-            for node in node.as_list() {
-                let Content::Text(text) = &node.content else {
-                    let what = format!("a group must be a list of nodes, found {}", node.content.called());
-                    self.refuse(node.place, what, "not expected here", "example: - partition: [[s1, s2], [s3]]");
-                    continue;
-                };
-                if is_exclusion(&text.text) {
-                    self.words(text, false);
-                } else {
-                    self.word(text);
-                }
-            }
-        }
-    }
-
-    /// Appends a text as one word. Returns whether it was one. If not, that is reported.
-    fn word(&mut self, text: &Text) -> bool {
-        let is_word = self.check_word(text);
-        if is_word {
-            self.line.push(&text.text, text.place);
-        }
-        is_word
-    }
-
-    /// Returns whether a text is one word. If not, that is reported.
-    fn check_word(&mut self, Text { text, place }: &Text) -> bool {
-        let (what, label, help) = if text.is_empty() {
-            ("this argument cannot be an empty string".to_owned(), "expected a value", "")
-        } else if text.contains(char::is_control) {
-            let shown = in_backquotes(&text.escape_debug().to_string());
-            let label = "contains a tab, a newline or another control character";
-            (format!("the argument {shown} cannot contain control characters"), label, "")
-        } else if text.contains(' ') {
-            let help = "to give several values, write each as its own list item, as in [s1, s2]";
-            (format!("the argument {} must be a single word", in_backquotes(text)), "contains a space", help)
-        } else if begins_comment(text) {
-            let label = "this would start a comment in the line format";
-            (format!("the argument {} cannot start with `#` or `//`", in_backquotes(text)), label, "")
-        } else {
-            return true;
-        };
-        self.refuse(*place, what, label, help);
-        false
-    }
-
-    /// Appends the words of a text, each with its own place. With `has_data`, a word may be a key or value.
-    fn words(&mut self, text: &Text, has_data: bool) {
-        if text.text.trim_matches(' ').is_empty() || text.text.contains(char::is_control) {
-            // `check_word` reports the text.
-            self.check_word(text);
-            return;
-        }
-        let mut start = 0;
-        for word in text.text.split(' ') {
-            let place = text.part(start..start + word.len());
-            if has_data && begins_comment(word) {
-                self.line.push_datum(word, place);
-            } else if !word.is_empty() {
-                self.word(&Text { text: word.to_owned(), place });
-            }
-            start += word.len() + 1;
-        }
-    }
-
-    /// Appends a text unchanged.
-    fn verbatim(&mut self, text: &Text) {
-        if text.text.trim_matches(' ').is_empty() || text.text.contains(char::is_control) {
-            self.check_word(text);
-        } else {
-            self.line.push(&text.text, text.place);
-        }
-    }
-
-    /// Appends a text in double quotes, after its key if it has one.
-    fn in_quotes(&mut self, text: &Text, key: &str) {
-        if text.text.contains(char::is_control) {
-            self.check_word(text);
-        } else {
-            self.line.push(&(key.to_owned() + &in_quotes(&text.text)), text.place);
-        }
-    }
-
     /// Reports that the value of `name` is absent or `null`.
     fn refuse_null(&mut self, name: &Text, value: &Node, command: Option<&CommandInfo>) {
         if command.is_some_and(|command| command.parameters.is_empty()) {
@@ -645,37 +380,6 @@ impl<A> StepWriter<'_, A> {
         let help = if help.is_empty() { None } else { Some(help) };
         self.diagnostics.add(|| Diagnostic { help, ..Diagnostic::new(what, place).label(label) });
     }
-}
-
-/// Returns the parameter for the element `index` of a list of arguments, unless it needs a keyword or key.
-fn positional_parameter(parameters: &[Parameter], index: usize, has_claim: bool) -> Option<&Parameter> {
-    // A parameter that refines another one, as in `within 5s every 1s`, shares its element. So does `for` after a
-    // claim, whose message is the third element.
-    let shares_element = |parameter: &Parameter| {
-        matches!(parameter.place, ArgumentPosition::Behind { needs: Some(_), .. })
-            || has_claim && parameter.keyword() == Some(data::FOR)
-    };
-    let parameter = parameters.iter().filter(|parameter| !shares_element(parameter)).nth(index)?;
-    match parameter.place {
-        ArgumentPosition::InOrder | ArgumentPosition::AtEnd => Some(parameter),
-        ArgumentPosition::Behind { .. } | ArgumentPosition::Key(_) => None,
-    }
-}
-
-/// Returns whether a node of the document names a node or a role.
-fn names_node(node: &Node) -> bool {
-    let Content::Text(Text { text, .. }) = &node.content else { return false };
-    // `s$i` is a node, but a bare `$name` may be any argument.
-    text.strip_prefix(['s', 'n', 'c']).is_some_and(|rest| rest.starts_with('$'))
-        || parse_number(text).is_some()
-        || text.parse::<NodeName>().is_ok()
-        || Role::of(text).is_some()
-}
-
-/// Returns whether a text has the form `A except B`, which can stand in a list of nodes although it has spaces.
-fn is_exclusion(text: &str) -> bool {
-    let words: Vec<_> = text.split(' ').collect();
-    words.contains(&EXCEPT) && !text.contains(char::is_control) && !words.into_iter().any(begins_comment)
 }
 
 fn sections_help() -> String {
