@@ -2,7 +2,6 @@
 //!
 //! The master describes the files that it can list in advance, and a supervisor those that its program removes.
 
-use std::ffi::OsString;
 use std::fmt::Display;
 use std::fs::{File, Metadata};
 use std::hash::{DefaultHasher, Hasher as _};
@@ -12,7 +11,8 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use rustix::fs::{Mode, OFlags};
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
+use splitbrain_container::{EmulatedMounts, RawPath};
 use splitbrain_os::platform::{NO_ATIME, platform};
 
 /// The file in the directory of all nodes to which supervisors append each removed [`OriginalFile`], as a line of JSON.
@@ -30,8 +30,7 @@ pub fn removed_data_directory(nodes: &Path, node: impl Display) -> PathBuf {
 #[derive(Debug, Serialize, Deserialize)]
 pub struct OriginalFile {
     /// That place.
-    #[serde(serialize_with = "serialize_path", deserialize_with = "deserialize_path")]
-    pub path: PathBuf,
+    pub path: RawPath,
     /// The length in bytes.
     pub length: u64,
     /// The birth time, or the modification time if the file system has none.
@@ -40,15 +39,6 @@ pub struct OriginalFile {
     pub fingerprints: Vec<Fingerprint>,
     /// A hash of the first bytes, by which a copy with new times is recognized.
     sample: Option<u64>,
-}
-
-/// Writes the bytes of a path. serde refuses a `Path` that is not UTF-8.
-fn serialize_path<S: Serializer>(path: &Path, serializer: S) -> Result<S::Ok, S::Error> {
-    path.as_os_str().serialize(serializer)
-}
-
-fn deserialize_path<'de, D: Deserializer<'de>>(deserializer: D) -> Result<PathBuf, D::Error> {
-    OsString::deserialize(deserializer).map(PathBuf::from)
 }
 
 /// A property that a moved file shares with its original.
@@ -78,7 +68,7 @@ impl OriginalFile {
     pub fn new(path: PathBuf, file: &Metadata) -> Self {
         let born = platform().birth_time(&path, file).or(file.modified().ok());
         let fingerprints = Fingerprint::all_of(&path, file).collect();
-        Self { path, length: file.len(), born, fingerprints, sample: None }
+        Self { path: path.into(), length: file.len(), born, fingerprints, sample: None }
     }
 
     /// Describes a file with a sample of its content, if that can be read without changing its access time.

@@ -133,7 +133,7 @@ impl UserFiles {
                 }
             };
             if let Some(original) = self.originals.get(&clue).into_iter().flatten().find(is_match) {
-                self.found.insert(original.path.clone());
+                self.found.insert(original.path.to_path_buf());
                 was_moved = true;
             }
         }
@@ -145,7 +145,7 @@ impl UserFiles {
         let found = std::mem::take(&mut self.found);
         if !found.is_empty() {
             for originals in self.originals.values_mut() {
-                originals.retain(|original| !found.contains(&original.path));
+                originals.retain(|original| !found.contains(&*original.path));
             }
         }
     }
