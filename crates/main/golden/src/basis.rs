@@ -43,7 +43,8 @@ impl Basis {
     /// Decides whether a run without a failure passes. Adds a warning to its `gaps` if nothing was examined.
     pub(super) fn pass(&self, gaps: &mut Vec<Gap>, policy: WarningPolicy) -> Option<Pass> {
         gaps.extend(self.gap());
-        (verdict_with(Verdict::Passed, &*gaps, policy) == Verdict::Passed).then_some(Pass(()))
+        let verdict = verdict_with(Verdict::Passed, &*gaps, policy);
+        if verdict == Verdict::Passed { Some(Pass(())) } else { None }
     }
 }
 

@@ -18,9 +18,9 @@ pub const SNAPSHOTS: &str = "snapshots";
 /// The name of the golden file for the transcript of a script.
 pub const TRANSCRIPT: &str = "transcript.txt";
 /// The file extensions of scripts.
-pub(super) const SCRIPT_ENDINGS: [&str; 3] = ["txt", "yaml", "yml"];
+pub(super) const SCRIPT_EXTENSIONS: [&str; 3] = ["txt", "yaml", "yml"];
 /// The file extension of golden files.
-pub(super) const GOLDEN_ENDING: &str = "txt";
+pub(super) const GOLDEN_EXTENSION: &str = "txt";
 
 /// A script under one protocol, and the directory of its golden files.
 #[derive(Clone, Debug)]
@@ -44,7 +44,8 @@ impl Case {
     /// `snapshots`.
     pub(super) fn new(scripts: &Path, snapshots: &Path, relative: &Path) -> Self {
         let stem = relative.with_extension("");
-        let (name, golden) = (stem.display().to_string(), snapshots.join(stem));
+        let name = stem.display().to_string();
+        let golden = snapshots.join(stem);
         Self { script: scripts.join(relative), name, golden, protocol: None, assignments: Vec::new() }
     }
 
@@ -64,6 +65,7 @@ impl Case {
         case
     }
 
+    /// Returns the values as they follow a name: ` (n=3, loss=5%)`. Empty if there are none.
     pub(super) fn shown_values(&self) -> String {
         let values: Vec<_> = self.assignments.iter().map(Assignment::to_string).collect();
         if values.is_empty() { String::new() } else { format!(" ({})", values.join(", ")) }
@@ -89,7 +91,10 @@ impl Case {
     /// Divides the name into the script's directory, which may be empty, and the rest. A `/` in a value divides nothing.
     pub(super) fn directory_and_name(&self) -> (&str, &str) {
         let path = self.name.strip_suffix(&self.variant()).unwrap_or(&self.name);
-        path.rfind('/').map_or(("", &self.name), |slash| (&path[..slash], &self.name[slash + 1..]))
+        match path.rfind('/') {
+            Some(slash) => (&path[..slash], &self.name[slash + 1..]),
+            None => ("", &self.name),
+        }
     }
 }
 
@@ -107,14 +112,17 @@ fn directory_name(assignments: &[Assignment]) -> String {
 /// Returns whether a path has the extension of a script.
 #[must_use]
 pub fn is_script(path: &Path) -> bool {
-    path.extension().is_some_and(|ending| SCRIPT_ENDINGS.iter().any(|one| ending == *one))
+    path.extension().is_some_and(|extension| SCRIPT_EXTENSIONS.iter().any(|one| extension == *one))
 }
 
 /// Returns whether `master` runs the file at this path if it is named, although it may be no script: `README.TXT`,
 /// `data.json`.
 pub(super) fn may_be_script(path: &Path) -> bool {
-    let is_one_of = |ending: &str| SCRIPT_ENDINGS.iter().chain(&["json"]).any(|one| ending.eq_ignore_ascii_case(one));
-    !is_script(path) && path.extension().and_then(|ending| ending.to_str()).is_some_and(is_one_of)
+    if is_script(path) {
+        return false;
+    }
+    let Some(extension) = path.extension() else { return false };
+    SCRIPT_EXTENSIONS.iter().chain(&["json"]).any(|known| extension.eq_ignore_ascii_case(known))
 }
 
 /// A script with all its cases.
@@ -154,11 +162,13 @@ impl Combination {
     fn cases(&self, wanted: Option<&Protocol>) -> Vec<Case> {
         let is_wanted = |protocol: &&Protocol| wanted.is_none_or(|wanted| wanted.name == protocol.name);
         let Some(protocols) = &self.protocols else { return vec![self.base.clone()] };
-        let are_wanted = protocols.iter().copied().filter(is_wanted);
-        match protocols.len() {
-            0 if wanted.is_none() => vec![self.base.clone()],
-            0 | 1 => are_wanted.map(|_| self.base.clone()).collect(),
-            _ => are_wanted.map(|protocol| self.base.under(protocol)).collect(),
+        match protocols.as_slice() {
+            // A user's program has no protocol, so `--protocol` never selects it.
+            [] if wanted.is_none() => vec![self.base.clone()],
+            // A single protocol is no part of the case's name or directory.
+            [only] if is_wanted(only) => vec![self.base.clone()],
+            [] | [_] => Vec::new(),
+            several => several.iter().copied().filter(is_wanted).map(|protocol| self.base.under(protocol)).collect(),
         }
     }
 }
@@ -185,14 +195,14 @@ impl ScriptCases {
     }
 
     /// Returns whether the script can be parsed.
-    pub(super) fn is_sound(&self) -> bool {
+    pub(super) fn is_valid(&self) -> bool {
         self.combinations.iter().all(|combination| combination.protocols.is_some())
     }
 
     /// Returns whether the file is meant as a script: it has valid commands or golden files, or it looks like one. The
     /// last keeps a new test with a typo from being taken for another kind of file.
     pub(super) fn is_meant_as_script(&self) -> bool {
-        (self.is_sound() && has_command(&self.base, |_| true))
+        (self.is_valid() && has_command(&self.base, |_| true))
             || self.has_golden()
             || source(&self.base).is_some_and(|source| looks_like_script(source.text()))
     }
@@ -216,9 +226,11 @@ impl ScriptCases {
     /// could have, so that a typo in it does not make its golden files look unused.
     pub(super) fn goldens(&self) -> Vec<PathBuf> {
         let mut goldens: Vec<_> = self.cases(None).into_iter().map(|case| case.golden).collect();
-        if !self.is_sound() {
+        if !self.is_valid() {
+            // The directory need not exist. If it is unreadable, the search for unused golden files reports that.
             let entries = fs::read_dir(&self.base.golden).into_iter().flatten().flatten();
             let mut directories: Vec<_> = entries.map(|entry| entry.path()).collect();
+            // The directory of a combination has a name such as `servers=3`.
             directories.retain(|path| path.file_name().is_some_and(|name| name.as_encoded_bytes().contains(&b'=')));
             for directory in directories.into_iter().chain([self.base.golden.clone()]) {
                 goldens.extend(PROTOCOLS.iter().map(|protocol| directory.join(protocol.name)));
@@ -261,6 +273,7 @@ fn statements(case: &Case) -> Option<Vec<Statement>> {
     Some(script::parse(&TABLE, &source(case)?).ok()?.statements)
 }
 
+/// Reads a script with the values of its case. An error is left for the run to report.
 fn source(case: &Case) -> Option<Source> {
     let mut source = Source::from_file(&case.script).ok()?;
     source.assignments.clone_from(&case.assignments);
@@ -273,15 +286,16 @@ mod tests {
 
     /// Returns the names of the protocols that a script is for, or `None` if it has an error.
     fn names(text: &str) -> Option<Vec<&'static str>> {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("a.txt");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("a.txt");
         fs::write(&path, text).unwrap();
-        let protocols = Combination::of(Case::new(folder.path(), Path::new("snapshots"), Path::new("a.txt"))).protocols;
+        let protocols =
+            Combination::of(Case::new(directory.path(), Path::new("snapshots"), Path::new("a.txt"))).protocols;
         protocols.map(|protocols| protocols.iter().map(|protocol| protocol.name).collect())
     }
 
     #[test]
-    fn what_a_script_runs_under() {
+    fn protocols_are_read_from_the_script() {
         let one = |name| Some(vec![name]);
         assert_eq!(names("joinServer 0\n"), one(PROTOCOLS[0].name));
         assert_eq!(names("protocol multi-paxos\n"), one("multi-paxos"));

@@ -4,8 +4,8 @@ use splitbrain_core::base::SystemError;
 
 use crate::case::{Case, TRANSCRIPT, can_fail, has_checks, has_network, runs_program};
 use crate::comparison::{compare, compare_transcript, kind_of};
+use crate::directory::{golden_files, read};
 use crate::exchange::ExecutedRun;
-use crate::folder::{golden_files, read};
 use crate::header::GoldenKind;
 use crate::outcome::{DifferenceKind, GoldenDifference, GoldenFault, GoldenFiles, text};
 use crate::outside::is_outside;
@@ -52,9 +52,9 @@ impl CaseOutput {
         Ok(Self { kind, files })
     }
 
-    /// Compares the output with all golden files of the case. The finding about the transcript comes first.
-    pub(super) fn findings(&self, case: &Case) -> Result<Vec<GoldenDifference>, SystemError> {
-        let mut findings = Vec::new();
+    /// Compares the output with all golden files of the case. The difference about the transcript comes first.
+    pub(super) fn differences(&self, case: &Case) -> Result<Vec<GoldenDifference>, SystemError> {
+        let mut differences = Vec::new();
         let (transcript, snapshots): (Vec<_>, Vec<_>) = self.files.iter().partition(|(name, _)| *name == TRANSCRIPT);
         for (name, content) in transcript.into_iter().chain(snapshots) {
             let path = case.golden.join(name);
@@ -63,13 +63,17 @@ impl CaseOutput {
                 Ok(found) => compare(read(&path)?.as_deref(), found),
                 Err(reason) => Some(DifferenceKind::Problem(reason.to_owned())),
             };
-            findings.extend(what.map(|what| GoldenDifference { path, what }));
+            if let Some(what) = what {
+                differences.push(GoldenDifference { path, what });
+            }
         }
-        let not_made = golden_files(&case.golden)?.into_iter().filter(|name| !self.files.contains_key(name));
-        findings.extend(
-            not_made.map(|name| GoldenDifference { path: case.golden.join(name), what: DifferenceKind::NotMade }),
-        );
-        Ok(findings)
+        for name in golden_files(&case.golden)? {
+            if !self.files.contains_key(&name) {
+                differences
+                    .push(GoldenDifference { path: case.golden.join(name), what: DifferenceKind::StaleSnapshot });
+            }
+        }
+        Ok(differences)
     }
 
     /// Returns the names of the files that contain something of the run.
@@ -85,8 +89,8 @@ impl CaseOutput {
     }
 
     /// Returns a fault if `transcript.txt` holds nothing of the run, and the script checks nothing itself.
-    pub(super) fn vacuous_golden(&self, case: &Case, findings: &[GoldenDifference]) -> Option<GoldenFault> {
-        let differs = findings.iter().any(|finding| finding.what.difference().is_some());
+    pub(super) fn vacuous_golden(&self, case: &Case, differences: &[GoldenDifference]) -> Option<GoldenFault> {
+        let differs = differences.iter().any(|difference| difference.what.diff().is_some());
         let fault = match self.kind {
             GoldenKind::Expectations => GoldenFault::ChecksNothing,
             GoldenKind::Printed if self.prints_nothing() && !differs && !runs_program(case) => {
@@ -94,7 +98,7 @@ impl CaseOutput {
             }
             GoldenKind::Printed | GoldenKind::Transcript => return None,
         };
-        (!can_fail(case)).then_some(fault)
+        if can_fail(case) { None } else { Some(fault) }
     }
 }
 

@@ -18,10 +18,10 @@ use crate::accepting::accept;
 use crate::case::{Case, TRANSCRIPT, runs_program};
 use crate::case_output::CaseOutput;
 use crate::command_lines::{accept_command, repeating_command, run_command, test_command};
+use crate::directory::interrupted;
 use crate::divergence::{Divergence, RunPair};
 use crate::earlier_rules::ComparedRun;
 use crate::evidence::ends_of_logs;
-use crate::folder::interrupted;
 use crate::header::GoldenKind;
 use crate::judge::CaseJudge;
 use crate::message_count::explain_count;
@@ -39,7 +39,7 @@ pub(super) struct CaseRunner<'a> {
     pub(super) starter: &'a RunStarter<'a>,
     /// The temporary directory for the records of runs.
     pub(super) temporary: &'a Path,
-    /// The place for the records of runs that did not pass, if these are kept.
+    /// The directory for the records of runs that did not pass, if these are kept.
     pub(super) kept: Option<&'a KeptRecords>,
     /// Draws the pages of runs that did not pass, if a report needs them.
     pub(super) pages: Option<&'a PageDrawer>,
@@ -68,7 +68,7 @@ struct CaseRecords {
 }
 
 impl CaseRunner<'_> {
-    /// Runs and compares one case. `position` is its place among all cases.
+    /// Runs and compares one case. `position` is its index among all cases.
     pub(super) fn run(&self, case: &Case, position: usize) -> CaseOutcome {
         let without_run = |status| CaseOutcome::new(case, status, run_command(self.suite, case, None));
         let judge = CaseJudge { suite: self.suite, case, accepted_scripts: self.accepted_scripts };
@@ -86,11 +86,11 @@ impl CaseRunner<'_> {
                 outcome
             }
             Err(failure) => {
-                let findings = vec![GoldenDifference::problem(&case.script, failure)];
-                CaseOutcome { findings, ..without_run(CaseStatus::Environment) }
+                let differences = vec![GoldenDifference::problem(&case.script, failure)];
+                CaseOutcome { differences, ..without_run(CaseStatus::Environment) }
             }
         };
-        let notice = (!runs.notices.is_empty()).then(|| runs.notices.join("; "));
+        let notice = if runs.notices.is_empty() { None } else { Some(runs.notices.join("; ")) };
         CaseOutcome { wall: runs.wall, notice, ..outcome }
     }
 
@@ -121,16 +121,16 @@ impl CaseRunner<'_> {
     /// Accepts the proposal of an outcome without asking. A failure to write concerns only this case.
     fn accept(&self, outcome: &mut CaseOutcome) {
         let Some(proposal) = outcome.proposal.take() else { return };
-        let result = self.tell_of_unanswered(outcome);
+        let result = self.warn_of_unanswered(outcome);
         if let Err(failure) = result.and_then(|()| accept(outcome, &proposal, &self.starter.processes)) {
             outcome.status = CaseStatus::Environment;
-            outcome.findings.push(GoldenDifference::problem(&outcome.case.script, failure));
+            outcome.differences.push(GoldenDifference::problem(&outcome.case.script, failure));
         }
     }
 
     /// Tells the user if golden files are about to be accepted from a run with unanswered operations. Fails if the
     /// reporting thread has ended, because the runner is exiting then.
-    fn tell_of_unanswered(&self, outcome: &CaseOutcome) -> Result<(), SystemError> {
+    fn warn_of_unanswered(&self, outcome: &CaseOutcome) -> Result<(), SystemError> {
         if outcome.unanswered().is_none() {
             return Ok(());
         }
@@ -161,21 +161,24 @@ struct CaseRuns<'a> {
 struct DifferingRun {
     run: RunResult,
     /// The differences in what golden files compare. If there are none, the runs differ only in events or logs.
-    findings: Vec<GoldenDifference>,
+    differences: Vec<GoldenDifference>,
     divergence: Divergence,
 }
 
 impl CaseRuns<'_> {
+    /// Makes all runs of the case. Returns its outcome, and the records that may explain it.
     fn run_all(&mut self) -> Result<(CaseOutcome, CaseRecords), SystemError> {
         let (first, output) = self.run_with_own_seed(Revision::Latest)?;
         let differing = match self.repeat(&first, &output)? {
-            Some(differing) if !differing.findings.is_empty() => {
+            Some(differing) if !differing.differences.is_empty() => {
                 return Ok(self.not_deterministic(first, output.kind, differing));
             }
             other => other,
         };
         // This is no failure: golden files may allow for random values, and a program may log its real path.
-        self.notices.extend(differing.iter().map(|differing| differing.divergence.summary.clone()));
+        if let Some(differing) = &differing {
+            self.notices.push(differing.divergence.summary.clone());
+        }
         let mut outcome = self.conclude(&first, &output)?;
         let mut records = CaseRecords { first: first.record, differing: None, is_about_repeated: false };
         if let Some(DifferingRun { run, divergence, .. }) = differing {
@@ -210,11 +213,11 @@ impl CaseRuns<'_> {
         if matches!(outcome.status, CaseStatus::New | CaseStatus::Differs) {
             // `master test` and not `master run`, because the run itself would pass.
             outcome.repeat = test_command(suite, self.case).to_string();
-            if !outcome.findings.iter().any(GoldenDifference::must_be_edited) {
+            if !outcome.differences.iter().any(GoldenDifference::must_be_edited) {
                 outcome.accept = Some(accept_command(suite, self.case));
             }
         }
-        if let [GoldenDifference { path, what: DifferenceKind::Differs(difference) }, ..] = &mut outcome.findings[..]
+        if let [GoldenDifference { path, what: DifferenceKind::Differs(difference) }, ..] = &mut outcome.differences[..]
             && path.ends_with(TRANSCRIPT)
         {
             outcome.evidence.new_types = first.executed().and_then(|run| explain_count(difference, &run.sent));
@@ -229,35 +232,37 @@ impl CaseRuns<'_> {
         let mut differing: Option<DifferingRun> = None;
         for number in 2..=self.runner.suite.repeat.get() {
             let (run, again) = self.run_with_own_seed(Revision::Latest)?;
-            let findings = variations(self.case, number, [(first.end, &output.files), (run.end, &again.files)])?;
+            let differences = variations(self.case, number, [(first.end, &output.files), (run.end, &again.files)])?;
             let records = [first.record.path(), run.record.path()];
             let outcomes = [first, &run].map(|run| run.executed().map(|executed| &executed.outcome));
             let pair = RunPair { script: &self.case.script, number, records, outcomes };
-            if !findings.is_empty() {
+            if !differences.is_empty() {
                 let divergence = pair.explain();
-                return Ok(Some(DifferingRun { run, findings, divergence }));
+                return Ok(Some(DifferingRun { run, differences, divergence }));
             }
             let has_other_events = differing.as_ref().is_some_and(|known| known.divergence.is_in_events());
-            if !has_other_events
-                && !self.runner.is_shutting_down()
-                && let Some(divergence) = pair.compare()
-                && (differing.is_none() || divergence.is_in_events())
-            {
-                differing = Some(DifferingRun { run, findings, divergence });
+            if has_other_events || self.runner.is_shutting_down() {
+                continue;
+            }
+            let Some(divergence) = pair.compare() else { continue };
+            // A differing event explains more than a differing log, so it replaces one.
+            if differing.is_none() || divergence.is_in_events() {
+                differing = Some(DifferingRun { run, differences, divergence });
             }
         }
         Ok(differing)
     }
 
+    /// Returns the outcome and the records of a case whose runs differ in what its golden files compare.
     fn not_deterministic(
         &self,
         first: RunResult,
         golden: GoldenKind,
         differing: DifferingRun,
     ) -> (CaseOutcome, CaseRecords) {
-        let DifferingRun { run, findings, divergence } = differing;
+        let DifferingRun { run, differences, divergence } = differing;
         let mut outcome = self.judge.outcome(CaseStatus::NotDeterministic, &first, golden);
-        outcome.findings = findings;
+        outcome.differences = differences;
         outcome.evidence.divergence = Some(divergence);
         outcome.repeat = repeating_command(self.runner.suite, self.case);
         // A failed run explains more than one that passed.
@@ -278,7 +283,7 @@ impl CaseRuns<'_> {
         let differs = match status {
             CaseStatus::Differs => true,
             CaseStatus::Failed | CaseStatus::Undecided => {
-                output.findings(self.case)?.iter().any(GoldenDifference::is_difference)
+                output.differences(self.case)?.iter().any(GoldenDifference::is_difference)
             }
             _ => false,
         };
@@ -373,7 +378,7 @@ fn moment_of_difference(outcome: &CaseOutcome, output: &CaseOutput) -> Option<St
     if output.kind != GoldenKind::Transcript || outcome.status != CaseStatus::Differs {
         return None;
     }
-    let finding = outcome.findings.iter().find(|finding| finding.path.ends_with(TRANSCRIPT))?;
+    let difference = outcome.differences.iter().find(|difference| difference.path.ends_with(TRANSCRIPT))?;
     let transcript = text(output.files.get(TRANSCRIPT)?).ok()?;
-    time_of_line(transcript, finding.what.difference()?.first_found_line()).map(str::to_owned)
+    time_of_line(transcript, difference.what.diff()?.first_found_line()).map(str::to_owned)
 }

@@ -14,15 +14,17 @@ use crate::difference::{DiffSide, TextDiff};
 use crate::outcome::{CaseOutcome, CaseStatus, GoldenDifference, UNANSWERED};
 
 /// The prefix of the lines of a node's log in a finding, and in the reason why a run stopped.
-const OF_LOG: &str = "  | ";
+const LOG_PREFIX: &str = "  | ";
 
 /// Returns in one line why a case did not pass, or `None` if it passed.
 pub(super) fn cause(outcome: &CaseOutcome) -> Option<String> {
     if outcome.status.is_passed() {
         return None;
     }
-    let told = cause_from_run(outcome).map(|cause| cause.text);
-    let cause = told.or_else(|| outcome.findings_state_first().into_iter().next().map(cause_of_finding))?;
+    let cause = match cause_from_run(outcome) {
+        Some(cause) => cause.text,
+        None => cause_of_difference(outcome.differences_snapshots_first().first()?),
+    };
     match (&outcome.evidence.divergence, outcome.status) {
         (Some(divergence), CaseStatus::NotDeterministic) => Some(format!("{cause}; {}", divergence.summary)),
         _ => Some(cause),
@@ -32,21 +34,27 @@ pub(super) fn cause(outcome: &CaseOutcome) -> Option<String> {
 /// Returns why a case did not pass, in several lines, the cause first. If the run itself names the cause, the
 /// differences of its transcript are left out, because they contain the same.
 pub(super) fn explanation(outcome: &CaseOutcome) -> String {
-    let (findings, stderr) = (outcome.findings_state_first(), &outcome.stderr);
-    let told = cause_from_run(outcome);
-    let is_new = |finding: &&GoldenDifference| told.is_none() || finding.what.difference().is_none();
-    let found: String = findings.into_iter().filter(is_new).map(in_lines).collect();
-    let found = found + &outcome.evidence.divergence.as_ref().map(ToString::to_string).unwrap_or_default();
-    match &told {
-        Some(cause) => with_cause_first(stderr, cause) + &found,
-        None => found + stderr,
+    let run_cause = cause_from_run(outcome);
+    let mut comparisons = String::new();
+    for difference in outcome.differences_snapshots_first() {
+        let repeats_cause = run_cause.is_some() && difference.what.diff().is_some();
+        if !repeats_cause {
+            comparisons += &describe_difference(difference);
+        }
+    }
+    if let Some(divergence) = &outcome.evidence.divergence {
+        comparisons += &divergence.to_string();
+    }
+    match &run_cause {
+        Some(cause) => with_cause_first(&outcome.stderr, cause) + &comparisons,
+        None => comparisons + &outcome.stderr,
     }
 }
 
-/// Formats a finding with its path and the lines that differ.
-fn in_lines(GoldenDifference { path, what }: &GoldenDifference) -> String {
+/// Formats a difference with its path and the lines that differ.
+fn describe_difference(GoldenDifference { path, what }: &GoldenDifference) -> String {
     let place = what.line().map(|line| format!(":{line}")).unwrap_or_default();
-    let difference = what.difference().map(TextDiff::shown).unwrap_or_default();
+    let difference = what.diff().map(TextDiff::shown).unwrap_or_default();
     format!("{}{place}: {}\n{difference}", path.display(), what.sentence())
 }
 
@@ -70,19 +78,21 @@ fn with_cause_first(stderr: &str, RunCause { text, lines }: &RunCause) -> String
     std::iter::once(text.as_str()).chain(rest).map(|line| format!("{line}\n")).collect()
 }
 
-fn cause_of_finding(GoldenDifference { path, what }: &GoldenDifference) -> String {
-    let difference = what.difference().and_then(first_difference);
+fn cause_of_difference(GoldenDifference { path, what }: &GoldenDifference) -> String {
+    let difference = what.diff().and_then(first_difference);
     format!("{}: {}", path.display(), difference.unwrap_or_else(|| what.sentence()))
 }
 
 /// Describes the first line of each side that differs.
 pub(super) fn first_difference(difference: &TextDiff) -> Option<String> {
     let lines = &difference.hunks.first()?.lines;
-    let first = |side| lines.iter().find(|line| line.side == side).map(|line| format!("`{}`", line.text.trim()));
-    let nothing = || "nothing".to_owned();
-    let (golden, found) = (first(DiffSide::Golden), first(DiffSide::Found));
-    let line = difference.first_line();
-    Some(format!("line {line}: expected {}, found {}", golden.unwrap_or_else(nothing), found.unwrap_or_else(nothing)))
+    let first_line_of = |side| match lines.iter().find(|line| line.side == side) {
+        Some(line) => format!("`{}`", line.text.trim()),
+        None => "nothing".to_owned(),
+    };
+    let expected = first_line_of(DiffSide::Golden);
+    let found = first_line_of(DiffSide::Found);
+    Some(format!("line {}: expected {expected}, found {found}", difference.first_line()))
 }
 
 /// The reason why a run did not pass.
@@ -107,14 +117,20 @@ fn cause_of_run(run: &ScriptOutcome, script: &Path) -> Option<RunCause> {
         lines: vec![gap.in_script(script.display())],
         ..cause_in_evidence(&gap.located(script.display()))
     };
-    let undecided = gaps.iter().find(|gap| gap.is_undecided());
-    match (stopped, findings.first(), unanswered) {
-        (Some(reason), _, _) => Some(cause_in_words("error: ", reason, stop_log, *stop_reason)),
-        (None, Some(finding), _) => Some(cause_of_failure(finding, script)),
-        (None, None, _) if undecided.is_some() => undecided.map(of_gap),
-        (None, None, Some(unanswered)) => Some(RunCause::line(format!("{UNANSWERED}{unanswered}"))),
-        (None, None, None) => gaps.first().map(of_gap),
+    if let Some(reason) = stopped {
+        return Some(cause_in_words("error: ", reason, stop_log, *stop_reason));
     }
+    if let Some(finding) = findings.first() {
+        return Some(cause_of_failure(finding, script));
+    }
+    if let Some(gap) = gaps.iter().find(|gap| gap.is_undecided()) {
+        return Some(of_gap(gap));
+    }
+    if let Some(unanswered) = unanswered {
+        return Some(RunCause::line(format!("{UNANSWERED}{unanswered}")));
+    }
+    // Under `--deny-warnings`, a warning alone fails the run.
+    gaps.first().map(of_gap)
 }
 
 /// Makes a cause from a finding. If its first line only says which check failed, the first problem follows.
@@ -134,7 +150,7 @@ fn cause_of_failure(finding: &ScriptFinding, script: &Path) -> RunCause {
 
 /// Makes a cause from a finding or a gap. Its evidence is free text, in which the output of a program may be quoted.
 fn cause_in_evidence(text: &str) -> RunCause {
-    let log: Vec<_> = text.lines().filter_map(|line| Some(line.strip_prefix(OF_LOG)?.to_owned())).collect();
+    let log: Vec<_> = text.lines().filter_map(|line| Some(line.strip_prefix(LOG_PREFIX)?.to_owned())).collect();
     cause_in_words("", text, &log, None)
 }
 
@@ -151,7 +167,7 @@ fn cause_in_words(label: &str, reason: &str, log: &[String], stop: Option<StopRe
         None => return RunCause::line(heading),
     };
     let text = format!("{} ({first})", texts[named.clone()].join(" "));
-    let lines = log[named].iter().map(|line| format!("{OF_LOG}{line}"));
+    let lines = log[named].iter().map(|line| format!("{LOG_PREFIX}{line}"));
     RunCause { text, lines: std::iter::once(heading).chain(lines).collect() }
 }
 
@@ -200,7 +216,7 @@ mod tests {
             ("sh: 1: pyhton3: not found", "sh: 1: pyhton3: not found"),
         ] {
             let stop_log = log.lines().map(str::to_owned).collect();
-            let log: String = log.lines().map(|line| format!("\n{OF_LOG}{line}")).collect();
+            let log: String = log.lines().map(|line| format!("\n{LOG_PREFIX}{line}")).collect();
             let reason = format!("s1 died: exit status 1\n  the last lines of its log:{log}\n  while x");
             let stop_reason = Some(StopReason::NodeDied { node: NodeName::server(1) });
             let run = ScriptOutcome { stopped: Some(reason.clone()), stop_reason, stop_log, ..passed_run() };
@@ -234,7 +250,8 @@ mod tests {
 
     #[test]
     fn the_summary_of_a_problem_replaces_its_first_line() {
-        let (text, evidence) = ("invalid:".to_owned(), vec!["see below".to_owned()]);
+        let text = "invalid:".to_owned();
+        let evidence = vec!["see below".to_owned()];
         let finding =
             ScriptFinding { text, evidence, summary: Some("c2 read 1".to_owned()), ..ScriptFinding::default() };
         assert_eq!(cause_of_failure(&finding, Path::new("a.txt")).text, "a.txt:0: invalid: c2 read 1");

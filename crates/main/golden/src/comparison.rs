@@ -9,9 +9,9 @@ use splitbrain_core::base::input_text::{decode, without_mark};
 use crate::case::TRANSCRIPT;
 use crate::difference::TextDiff;
 use crate::header::{GoldenKind, Header};
-use crate::holes;
 use crate::outcome::{DifferenceKind, GoldenFault};
 use crate::time_shift::folded_rows;
+use crate::wildcards;
 
 /// The beginnings of the conflict markers of version control. The marker in the middle is a whole line.
 const CONFLICT_MARKERS: [&str; 2] = ["<<<<<<< ", ">>>>>>> "];
@@ -37,8 +37,8 @@ pub(super) fn kind_of(golden: &[u8]) -> GoldenKind {
 }
 
 /// Returns whether a golden file has wildcards, in which runs may differ.
-pub(super) fn has_holes(golden: &[u8]) -> bool {
-    text_of(golden).is_ok_and(|(text, _)| Header::of(&text).has_holes)
+pub(super) fn has_wildcards(golden: &[u8]) -> bool {
+    text_of(golden).is_ok_and(|(text, _)| Header::of(&text).has_wildcards)
 }
 
 /// Compares a golden file with `found`, the part of a run's output that the header of the file asks for. Returns `None`
@@ -54,39 +54,44 @@ pub(super) fn compare(golden: Option<&[u8]>, found: &str) -> Option<DifferenceKi
         Err(fault) => return Some(DifferenceKind::Fault(fault)),
     };
     let header = Header::of(&text);
-    let difference = if header.has_holes {
-        holes::compare(&text, found)
+    let difference = if header.has_wildcards {
+        wildcards::compare(&text, found)
     } else {
         Ok(TextDiff::between(&text, &header.before(found)))
     };
-    let fault = header.fault(&text);
+
     match difference {
         Err(fault) => Some(DifferenceKind::Fault(fault.into())),
-        Ok(Some(difference)) => Some(fault.map_or(DifferenceKind::Differs(difference), DifferenceKind::Fault)),
-        Ok(None) => has_crlf.then_some(DifferenceKind::Fault(GoldenFault::LineEnds)),
+        // A wrong header would explain the whole diff, so it is reported in its place.
+        Ok(Some(diff)) => match header.fault(&text) {
+            Some(fault) => Some(DifferenceKind::Fault(fault)),
+            None => Some(DifferenceKind::Differs(diff)),
+        },
+        Ok(None) if has_crlf => Some(DifferenceKind::Fault(GoldenFault::LineEnds)),
+        Ok(None) => None,
     }
 }
 
 /// Compares as [`compare`] does. If the golden file is a whole transcript, its diff folds lines that only moved in time.
 pub(super) fn compare_transcript(golden: Option<&[u8]>, found: &str) -> Option<DifferenceKind> {
-    let mut finding = compare(golden, found)?;
-    if let DifferenceKind::Differs(difference) = &mut finding
+    let mut difference = compare(golden, found)?;
+    if let DifferenceKind::Differs(diff) = &mut difference
         && let Some(Ok((text, _))) = golden.map(text_of)
         && Header::of(&text).kind == GoldenKind::Transcript
     {
-        difference.folded = folded_rows(&text, found);
+        diff.folded = folded_rows(&text, found);
     }
-    Some(finding)
+    Some(difference)
 }
 
-/// Returns the new content of an accepted golden file. Lines with holes stay if they match.
+/// Returns the new content of an accepted golden file. Lines with wildcards stay if they match.
 ///
 /// # Errors
 /// If only the user can correct or move the file: it is malformed and may have comments or wildcards, or it is no
 /// golden file.
 pub(super) fn accepted(name: &str, golden: Option<&[u8]>, found: &str) -> Result<String, GoldenFault> {
     let Some(golden) = golden else { return Ok(found.to_owned()) };
-    expect_own(name, golden)?;
+    check_is_golden(name, golden)?;
     let text = match text_of(golden) {
         Ok((text, _)) => text,
         // The file may contain comments and wildcards, which replacing it would delete.
@@ -96,7 +101,7 @@ pub(super) fn accepted(name: &str, golden: Option<&[u8]>, found: &str) -> Result
     let header = Header::of(&text);
     match header.fault(&text) {
         Some(fault) => Err(fault),
-        None if header.has_holes => Ok(holes::accepted(&text, found)?),
+        None if header.has_wildcards => Ok(wildcards::accepted(&text, found)?),
         None => Ok(header.before(found).into_owned()),
     }
 }
@@ -104,15 +109,18 @@ pub(super) fn accepted(name: &str, golden: Option<&[u8]>, found: &str) -> Result
 impl Header<'_> {
     /// Returns what is wrong with the header of a golden file that does not match, if anything is.
     fn fault(&self, golden: &str) -> Option<GoldenFault> {
-        let slip = self.slip(golden).map(|(line, meant)| GoldenFault::Slip { line, meant });
-        slip.or_else(|| (self.text.is_empty() && golden.starts_with('#')).then_some(GoldenFault::Comment))
+        if let Some((line, meant)) = self.misspelling(golden) {
+            return Some(GoldenFault::MisspelledHeader { line, meant });
+        }
+        let begins_with_comment = self.text.is_empty() && golden.starts_with('#');
+        if begins_with_comment { Some(GoldenFault::Comment) } else { None }
     }
 }
 
 /// Fails if a file in the place of a golden file is not one, so that it may be neither replaced nor removed. A
 /// transcript is recognized by its name. A snapshot has a name from the script, so it is recognized by a line that
 /// begins with the name of a server.
-pub(super) fn expect_own(name: &str, file: &[u8]) -> Result<(), GoldenFault> {
+pub(super) fn check_is_golden(name: &str, file: &[u8]) -> Result<(), GoldenFault> {
     let text = String::from_utf8_lossy(file);
     let is_golden = name == TRANSCRIPT || text.trim().is_empty() || text.starts_with('#') || shows_servers(&text);
     if is_golden { Ok(()) } else { Err(GoldenFault::Foreign) }
@@ -161,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn a_golden_that_cannot_be_compared_says_why() {
+    fn malformed_golden_file_is_diagnosed() {
         assert_eq!(fault(b"a\n", "a\n"), "same");
         assert_eq!(fault(b"a\n", "b\n"), "differs");
         assert_eq!(
@@ -180,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn holes_are_not_lost_by_accepting() {
+    fn accept_preserves_wildcards() {
         let accept = |golden: &[u8], found| accepted(TRANSCRIPT, Some(golden), found);
         assert_eq!(accepted(TRANSCRIPT, None, "a\n"), Ok("a\n".to_owned()));
         assert_eq!(accept(b"\xff<<<<<<< \n", "a\n"), Ok("a\n".to_owned()));
@@ -189,7 +197,7 @@ mod tests {
             accept(b"# with holes\n<<<<<<< a\n", "a\n"),
             Err(GoldenFault::ConflictMarkers { line: 2, .. })
         ));
-        assert!(matches!(accept(b"# with holes\n# end\n", "a\n"), Err(GoldenFault::Holes(_))));
+        assert!(matches!(accept(b"# with holes\n# end\n", "a\n"), Err(GoldenFault::Wildcards(_))));
         for golden in ["\u{feff}# with holes\n*\n", "# with holes \t\n*\n"] {
             assert_eq!(compare(Some(golden.as_bytes()), "a\n"), None, "{golden}");
             assert!(accept(golden.as_bytes(), "b\n").is_ok_and(|text| text.ends_with("\n*\n")), "{golden}");
@@ -198,37 +206,38 @@ mod tests {
     }
 
     #[test]
-    fn a_slip_in_the_first_lines_is_told_and_not_accepted() {
+    fn misspelled_header_is_reported_and_not_overwritten() {
         for (golden, line, meant) in [
             ("# With holes\n*\n", 1, "# with holes"),
             ("# printed line only\nx:1\n", 1, "# printed lines only"),
             ("# printed lines only\n# with hole\nx:*\n", 2, "# with holes"),
         ] {
-            let slip = GoldenFault::Slip { line, meant };
+            let misspelling = GoldenFault::MisspelledHeader { line, meant };
             assert_eq!(
                 compare(Some(golden.as_bytes()), "x:1\n"),
-                Some(DifferenceKind::Fault(slip.clone())),
+                Some(DifferenceKind::Fault(misspelling.clone())),
                 "{golden}"
             );
-            assert_eq!(accepted(TRANSCRIPT, Some(golden.as_bytes()), "x:1\n"), Err(slip), "{golden}");
+            assert_eq!(accepted(TRANSCRIPT, Some(golden.as_bytes()), "x:1\n"), Err(misspelling), "{golden}");
         }
         assert!(fault(b"# The first one\na\n", "a\n").starts_with("golden file begins with a comment"));
     }
 
     #[test]
-    fn a_golden_of_printed_lines_stays_one() {
-        let (golden, with_holes) = ("# printed lines only\nx:1\n", "# printed lines only\n# with holes\nx:*\ny:1\n");
+    fn accept_preserves_the_printed_lines_header() {
+        let golden = "# printed lines only\nx:1\n";
+        let with_wildcards = "# printed lines only\n# with holes\nx:*\ny:1\n";
         assert_eq!(kind_of(golden.as_bytes()), GoldenKind::Printed);
         assert_eq!(compare(Some(golden.as_bytes()), "x:1\n"), None);
         assert_eq!(fault(golden.as_bytes(), "x:2\n"), "differs");
-        assert_eq!(compare(Some(with_holes.as_bytes()), "x:7\ny:1\n"), None);
+        assert_eq!(compare(Some(with_wildcards.as_bytes()), "x:7\ny:1\n"), None);
         let accept = |golden: &str, found| accepted(TRANSCRIPT, Some(golden.as_bytes()), found).unwrap();
         assert_eq!(accept(golden, "x:2\n"), "# printed lines only\nx:2\n");
-        assert_eq!(accept(with_holes, "x:7\ny:2\n"), "# printed lines only\n# with holes\nx:*\ny:2\n");
+        assert_eq!(accept(with_wildcards, "x:7\ny:2\n"), "# printed lines only\n# with holes\nx:*\ny:2\n");
     }
 
     #[test]
-    fn what_is_no_golden_is_not_replaced() {
+    fn accept_does_not_overwrite_unrelated_files() {
         assert_eq!(accepted("a.txt", Some(b"buy milk\n"), "s1: dead\n"), Err(GoldenFault::Foreign));
         for golden in ["", "s0, s1: chain of 2 blocks\n  1 put a 1\n", "<<<<<<< a\ns1: dead\n", "s2: dead\r\n"] {
             assert_eq!(

@@ -54,12 +54,36 @@ impl DiffSide {
 /// Lines that differ, with the equal lines around them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hunk {
-    /// The number of the hunk's first line in the golden file, and how many of its lines are from the golden file.
-    pub golden: (usize, usize),
-    /// The number of the hunk's first line in the output of the run, and how many of its lines are from the run.
-    pub found: (usize, usize),
+    /// The lines of the golden file that the hunk covers.
+    golden: LineRange,
+    /// The lines of the run's output that the hunk covers.
+    found: LineRange,
     /// The lines that are shown.
     pub lines: Vec<DiffLine>,
+}
+
+/// One side of a hunk's header.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct LineRange {
+    /// The number of the first line, from 1.
+    first: usize,
+    count: usize,
+}
+
+impl LineRange {
+    /// Returns the range of `count` lines that follow `preceding` others.
+    fn after(preceding: usize, count: usize) -> Self {
+        // As in `diff`, an empty range has the number of the line before it.
+        let first = if count == 0 { preceding } else { preceding + 1 };
+        Self { first, count }
+    }
+}
+
+impl Hunk {
+    /// Returns the lines before the first one that differs.
+    fn leading_context(&self) -> impl Iterator<Item = &DiffLine> {
+        self.lines.iter().take_while(|line| matches!(line.side, DiffSide::Both | DiffSide::Comment))
+    }
 }
 
 /// The difference between two texts.
@@ -76,7 +100,8 @@ pub struct TextDiff {
 impl TextDiff {
     /// Compares a golden file without wildcards with the output of a run. Returns `None` if they are equal.
     pub(super) fn between(golden: &str, found: &str) -> Option<Self> {
-        let (golden, found) = (lines(golden), lines(found));
+        let golden = lines(golden);
+        let found = lines(found);
         let mut both = Vec::new();
         for step in align(&golden, &found) {
             let (side, line) = match step {
@@ -95,7 +120,8 @@ impl TextDiff {
         if hunks.is_empty() {
             return None;
         }
-        let (mut room, mut more) = (LINES_SHOWN, 0);
+        let mut room = LINES_SHOWN;
+        let mut more = 0;
         for hunk in &mut hunks {
             let shown = shown_ranges(&hunk.lines, room);
             more += hunk.lines.len() - shown.iter().map(Range::len).sum::<usize>();
@@ -122,7 +148,7 @@ impl TextDiff {
     fn exact_rows(&self) -> Vec<(DiffSide, String)> {
         let mut rows = Vec::new();
         for Hunk { golden, found, lines } in &self.hunks {
-            let header = format!("@@ -{},{} +{},{} @@", golden.0, golden.1, found.0, found.1);
+            let header = format!("@@ -{},{} +{},{} @@", golden.first, golden.count, found.first, found.count);
             rows.push((DiffSide::Remark, header));
             rows.extend(lines.iter().map(|DiffLine { side, text }| (*side, format!("{}{text}", side.mark()))));
         }
@@ -135,18 +161,15 @@ impl TextDiff {
     /// Returns the number of the first line of the golden file that differs, or after which the run has more lines.
     #[must_use]
     pub fn first_line(&self) -> usize {
-        self.hunks.first().map_or(1, |hunk| {
-            hunk.golden.0
-                + hunk.lines.iter().take_while(|line| matches!(line.side, DiffSide::Both | DiffSide::Comment)).count()
-        })
+        let Some(hunk) = self.hunks.first() else { return 1 };
+        hunk.golden.first + hunk.leading_context().count()
     }
 
     /// Returns the number of the first line of the run that differs, or before which the golden file has more lines.
     pub(super) fn first_found_line(&self) -> usize {
-        self.hunks.first().map_or(1, |hunk| {
-            let before = hunk.lines.iter().take_while(|line| matches!(line.side, DiffSide::Both | DiffSide::Comment));
-            hunk.found.0 + before.filter(|line| line.side == DiffSide::Both).count()
-        })
+        let Some(hunk) = self.hunks.first() else { return 1 };
+        // Comments are only in the golden file.
+        hunk.found.first + hunk.leading_context().filter(|line| line.side == DiffSide::Both).count()
     }
 }
 
@@ -176,7 +199,8 @@ fn shorten_lines(lines: &mut [DiffLine]) {
         // Lines that differ are paired by their order: the first of the golden file with the first of the run.
         for ((golden, line), (found, other)) in of(DiffSide::Golden).zip(of(DiffSide::Found)) {
             let equal = line.text.chars().zip(other.text.chars()).take_while(|(one, other)| one == other).count();
-            (differences[golden], differences[found]) = (equal, equal);
+            differences[golden] = equal;
+            differences[found] = equal;
         }
         start = end + 1;
     }
@@ -194,7 +218,8 @@ fn hunk_spans(both: &[DiffLine]) -> Vec<(usize, usize)> {
             DiffSide::Golden | DiffSide::Found => {}
         }
         // The end includes a remark after the last line.
-        let (start, end) = (at.saturating_sub(CONTEXT), (at + 1 + CONTEXT).min(both.len()));
+        let start = at.saturating_sub(CONTEXT);
+        let end = (at + 1 + CONTEXT).min(both.len());
         match spans.last_mut() {
             Some((_, last)) if start <= *last => *last = end,
             _ => spans.push((start, end)),
@@ -209,20 +234,21 @@ fn shown_ranges(lines: &[DiffLine], room: usize) -> [Range<usize>; 2] {
     if lines.len() <= room {
         return [0..lines.len(), 0..0];
     }
-    let is_of_golden = |line: &DiffLine| matches!(line.side, DiffSide::Golden | DiffSide::Remark);
-    let is_found = |line: &DiffLine| matches!(line.side, DiffSide::Found | DiffSide::Remark);
-    let run =
-        |from: usize, is_of: &dyn Fn(&DiffLine) -> bool| lines[from..].iter().take_while(|line| is_of(line)).count();
+    let run_length = |from: usize, side: DiffSide| {
+        lines[from..].iter().take_while(|line| line.side == side || line.side == DiffSide::Remark).count()
+    };
     let mut at = 0;
     // Goes from change to change, up to the first one that does not fit.
     while at < room {
-        let golden = run(at, &is_of_golden);
-        let found = run(at + golden, &is_found);
+        let golden = run_length(at, DiffSide::Golden);
+        let found = run_length(at + golden, DiffSide::Found);
         if golden > 0 && at + golden + found > room {
             // The golden file gets what the run does not need, and at least half.
             let left = room - at;
             let of_golden = golden.min(left.saturating_sub(found).max(left.div_ceil(2)));
-            return [0..at + of_golden, at + golden..at + golden + (left - of_golden)];
+            let of_found = left - of_golden;
+            let found_start = at + golden;
+            return [0..at + of_golden, found_start..found_start + of_found];
         }
         at += (golden + found).max(1);
     }
@@ -233,12 +259,11 @@ fn shown_ranges(lines: &[DiffLine], room: usize) -> [Range<usize>; 2] {
 fn hunk(both: &[DiffLine], start: usize, end: usize) -> Hunk {
     let of_golden = |line: &&DiffLine| matches!(line.side, DiffSide::Both | DiffSide::Comment | DiffSide::Golden);
     let of_found = |line: &&DiffLine| matches!(line.side, DiffSide::Both | DiffSide::Found);
-    let (before, lines) = (&both[..start], &both[start..end]);
-    // As in `diff`, an empty side has the number of the line before it.
-    let numbers = |before: usize, count: usize| (before + usize::from(count > 0), count);
+    let before = &both[..start];
+    let lines = &both[start..end];
     Hunk {
-        golden: numbers(before.iter().filter(of_golden).count(), lines.iter().filter(of_golden).count()),
-        found: numbers(before.iter().filter(of_found).count(), lines.iter().filter(of_found).count()),
+        golden: LineRange::after(before.iter().filter(of_golden).count(), lines.iter().filter(of_golden).count()),
+        found: LineRange::after(before.iter().filter(of_found).count(), lines.iter().filter(of_found).count()),
         lines: lines.to_vec(),
     }
 }
@@ -265,14 +290,15 @@ pub(super) fn align<Golden, Found: PartialEq<Golden>>(golden: &[Golden], found: 
     let start = (0..least).take_while(|&at| found[at] == golden[at]).count();
     let is_end = |&back: &usize| found[found.len() - back] == golden[golden.len() - back];
     let end = (1..=least - start).take_while(is_end).count();
-    let (golden_end, found_end) = (golden.len() - end, found.len() - end);
+    let golden_end = golden.len() - end;
+    let found_end = found.len() - end;
     let golden_compared = golden_end.min(start + LINES_COMPARED);
     let found_compared = found_end.min(start + LINES_COMPARED);
 
     let mut steps: Vec<_> = (0..start).map(|at| AlignmentStep::Both { golden: at, found: at }).collect();
     let mut hook = Replace::new(Capture::new());
     let result = myers::diff(&mut hook, golden, start..golden_compared, found, start..found_compared);
-    result.expect("to keep steps does not fail");
+    result.expect("capturing operations cannot fail");
     for step in hook.into_inner().into_ops() {
         extend(&mut steps, step);
     }
@@ -295,7 +321,7 @@ fn extend(steps: &mut Vec<AlignmentStep>, operation: DiffOp) {
 }
 
 /// The character that is shown for each space at the end of a line.
-const TRAILING_BLANK: char = '·';
+const TRAILING_SPACE: char = '·';
 /// How many characters of a long line are shown.
 const WIDTH: usize = 300;
 /// How many characters from the beginning of a long line are shown, if its first difference is further back.
@@ -325,7 +351,7 @@ pub(super) fn escaped(line: &str) -> String {
             shown.extend(c.escape_default());
         }
     }
-    shown.extend(std::iter::repeat_n(TRAILING_BLANK, line.len() - text.len()));
+    shown.extend(std::iter::repeat_n(TRAILING_SPACE, line.len() - text.len()));
     shown
 }
 
@@ -360,7 +386,7 @@ mod tests {
     }
 
     #[test]
-    fn three_lines_stand_around_what_differs() {
+    fn hunks_have_three_lines_of_context() {
         let golden: String = (1..=20).map(|line| format!("{line}\n")).collect();
         let found = golden.replace("10\n", "ten\n");
         assert_eq!(difference(&golden, &found), "@@ -7,7 +7,7 @@\n 7\n 8\n 9\n-10\n+ten\n 11\n 12\n 13\n");
@@ -371,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_only_in_the_end_of_a_line_is_seen() {
+    fn differences_at_line_ends_are_visible() {
         assert_eq!(difference("a\n", "a \n"), "@@ -1,1 +1,1 @@\n-a\n+a·\n");
         assert_eq!(difference("a\r\n", "a\n"), "@@ -1,1 +1,1 @@\n-a\\r\n+a\n");
         assert_eq!(difference("a\n", "a"), "@@ -1,1 +1,1 @@\n-a\n+a\n\\ No newline at end of file\n");
@@ -382,7 +408,8 @@ mod tests {
     fn long_lines_are_shown_around_their_difference() {
         let line = |end: &str| format!("put {}{end}\n", "x".repeat(1_000));
         let shown = difference(&line(&format!("1{}", "y".repeat(500))), &line("2"));
-        let (x, y) = ("x".repeat(56), "y".repeat(199));
+        let x = "x".repeat(56);
+        let y = "y".repeat(199);
         let before = format!("put {x}… 904 characters …{}", "x".repeat(40));
         assert_eq!(shown, format!("@@ -1,1 +1,1 @@\n-{before}1{y}… 301 more characters\n+{before}2\n"));
         assert!(difference(&line(""), &line("2")).ends_with("xx2\n"));
@@ -404,7 +431,8 @@ mod tests {
             assert!(text.contains("\n-a0\n") && (found == 0 || text.contains("\n+b0\n")), "{text}");
         }
         // The equal line before the change is still shown.
-        let (golden, found) = (format!("x\n{}", lines("a", 150)), format!("x\n{}", lines("b", 150)));
+        let golden = format!("x\n{}", lines("a", 150));
+        let found = format!("x\n{}", lines("b", 150));
         let difference = TextDiff::between(&golden, &found).unwrap();
         assert_eq!((difference.hunks[0].lines.len(), difference.first_line()), (100, 2));
     }
@@ -428,7 +456,7 @@ mod tests {
     }
 
     #[test]
-    fn common_lines_are_found_again() {
+    fn common_lines_are_aligned() {
         assert_eq!(aligned("abc", "abc"), " a b c");
         assert_eq!(aligned("abc", "axc"), " a-b+x c");
         assert_eq!(aligned("", "ab"), "+a+b");
@@ -438,7 +466,7 @@ mod tests {
     }
 
     #[test]
-    fn every_line_stands_in_the_steps_once_however_many_there_are() {
+    fn alignment_covers_every_line_once() {
         let golden: Vec<_> = (0..LINES_COMPARED * 2).collect();
         let found: Vec<_> = golden.iter().map(|line| line * 2 + 1).chain([7; 5]).collect();
         let steps = align(&golden, &found);
@@ -448,7 +476,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_seen_is_shown() {
+    fn invisible_characters_are_escaped() {
         assert_eq!(visible("a b\n"), "a b");
         assert_eq!(visible("a  \n"), "a··");
         assert_eq!(visible("a\r\n"), "a\\r");

@@ -6,9 +6,9 @@
 //! paths. A link to a directory is followed, unless the link is somewhere in that directory.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Component, Path, PathBuf};
-use std::{fs, io};
 
 use splitbrain_core::base::{Shard, SystemError, ToolError};
 use splitbrain_core::gap::{Gap, GapKind};
@@ -17,7 +17,7 @@ use splitbrain_script::Assignment;
 
 use crate::case::{Case, SCRIPTS, SNAPSHOTS, ScriptCases, is_script, may_be_script};
 use crate::difference::visible;
-use crate::folder::entries;
+use crate::directory::entries;
 use crate::ignore_file::{IgnoredEntry, IgnoredPaths};
 use crate::matrix::narrow;
 use crate::outside::{is_golden_directory, outside_case};
@@ -97,9 +97,12 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Tool
     // Every shard sees all scripts. Only the first one reports files that belong to no case, so they are named once.
     let reports_strays = is_everything && !is_all_outside && shard.is_none_or(|shard| shard.index() == 1);
     let script_cases: Vec<_> = all.iter().map(|script| ScriptCases::of(case(script))).collect();
-    let is_selected =
-        |(script, cases): &(&PathBuf, &ScriptCases)| is_named(script) && matches_filters(&cases.base, filters);
-    let mut selected: Vec<_> = all.iter().zip(&script_cases).filter(is_selected).map(|(_, cases)| cases).collect();
+    let mut selected = Vec::new();
+    for (script, cases) in all.iter().zip(&script_cases) {
+        if is_named(script) && matches_filters(&cases.base, filters) {
+            selected.push(cases);
+        }
+    }
     selected.extend(outside.values().filter(|script| matches_filters(&script.base, filters)));
     if selected.is_empty() {
         let filters: Vec<_> = filters.iter().map(|filter| format!("`{filter}`")).collect();
@@ -108,7 +111,9 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Tool
     // Scripts that are not selected matter here too: accepting a selected one would replace their golden files.
     refuse_shared_goldens(&selected, &script_cases)?;
     let mut cases: Vec<_> = selected.iter().flat_map(|script| script.cases(*protocol)).collect();
-    if let (Some(protocol), []) = (protocol, cases.as_slice()) {
+    if let Some(protocol) = protocol
+        && cases.is_empty()
+    {
         return Err(ToolError::usage(format!("none of the selected scripts lists the protocol `{}`", protocol.name)));
     }
     let mut gaps = unmatched_filters(filters, &selected);
@@ -119,13 +124,25 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Tool
     if shard.is_some() && cases.iter().all(|case| matches!(SkipComment::of(&case.script), SkipComment::Reason(_))) {
         gaps.push(Gap::warning(GapKind::NoEvidence, "the cases of all shards are skipped, so nothing is tested"));
     }
-    let mut position = 0..;
-    cases.retain(|_| shard.is_none_or(|shard| position.next().is_some_and(|position| shard.holds(position))));
+    if let Some(shard) = shard {
+        cases = cases_of_shard(cases, *shard);
+    }
     let goldens = reports_strays.then(|| script_cases.iter().flat_map(ScriptCases::goldens).collect());
     let left_out = if reports_strays { left_out } else { Vec::new() };
     let accepted = script_cases.iter().filter(|script| script.has_golden());
     let accepted_scripts = accepted.map(|script| script.base.script.clone()).collect();
     Ok(FoundScripts { cases, goldens, left_out, accepted_scripts, ignored_files: ignored.len(), gaps })
+}
+
+/// Returns the cases that a shard runs, which their positions decide.
+fn cases_of_shard(cases: Vec<Case>, shard: Shard) -> Vec<Case> {
+    let mut kept = Vec::new();
+    for (position, case) in (0..).zip(cases) {
+        if shard.holds(position) {
+            kept.push(case);
+        }
+    }
+    kept
 }
 
 /// Returns the error that `path` has no script. `relative` is the same path below the directory of scripts.
@@ -165,7 +182,7 @@ fn ignored_cases<'e>(
 /// Returns a warning if an ignored file is a complete test.
 fn ignored_test_warning(case: &Case, entry: &IgnoredEntry) -> Option<Gap> {
     let script = ScriptCases::of(case.clone());
-    if !script.is_sound() || !script.is_complete_test() {
+    if !script.is_valid() || !script.is_complete_test() {
         return None;
     }
     let message = format!(
@@ -225,19 +242,22 @@ fn with_usual_names(
 ) -> (Vec<PathBuf>, Vec<PathBuf>) {
     let usual: BTreeSet<_> = found.iter().filter(|path| is_script(path)).map(|path| path.with_extension("")).collect();
     let mut left_out = Vec::new();
-    let mut is_taken = |script: &PathBuf| {
-        if is_script(script) || named.contains(script) {
-            return true;
+    let mut scripts = Vec::new();
+    for script in found {
+        if is_script(&script) || named.contains(&script) {
+            scripts.push(script);
+            continue;
         }
-        let cases = ScriptCases::of(case(script));
+        let cases = ScriptCases::of(case(&script));
         // The golden file of `a` belongs to `a.txt` if that exists, and not to `a.json`.
-        let is_taken = !usual.contains(&script.with_extension("")) && cases.has_golden();
-        // A file that cannot be parsed as a script is probably something else. It is not worth a remark.
-        left_out.extend((!is_taken && cases.is_sound()).then_some(cases.base.script));
-        is_taken
-    };
-    let taken = found.into_iter().filter(|script| is_taken(script)).collect();
-    (taken, left_out)
+        if !usual.contains(&script.with_extension("")) && cases.has_golden() {
+            scripts.push(script);
+        } else if cases.is_valid() {
+            // A file that cannot be parsed is probably no script, and is not worth a remark.
+            left_out.push(cases.base.script);
+        }
+    }
+    (scripts, left_out)
 }
 
 fn matches_filters(case: &Case, filters: &[String]) -> bool {
@@ -255,15 +275,17 @@ fn relative_path(path: &Path, scripts: &Path) -> Result<Option<PathBuf>, ToolErr
             scripts.display()
         )));
     }
-    let as_typed = absolute(path).strip_prefix(absolute(scripts)).map(Path::to_owned).ok();
-    let resolved = || {
-        let (path, scripts) = (fs::canonicalize(path).ok()?, fs::canonicalize(scripts).ok()?);
-        path.strip_prefix(scripts).map(Path::to_owned).ok()
-    };
-    Ok(as_typed
+    if let Ok(relative) = absolute(path).strip_prefix(absolute(scripts)) {
         // With `..` in it, a path may lead out of the directory of scripts. Only resolving it tells.
-        .filter(|relative| !relative.components().any(|part| part == Component::ParentDir))
-        .or_else(resolved))
+        let may_leave = relative.components().any(|part| part == Component::ParentDir);
+        if !may_leave {
+            return Ok(Some(relative.to_owned()));
+        }
+    }
+    // The directory of scripts need not exist, and then every path is outside it.
+    let Ok(scripts) = fs::canonicalize(scripts) else { return Ok(None) };
+    let Ok(path) = fs::canonicalize(path) else { return Ok(None) };
+    Ok(path.strip_prefix(scripts).ok().map(Path::to_owned))
 }
 
 /// Returns the absolute path without `.` in it, and without resolving links.
@@ -324,15 +346,19 @@ pub fn scripts_below(directory: &Path) -> Result<Vec<PathBuf>, ToolError> {
 /// # Errors
 /// A directory or an ignore file cannot be read.
 pub fn foreign_files(scripts: &Path, snapshots: &Path) -> Result<Vec<PathBuf>, ToolError> {
-    let mut files = all_scripts(scripts, snapshots)?.scripts;
-    files.retain(|file| is_script(file));
+    let mut files = Vec::new();
     let mut included = BTreeSet::new();
-    files.retain(|file| {
-        let cases = ScriptCases::of(Case::new(scripts, snapshots, file));
-        let is_foreign = !cases.is_meant_as_script();
+    for file in all_scripts(scripts, snapshots)?.scripts {
+        if !is_script(&file) {
+            continue;
+        }
+        let cases = ScriptCases::of(Case::new(scripts, snapshots, &file));
+        if !cases.is_meant_as_script() {
+            files.push(file);
+        }
         included.extend(cases.included);
-        is_foreign
-    });
+    }
+    // An included file need not look like a script.
     files.retain(|file| !fs::canonicalize(scripts.join(file)).is_ok_and(|path| included.contains(&path)));
     Ok(files)
 }
@@ -345,33 +371,32 @@ struct FoundFiles {
 }
 
 /// Returns all scripts below a directory in byte order. The directory of golden files is left out.
-fn all_scripts(folder: &Path, snapshots: &Path) -> Result<FoundFiles, ToolError> {
-    if !folder.exists() {
+fn all_scripts(directory: &Path, snapshots: &Path) -> Result<FoundFiles, ToolError> {
+    if !directory.exists() {
         return Err(ToolError::usage(format!(
             "{}: no such directory; set the scripts directory with --scripts",
-            folder.display()
+            directory.display()
         )));
     }
     let mut found = FoundFiles::default();
+    // The directory of golden files does not exist before the first `--accept`.
     let mut excluded: Vec<_> = fs::canonicalize(snapshots).into_iter().collect();
-    collect_scripts(folder, Path::new(""), &mut excluded, &mut found)?;
+    collect_scripts(directory, Path::new(""), &mut excluded, &mut found)?;
     found.scripts.sort_by(|left, right| left.as_os_str().as_bytes().cmp(right.as_os_str().as_bytes()));
     Ok(found)
 }
 
-/// Adds the scripts below `root/folder` to `found`. Directories in `excluded` are not entered; each directory is
+/// Adds the scripts below `root/directory` to `found`. Directories in `excluded` are not entered; each directory is
 /// added to them while it is read, because a link may lead back to it.
 fn collect_scripts(
     root: &Path,
-    folder: &Path,
+    directory: &Path,
     excluded: &mut Vec<PathBuf>,
     found: &mut FoundFiles,
 ) -> Result<(), ToolError> {
-    let path = root.join(folder);
-    let read = |what: io::Result<PathBuf>| {
-        what.map_err(SystemError::while_trying(|| format!("read the directory {}", path.display())))
-    };
-    let real = read(fs::canonicalize(&path))?;
+    let path = root.join(directory);
+    let attempt = || format!("read the directory {}", path.display());
+    let real = fs::canonicalize(&path).map_err(SystemError::while_trying(attempt))?;
     if excluded.contains(&real) {
         return Ok(());
     }
@@ -379,7 +404,7 @@ fn collect_scripts(
     excluded.push(real);
     for entry in entries(&path)? {
         let name = entry.file_name().unwrap_or_default();
-        let relative = folder.join(name);
+        let relative = directory.join(name);
         if name.as_bytes().starts_with(b".") || is_golden_directory(&entry) || is_special_file(&entry) {
             continue;
         }
@@ -388,22 +413,24 @@ fn collect_scripts(
         } else if entry.is_dir() {
             collect_scripts(root, &relative, excluded, found)?;
         } else if is_script(&relative) || may_be_script(&relative) {
-            // Reports could not print a path that is not UTF-8. One with control characters could forge lines of a
-            // report, or control the terminal.
-            let flaw = match relative.to_str() {
-                None => "is not valid UTF-8",
-                Some(name) if name.contains(char::is_control) => "contains a control character",
-                Some(_) => {
-                    found.scripts.push(relative);
-                    continue;
-                }
-            };
-            let path = entry.display().to_string();
-            return Err(ToolError::usage(format!("{}: this path {flaw}; rename it", path.escape_debug())));
+            check_printable(&relative, &entry)?;
+            found.scripts.push(relative);
         }
     }
     excluded.pop();
     Ok(())
+}
+
+/// Refuses a script whose relative path reports cannot print. Control characters could forge lines of a report, or
+/// control the terminal.
+fn check_printable(relative: &Path, path: &Path) -> Result<(), ToolError> {
+    let problem = match relative.to_str() {
+        None => "is not valid UTF-8",
+        Some(name) if name.contains(char::is_control) => "contains a control character",
+        Some(_) => return Ok(()),
+    };
+    let path = path.display().to_string();
+    Err(ToolError::usage(format!("{}: this path {problem}; rename it", path.escape_debug())))
 }
 
 /// Returns whether a path is a FIFO, a socket or a device. Reading one could block forever.

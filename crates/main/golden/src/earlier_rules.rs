@@ -46,13 +46,19 @@ impl EarlierRules {
     pub fn find_match<T>(
         self,
         run: ComparedRun<'_>,
-        retry: impl FnMut(Revision) -> Result<Option<T>, SystemError>,
+        mut retry: impl FnMut(Revision) -> Result<Option<T>, SystemError>,
     ) -> Result<Option<T>, SystemError> {
         if self == Self::Refused || !run.may_be_retried() || run.may_hide_failure() {
             return Ok(None);
         }
-        let revisions = Revision::EARLIER.into_iter().filter(|revision| run.may_differ_under(*revision));
-        revisions.map(retry).find_map(Result::transpose).transpose()
+        for revision in Revision::EARLIER {
+            if run.may_differ_under(revision)
+                && let Some(result) = retry(revision)?
+            {
+                return Ok(Some(result));
+            }
+        }
+        Ok(None)
     }
 }
 

@@ -45,7 +45,10 @@ impl RunEvidence {
     /// Keeps the record of a run.
     pub(super) fn keep(&mut self, record: &Path, kept: &KeptRecords) {
         match kept.make_room_for(record).and_then(|()| kept.take(record)) {
-            Ok(record) => (self.show, self.stacks) = (Some(show_command(&record)), stacks_command(&record)),
+            Ok(record) => {
+                self.show = Some(show_command(&record));
+                self.stacks = stacks_command(&record);
+            }
             Err(error) => self.logs.push_str(&format!("warning: {error}\n")),
         }
     }
@@ -54,7 +57,9 @@ impl RunEvidence {
     pub(super) fn keep_both(&mut self, records: [&Path; 2], shown: &Path, kept: &KeptRecords) {
         match kept.take_both(records) {
             Ok(both) => {
-                self.show = Some(show_command(&both[usize::from(shown != records[0])]));
+                let [first, repeated] = &both;
+                let kept_record = if shown == records[0] { first } else { repeated };
+                self.show = Some(show_command(kept_record));
                 self.records = Some(both);
             }
             // There may still be room for one.
@@ -64,10 +69,17 @@ impl RunEvidence {
 
     /// Returns the commands that show the kept records, each with its label.
     pub(super) fn show_commands(&self) -> Vec<LabelledCommand> {
-        let both = |[one, other]: &[PathBuf; 2]| ShellCommand::new("master show").path(one).path(other).to_string();
-        let compare = self.records.as_ref().map(|records| ("compare", both(records)));
-        let stacks = self.stacks.clone().map(|stacks| ("stacks", stacks));
-        self.show.clone().map(|show| ("show", show)).into_iter().chain(stacks).chain(compare).collect()
+        let mut commands = Vec::new();
+        if let Some(show) = &self.show {
+            commands.push(("show", show.clone()));
+        }
+        if let Some(stacks) = &self.stacks {
+            commands.push(("stacks", stacks.clone()));
+        }
+        if let Some([first, repeated]) = &self.records {
+            commands.push(("compare", ShellCommand::new("master show").path(first).path(repeated).to_string()));
+        }
+        commands
     }
 }
 
@@ -93,17 +105,24 @@ pub enum MissingPage {
 
 /// Returns the last lines of each log. What a node wrote before it died is in `stderr` already.
 pub(super) fn ends_of_logs(record: &Path, stderr: &str) -> String {
-    let logs = node_logs(record).into_iter().filter(|(node, _)| node.is_server()).map(|(server, log)| {
+    let mut logs = Vec::new();
+    for (node, log) in node_logs(record) {
+        if !node.is_server() {
+            continue;
+        }
         let lines = last_lines(&log, 0);
-        (splitbrain_record::name_in_record(record, server), lines[lines.len().saturating_sub(LINES_SHOWN)..].to_vec())
-    });
-    let is_new = |lines: &[String]| !lines.is_empty() && !stderr.contains(&lines.join("\n  | "));
-    // `stderr` has the useful part of a sanitizer's report.
-    let is_legend = |lines: &[String]| matches!(lines, [.., before, last] if is_shadow_legend(before) && last.ends_with("==ABORTING"));
-    let logs: Vec<_> = logs.filter(|(_, lines)| is_new(lines) && !is_legend(lines)).collect();
+        let lines = &lines[lines.len().saturating_sub(LINES_SHOWN)..];
+        let is_new = !lines.is_empty() && !stderr.contains(&lines.join("\n  | "));
+        // `stderr` has the useful part of a sanitizer's report.
+        let is_legend = matches!(lines, [.., before, last] if is_shadow_legend(before) && last.ends_with("==ABORTING"));
+        if is_new && !is_legend {
+            logs.push((splitbrain_record::name_in_record(record, node), lines.to_vec()));
+        }
+    }
     let shown = logs.iter().take(SERVERS_SHOWN);
     let mut text: String = shown.map(|(server, lines)| format!("{server}:{}\n", log_in_words(lines))).collect();
-    if let more @ 1.. = logs.len().saturating_sub(SERVERS_SHOWN) {
+    let more = logs.len().saturating_sub(SERVERS_SHOWN);
+    if more > 0 {
         text.push_str(&format!("… and the logs of {}\n", counted(more as u64, "more server")));
     }
     text

@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use splitbrain_script::nearest;
 
 /// The line that allows wildcards and comments in a golden file.
-pub(super) const WITH_HOLES: &str = "# with holes";
+pub(super) const WILDCARDS_HEADER: &str = "# with holes";
 
 /// The part of a run that the golden file of a script contains. Snapshots have golden files of their own, which do not
 /// depend on this.
@@ -48,7 +48,7 @@ impl GoldenKind {
 
     /// Returns the text of a new golden file of this kind, with its header.
     pub(super) fn golden(self, text: &str) -> String {
-        Header { kind: self, has_holes: false, text: self.mark() }.before(text).into_owned()
+        Header { kind: self, has_wildcards: false, text: self.mark() }.before(text).into_owned()
     }
 }
 
@@ -56,7 +56,7 @@ impl GoldenKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Header<'a> {
     pub(super) kind: GoldenKind,
-    pub(super) has_holes: bool,
+    pub(super) has_wildcards: bool,
     /// The header lines themselves.
     pub(super) text: &'a str,
 }
@@ -64,30 +64,32 @@ pub(super) struct Header<'a> {
 impl<'a> Header<'a> {
     /// Parses the header of a golden file. Trailing spaces of its lines are ignored.
     pub(super) fn of(golden: &'a str) -> Self {
-        let (mut kind, mut has_holes, mut length) = (GoldenKind::Transcript, false, 0);
+        let mut kind = GoldenKind::Transcript;
+        let mut has_wildcards = false;
+        let mut length = 0;
         for line in golden.split_inclusive('\n') {
             let named =
                 GoldenKind::ALL.into_iter().find(|kind| !line.trim().is_empty() && kind.mark() == line.trim_end());
             match named {
                 // A second line with a kind ends the header, as every other line does.
                 Some(named) if kind == GoldenKind::Transcript => kind = named,
-                None if !has_holes && line.trim_end() == WITH_HOLES => has_holes = true,
+                None if !has_wildcards && line.trim_end() == WILDCARDS_HEADER => has_wildcards = true,
                 Some(_) | None => break,
             }
             length += line.len();
         }
-        Self { kind, has_holes, text: &golden[..length] }
+        Self { kind, has_wildcards, text: &golden[..length] }
     }
 
     /// Returns the first line after the header if it looks like a misspelled header line: its number, and the correct
     /// line.
-    pub(super) fn slip(&self, golden: &str) -> Option<(usize, &'static str)> {
+    pub(super) fn misspelling(&self, golden: &str) -> Option<(usize, &'static str)> {
         let line = golden[self.text.len()..].lines().next()?.trim();
         if !line.starts_with('#') {
             return None;
         }
         let marks = GoldenKind::ALL.into_iter().map(GoldenKind::mark).filter(|mark| !mark.is_empty());
-        let meant = nearest(line, marks.chain([WITH_HOLES]))?;
+        let meant = nearest(line, marks.chain([WILDCARDS_HEADER]))?;
         Some((self.text.lines().count() + 1, meant))
     }
 
@@ -106,9 +108,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_lines_say_what_a_golden_is() {
+    fn header_declares_kind_and_wildcards() {
         use GoldenKind::{Expectations, Printed, Transcript};
-        for (golden, kind, has_holes, length) in [
+        for (golden, kind, has_wildcards, length) in [
             ("", Transcript, false, 0),
             ("\n# with holes\n", Transcript, false, 0),
             ("# with holes \nx:*\n", Transcript, true, 14),
@@ -118,19 +120,19 @@ mod tests {
             ("# expectations only", Expectations, false, 19),
             ("x:1\n# printed lines only\n", Transcript, false, 0),
         ] {
-            assert_eq!(Header::of(golden), Header { kind, has_holes, text: &golden[..length] }, "{golden:?}");
+            assert_eq!(Header::of(golden), Header { kind, has_wildcards, text: &golden[..length] }, "{golden:?}");
         }
-        for (golden, slip) in [
+        for (golden, misspelling) in [
             ("# Printed lines only\n", Some((1, "# printed lines only"))),
             ("# printed line only\nx:1\n", Some((1, "# printed lines only"))),
-            ("# with hole\n", Some((1, WITH_HOLES))),
+            ("# with hole\n", Some((1, WILDCARDS_HEADER))),
             ("#expectation only", Some((1, "# expectations only"))),
             ("# printed lines only\n# holes\nx:*\n", None),
-            ("# printed lines only\n# with holes:\nx:*\n", Some((2, WITH_HOLES))),
+            ("# printed lines only\n# with holes:\nx:*\n", Some((2, WILDCARDS_HEADER))),
             ("# with holes\n# The server draws it.\n", None),
             ("", None),
         ] {
-            assert_eq!(Header::of(golden).slip(golden), slip, "{golden:?}");
+            assert_eq!(Header::of(golden).misspelling(golden), misspelling, "{golden:?}");
         }
         assert_eq!(Printed.golden("x:1\n"), "# printed lines only\nx:1\n");
         assert_eq!(Transcript.golden("x:1\n"), "x:1\n");

@@ -92,6 +92,7 @@ impl IgnoredEntry {
 
     /// Returns the path of the ignore file for messages, which is relative if it is below the working directory.
     pub(super) fn shown_ignore_file(&self) -> String {
+        // Without a working directory, the absolute path is shown.
         let working_directory = std::env::current_dir().unwrap_or_default();
         self.ignore_file.strip_prefix(working_directory).unwrap_or(&self.ignore_file).display().to_string()
     }

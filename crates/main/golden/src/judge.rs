@@ -16,7 +16,7 @@ use crate::basis::Basis;
 use crate::case::{Case, TRANSCRIPT};
 use crate::case_output::CaseOutput;
 use crate::command_lines::{run_command, test_command};
-use crate::folder::golden_files;
+use crate::directory::golden_files;
 use crate::header::GoldenKind;
 use crate::outcome::{CaseOutcome, CaseStatus, DENIED_WARNINGS, DifferenceKind, GoldenDifference, Proposal};
 use crate::run::{RunResult, Suite};
@@ -70,8 +70,9 @@ impl CaseJudge<'_> {
         run.explain(&mut outcome);
         // The difference in the transcript helps to explain a failure, unless the run has ended too early for that.
         if !matches!(status, CaseStatus::Mistake | CaseStatus::Environment) {
-            let is_shown = |finding: &GoldenDifference| finding.is_difference() && finding.path.ends_with(TRANSCRIPT);
-            outcome.findings.extend(output.findings(self.case)?.into_iter().filter(is_shown));
+            let is_shown =
+                |difference: &GoldenDifference| difference.is_difference() && difference.path.ends_with(TRANSCRIPT);
+            outcome.differences.extend(output.differences(self.case)?.into_iter().filter(is_shown));
         }
         Ok(outcome)
     }
@@ -83,19 +84,19 @@ impl CaseJudge<'_> {
         script: &mut ScriptOutcome,
         output: &CaseOutput,
     ) -> Result<CaseOutcome, SystemError> {
-        let failed = |findings| CaseOutcome {
-            findings,
+        let failed = |differences| CaseOutcome {
+            differences,
             // `master test` and not `master run`, because the run itself would pass.
             repeat: test_command(self.suite, self.case).to_string(),
             ..self.outcome(CaseStatus::Failed, run, output.kind)
         };
-        let findings = output.findings(self.case)?;
-        if let Some(fault) = output.vacuous_golden(self.case, &findings) {
+        let differences = output.differences(self.case)?;
+        if let Some(fault) = output.vacuous_golden(self.case, &differences) {
             let path = self.case.golden.join(TRANSCRIPT);
             return Ok(failed(vec![GoldenDifference { path, what: DifferenceKind::Fault(fault) }]));
         }
-        if findings.iter().any(|finding| matches!(finding.what, DifferenceKind::Problem(_))) {
-            return Ok(failed(findings));
+        if differences.iter().any(|difference| matches!(difference.what, DifferenceKind::Problem(_))) {
+            return Ok(failed(differences));
         }
         let existing = golden_files(&self.case.golden)?;
         script.gaps.extend(self.missing_transcript(output, &existing));
@@ -103,20 +104,20 @@ impl CaseJudge<'_> {
         let basis = Basis { checks: script.checks.clone(), golden_files: output.compared_names().count() as u64 };
         let pass = basis.pass(&mut script.gaps, self.suite.warnings);
         let mut outcome = match pass {
-            Some(pass) if findings.is_empty() => self.outcome(CaseStatus::Passed(pass), run, output.kind),
-            None if findings.is_empty() || self.suite.may_write() => {
+            Some(pass) if differences.is_empty() => self.outcome(CaseStatus::Passed(pass), run, output.kind),
+            None if differences.is_empty() || self.suite.may_write() => {
                 failed(vec![GoldenDifference::problem(&self.case.script, DENIED_WARNINGS)])
             }
             Some(_) | None => {
                 // A case that lacks only some of its golden files differs.
                 let status = if existing.is_empty() { CaseStatus::New } else { CaseStatus::Differs };
-                CaseOutcome { findings, ..self.outcome(status, run, output.kind) }
+                CaseOutcome { differences, ..self.outcome(status, run, output.kind) }
             }
         };
         outcome.basis.golden_files = output.compared_names().filter(|name| existing.contains(*name)).count() as u64;
         if let Some(pass) = pass
             && self.suite.may_write()
-            && outcome.findings.iter().any(|finding| !finding.must_be_edited())
+            && outcome.differences.iter().any(|difference| !difference.must_be_edited())
         {
             outcome.proposal = Some(Proposal { files: output.files.clone(), pass });
         }

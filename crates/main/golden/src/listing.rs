@@ -19,7 +19,8 @@ pub fn list(selection: &ScriptSelection) -> Result<Vec<ListedCase>, ToolError> {
             SkipComment::Reason(reason) => Some(reason),
             SkipComment::Absent | SkipComment::NearMiss(_) => None,
         };
-        let (script, protocol) = (case.script.display().to_string(), case.protocol.map(|protocol| protocol.name));
+        let script = case.script.display().to_string();
+        let protocol = case.protocol.map(|protocol| protocol.name);
         listed.push(ListedCase { shown: case.shown(), script, name: case.name, protocol, skipped });
     }
     Ok(listed)

@@ -46,11 +46,15 @@ impl Observer for SentTypes {
 /// Adds remarks on the messages of the run to a diff in which only their number differs. Returns the types that may be
 /// new, or `None` if the diff is another one, or the run has sent fewer messages.
 pub(super) fn explain_count(difference: &mut TextDiff, sent: &TypeCounts) -> Option<BTreeSet<String>> {
-    let ([hunk], 0) = (&mut difference.hunks[..], difference.more) else { return None };
+    if difference.more > 0 {
+        return None;
+    }
+    let [hunk] = &mut difference.hunks[..] else { return None };
     let changed: Vec<_> =
         hunk.lines.iter().filter(|line| matches!(line.side, DiffSide::Golden | DiffSide::Found)).collect();
     let [golden, found] = changed[..] else { return None };
-    let (golden, found) = (total(&golden.text)?, total(&found.text)?);
+    let golden = total(&golden.text)?;
+    let found = total(&found.text)?;
     let gained = found.checked_sub(golden);
     let new: BTreeSet<_> =
         sent.iter().filter(|(_, count)| Some(**count) == gained).map(|(kind, _)| kind.clone()).collect();
@@ -66,14 +70,21 @@ pub(super) fn explain_count(difference: &mut TextDiff, sent: &TypeCounts) -> Opt
             in_words(&new)
         ),
     };
+    let remark = |text: String| DiffLine { side: DiffSide::Remark, text: format!(" {}", visible(&text)) };
+    hunk.lines.push(remark(change));
+    if !sent.is_empty() {
+        hunk.lines.push(remark(format!("the run sent {}", describe_counts(sent))));
+    }
+    if found > golden { Some(new) } else { None }
+}
+
+/// Returns `1 hello, 12 ack`.
+fn describe_counts(sent: &TypeCounts) -> String {
     let mut counts: Vec<_> = sent.iter().map(|(kind, count)| (count, kind)).collect();
     // A long line is cut at its end, and the rare types say most.
     counts.sort();
     let counts: Vec<_> = counts.iter().map(|(count, kind)| format!("{count} {kind}")).collect();
-    let counts = (!counts.is_empty()).then(|| format!("the run sent {}", counts.join(", ")));
-    let remark = |text: String| DiffLine { side: DiffSide::Remark, text: format!(" {}", visible(&text)) };
-    hunk.lines.extend([change].into_iter().chain(counts).map(remark));
-    gained.map(|_| new)
+    counts.join(", ")
 }
 
 /// Returns types as alternatives: `` `ack` or `hello` ``.

@@ -14,9 +14,9 @@ use crate::basis::{Basis, Pass};
 use crate::case::{Case, TRANSCRIPT};
 use crate::difference::TextDiff;
 use crate::evidence::RunEvidence;
-use crate::header::{GoldenKind, WITH_HOLES};
-use crate::holes::HoleFault;
+use crate::header::{GoldenKind, WILDCARDS_HEADER};
 use crate::wall_time::WallTime;
+use crate::wildcards::WildcardError;
 
 /// The status of a case.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -148,13 +148,13 @@ pub struct CaseOutcome {
     pub basis: Basis,
     /// With how many seeds of `--seeds` the script was run.
     pub extra_seeds: u64,
-    /// The findings about files, in the order in which the files were compared.
-    pub findings: Vec<GoldenDifference>,
+    /// The differences from golden files, in the order in which the files were compared.
+    pub differences: Vec<GoldenDifference>,
     /// The standard error of the run. Empty if the run passed.
     pub stderr: String,
     /// What explains a run that did not pass, or that differs.
     pub evidence: RunEvidence,
-    /// The verdict and the findings of the first run. `None` if the script was not executed.
+    /// The verdict and the failed checks of the first run. `None` if the script was not executed.
     pub run: Option<ScriptOutcome>,
     /// The first line of the error that kept the script from being executed.
     pub error: Option<String>,
@@ -192,7 +192,7 @@ impl CaseOutcome {
             golden: GoldenKind::default(),
             basis: Basis::default(),
             extra_seeds: 0,
-            findings: Vec::new(),
+            differences: Vec::new(),
             stderr: String::new(),
             evidence: RunEvidence::default(),
             run: None,
@@ -211,11 +211,11 @@ impl CaseOutcome {
         matches!(self.status, CaseStatus::Passed(_)) && self.golden == GoldenKind::Expectations
     }
 
-    /// Returns the findings in the order for people: changed snapshots say what went wrong, and the transcript how.
-    pub(super) fn findings_state_first(&self) -> Vec<&GoldenDifference> {
-        let mut findings: Vec<_> = self.findings.iter().collect();
-        findings.sort_by_key(|one| one.is_difference() && one.path.ends_with(TRANSCRIPT));
-        findings
+    /// Returns the differences in the order for people: changed snapshots say what went wrong, and the transcript how.
+    pub(super) fn differences_snapshots_first(&self) -> Vec<&GoldenDifference> {
+        let mut differences: Vec<_> = self.differences.iter().collect();
+        differences.sort_by_key(|one| one.is_difference() && one.path.ends_with(TRANSCRIPT));
+        differences
     }
 
     /// Returns what the run could not test.
@@ -255,7 +255,7 @@ pub(super) fn text(content: &Option<String>) -> Result<&str, &'static str> {
 pub struct GoldenDifference {
     /// The golden file, or the script.
     pub path: PathBuf,
-    /// What was found.
+    /// How it differs.
     pub what: DifferenceKind,
 }
 
@@ -286,7 +286,7 @@ pub enum DifferenceKind {
     /// The golden file and the output of the run differ.
     Differs(TextDiff),
     /// There is a golden file for a snapshot that the script no longer makes.
-    NotMade,
+    StaleSnapshot,
     /// The golden file cannot be compared.
     Fault(GoldenFault),
     /// The golden file was written.
@@ -331,15 +331,15 @@ pub enum GoldenFault {
          .gitattributes so that git does not convert them"
     )]
     LineEnds,
-    /// The first line is a comment, but only golden files with holes have comments.
+    /// The first line is a comment, but only golden files with wildcards have comments.
     #[error(
-        "golden file begins with a comment, but comments are allowed only after the header `{WITH_HOLES}`; make that \
-         the first line, or remove the file"
+        "golden file begins with a comment, but comments are allowed only after the header `{WILDCARDS_HEADER}`; make \
+         that the first line, or remove the file"
     )]
     Comment,
     /// A header line is misspelled.
     #[error("golden file has a misspelled directive at line {line}; expected exactly `{meant}`")]
-    Slip {
+    MisspelledHeader {
         /// The number of the misspelled line.
         line: usize,
         /// The correct line.
@@ -362,7 +362,7 @@ pub enum GoldenFault {
     Foreign,
     /// The wildcards of the golden file are malformed.
     #[error("golden file with wildcards, {0}")]
-    Holes(#[from] HoleFault),
+    Wildcards(#[from] WildcardError),
 }
 
 impl GoldenFault {
@@ -372,8 +372,8 @@ impl GoldenFault {
         match self {
             Self::ConflictMarkers { line, .. }
             | Self::NotUtf8 { line, .. }
-            | Self::Slip { line, .. }
-            | Self::Holes(HoleFault { line, .. }) => *line,
+            | Self::MisspelledHeader { line, .. }
+            | Self::Wildcards(WildcardError { line, .. }) => *line,
             Self::LineEnds | Self::Comment | Self::ChecksNothing | Self::PrintsNothing | Self::Foreign => 1,
         }
     }
@@ -383,11 +383,11 @@ impl GoldenFault {
     pub(super) fn must_be_edited(&self) -> bool {
         match self {
             Self::Comment
-            | Self::Slip { .. }
+            | Self::MisspelledHeader { .. }
             | Self::ChecksNothing
             | Self::PrintsNothing
             | Self::Foreign
-            | Self::Holes(_) => true,
+            | Self::Wildcards(_) => true,
             Self::ConflictMarkers { has_comments, .. } | Self::NotUtf8 { has_comments, .. } => *has_comments,
             Self::LineEnds => false,
         }
@@ -413,7 +413,7 @@ pub enum RunVariation {
 }
 
 impl DifferenceKind {
-    /// Returns the finding as a sentence.
+    /// Returns the difference as a sentence.
     #[must_use]
     pub fn sentence(&self) -> String {
         match self {
@@ -421,7 +421,7 @@ impl DifferenceKind {
                 format!("there is no golden file yet; it would have {}", counted(*lines as u64, "line"))
             }
             Self::Differs(_) => "golden file (-) and actual output (+) differ".to_owned(),
-            Self::NotMade => "the script no longer takes this snapshot".to_owned(),
+            Self::StaleSnapshot => "the script no longer takes this snapshot".to_owned(),
             Self::Fault(fault) => fault.to_string(),
             Self::Written => "written".to_owned(),
             Self::Removed => "removed".to_owned(),
@@ -431,16 +431,16 @@ impl DifferenceKind {
         }
     }
 
-    /// Returns the diff, if the finding has one.
+    /// Returns the diff, if the difference has one.
     #[must_use]
-    pub fn difference(&self) -> Option<&TextDiff> {
+    pub fn diff(&self) -> Option<&TextDiff> {
         match self {
             Self::Differs(difference) | Self::Varies { how: RunVariation::Text(difference), .. } => Some(difference),
             _ => None,
         }
     }
 
-    /// Returns the number of the line that the finding is about, if there is one.
+    /// Returns the number of the line that the difference is about, if there is one.
     #[must_use]
     pub fn line(&self) -> Option<usize> {
         match self {
@@ -450,7 +450,7 @@ impl DifferenceKind {
         }
     }
 
-    /// Returns whether the finding reports a change by `--accept`.
+    /// Returns whether the difference reports a change by `--accept`.
     pub(super) fn is_change(&self) -> bool {
         matches!(self, Self::Written | Self::Removed)
     }

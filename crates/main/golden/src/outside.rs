@@ -30,7 +30,8 @@ pub(super) fn outside_case(path: &Path, scripts: &Path, snapshots: &Path) -> Res
     } else {
         return Ok(Case { golden: golden_directory(path), ..Case::new(Path::new(""), snapshots, path) });
     };
-    let (path, scripts) = (path.display().to_string(), scripts.display());
+    let path = path.display().to_string();
+    let scripts = scripts.display();
     Err(ToolError::usage(format!("{} is outside the scripts directory ({scripts}); {advice}", path.escape_debug())))
 }
 

@@ -17,7 +17,7 @@ use splitbrain_os::children::ChildProcesses;
 use crate::accepting::accept;
 use crate::difference::{TextDiff, escaped, lines};
 use crate::mode::Mode;
-use crate::outcome::{CaseOutcome, DifferenceKind, GoldenDifference, GoldenFiles, text};
+use crate::outcome::{CaseOutcome, DifferenceKind, GoldenDifference, GoldenFiles};
 use crate::report::HumanReporter;
 use crate::wall_time::POLL_INTERVAL;
 
@@ -66,7 +66,7 @@ impl Review {
             match self.ask(&question, interruption)?.as_deref() {
                 Some("y" | "yes") => break,
                 Some("n" | "no") => return Ok(()),
-                Some("v" | "view") => self.view(&outcome.findings, &proposal.files)?,
+                Some("v" | "view") => self.view(&outcome.differences, &proposal.files)?,
                 Some("q" | "quit") | None => {
                     self.has_quit = true;
                     return Ok(());
@@ -78,10 +78,10 @@ impl Review {
     }
 
     /// Prints the output for each file that would change, without the limits of a diff.
-    fn view(&self, findings: &[GoldenDifference], files: &GoldenFiles) -> Result<(), SystemError> {
-        for finding in findings {
-            let Some(output) = output_for(finding, files) else { continue };
-            self.out.line(format_args!("{}:", finding.path.display()))?;
+    fn view(&self, differences: &[GoldenDifference], files: &GoldenFiles) -> Result<(), SystemError> {
+        for difference in differences {
+            let Some(output) = output_for(difference, files) else { continue };
+            self.out.line(format_args!("{}:", difference.path.display()))?;
             for line in lines(output) {
                 self.out.line(format_args!("  {}", escaped(line)))?;
             }
@@ -114,16 +114,17 @@ impl Review {
 /// Returns the outcome with the content of each new file as a diff. A report gives only the number of its lines.
 fn with_new_files(outcome: &CaseOutcome, files: &GoldenFiles) -> CaseOutcome {
     let mut shown = CaseOutcome { accept: None, ..outcome.clone() };
-    for finding in &mut shown.findings {
-        if matches!(finding.what, DifferenceKind::Missing { .. })
-            && let Some(difference) = output_for(finding, files).and_then(|output| TextDiff::between("", output))
+    for difference in &mut shown.differences {
+        if matches!(difference.what, DifferenceKind::Missing { .. })
+            && let Some(diff) = output_for(difference, files).and_then(|output| TextDiff::between("", output))
         {
-            finding.what = DifferenceKind::Differs(difference);
+            difference.what = DifferenceKind::Differs(diff);
         }
     }
     shown
 }
 
-fn output_for<'a>(finding: &GoldenDifference, files: &'a GoldenFiles) -> Option<&'a str> {
-    text(files.get(finding.path.file_name()?.to_str()?)?).ok()
+fn output_for<'a>(difference: &GoldenDifference, files: &'a GoldenFiles) -> Option<&'a str> {
+    let name = difference.path.file_name()?.to_str()?;
+    files.get(name)?.as_deref()
 }

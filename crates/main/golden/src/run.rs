@@ -99,8 +99,12 @@ impl RunStarter<'_> {
         command.args(["run", "--transcript", "--for-test"]).arg(record);
         command.args(&self.suite.run_options);
         command.args(case.set_options());
-        command.args(case.protocol.iter().flat_map(|protocol| ["--protocol", protocol.name]));
-        command.args(seed.map(|seed| format!("--seed={seed}")));
+        if let Some(protocol) = case.protocol {
+            command.args(["--protocol", protocol.name]);
+        }
+        if let Some(seed) = seed {
+            command.arg(format!("--seed={seed}"));
+        }
         command.arg("--").arg(&case.script);
         // Golden files are written outside CI, so programs must not behave differently in it.
         for name in CI_VARIABLES {
@@ -150,7 +154,7 @@ impl RunResult {
             Ok(RunReport::Invalid { headline } | RunReport::SystemFailure { headline }) => {
                 outcome.error = Some(headline.clone());
             }
-            Err(error) => outcome.findings.push(GoldenDifference::problem(&outcome.case.script, error)),
+            Err(error) => outcome.differences.push(GoldenDifference::problem(&outcome.case.script, error)),
         }
     }
 }

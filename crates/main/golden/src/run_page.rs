@@ -55,7 +55,7 @@ impl PageDrawer {
     }
 }
 
-/// Returns the page of a record, or what went wrong as a predicate.
+/// Returns the page of a record, or words that complete the sentence "`master show` …".
 fn show(starter: &RunStarter<'_>, record: &Path, options: [String; 2]) -> Result<String, String> {
     let file = record.with_extension("html");
     let mut command = Command::new(&starter.suite.program);
@@ -75,8 +75,10 @@ fn show(starter: &RunStarter<'_>, record: &Path, options: [String; 2]) -> Result
         return Ok(page);
     }
     let stderr = stderr.text();
-    let error = stderr.lines().find_map(|line| line.strip_prefix("error: "));
-    Err(end_in_words(end) + &error.map(|error| format!(": {error}")).unwrap_or_default())
+    match stderr.lines().find_map(|line| line.strip_prefix("error: ")) {
+        Some(error) => Err(format!("{}: {error}", end_in_words(end))),
+        None => Err(end_in_words(end)),
+    }
 }
 
 /// Returns the virtual time of a line of a transcript, in seconds. `line` counts from 1. An answer or an effect has the

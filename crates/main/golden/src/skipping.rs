@@ -28,7 +28,8 @@ impl SkipComment {
     }
 
     fn in_source(source: &Source) -> Self {
-        let (mut found, mut is_before_commands) = (Self::Absent, true);
+        let mut found = Self::Absent;
+        let mut is_before_commands = true;
         for (number, line) in source.lines().map(|line| (line.number, line.text.trim())) {
             let Some(comment) = line.strip_prefix('#').or_else(|| line.strip_prefix("//")).map(str::trim) else {
                 is_before_commands &= line.is_empty() || line == "---";

@@ -10,22 +10,22 @@ use splitbrain_core::base::SystemError;
 use splitbrain_core::trace::{Snapshot, TakenSnapshots};
 use splitbrain_os::children::ChildProcesses;
 
-use crate::case::{GOLDEN_ENDING, TRANSCRIPT};
+use crate::case::{GOLDEN_EXTENSION, TRANSCRIPT};
 use crate::cause::first_difference;
 use crate::comparison;
-use crate::folder::{LockedGolden, golden_files};
+use crate::directory::{LockedDirectory, golden_files};
 use crate::header::GoldenKind;
 use crate::outcome::DifferenceKind;
 
-/// Compares the snapshots with their golden files in `folder`. Returns those that differ, in the order in which
+/// Compares the snapshots with their golden files in `directory`. Returns those that differ, in the order in which
 /// they were taken.
 ///
 /// # Errors
 /// If a golden file exists and cannot be read.
-pub fn compare_snapshots(snapshots: &TakenSnapshots, folder: &Path) -> Result<Vec<SnapshotMismatch>, SystemError> {
+pub fn compare_snapshots(snapshots: &TakenSnapshots, directory: &Path) -> Result<Vec<SnapshotMismatch>, SystemError> {
     let mut mismatches = Vec::new();
     for Snapshot { line, name, text } in &*snapshots.in_order() {
-        let path = folder.join(file_name(name));
+        let path = directory.join(file_name(name));
         if let Some(what) = comparison::compare(read(&path)?.as_deref(), text) {
             mismatches.push(SnapshotMismatch { line: *line, name: name.clone(), path, what });
         }
@@ -41,37 +41,42 @@ impl SnapshotMismatch {
     }
 }
 
-/// Returns the golden files of snapshots in `folder` that the run did not take, each with the name of its snapshot.
+/// Returns the golden files of snapshots in `directory` that the run did not take, each with the name of its snapshot.
 ///
 /// # Errors
 /// If the directory exists and cannot be read.
-pub fn unused_snapshots(snapshots: &TakenSnapshots, folder: &Path) -> Result<Vec<(String, PathBuf)>, SystemError> {
-    let mut files = golden_files(folder)?;
+pub fn unused_snapshots(snapshots: &TakenSnapshots, directory: &Path) -> Result<Vec<(String, PathBuf)>, SystemError> {
+    let mut files = golden_files(directory)?;
     files.remove(TRANSCRIPT);
     for snapshot in &*snapshots.in_order() {
         files.remove(&file_name(&snapshot.name));
     }
-    // The directory may also hold scripts and other text files.
-    let is_snapshot = |path: &PathBuf| {
-        read(path).ok().flatten().is_some_and(|bytes| comparison::shows_servers(&String::from_utf8_lossy(&bytes)))
-    };
-    let named = |path: PathBuf| (path.file_stem().unwrap_or_default().to_string_lossy().into_owned(), path);
-    Ok(files.iter().map(|file| folder.join(file)).filter(is_snapshot).map(named).collect())
+    let mut unused = Vec::new();
+    for file in files {
+        let path = directory.join(file);
+        // The directory may also hold scripts and other text files, which need not be readable.
+        let Ok(Some(bytes)) = read(&path) else { continue };
+        if comparison::shows_servers(&String::from_utf8_lossy(&bytes)) {
+            let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
+            unused.push((name, path));
+        }
+    }
+    Ok(unused)
 }
 
-/// Writes the snapshots that differ to golden files in `folder`, which is created if it is absent. Lines with holes
+/// Writes the snapshots that differ to golden files in `directory`, which is created if it is absent. Lines with wildcards
 /// stay if they match. Returns the paths of the written files.
 ///
 /// # Errors
 /// If a golden file cannot be read or written, or has malformed wildcards.
-pub fn accept_snapshots(snapshots: &TakenSnapshots, folder: &Path) -> Result<Vec<PathBuf>, SystemError> {
-    let mismatches = compare_snapshots(snapshots, folder)?;
+pub fn accept_snapshots(snapshots: &TakenSnapshots, directory: &Path) -> Result<Vec<PathBuf>, SystemError> {
+    let mismatches = compare_snapshots(snapshots, directory)?;
     if mismatches.is_empty() {
         return Ok(Vec::new());
     }
     let texts = snapshots.texts();
     // No runs are in progress, so there are no processes whose shutdown must be observed.
-    let locked = LockedGolden::acquire(folder, &ChildProcesses::default())?;
+    let locked = LockedDirectory::acquire(directory, &ChildProcesses::default())?;
     for SnapshotMismatch { name, path, .. } in &mismatches {
         let attempt = || format!("accept {}", path.display());
         let accepted = comparison::accepted(&file_name(name), read(path)?.as_deref(), &texts[name]);
@@ -104,30 +109,35 @@ pub enum GoldenComparison {
     Differs(String),
 }
 
-/// Compares a run with the golden files in `folder`. Only the transcript may be absent.
+/// Compares a run with the golden files in `directory`. Only the transcript may be absent.
 ///
 /// # Errors
 /// If a golden file cannot be read, or is malformed.
-pub fn compare_run(folder: &Path, run: &RunOutput<'_>) -> Result<GoldenComparison, SystemError> {
+pub fn compare_run(directory: &Path, run: &RunOutput<'_>) -> Result<GoldenComparison, SystemError> {
     let mut files = run.snapshots.in_order().len() as u64;
-    let path = folder.join(TRANSCRIPT);
+    let path = directory.join(TRANSCRIPT);
     if let Some(golden) = read(&path)? {
         let output = match comparison::kind_of(&golden) {
             GoldenKind::Transcript => Some(run.transcript),
             GoldenKind::Printed => Some(run.printed),
             GoldenKind::Expectations => None,
         };
-        if let Some(what) = output.and_then(|output| comparison::compare(Some(&golden), output)) {
-            return difference_of("the output", &path, &what);
+        if let Some(output) = output {
+            if let Some(what) = comparison::compare(Some(&golden), output) {
+                return difference_of("the output", &path, &what);
+            }
+            // Empty output is no evidence.
+            if !output.is_empty() {
+                files += 1;
+            }
         }
-        files += u64::from(output.is_some_and(|output| !output.is_empty()));
     }
-    if let Some(SnapshotMismatch { name, path, what, .. }) = compare_snapshots(run.snapshots, folder)?.first() {
+    if let Some(SnapshotMismatch { name, path, what, .. }) = compare_snapshots(run.snapshots, directory)?.first() {
         return difference_of(&format!("the snapshot `{name}`"), path, what);
     }
     let taken = run.snapshots.texts();
     for name in run.snapshot_names.iter().filter(|name| !taken.contains_key(**name)) {
-        if read(&folder.join(file_name(name)))?.is_some() {
+        if read(&directory.join(file_name(name)))?.is_some() {
             let reason = format!("the run never took the snapshot `{name}`, which has a golden file");
             return Ok(GoldenComparison::Differs(reason));
         }
@@ -135,27 +145,27 @@ pub fn compare_run(folder: &Path, run: &RunOutput<'_>) -> Result<GoldenCompariso
     Ok(GoldenComparison::Matches { files })
 }
 
-/// Returns whether `folder` has a golden file for the whole transcript of a run.
+/// Returns whether `directory` has a golden file for the whole transcript of a run.
 ///
 /// # Errors
 /// If that file exists and cannot be read.
-pub fn compares_transcript(folder: &Path) -> Result<bool, SystemError> {
-    let golden = read(&folder.join(TRANSCRIPT))?;
+pub fn compares_transcript(directory: &Path) -> Result<bool, SystemError> {
+    let golden = read(&directory.join(TRANSCRIPT))?;
     Ok(golden.is_some_and(|golden| comparison::kind_of(&golden) == GoldenKind::Transcript))
 }
 
-/// Returns whether `folder` has a golden file for the transcript or the printed lines of a run.
+/// Returns whether `directory` has a golden file for the transcript or the printed lines of a run.
 ///
 /// # Errors
 /// If that file exists and cannot be read.
-pub fn compares_output(folder: &Path) -> Result<bool, SystemError> {
-    let golden = read(&folder.join(TRANSCRIPT))?;
+pub fn compares_output(directory: &Path) -> Result<bool, SystemError> {
+    let golden = read(&directory.join(TRANSCRIPT))?;
     Ok(golden.is_some_and(|golden| comparison::kind_of(&golden) != GoldenKind::Expectations))
 }
 
-/// Describes a difference. Any other finding is a fault of the golden file, and not of the run.
+/// Describes the first line that differs. A mismatch without a diff is a fault of the golden file, and not of the run.
 fn difference_of(subject: &str, path: &Path, what: &DifferenceKind) -> Result<GoldenComparison, SystemError> {
-    match what.difference().and_then(first_difference) {
+    match what.diff().and_then(first_difference) {
         Some(first) => Ok(GoldenComparison::Differs(format!("{subject} differs from its golden file at {first}"))),
         None => Err(SystemError {
             attempt: format!("compare with {}", path.display()),
@@ -165,7 +175,7 @@ fn difference_of(subject: &str, path: &Path, what: &DifferenceKind) -> Result<Go
 }
 
 pub(super) fn file_name(name: &str) -> String {
-    format!("{name}.{GOLDEN_ENDING}")
+    format!("{name}.{GOLDEN_EXTENSION}")
 }
 
 fn read(path: &Path) -> Result<Option<Vec<u8>>, SystemError> {
@@ -224,10 +234,10 @@ mod tests {
         snapshots
     }
 
-    fn messages(snapshots: &TakenSnapshots, folder: &Path) -> Vec<String> {
+    fn messages(snapshots: &TakenSnapshots, directory: &Path) -> Vec<String> {
         let message = |mismatch: SnapshotMismatch| format!("{}: {mismatch}", mismatch.line);
-        let path = folder.display().to_string();
-        compare_snapshots(snapshots, folder)
+        let path = directory.display().to_string();
+        compare_snapshots(snapshots, directory)
             .unwrap()
             .into_iter()
             .map(message)
@@ -237,19 +247,19 @@ mod tests {
 
     #[test]
     fn a_snapshot_that_was_not_taken_does_not_escape_its_golden_file() {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let taken = snapshots(["s1: x\n", "s1: y\n"]);
-        accept_snapshots(&taken, folder.path()).unwrap();
+        accept_snapshots(&taken, directory.path()).unwrap();
         let run = RunOutput { transcript: "", printed: "", snapshots: &taken, snapshot_names: &["a", "b", "c"] };
-        assert!(matches!(compare_run(folder.path(), &run), Ok(GoldenComparison::Matches { files: 2 })));
-        fs::write(folder.path().join("c.txt"), "s1: z\n").unwrap();
-        assert!(matches!(compare_run(folder.path(), &run), Ok(GoldenComparison::Differs(_))));
+        assert!(matches!(compare_run(directory.path(), &run), Ok(GoldenComparison::Matches { files: 2 })));
+        fs::write(directory.path().join("c.txt"), "s1: z\n").unwrap();
+        assert!(matches!(compare_run(directory.path(), &run), Ok(GoldenComparison::Differs(_))));
     }
 
     #[test]
-    fn what_is_accepted_is_compared_and_only_what_differs_is_written() {
-        let folder = tempfile::tempdir().unwrap();
-        let goldens = folder.path().join("not/yet/there");
+    fn accept_writes_only_changed_snapshots() {
+        let directory = tempfile::tempdir().unwrap();
+        let goldens = directory.path().join("not/yet/there");
         let before = snapshots(["s1: x\n", "s1: y\n"]);
         assert_eq!(
             messages(&before, &goldens),

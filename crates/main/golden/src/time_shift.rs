@@ -4,9 +4,9 @@
 //!
 //! Deliberately missing: golden files with unordered blocks.
 
-use crate::difference::{AlignmentStep, DiffSide, TextDiff, align, lines, push};
+use crate::difference::{AlignmentStep, DiffLine, DiffSide, TextDiff, align, lines, push};
 use crate::header::Header;
-use crate::holes;
+use crate::wildcards;
 
 /// Folding fewer lines would hide them without making the diff shorter.
 const MIN_FOLDED_LINES: usize = 2;
@@ -16,56 +16,83 @@ const MIN_SHOWN_JUMP_US: u128 = 100_000;
 /// Returns the rows of a diff in which moved lines count as equal, followed by a remark on how far they moved. Returns
 /// `None` if there is nothing to fold.
 pub(super) fn folded_rows(golden: &str, found: &str) -> Option<Vec<(DiffSide, String)>> {
-    let has_holes = Header::of(golden).has_holes;
-    let steps = align_without_times(golden, found, has_holes)?;
-    let (golden, found) = (lines(golden), lines(found));
-    let (mut both, mut shifts_us, mut shows_change) = (Vec::new(), Vec::new(), false);
-    // The shift of the last line with a time, unless a changed line has followed it, which may explain any jump.
-    let mut last_shift_us = None;
+    let has_wildcards = Header::of(golden).has_wildcards;
+    let steps = align_without_times(golden, found, has_wildcards)?;
+    let golden = lines(golden);
+    let found = lines(found);
+    let mut diff = FoldedDiff { has_wildcards, ..FoldedDiff::default() };
     for step in steps {
         match step {
-            AlignmentStep::Golden(at) if has_holes && golden[at].starts_with('#') => {
-                push(&mut both, DiffSide::Comment, golden[at]);
-                continue;
+            AlignmentStep::Golden(at) if has_wildcards && golden[at].starts_with('#') => {
+                push(&mut diff.lines, DiffSide::Comment, golden[at]);
             }
-            AlignmentStep::Golden(at) => push(&mut both, DiffSide::Golden, golden[at]),
-            AlignmentStep::Found(at) => push(&mut both, DiffSide::Found, found[at]),
-            AlignmentStep::Both { golden: old, found: new } => {
-                let (old, new) = (golden[old], found[new]);
-                // A move that no change above it explains is itself the news, so it is not folded.
-                let shift = shift_us(old, new);
-                let jumps = shift.zip(last_shift_us).is_some_and(|(now, last)| now.abs_diff(last) >= MIN_SHOWN_JUMP_US);
-                last_shift_us = shift.or(last_shift_us);
-                let matches = if has_holes { shift == Some(0) || split_time(old).is_none() } else { old == new };
-                if matches || (shows_change && !jumps && shift.is_some()) {
-                    shifts_us.extend(shift.filter(|shift| *shift != 0));
-                    push(&mut both, DiffSide::Both, new);
-                } else {
-                    push(&mut both, DiffSide::Golden, old);
-                    push(&mut both, DiffSide::Found, new);
-                    shows_change = true;
-                }
-                continue;
-            }
+            AlignmentStep::Golden(at) => diff.add_change(DiffSide::Golden, golden[at]),
+            AlignmentStep::Found(at) => diff.add_change(DiffSide::Found, found[at]),
+            AlignmentStep::Both { golden: old, found: new } => diff.add_pair(golden[old], found[new]),
         }
-        (shows_change, last_shift_us) = (true, None);
     }
+    let shifts_us = &diff.shifts_us;
     if shifts_us.len() < MIN_FOLDED_LINES {
         return None;
     }
-    let (least, most) = (in_seconds(*shifts_us.iter().min()?), in_seconds(*shifts_us.iter().max()?));
+    let least = in_seconds(*shifts_us.iter().min()?);
+    let most = in_seconds(*shifts_us.iter().max()?);
     let range = if least == most { least } else { format!("{least} to {most}") };
-    let mut rows = TextDiff::of(&both)?.rows();
+    let mut rows = TextDiff::of(&diff.lines)?.rows();
     rows.push((DiffSide::Remark, format!("\\ {} other lines only moved in time, by {range} s", shifts_us.len())));
     Some(rows)
 }
 
-fn align_without_times(golden: &str, found: &str, has_holes: bool) -> Option<Vec<AlignmentStep>> {
-    if !has_holes {
+/// A diff under construction, in which moved lines count as equal.
+#[derive(Default)]
+struct FoldedDiff {
+    has_wildcards: bool,
+    lines: Vec<DiffLine>,
+    /// How far each folded line has moved.
+    shifts_us: Vec<i128>,
+    /// Whether a line so far is shown as changed.
+    shows_change: bool,
+    /// The shift of the last line with a time, unless a changed line has followed it, which may explain any jump.
+    last_shift_us: Option<i128>,
+}
+
+impl FoldedDiff {
+    /// Adds a line that only one side has.
+    fn add_change(&mut self, side: DiffSide, line: &str) {
+        push(&mut self.lines, side, line);
+        self.shows_change = true;
+        self.last_shift_us = None;
+    }
+
+    /// Adds two lines that match except for their times.
+    fn add_pair(&mut self, old: &str, new: &str) {
+        let shift = shift_us(old, new);
+        let jumps = shift.zip(self.last_shift_us).is_some_and(|(now, last)| now.abs_diff(last) >= MIN_SHOWN_JUMP_US);
+        self.last_shift_us = shift.or(self.last_shift_us);
+        let matches = if self.has_wildcards { shift == Some(0) || split_time(old).is_none() } else { old == new };
+        // A move that no change above it explains is what the reader must see, so it is not folded.
+        let is_explained_move = shift.is_some() && self.shows_change && !jumps;
+        if matches || is_explained_move {
+            if let Some(shift) = shift
+                && shift != 0
+            {
+                self.shifts_us.push(shift);
+            }
+            push(&mut self.lines, DiffSide::Both, new);
+        } else {
+            push(&mut self.lines, DiffSide::Golden, old);
+            push(&mut self.lines, DiffSide::Found, new);
+            self.shows_change = true;
+        }
+    }
+}
+
+fn align_without_times(golden: &str, found: &str, has_wildcards: bool) -> Option<Vec<AlignmentStep>> {
+    if !has_wildcards {
         return Some(align(&without_times(&lines(golden)), &without_times(&lines(found))));
     }
     let at_any_time = |line: &str| split_time(line).map_or_else(|| line.to_owned(), |(_, rest)| format!("* {rest}"));
-    holes::alignment(&lines(golden).into_iter().map(at_any_time).collect::<String>(), found)
+    wildcards::alignment(&lines(golden).into_iter().map(at_any_time).collect::<String>(), found)
 }
 
 fn without_times<'a>(lines: &[&'a str]) -> Vec<&'a str> {
@@ -74,7 +101,9 @@ fn without_times<'a>(lines: &[&'a str]) -> Vec<&'a str> {
 
 /// Returns by how much a line is later than another, if both have times.
 fn shift_us(old: &str, new: &str) -> Option<i128> {
-    Some(i128::from(split_time(new)?.0) - i128::from(split_time(old)?.0))
+    let (old_us, _) = split_time(old)?;
+    let (new_us, _) = split_time(new)?;
+    Some(i128::from(new_us) - i128::from(old_us))
 }
 
 /// Splits `1.250000 heal` into its time in microseconds and the rest.
@@ -85,7 +114,8 @@ fn split_time(line: &str) -> Option<(u64, &str)> {
 }
 
 fn in_seconds(shift_us: i128) -> String {
-    let (sign, size) = (if shift_us < 0 { '-' } else { '+' }, shift_us.abs());
+    let sign = if shift_us < 0 { '-' } else { '+' };
+    let size = shift_us.abs();
     format!("{sign}{}.{:06}", size / 1_000_000, size % 1_000_000)
 }
 

@@ -10,9 +10,9 @@ use splitbrain_core::base::SystemError;
 use splitbrain_os::children::end_in_words;
 
 use crate::case::Case;
-use crate::comparison::{compare, has_holes};
+use crate::comparison::{compare, has_wildcards};
 use crate::difference::TextDiff;
-use crate::folder::read;
+use crate::directory::read;
 use crate::outcome::{DifferenceKind, GoldenDifference, GoldenFiles, RunVariation, text};
 
 /// Returns the differences between the first run of a case and the one with this number. Each run has its end, and its
@@ -23,10 +23,10 @@ pub(super) fn variations(
     [(first_end, first), (end, again)]: [(ExitStatus, &GoldenFiles); 2],
 ) -> Result<Vec<GoldenDifference>, SystemError> {
     let varies = |path, how| GoldenDifference { path, what: DifferenceKind::Varies { run, how } };
-    let mut findings = Vec::new();
+    let mut differences = Vec::new();
     if first_end != end {
         let words = format!("the first {}, and the second {}", end_in_words(first_end), end_in_words(end));
-        findings.push(varies(case.script.clone(), RunVariation::Words(words)));
+        differences.push(varies(case.script.clone(), RunVariation::Words(words)));
     }
     for name in first.keys().chain(again.keys()).collect::<BTreeSet<_>>() {
         let path = case.golden.join(name);
@@ -40,9 +40,11 @@ pub(super) fn variations(
             },
             (None, _) | (_, None) => Some(RunVariation::Words("only one of them takes this snapshot".to_owned())),
         };
-        findings.extend(how.map(|how| varies(path, how)));
+        if let Some(how) = how {
+            differences.push(varies(path, how));
+        }
     }
-    Ok(findings)
+    Ok(differences)
 }
 
 /// Returns how two texts differ that are compared with the same golden file, or `None` if both match it.
@@ -51,8 +53,8 @@ fn variation(golden: Option<&[u8]>, one: &str, other: &str) -> Option<RunVariati
     match (is_as_golden(one), is_as_golden(other)) {
         (true, true) => None,
         // What differs may be in a wildcard. The difference from the golden file shows what is wrong.
-        (false, false) if golden.is_some_and(has_holes) => None,
-        (true, false) if golden.is_some_and(has_holes) => match compare(golden, other) {
+        (false, false) if golden.is_some_and(has_wildcards) => None,
+        (true, false) if golden.is_some_and(has_wildcards) => match compare(golden, other) {
             Some(DifferenceKind::Differs(difference)) => Some(RunVariation::Text(difference)),
             _ => TextDiff::between(one, other).map(RunVariation::Text),
         },
@@ -67,11 +69,11 @@ mod tests {
     #[test]
     fn runs_differ_only_in_what_the_golden_compares() {
         let differ = |golden: &str, one, other| variation(Some(golden.as_bytes()), one, other).is_some();
-        let with_holes = "# with holes\nx:*\ny:1\n";
-        assert!(!differ(with_holes, "x:1\ny:1\n", "x:2\ny:1\n"));
-        assert!(differ(with_holes, "x:1\ny:1\n", "x:1\ny:2\n"));
-        assert!(differ(with_holes, "x:1\ny:2\n", "x:1\ny:1\n"));
-        assert!(!differ(with_holes, "x:1\ny:2\n", "x:2\ny:2\n"), "both differ from the golden");
+        let with_wildcards = "# with holes\nx:*\ny:1\n";
+        assert!(!differ(with_wildcards, "x:1\ny:1\n", "x:2\ny:1\n"));
+        assert!(differ(with_wildcards, "x:1\ny:1\n", "x:1\ny:2\n"));
+        assert!(differ(with_wildcards, "x:1\ny:2\n", "x:1\ny:1\n"));
+        assert!(!differ(with_wildcards, "x:1\ny:2\n", "x:2\ny:2\n"), "both differ from the golden");
         assert!(differ("x:1\n", "x:1\n", "x:2\n"));
         assert!(differ("x:1\n", "x:2\n", "x:3\n"));
         assert!(variation(None, "x:1\n", "x:2\n").is_some());

@@ -38,7 +38,9 @@ pub(super) struct EventDifference {
 
 /// Compares the traces of two records.
 pub(super) fn compare([one, other]: [&Path; 2]) -> Result<TraceComparison, TraceError> {
-    let (mut one, mut other, mut number) = (open_trace(one)?, open_trace(other)?, 0);
+    let mut one = open_trace(one)?;
+    let mut other = open_trace(other)?;
+    let mut number = 0;
     loop {
         let lines = [one.next_line()?, other.next_line()?];
         if lines.iter().flatten().any(|line| line.starts_with(r#"{"kind":"omitted""#)) {
@@ -132,12 +134,15 @@ impl EventDifference {
         let index = outputs[0].iter().zip(&outputs[1]).take_while(|(one, other)| one == other).count();
         let outputs = outputs.map(|outputs| outputs.get(index).map(|line| Output::parse(line)));
         let mut rows = Vec::new();
-        for (place, (side, mark, run)) in
-            [(DiffSide::Golden, '-', 1), (DiffSide::Found, '+', run)].into_iter().enumerate()
-        {
-            rows.push((side, format!("{mark}run {run}: {}", visible_bytes(headings[place].as_bytes(), focus))));
-            let lines = outputs[place].iter().flat_map(|output| output.lines(index + 1, outputs[1 - place].as_ref()));
-            rows.extend(lines.map(|line| (side, format!("{mark}  {line}"))));
+        let sides = [(DiffSide::Golden, '-', 1), (DiffSide::Found, '+', run)];
+        for (version, (side, mark, run)) in sides.into_iter().enumerate() {
+            let heading = visible_bytes(headings[version].as_bytes(), focus);
+            rows.push((side, format!("{mark}run {run}: {heading}")));
+            let Some(output) = &outputs[version] else { continue };
+            let other_output = outputs[1 - version].as_ref();
+            for line in output.lines(index + 1, other_output) {
+                rows.push((side, format!("{mark}  {line}")));
+            }
         }
         rows
     }
@@ -159,7 +164,10 @@ struct Packet {
 
 impl Output {
     fn parse(line: &str) -> Self {
-        Packet::parse(line).map_or_else(|| Self::Line(line.to_owned()), Self::Packet)
+        match Packet::parse(line) {
+            Some(packet) => Self::Packet(packet),
+            None => Self::Line(line.to_owned()),
+        }
     }
 
     /// Describes the output with this number, around its first difference from the other run's.
@@ -193,8 +201,10 @@ impl Packet {
         const FLAGS: [(u8, &str); 4] =
             [(Segment::SYN, " SYN"), (Segment::FIN, " FIN"), (Segment::RST, " RST"), (Segment::ACK, " ACK")];
         let Envelope { src, dest, body } = serde_json::from_str(line).ok()?;
-        let bytes = packet_in_body(serde_json::from_str::<Body<'_>>(body.get()).ok()?.r#type, body.get())?;
-        let (packet, segment) = (IpPacket::parse(&bytes)?, Segment::parse(&bytes));
+        let Body { r#type } = serde_json::from_str(body.get()).ok()?;
+        let bytes = packet_in_body(r#type, body.get())?;
+        let packet = IpPacket::parse(&bytes)?;
+        let segment = Segment::parse(&bytes);
         let (protocol, payload) = match packet.protocol {
             IpProtocol::Tcp => ("tcp", segment?.data),
             IpProtocol::Udp => ("udp", packet.datagram()?),
@@ -210,6 +220,7 @@ impl Packet {
         Some(Self { connection, flags: flags.map(|(_, name)| name).collect(), headers, payload: payload.to_vec() })
     }
 
+    /// Describes the packet. If the other run's packet has the same connection, shows where the two differ.
     fn lines(&self, other: Option<&Self>) -> Vec<String> {
         let Self { connection, flags, headers, payload } = self;
         let mut lines = vec![format!("{connection}{flags}, {}", counted(payload.len() as u64, "byte"))];
@@ -222,7 +233,8 @@ impl Packet {
             let difference = difference.map(|other| common_length(payload, &other.payload));
             let start = difference.unwrap_or(0).saturating_sub(PAYLOAD_BEFORE);
             let end = payload.len().min(start + PAYLOAD_SHOWN);
-            let [before, after] = [start > 0, end < payload.len()].map(|is_cut| if is_cut { "…" } else { "" });
+            let before = if start > 0 { "…" } else { "" };
+            let after = if end < payload.len() { "…" } else { "" };
             let label = difference.map(|offset| format!(" differs at byte {offset}")).unwrap_or_default();
             lines.push(format!("payload{label}: {before}\"{}\"{after}", payload[start..end].escape_ascii()));
         }

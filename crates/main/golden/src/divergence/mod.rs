@@ -63,9 +63,6 @@ pub(super) struct Section {
 
 type Row = (DiffSide, String);
 
-/// The sides of the first and the repeated run in rows.
-const SIDES: [DiffSide; 2] = [DiffSide::Golden, DiffSide::Found];
-
 impl Divergence {
     pub(super) fn is_in_events(&self) -> bool {
         self.origin.is_some_and(|origin| origin.source == Source::Event)
@@ -74,17 +71,21 @@ impl Divergence {
 
 impl fmt::Display for Divergence {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.sections.iter().try_for_each(|Section { sentence, rows }| {
+        for Section { sentence, rows } in &self.sections {
             writeln!(formatter, "{sentence}")?;
-            rows.iter().try_for_each(|(_, row)| writeln!(formatter, "{row}"))
-        })
+            for (_, row) in rows {
+                writeln!(formatter, "{row}")?;
+            }
+        }
+        Ok(())
     }
 }
 
 impl Origin {
     fn new(source: Source, node: Option<NodeName>, position: Option<&Position>) -> Self {
         let script_line = position.and_then(|position| Some(position.command.as_ref()?.line));
-        let (event, at) = position.map(|position| (position.event, position.at)).unzip();
+        let event = position.map(|position| position.event);
+        let at = position.map(|position| position.at);
         Self { source, node, event, at, script_line }
     }
 }
@@ -98,6 +99,7 @@ struct LogDifference {
 }
 
 impl LogDifference {
+    /// Returns the number of the event that wrote the byte. What a process writes as it exits sorts last.
     fn event(&self) -> u64 {
         self.position.as_ref().map_or(u64::MAX, |position| position.event)
     }
@@ -141,14 +143,17 @@ impl RunPair<'_> {
         self.unlocated(&format!("could not be compared event by event: {}", visible(&error.to_string())))
     }
 
+    /// Returns a divergence without an origin. `predicate` completes the sentence `run 1 and run 2 …`.
     fn unlocated(&self, predicate: &str) -> Divergence {
         let summary = format!("run 1 and run {} {predicate}", self.number);
         let sections = vec![Section { sentence: summary.clone(), rows: Vec::new() }];
         Divergence { run: self.number, summary, origin: None, sections }
     }
 
+    /// Returns the first difference in the events, or else in the logs, or else in the output of commands.
     fn find(&self) -> Result<Option<Divergence>, TraceError> {
-        let (traces, logs) = (events::compare(self.records)?, self.log_differences()?);
+        let traces = events::compare(self.records)?;
+        let logs = self.log_differences()?;
         let premise = match traces {
             TraceComparison::Differ(event) => return self.in_events(&event, &logs).map(Some),
             TraceComparison::Equal => "have the same events".to_owned(),
@@ -181,6 +186,7 @@ impl RunPair<'_> {
             self.when(&position)
         );
         let mut sections = vec![Section { sentence: summary.clone(), rows: event.rows(self.number) }];
+        // The nodes whose excerpts show the first difference of their logs, which need not be shown again below.
         let mut marked = BTreeSet::new();
         for &node in &nodes {
             let difference = logs.iter().find(|log| log.node == node).map(|log| log.offset);
@@ -197,8 +203,9 @@ impl RunPair<'_> {
                 Section { sentence: format!("the log of {node} around this event{remark}"), rows: self.rows(&excerpts) }
             });
         }
-        for (place, log) in logs.iter().enumerate() {
-            let is_earliest = place == 0 && log.event() < event.number;
+        for (index, log) in logs.iter().enumerate() {
+            // A log that differs before any event does is closer to the cause.
+            let is_earliest = index == 0 && log.event() < event.number;
             if !is_earliest && !nodes.contains(&log.node) {
                 continue;
             }
@@ -222,10 +229,13 @@ impl RunPair<'_> {
         let mut bytes = Vec::new();
         for node in nodes {
             let [one, other] = self.records.map(|record| node_log(record, node));
-            bytes.extend(output::first_difference([&one, &other])?.map(|offset| (node, offset)));
+            if let Some(offset) = output::first_difference([&one, &other])? {
+                bytes.push((node, offset));
+            }
         }
         let [one, other] = self.records.map(|record| timeline::writers(record, &bytes));
-        let (one, other) = (one?, other?);
+        let one = one?;
+        let other = other?;
         let mut differences = Vec::new();
         for (index, (node, offset)) in bytes.into_iter().enumerate() {
             let position = one[index].iter().chain(&other[index]).min_by_key(|step| (step.at, step.event)).cloned();
@@ -265,7 +275,9 @@ impl RunPair<'_> {
         if one == other && !one.has_difference() {
             return titled("both runs:".to_owned(), one, DiffSide::Both);
         }
-        [titled("run 1:".to_owned(), one, SIDES[0]), titled(format!("run {}:", self.number), other, SIDES[1])].concat()
+        let mut rows = titled("run 1:".to_owned(), one, DiffSide::Golden);
+        rows.extend(titled(format!("run {}:", self.number), other, DiffSide::Found));
+        rows
     }
 
     /// Returns the time and the script line: ``at 1.500000 s, during scripts/a.txt:4 `wait 2s` ``.

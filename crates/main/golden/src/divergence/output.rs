@@ -25,12 +25,16 @@ pub(super) fn first_difference([one, other]: [&Path; 2]) -> io::Result<Option<u6
             None => Box::new(io::empty()),
         })
     };
-    let (mut one, mut other, mut offset) = (reader(one)?, reader(other)?, 0);
+    let mut one = reader(one)?;
+    let mut other = reader(other)?;
+    let mut offset = 0;
     loop {
-        let (left, right) = (one.fill_buf()?, other.fill_buf()?);
+        let left = one.fill_buf()?;
+        let right = other.fill_buf()?;
         let equal = common_length(left, right);
         if equal == 0 {
-            return Ok((!left.is_empty() || !right.is_empty()).then_some(offset));
+            let have_both_ended = left.is_empty() && right.is_empty();
+            return Ok(if have_both_ended { None } else { Some(offset) });
         }
         one.consume(equal);
         other.consume(equal);
@@ -56,7 +60,9 @@ pub(super) fn visible_bytes(bytes: &[u8], focus: usize) -> String {
         let chunks = bytes.utf8_chunks().map(|chunk| format!("{}{}", chunk.valid(), chunk.invalid().escape_ascii()));
         escaped(&chunks.collect::<String>())
     };
-    shortened(&text(bytes), text(&bytes[..focus.min(bytes.len())]).chars().count())
+    // Escapes make the text longer, so the offset of the byte is not that of its character.
+    let before_focus = text(&bytes[..focus.min(bytes.len())]);
+    shortened(&text(bytes), before_focus.chars().count())
 }
 
 /// A few lines of a file.
@@ -95,25 +101,28 @@ impl Excerpt {
 
     /// Returns the lines of a file around the byte `focus`.
     pub(super) fn read(path: &Path, focus: u64, difference: Option<u64>) -> io::Result<Self> {
-        let (start, mut window) = (focus.saturating_sub(WINDOW_BYTES), Vec::new());
+        let start = focus.saturating_sub(WINDOW_BYTES);
+        let mut window = Vec::new();
         let mut length = 0;
         if let Some(mut file) = open(path)? {
             length = file.metadata()?.len();
             file.seek(SeekFrom::Start(start))?;
             file.take(2 * WINDOW_BYTES).read_to_end(&mut window)?;
         }
-        let mut end = start;
-        let lines = window.split_inclusive(|byte| *byte == b'\n').map(|bytes| {
-            end += bytes.len() as u64;
-            (end - bytes.len() as u64..end, bytes)
-        });
-        let lines: Vec<_> = lines.collect();
+        let mut lines = Vec::new();
+        let mut line_start = start;
+        for bytes in window.split_inclusive(|byte| *byte == b'\n') {
+            let line_end = line_start + bytes.len() as u64;
+            lines.push((line_start..line_end, bytes));
+            line_start = line_end;
+        }
         let before = lines.partition_point(|(range, _)| range.end <= focus);
         let shown = &lines[before.saturating_sub(LINES_BEFORE)..lines.len().min(before + LINES_FROM)];
         let ends_early = difference == Some(length) && shown.last().map_or(0, |(range, _)| range.end) == length;
         let lines = shown.iter().map(|(range, bytes)| {
             let differing = difference.filter(|offset| range.contains(offset));
             let offset = differing.unwrap_or(range.start);
+            // The window may begin in the middle of a line.
             let cut = if start > 0 && range.start == start { "…" } else { "" };
             let text = format!("{cut}{}", visible_bytes(bytes, (offset - range.start) as usize));
             Line { offset, at: None, text, has_difference: differing.is_some() }
@@ -138,7 +147,11 @@ impl Excerpt {
             let (side, mark) = if line.has_difference { (side, '>') } else { (DiffSide::Both, ' ') };
             (side, format!("{mark} {:>width$}| {}", time(line), line.text))
         };
-        self.lines.iter().map(row).chain(self.ends_early.then(|| (side, "> (end of file)".to_owned()))).collect()
+        let mut rows: Vec<_> = self.lines.iter().map(row).collect();
+        if self.ends_early {
+            rows.push((side, "> (end of file)".to_owned()));
+        }
+        rows
     }
 }
 

@@ -33,7 +33,7 @@ pub(super) struct ScriptCommand {
     pub(super) has_ended: bool,
 }
 
-/// The fields that place an event.
+/// The fields that locate an event in the run.
 #[derive(Deserialize)]
 struct Head<'a> {
     event: u64,
@@ -54,14 +54,18 @@ pub(super) fn open_trace(record: &Path) -> Result<SavedTrace<'static>, TraceErro
 
 /// Visits events until `is_last` holds. The last line of a run that was killed may be incomplete, and is skipped.
 fn scan(record: &Path, mut is_last: impl FnMut(&Position, &Head<'_>) -> bool) -> Result<Position, TraceError> {
-    let (mut trace, mut position) = (open_trace(record)?, Position::default());
+    let mut trace = open_trace(record)?;
+    let mut position = Position::default();
     while let Some(line) = trace.next_line()? {
         let Ok(head) = serde_json::from_str::<Head<'_>>(line) else { continue };
-        (position.event, position.at) = (head.event, head.at);
+        position.event = head.event;
+        position.at = head.at;
         if let ("command", Some(line), Some(text)) = (head.kind, head.script_line, &head.text) {
             let mut chars = text.chars();
             let mut text = escaped(&chars.by_ref().take(COMMAND_WIDTH).collect::<String>());
-            text.extend(chars.next().map(|_| '…'));
+            if chars.next().is_some() {
+                text.push('…');
+            }
             position.command = Some(ScriptCommand { line, text, has_ended: false });
         }
         if is_last(&position, &head) {

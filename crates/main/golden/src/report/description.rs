@@ -29,7 +29,7 @@ pub(super) const LEFT_OUT: &str = "not run";
 pub(super) enum Detail {
     /// The lines of the run's standard error, and the last lines of its servers' logs.
     Output(Vec<String>),
-    /// A finding of the runner.
+    /// A sentence about a golden file or a run.
     Sentence(String),
     /// The rows of the diff that the sentence before announces, each with its mark.
     Difference(Vec<(DiffSide, String)>),
@@ -44,12 +44,18 @@ pub(super) fn details(outcome: &CaseOutcome) -> Vec<Detail> {
         && evidence.divergence.as_ref().is_some_and(|divergence| divergence.origin.is_some());
     let logs = if is_located { Vec::new() } else { visible_text(&evidence.logs) };
     let output = [without_middle(visible_text(stderr)), logs].concat();
-    let mut details = Vec::from_iter((!output.is_empty()).then_some(Detail::Output(output)));
-    for GoldenDifference { path, what } in
-        outcome.findings_state_first().into_iter().filter(|finding| !finding.what.is_change())
-    {
+    let mut details = Vec::new();
+    if !output.is_empty() {
+        details.push(Detail::Output(output));
+    }
+    for GoldenDifference { path, what } in outcome.differences_snapshots_first() {
+        if what.is_change() {
+            continue;
+        }
         details.push(Detail::Sentence(format!("{}: {}", path.display(), what.sentence())));
-        details.extend(what.difference().map(|difference| Detail::Difference(difference.rows())));
+        if let Some(diff) = what.diff() {
+            details.push(Detail::Difference(diff.rows()));
+        }
     }
     // The standard error of a run that did not pass mentions unanswered operations itself.
     if stderr.is_empty()
@@ -59,7 +65,9 @@ pub(super) fn details(outcome: &CaseOutcome) -> Vec<Detail> {
     }
     for Section { sentence, rows } in evidence.divergence.iter().flat_map(|divergence| &divergence.sections) {
         details.push(Detail::Sentence(sentence.clone()));
-        details.extend((!rows.is_empty()).then(|| Detail::Difference(rows.clone())));
+        if !rows.is_empty() {
+            details.push(Detail::Difference(rows.clone()));
+        }
     }
     details
 }
@@ -77,9 +85,14 @@ fn without_middle(mut lines: Vec<String>) -> Vec<String> {
 /// Returns the commands that accept, repeat and explain a case, each with its label. `shows` follow the one that
 /// repeats it.
 pub(super) fn commands(outcome: &CaseOutcome, shows: &[LabelledCommand]) -> Vec<LabelledCommand> {
-    let mut commands = Vec::from_iter(outcome.accept.clone().map(|accept| ("accept", accept)));
+    let mut commands = Vec::new();
+    if let Some(accept) = &outcome.accept {
+        commands.push(("accept", accept.clone()));
+    }
     commands.push(("repeat", outcome.repeat.clone()));
-    commands.extend(outcome.debug.clone().map(|debug| ("debug", debug)));
+    if let Some(debug) = &outcome.debug {
+        commands.push(("debug", debug.clone()));
+    }
     commands.extend_from_slice(shows);
     if outcome.evidence.divergence.is_some() {
         commands.push(("help", "master help manual virtual-time # see \"What is not deterministic\"".to_owned()));
@@ -109,7 +122,10 @@ pub(super) fn headline(summary: &Summary, shard: Option<Shard>) -> String {
         (_, 0) => format!("✗ {}", unreferenced_count(summary)),
         (_, _) => format!("✗ {failed} of {cases} did not pass"),
     };
-    verdict + &shard.map(|shard| format!(" (shard {shard})")).unwrap_or_default()
+    match shard {
+        Some(shard) => format!("{verdict} (shard {shard})"),
+        None => verdict,
+    }
 }
 
 /// Returns the totals: `37 scripts: 35 passed, 1 new, 1 failed`, or `37 scripts, 40 cases: …` if scripts are for
@@ -168,6 +184,7 @@ pub(super) fn warning_list(summary: &Summary, of_cases: &[String]) -> Option<(&'
         *counts.entry(line).or_default() += 1;
     }
     let distinct = counts.len();
+    // Removing each count lists its warning once, at its first appearance.
     let folded = of_cases.iter().filter_map(|line| match counts.remove(line)? {
         1 => Some(line.clone()),
         count => Some(format!("{line} (in {count} cases)")),
@@ -176,24 +193,40 @@ pub(super) fn warning_list(summary: &Summary, of_cases: &[String]) -> Option<(&'
     if distinct > MAX_LINES {
         lines.push("… see the output of `master test` for the rest".to_owned());
     }
-    (!lines.is_empty()).then_some(("warnings", lines))
+    if lines.is_empty() { None } else { Some(("warnings", lines)) }
 }
 
 /// Returns the lists of files that belong to no case, each with its heading.
-pub(super) fn stray_files(summary: &Summary) -> impl Iterator<Item = (&'static str, Vec<String>)> {
-    let unreferenced = unreferenced_goldens(&summary.unreferenced).map(|lines| (UNREFERENCED, lines));
-    unreferenced.into_iter().chain(left_out_scripts(&summary.left_out).map(|line| (LEFT_OUT, vec![line])))
+pub(super) fn stray_files(summary: &Summary) -> Vec<(&'static str, Vec<String>)> {
+    let mut lists = Vec::new();
+    if let Some(lines) = unreferenced_goldens(&summary.unreferenced) {
+        lists.push((UNREFERENCED, lines));
+    }
+    if let Some(line) = left_out_scripts(&summary.left_out) {
+        lists.push((LEFT_OUT, vec![line]));
+    }
+    lists
 }
 
 /// Lists the golden files that no script makes, with the command that removes them. `None` if there are none.
 pub(super) fn unreferenced_goldens(unreferenced: &[PathBuf]) -> Option<Vec<String>> {
-    let (_, more) = first_paths(unreferenced)?;
-    let remove = unreferenced.iter().take(UNREFERENCED_SHOWN).fold(ShellCommand::new("rm"), ShellCommand::path);
-    let mut lines: Vec<_> =
-        unreferenced.iter().take(UNREFERENCED_SHOWN).map(|path| path.display().to_string()).collect();
-    lines.extend(more.iter().map(|more| format!("…{more}")));
-    // The rest is a shell comment, so that the whole line can be copied as a command.
-    lines.push(format!("remove: {remove}{}", more.map(|more| format!(" #{more}")).unwrap_or_default()));
+    if unreferenced.is_empty() {
+        return None;
+    }
+    let mut lines = Vec::new();
+    let mut remove = ShellCommand::new("rm");
+    for path in unreferenced.iter().take(UNREFERENCED_SHOWN) {
+        lines.push(path.display().to_string());
+        remove = remove.path(path);
+    }
+    let more = unreferenced.len() - lines.len();
+    if more == 0 {
+        lines.push(format!("remove: {remove}"));
+    } else {
+        lines.push(format!("… and {more} more"));
+        // The rest is a shell comment, so that the whole line can be copied as a command.
+        lines.push(format!("remove: {remove} # and {more} more"));
+    }
     Some(lines)
 }
 
@@ -201,12 +234,11 @@ pub(super) fn unreferenced_goldens(unreferenced: &[PathBuf]) -> Option<Vec<Strin
 pub(super) fn left_out_scripts(left_out: &[PathBuf]) -> Option<String> {
     const RULE: &str = "a file that does not end in .txt, .yaml or .yml runs only if it is named on the command line \
         or has a golden file";
-    first_paths(left_out).map(|(words, more)| format!("{words}{}; {RULE}", more.unwrap_or_default()))
-}
-
-/// Returns the first paths as words of a shell, and ` and 5 more` if there are more. `None` if there is no path.
-fn first_paths(paths: &[PathBuf]) -> Option<(String, Option<String>)> {
-    let shown: Vec<_> = paths.iter().take(UNREFERENCED_SHOWN).map(shell_word).collect();
-    let more = paths.len() - shown.len();
-    (!shown.is_empty()).then(|| (shown.join(" "), (more > 0).then(|| format!(" and {more} more"))))
+    if left_out.is_empty() {
+        return None;
+    }
+    let shown: Vec<_> = left_out.iter().take(UNREFERENCED_SHOWN).map(shell_word).collect();
+    let more = left_out.len() - shown.len();
+    let rest = if more > 0 { format!(" and {more} more") } else { String::new() };
+    Some(format!("{}{rest}; {RULE}", shown.join(" ")))
 }

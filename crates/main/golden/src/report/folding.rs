@@ -69,7 +69,10 @@ impl<T> FailureGroups<T> {
 
 /// Returns `the same in 5 more cases: (n=2), (n=3), (n=4), …`.
 fn in_words(others: &[String]) -> Option<String> {
+    if others.is_empty() {
+        return None;
+    }
     let named = others[..others.len().min(CASES_NAMED)].join(", ");
     let rest = if others.len() > CASES_NAMED { ", …" } else { "" };
-    (!others.is_empty()).then(|| format!("the same in {}: {named}{rest}", counted(others.len() as u64, "more case")))
+    Some(format!("the same in {}: {named}{rest}", counted(others.len() as u64, "more case")))
 }

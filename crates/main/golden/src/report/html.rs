@@ -17,8 +17,8 @@ use splitbrain_os::whole_file::{expect_writable, may_be_replaced, write_whole};
 use crate::case::Case;
 use crate::cause::cause;
 use crate::difference::{DiffSide, visible};
+use crate::directory::{entries, remove};
 use crate::evidence::{MAX_PAGE_BYTES, MAX_PAGES, MissingPage, RunPage};
-use crate::folder::{entries, remove};
 use crate::outcome::{CaseOutcome, NO_TRANSCRIPT, UNANSWERED};
 use crate::report::description::{Detail, basis, commands, details, headline, stray_files, totals, warning_list};
 use crate::report::folding::FailureGroups;
@@ -37,7 +37,7 @@ const STYLE: &str = include_str!("index.css");
 /// The report for browsers.
 #[derive(Default)]
 pub struct HtmlReporter {
-    folder: PageFolder,
+    directory: ReportDirectory,
     shard: Option<Shard>,
     /// The list items of all cases as they are shown if the suite is interrupted before them.
     unfinished: Vec<String>,
@@ -55,21 +55,24 @@ pub struct HtmlReporter {
 }
 
 impl HtmlReporter {
-    /// Creates a report that is written into `folder`, which is made if it is absent.
+    /// Creates a report that is written into `directory`, which is made if it is absent.
     ///
     /// # Errors
     /// An unrelated file has the name of a page, or the directory cannot be written.
-    pub fn new(folder: PathBuf, shard: Option<Shard>) -> Result<Self, ToolError> {
-        Ok(Self { folder: PageFolder::open(folder)?, shard, ..Self::default() })
+    pub fn new(directory: PathBuf, shard: Option<Shard>) -> Result<Self, ToolError> {
+        Ok(Self { directory: ReportDirectory::open(directory)?, shard, ..Self::default() })
     }
 
     fn add_failure(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
         let CaseOutcome { case, status, evidence, .. } = outcome;
-        let page = evidence.page.as_ref().map(|page| self.folder.add(case, page)).transpose()?;
-        let link = page.map(|page| link_to_run(page, evidence.moment.as_deref())).unwrap_or_default();
+        let link = match &evidence.page {
+            Some(page) => link_to_run(self.directory.add(case, page)?, evidence.moment.as_deref()),
+            None => String::new(),
+        };
         let id = format!("failure-{}", self.failed.len() + 1);
         let section = section(outcome, &id, &link);
-        let (status, name) = (status.words(), escaped(&case.name));
+        let status = status.words();
+        let name = escaped(&case.name);
         let name = if let Some(id) = self.ids.join(outcome) {
             format!("{name}, <a href=\"#{id}\">the same failure</a>{link}")
         } else if self.sections.len() + section.len() <= MAX_DETAIL_BYTES {
@@ -88,7 +91,9 @@ impl HtmlReporter {
         let tone = if summary.verdict() == Verdict::Passed { "good" } else { "loss" };
         let mut body = format!("<main>\n<h1 class=\"{tone}\">{headline}</h1>\n<p>{}</p>\n", totals(summary));
         body.push_str(&format!("<p class=\"faint\">{}</p>\n", escaped(&basis(summary))));
-        body.extend(self.omissions().map(|omission| format!("<p class=\"faint\">Omitted: {omission}.</p>\n")));
+        for omission in self.omissions() {
+            body.push_str(&format!("<p class=\"faint\">Omitted: {omission}.</p>\n"));
+        }
         // A single failure needs no table of contents.
         if self.failed.len() > 1 || self.without_details > 0 {
             body.push_str(&list(&self.failed));
@@ -110,13 +115,19 @@ impl HtmlReporter {
     }
 
     /// Returns what is left out, and why.
-    fn omissions(&self) -> impl Iterator<Item = String> {
-        let pages = format!("the limit is {MAX_PAGES} reports and {} MB in total", MAX_PAGE_BYTES / 1_000_000);
-        let details = format!("this report is limited to {} MB of details", MAX_DETAIL_BYTES / 1_000_000);
-        [(self.folder.left_out, "HTML reports", "run", pages), (self.without_details, "details", "failure", details)]
-            .into_iter()
-            .filter(|(count, ..)| *count > 0)
-            .map(|(count, what, noun, why)| format!("the {what} of {} ({why})", counted(count as u64, noun)))
+    fn omissions(&self) -> Vec<String> {
+        let mut omissions = Vec::new();
+        if self.directory.left_out > 0 {
+            let runs = counted(self.directory.left_out as u64, "run");
+            let reason = format!("the limit is {MAX_PAGES} reports and {} MB in total", MAX_PAGE_BYTES / 1_000_000);
+            omissions.push(format!("the HTML reports of {runs} ({reason})"));
+        }
+        if self.without_details > 0 {
+            let failures = counted(self.without_details as u64, "failure");
+            let reason = format!("this report is limited to {} MB of details", MAX_DETAIL_BYTES / 1_000_000);
+            omissions.push(format!("the details of {failures} ({reason})"));
+        }
+        omissions
     }
 }
 
@@ -128,7 +139,7 @@ impl Reporter for HtmlReporter {
     /// Removes the earlier report, which could be taken for this one if the runner is killed.
     fn begin(&mut self, cases: &[Case]) -> Result<(), SystemError> {
         self.unfinished = cases.iter().map(|case| item("faint", "no result", &escaped(&case.name))).collect();
-        for file in &self.folder.stale {
+        for file in &self.directory.stale {
             remove(file)?;
         }
         Ok(())
@@ -144,8 +155,12 @@ impl Reporter for HtmlReporter {
             return self.add_failure(outcome);
         }
         let mut name = outcome.case.name.clone();
-        name.extend(outcome.unanswered().map(|unanswered| format!(" ({UNANSWERED}{unanswered})")));
-        name.extend(outcome.notice.as_ref().map(|notice| format!(" ({notice})")));
+        if let Some(unanswered) = outcome.unanswered() {
+            name += &format!(" ({UNANSWERED}{unanswered})");
+        }
+        if let Some(notice) = &outcome.notice {
+            name += &format!(" ({notice})");
+        }
         if outcome.passed_without_transcript() {
             name += &format!(" ({NO_TRANSCRIPT})");
         }
@@ -156,13 +171,14 @@ impl Reporter for HtmlReporter {
     fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
         let headline = headline(summary, self.shard);
         let index = document(&format!("{headline} · master test"), STYLE, &self.body(summary, &headline));
-        write_whole(&self.folder.path.join(INDEX), &index)
+        write_whole(&self.directory.path.join(INDEX), &index)
     }
 }
 
 /// Returns the details of a failure. `link` is HTML.
 fn section(outcome: &CaseOutcome, id: &str, link: &str) -> String {
-    let (status, script) = (outcome.status.words(), escaped(&outcome.case.shown()));
+    let status = outcome.status.words();
+    let script = escaped(&outcome.case.shown());
     let mut html =
         format!("<section id=\"{id}\">\n<h2 class=\"text\"><span class=\"loss\">✗ {status}:</span> {script}</h2>\n");
     let cause = cause(outcome).unwrap_or_default();
@@ -225,7 +241,7 @@ fn list(items: &[String]) -> String {
 
 /// The directory of a report, with the room that is left for pages of runs.
 #[derive(Default)]
-struct PageFolder {
+struct ReportDirectory {
     path: PathBuf,
     /// The files of an earlier report.
     stale: Vec<PathBuf>,
@@ -237,7 +253,7 @@ struct PageFolder {
     left_out: usize,
 }
 
-impl PageFolder {
+impl ReportDirectory {
     fn open(path: PathBuf) -> Result<Self, ToolError> {
         fs::create_dir_all(&path)
             .map_err(SystemError::while_trying(|| format!("create the directory {}", path.display())))?;
@@ -267,7 +283,9 @@ impl PageFolder {
             }
             Err(missing) => missing.clone(),
         };
-        self.left_out += usize::from(!matches!(missing, MissingPage::NotDrawn(_)));
+        if matches!(missing, MissingPage::TooMany | MissingPage::TooLarge) {
+            self.left_out += 1;
+        }
         Ok(Err(missing))
     }
 }
@@ -293,12 +311,12 @@ mod tests {
     #[test]
     fn a_page_that_does_not_fit_leaves_its_room_to_later_ones() {
         let temporary = tempfile::tempdir().unwrap();
-        let mut folder = PageFolder::open(temporary.path().to_owned()).unwrap();
-        folder.bytes = MAX_PAGE_BYTES - 10;
+        let mut directory = ReportDirectory::open(temporary.path().to_owned()).unwrap();
+        directory.bytes = MAX_PAGE_BYTES - 10;
         let case = Case::new(Path::new("scripts"), Path::new("snapshots"), Path::new("a/b #1.txt"));
-        let added = [6, 5, 4].map(|length| folder.add(&case, &Ok("x".repeat(length))).unwrap());
+        let added = [6, 5, 4].map(|length| directory.add(&case, &Ok("x".repeat(length))).unwrap());
         let name = |number| Ok(format!("failure-0{number}-a-b-1.html"));
         assert_eq!(added, [name(1), Err(MissingPage::TooLarge), name(3)]);
-        assert_eq!((folder.left_out, entries(temporary.path()).unwrap().len()), (1, 2));
+        assert_eq!((directory.left_out, entries(temporary.path()).unwrap().len()), (1, 2));
     }
 }

@@ -126,7 +126,7 @@ impl Reporter for HumanReporter {
     }
 
     fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
-        let CaseOutcome { case, status, wall, golden, findings, .. } = outcome;
+        let CaseOutcome { case, status, wall, golden, differences, .. } = outcome;
         let has_passed = matches!(status, CaseStatus::Passed(_));
         let word = if has_passed { "ok".to_owned() } else { status.words() };
         let mut rest = outcome.skipped.clone().unwrap_or_else(|| in_seconds(*wall));
@@ -152,7 +152,7 @@ impl Reporter for HumanReporter {
         for warning in warnings {
             self.out.line(self.wrapped(&" ".repeat(STATUS_WIDTH + 1), &warning))?;
         }
-        for GoldenDifference { path, what } in findings.iter().filter(|finding| finding.what.is_change()) {
+        for GoldenDifference { path, what } in differences.iter().filter(|difference| difference.what.is_change()) {
             self.out.line(format_args!("{:STATUS_WIDTH$} {} {}", "", what.sentence(), path.display()))?;
         }
         if status.is_failure() || outcome.evidence.divergence.is_some() {

@@ -116,7 +116,7 @@ impl FileObject {
         let finding = match what {
             DifferenceKind::Missing { .. } => "missing",
             DifferenceKind::Differs(_) => "differs",
-            DifferenceKind::NotMade => "not-made",
+            DifferenceKind::StaleSnapshot => "not-made",
             DifferenceKind::Fault(_) => "fault",
             DifferenceKind::Written => "written",
             DifferenceKind::Removed => "removed",
@@ -128,15 +128,16 @@ impl FileObject {
             finding,
             text: what.sentence(),
             line: what.line(),
-            difference: what.difference().map(ToString::to_string),
+            difference: what.diff().map(ToString::to_string),
         }
     }
 }
 
 impl Reporter for JsonReporter {
     fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
-        let CaseOutcome { case, status, end, wall, golden, findings, stderr, evidence, notice, accept, repeat, .. } =
-            outcome;
+        let CaseOutcome {
+            case, status, end, wall, golden, differences, stderr, evidence, notice, accept, repeat, ..
+        } = outcome;
         self.object(&Object::Script {
             script: case.script.display().to_string(),
             name: &case.name,
@@ -145,7 +146,7 @@ impl Reporter for JsonReporter {
             exit_code: end.and_then(|end| end.code()),
             wall_us: wall.as_micros(),
             golden: golden.name(),
-            files: findings.iter().map(FileObject::of).collect(),
+            files: differences.iter().map(FileObject::of).collect(),
             stderr,
             logs: &evidence.logs,
             unanswered: outcome.unanswered().map_or(0, |unanswered| unanswered.count),

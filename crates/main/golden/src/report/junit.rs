@@ -66,22 +66,26 @@ impl Reporter for JunitReporter {
 
     fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
         let CaseOutcome { case, status, wall, stderr, evidence, .. } = outcome;
-        let (folder, name) = case.directory_and_name();
+        let (directory, name) = case.directory_and_name();
         let mut children = vec![properties(outcome)];
-        children.extend(self.count(status.verdict()).map(|element| problem(element, outcome)));
-        children.extend(outcome.skipped.iter().map(|reason| Element::new("skipped", []).attribute("message", reason)));
+        if let Some(element) = self.count(status.verdict()) {
+            children.push(problem(element, outcome));
+        }
+        if let Some(reason) = &outcome.skipped {
+            children.push(Element::new("skipped", []).attribute("message", reason));
+        }
         if status.is_passed() && evidence.divergence.is_some() {
             children.push(Element::text("system-out", &divergence_and_commands(outcome)));
         }
-        let mut said: String = outcome.warnings().into_iter().map(|line| line + "\n").collect();
+        let mut error_output: String = outcome.warnings().into_iter().map(|line| line + "\n").collect();
         if !status.is_passed() {
-            said.extend([stderr.as_str(), &evidence.logs]);
+            error_output.extend([stderr.as_str(), &evidence.logs]);
         }
-        if !said.is_empty() {
-            children.push(Element::text("system-err", &said));
+        if !error_output.is_empty() {
+            children.push(Element::text("system-err", &error_output));
         }
         // Some readers skip cases with an empty class name.
-        let class = if folder.is_empty() { &self.suite } else { folder };
+        let class = if directory.is_empty() { &self.suite } else { directory };
         let test = Element::new("testcase", children).attribute("name", name).attribute("classname", class);
         self.tests.push(test.attribute("time", seconds(wall.as_secs_f64())));
         Ok(())
@@ -94,7 +98,8 @@ impl Reporter for JunitReporter {
             self.failures += summary.gaps.len();
             self.tests.extend(summary.gaps.iter().map(denied_warning));
         }
-        let (tests, time) = (self.tests.len(), seconds(summary.wall.as_secs_f64()));
+        let tests = self.tests.len();
+        let time = seconds(summary.wall.as_secs_f64());
         let suite = Element::new("testsuite", [suite_properties(summary)].into_iter().chain(self.tests.drain(..)))
             .attribute("name", &self.suite)
             .attribute("tests", tests)
@@ -118,15 +123,19 @@ fn seconds(seconds: f64) -> String {
 }
 
 fn properties(outcome: &CaseOutcome) -> Element {
-    let properties = [
-        ("script", Some(outcome.case.script.display().to_string())),
-        ("protocol", outcome.case.protocol.map(|protocol| protocol.name.to_owned())),
-        ("unanswered", outcome.unanswered().map(|unanswered| unanswered.count.to_string())),
-        ("gaps", (!outcome.gaps().is_empty()).then(|| outcome.gaps().len().to_string())),
-        ("notice", outcome.notice.clone()),
-    ];
-    let mut properties: Vec<_> =
-        properties.into_iter().filter_map(|(name, value)| Some(property(name, value?))).collect();
+    let mut properties = vec![property("script", outcome.case.script.display())];
+    if let Some(protocol) = outcome.case.protocol {
+        properties.push(property("protocol", protocol.name));
+    }
+    if let Some(unanswered) = outcome.unanswered() {
+        properties.push(property("unanswered", unanswered.count));
+    }
+    if !outcome.gaps().is_empty() {
+        properties.push(property("gaps", outcome.gaps().len()));
+    }
+    if let Some(notice) = &outcome.notice {
+        properties.push(property("notice", notice));
+    }
     properties.extend(basis_properties(&outcome.basis));
     properties.push(property("extra_seeds", outcome.extra_seeds));
     properties.push(property("without_transcript", outcome.passed_without_transcript()));
@@ -171,18 +180,25 @@ fn unreferenced(path: &Path) -> Element {
 /// Returns the element that says why a test did not pass.
 fn problem(element: &'static str, outcome: &CaseOutcome) -> Element {
     let mut text = String::new();
-    for GoldenDifference { path, what } in outcome.findings_state_first() {
+    for GoldenDifference { path, what } in outcome.differences_snapshots_first() {
         text.push_str(&format!("{}: {}\n", path.display(), what.sentence()));
-        text.push_str(&what.difference().map(TextDiff::shown).unwrap_or_default());
+        text.push_str(&what.diff().map(TextDiff::shown).unwrap_or_default());
     }
     // Many readers of reports show only the message, so it contains the cause.
     let words = outcome.status.name().replace('-', " ");
-    let message = cause(outcome).map_or_else(|| words.clone(), |cause| format!("{words}: {cause}"));
+    let message = match cause(outcome) {
+        Some(cause) => format!("{words}: {cause}"),
+        None => words,
+    };
     text.push_str(&divergence_and_commands(outcome));
     Element::text(element, &text).attribute("message", message).attribute("type", outcome.status.name())
 }
 
 /// Returns where repeated runs first differ, if they do, and the commands that help with the case.
 fn divergence_and_commands(outcome: &CaseOutcome) -> String {
-    outcome.evidence.divergence.as_ref().map(ToString::to_string).unwrap_or_default() + &command_lines(outcome) + "\n"
+    let commands = command_lines(outcome);
+    match &outcome.evidence.divergence {
+        Some(divergence) => format!("{divergence}{commands}\n"),
+        None => format!("{commands}\n"),
+    }
 }

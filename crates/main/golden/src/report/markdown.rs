@@ -71,10 +71,17 @@ impl MarkdownReporter {
         let mut text = format!("\n## {}\n\n{}\n\n{}\n", headline(summary, self.shard), totals(summary), basis(summary));
         let mut add = |section: &str| {
             let fits = text.len() + section.len() + LAST_LINE_BYTES <= room;
-            text.push_str(if fits { section } else { "" });
+            if fits {
+                text.push_str(section);
+            }
             fits
         };
-        let left_out = self.left_out + sections.iter().filter(|section| !add(section)).count();
+        let mut left_out = self.left_out;
+        for section in sections {
+            if !add(section) {
+                left_out += 1;
+            }
+        }
         // The totals count unreferenced golden files, so a list that does not fit needs no remark.
         for (heading, lines) in warning_list(summary, &self.warnings).into_iter().chain(stray_files(summary)) {
             add(&format!("\n### {heading}\n{}", fenced("text", &lines)));
@@ -98,9 +105,13 @@ impl MarkdownReporter {
 
 impl Reporter for MarkdownReporter {
     fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
-        self.notices.extend(outcome.notice.iter().map(|notice| format!("{}: {notice}", outcome.case.name)));
+        if let Some(notice) = &outcome.notice {
+            self.notices.push(format!("{}: {notice}", outcome.case.name));
+        }
         self.warnings.extend(outcome.warnings());
-        self.skipped.extend(outcome.skipped.iter().map(|reason| format!("{}: {reason}", outcome.case.name)));
+        if let Some(reason) = &outcome.skipped {
+            self.skipped.push(format!("{}: {reason}", outcome.case.name));
+        }
         if outcome.passed_without_transcript() {
             self.without_transcript.push(outcome.case.name.clone());
         }
@@ -118,6 +129,7 @@ impl Reporter for MarkdownReporter {
     }
 
     fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
+        // Earlier steps of the job may have filled the file. One of unknown size counts as empty.
         let taken = self.file.metadata().map_or(0, |found| usize::try_from(found.len()).unwrap_or(usize::MAX));
         let with_others = |(section, others): (String, Option<String>)| match others {
             Some(others) => format!("{section}\n{}\n", code(&others)),
@@ -180,7 +192,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_text_ends_its_span_or_block() {
+    fn backticks_cannot_close_a_code_span_or_block() {
         assert_eq!(code("a|<b>"), "`a|<b>`");
         assert_eq!(code("`a``\n\n# b\r"), "``` `a``\\n\\n# b\\r ```");
         assert_eq!(fenced("diff", &[" ".into(), " ````".into()]), "\n`````diff\n \n ````\n`````\n");

@@ -98,7 +98,10 @@ impl Reporters {
 
     /// Advances the progress bar when a case has finished. Called in any order of cases.
     pub(super) fn finished(&mut self, outcome: &CaseOutcome) {
-        self.failed += usize::from(outcome.status.is_failure() && outcome.proposal.is_none());
+        // A case with a proposal may still be accepted in the review.
+        if outcome.status.is_failure() && outcome.proposal.is_none() {
+            self.failed += 1;
+        }
         self.finished += 1;
         self.show_progress();
     }

@@ -76,7 +76,8 @@ impl WorkflowReporter {
     fn write(&mut self, Annotation { path, properties, explanation, end }: Annotation) -> Result<(), SystemError> {
         self.written += 1;
         let file = property(&self.checkout.path_within(&path).display().to_string());
-        let message = shortened(explanation, MESSAGE_LENGTH.saturating_sub(end.encode_utf16().count())) + &end;
+        let room = MESSAGE_LENGTH.saturating_sub(end.encode_utf16().count());
+        let message = shortened(explanation, room) + &end;
         self.out.line(format_args!("::error file={file}{properties}::{}", data(&message)))
     }
 
@@ -84,7 +85,9 @@ impl WorkflowReporter {
     fn end_script(&mut self) -> Result<(), SystemError> {
         self.warnings.clear();
         for (mut annotation, others) in self.failures.take() {
-            annotation.end.extend(others.map(|others| format!("\n{others}")));
+            if let Some(others) = others {
+                annotation.end += &format!("\n{others}");
+            }
             self.annotate(annotation)?;
         }
         Ok(())
@@ -144,8 +147,8 @@ impl Reporter for WorkflowReporter {
             self.out.line(format_args!("::warning::{}", data(&gap.message)))?;
         }
         for path in &summary.unreferenced {
-            let (properties, end) =
-                (",title=unreferenced".to_owned(), "no script produces this golden file".to_owned());
+            let properties = ",title=unreferenced".to_owned();
+            let end = "no script produces this golden file".to_owned();
             self.annotate(Annotation { path: path.clone(), properties, explanation: String::new(), end })?;
         }
         let mut waiting = std::mem::take(&mut self.waiting);
@@ -172,8 +175,9 @@ impl Checkout {
     /// Finds the nearest directory above the current one that contains `.git`, or else takes the workspace that GitHub
     /// names.
     fn find() -> Self {
+        // Without a working directory, only the environment can name the checkout.
         let here = std::env::current_dir().unwrap_or_default();
-        let of_git = here.ancestors().find(|folder| folder.join(".git").exists()).map(Path::to_owned);
+        let of_git = here.ancestors().find(|directory| directory.join(".git").exists()).map(Path::to_owned);
         Self(of_git.or_else(|| std::env::var_os("GITHUB_WORKSPACE").map(PathBuf::from)))
     }
 
@@ -199,11 +203,15 @@ fn shortened(mut text: String, room: usize) -> String {
         return text;
     }
     let mut length = CUT.encode_utf16().count();
-    let end = text.char_indices().find(|(_, c)| {
-        length += c.len_utf16();
-        length > room
-    });
-    text.truncate(end.map_or(0, |(end, _)| end));
+    let mut end = 0;
+    for character in text.chars() {
+        length += character.len_utf16();
+        if length > room {
+            break;
+        }
+        end += character.len_utf8();
+    }
+    text.truncate(end);
     text + CUT
 }
 
@@ -231,7 +239,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nothing_ends_a_command_early() {
+    fn workflow_command_delimiters_are_escaped() {
         assert_eq!(data("a: 50%\r\nb::c"), "a: 50%25%0D%0Ab::c");
         assert_eq!(property("a,b:c\n"), "a%2Cb%3Ac%0A");
     }
@@ -245,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn the_line_is_the_one_that_was_named() {
+    fn annotation_line_comes_from_stderr() {
         let case = Case::new(Path::new("scripts"), Path::new("snapshots"), Path::new("a.txt"));
         let named = |text| line_named(&case, text);
         assert_eq!(named("repeat: scripts/a.txt\nfailed: scripts/a.txt:12: x\nfailed: scripts/a.txt:14: y"), Some(12));

@@ -37,15 +37,20 @@ impl Element {
     }
 
     fn write(&self, out: &mut Formatter<'_>, depth: usize) -> fmt::Result {
-        let (name, margin) = (self.name, " ".repeat(depth * INDENT));
+        let name = self.name;
+        let margin = " ".repeat(depth * INDENT);
         write!(out, "{margin}<{name}")?;
-        self.attributes.iter().try_for_each(|(name, value)| write!(out, " {name}=\"{value}\""))?;
+        for (name, value) in &self.attributes {
+            write!(out, " {name}=\"{value}\"")?;
+        }
         match &self.content {
             Content::Text(text) => writeln!(out, ">{text}</{name}>"),
             Content::Children(children) if children.is_empty() => writeln!(out, "/>"),
             Content::Children(children) => {
                 writeln!(out, ">")?;
-                children.iter().try_for_each(|child| child.write(out, depth + 1))?;
+                for child in children {
+                    child.write(out, depth + 1)?;
+                }
                 writeln!(out, "{margin}</{name}>")
             }
         }

@@ -1,27 +1,27 @@
-//! Tests the comparison of golden files with holes.
+//! Tests the comparison of golden files with wildcards.
 
 use splitbrain_core::base::limits::UNORDERED_PATTERNS;
 
 use super::*;
-use crate::header::WITH_HOLES;
+use crate::header::WILDCARDS_HEADER;
 
 /// Returns the difference as it is shown, or an empty text if the run matches.
 fn difference(golden: &str, found: &str) -> String {
-    match compare(&format!("{WITH_HOLES}\n{golden}"), found) {
+    match compare(&format!("{WILDCARDS_HEADER}\n{golden}"), found) {
         Ok(difference) => difference.map_or_else(String::new, |difference| difference.to_string()),
         Err(fault) => fault.to_string(),
     }
 }
 
 fn after_accepting(golden: &str, found: &str) -> String {
-    let golden = format!("{WITH_HOLES}\n{golden}");
+    let golden = format!("{WILDCARDS_HEADER}\n{golden}");
     let text = accepted(&golden, found).unwrap();
     assert_eq!(compare(&text, found), Ok(None), "{text}");
     text.strip_prefix("# with holes\n").unwrap().to_owned()
 }
 
 #[test]
-fn holes_match_and_names_stay() {
+fn wildcards_match_and_names_keep_their_values() {
     let golden = "# who leads is free\n0 leader={leader}\n* {leader} wrote *\n";
     assert_eq!(difference(golden, "0 leader=s1\n5 s1 wrote x\n"), "");
     insta::assert_snapshot!(difference(golden, "0 leader=s1\n5 s2 wrote x\n"), @r"
@@ -76,7 +76,7 @@ fn run(lines: impl Iterator<Item = String>) -> String {
 }
 
 #[test]
-fn a_block_that_matches_in_too_many_ways_is_said() {
+fn too_ambiguous_block_is_rejected() {
     // Each `{b…}` may match any of the lines, and `{a}` would need the same value in two lines, which is impossible.
     let golden =
         block((0..12).map(|number| format!("x {{b{number}}} *")).chain(["{a} y *".to_owned(), "{a} z *".to_owned()]));
@@ -120,7 +120,7 @@ fn a_long_block_matches_in_any_order() {
 }
 
 #[test]
-fn lines_with_holes_find_their_lines_whichever_come_first() {
+fn wildcard_lines_match_in_any_order() {
     // Only one assignment is possible: only `* a` matches `2 a`, so that `1 *` must match `1 a`.
     let golden = block((0..12).map(|number| format!("* {}", (b'a' + number) as char)).chain(["1 *".to_owned()]));
     let found = run((0..12).map(|number| format!("1 {}", (b'a' + number) as char)).chain(["2 a".to_owned()]));
@@ -143,7 +143,7 @@ fn a_long_block_may_differ_wholly() {
 }
 
 #[test]
-fn what_is_wrong_in_a_golden_has_its_line() {
+fn syntax_errors_have_line_numbers() {
     insta::assert_snapshot!(difference("a\n# unordered\nb\n", ""), @"line 3: `# unordered` has no matching `# end`");
     insta::assert_snapshot!(difference("a\n# end\n", ""), @"line 3: `# end` has no matching `# unordered`");
     insta::assert_snapshot!(
@@ -189,11 +189,11 @@ fn accepting_keeps_what_matches() {
 }
 
 #[test]
-fn only_its_first_line_makes_a_golden_one_with_holes() {
-    let has_holes = |golden| Header::of(golden).has_holes;
-    assert!(has_holes("# with holes\na\n"));
-    assert!(!has_holes("a\n# with holes\n"));
-    assert!(!has_holes("# with holes!\n"));
+fn only_the_header_enables_wildcards() {
+    let has_wildcards = |golden| Header::of(golden).has_wildcards;
+    assert!(has_wildcards("# with holes\na\n"));
+    assert!(!has_wildcards("a\n# with holes\n"));
+    assert!(!has_wildcards("# with holes!\n"));
     assert_eq!(difference("", ""), "");
     assert!(difference("", "a\n").contains("+a"));
     assert!(difference("a\n", "").contains("-a"));
@@ -206,7 +206,7 @@ proptest::proptest! {
         golden in proptest::collection::vec("(a|b|\\*|\\{x\\}|c:\\{x\\}|a \\{x\\}|# unordered|# end)", 0..10),
         found in proptest::collection::vec("(a|b|1|c:1|c:2|a 1|a 2|#|\\{x\\})", 0..10),
     ) {
-        let golden = format!("{WITH_HOLES}\n{}\n", golden.join("\n"));
+        let golden = format!("{WILDCARDS_HEADER}\n{}\n", golden.join("\n"));
         let found: String = found.iter().map(|line| format!("{line}\n")).collect();
         if let Ok(text) = accepted(&golden, &found) {
             proptest::prop_assert_eq!(compare(&text, &found), Ok(None), "{}", text);
@@ -216,7 +216,7 @@ proptest::proptest! {
 
 /// New lines of the run are inserted after the header, which says that the golden file has wildcards.
 #[test]
-fn a_new_first_line_comes_behind_the_header() {
+fn new_first_line_follows_the_header() {
     let golden = "# with holes\n# a remark\n* put c1 x 1\n";
     let run = "0.000000 seed 7\n0.000000 put c1 x 1\n";
     let accepted = accepted(golden, run).unwrap();

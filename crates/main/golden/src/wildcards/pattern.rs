@@ -1,11 +1,11 @@
-//! Matches a line of a golden file with holes, and stores the values of names.
+//! Matches a line of a golden file with wildcards, and stores the values of names.
 
 use std::collections::BTreeMap;
 
-/// The reason why a golden file with holes is malformed.
+/// The reason why a golden file with wildcards is malformed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {what}")]
-pub struct HoleFault {
+pub struct WildcardError {
     /// The number of the line.
     pub line: usize,
     /// What is wrong with the line, and how to correct it.
@@ -18,7 +18,7 @@ const SPACES: [char; 2] = [' ', '\t'];
 /// The character that makes plain text of the wildcard or `#` after it.
 const ESCAPE: char = '\\';
 
-/// A line of a golden file with holes. It matches lines of a run.
+/// A line of a golden file with wildcards. It matches lines of a run.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Pattern(Vec<Piece>);
 
@@ -47,18 +47,19 @@ impl Pattern {
     /// Matches a line without regard to known values, and returns the values that the names would have. A name that
     /// occurs twice may get two different values here.
     fn capture<'a>(&'a self, line: &'a str) -> Option<Vec<(&'a str, &'a str)>> {
-        let (mut rest, mut values) = (line, Vec::new());
+        let mut rest = line;
+        let mut values = Vec::new();
         for piece in &self.0 {
             if let Piece::Text(text) = piece {
                 rest = rest.strip_prefix(text.as_str())?;
                 continue;
             }
-            let (field, behind) = rest.split_at(rest.find(SPACES).unwrap_or(rest.len()));
+            let (field, after) = rest.split_at(rest.find(SPACES).unwrap_or(rest.len()));
             // A wildcard must match at least one character.
             if field.is_empty() {
                 return None;
             }
-            rest = behind;
+            rest = after;
             if let Piece::Named(name) = piece {
                 values.push((name.as_str(), field));
             }
@@ -137,21 +138,21 @@ fn without_hash_escape(line: &str) -> &str {
 fn parts(line: &str) -> impl Iterator<Item = &str> {
     let mut rest = line;
     std::iter::from_fn(move || {
-        let is_blank = SPACES.contains(&rest.chars().next()?);
-        let end = rest.find(|c| SPACES.contains(&c) != is_blank).unwrap_or(rest.len());
-        let (part, behind) = rest.split_at(end);
-        rest = behind;
+        let is_space = SPACES.contains(&rest.chars().next()?);
+        let end = rest.find(|c| SPACES.contains(&c) != is_space).unwrap_or(rest.len());
+        let (part, after) = rest.split_at(end);
+        rest = after;
         Some(part)
     })
 }
 
 /// Returns the literal text of a field, and the wildcard that follows it.
 fn read_field(field: &str) -> Result<(String, Option<Piece>), String> {
-    let (before, behind) = field.split_at(field.rfind(SEPARATORS).map_or(0, |at| at + 1));
+    let (before, after) = split_after_last_separator(field);
     // The whole field may be a wildcard, even if it contains a separator. Otherwise its end may be one.
-    for (before, text) in [("", field), (before, behind)] {
-        if let Some(hole) = read_hole(text)? {
-            return Ok((before.to_owned(), Some(hole)));
+    for (before, text) in [("", field), (before, after)] {
+        if let Some(wildcard) = read_wildcard(text)? {
+            return Ok((before.to_owned(), Some(wildcard)));
         }
         if is_escaped(text) {
             return Ok((format!("{before}{}", &text[1..]), None));
@@ -160,7 +161,16 @@ fn read_field(field: &str) -> Result<(String, Option<Piece>), String> {
     Ok((field.to_owned(), None))
 }
 
-fn read_hole(text: &str) -> Result<Option<Piece>, String> {
+/// Splits `id:7` into `id:` and `7`. Without a separator, the first part is empty.
+fn split_after_last_separator(field: &str) -> (&str, &str) {
+    match field.rfind(SEPARATORS) {
+        Some(index) => field.split_at(index + 1),
+        None => ("", field),
+    }
+}
+
+/// Parses `*` or `{name}`. Returns `None` for literal text, and an error for an invalid name.
+fn read_wildcard(text: &str) -> Result<Option<Piece>, String> {
     if text == "*" {
         return Ok(Some(Piece::Any));
     }
@@ -188,10 +198,12 @@ fn escaped_field(field: &str) -> String {
     if read_field(field) == Ok((field.to_owned(), None)) {
         return field.to_owned();
     }
-    let looks_like_hole = |text: &str| is_escaped(text) || read_hole(text) != Ok(None);
-    let start = if looks_like_hole(field) { 0 } else { field.rfind(SEPARATORS).map_or(0, |at| at + 1) };
-    let (before, behind) = field.split_at(start);
-    format!("{before}{ESCAPE}{behind}")
+    let looks_like_wildcard = |text: &str| is_escaped(text) || read_wildcard(text) != Ok(None);
+    if looks_like_wildcard(field) {
+        return format!("{ESCAPE}{field}");
+    }
+    let (before, after) = split_after_last_separator(field);
+    format!("{before}{ESCAPE}{after}")
 }
 
 /// The values of names, each with the line of the golden that bound it.
@@ -231,7 +243,7 @@ impl Bindings {
             Some(format!("{{{name}}} was bound to {value} on line {line}"))
         };
         let texts: Vec<_> = names.filter_map(describe_name).collect();
-        (!texts.is_empty()).then(|| texts.join(", "))
+        if texts.is_empty() { None } else { Some(texts.join(", ")) }
     }
 }
 
@@ -246,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hole_is_a_field_or_its_end() {
+    fn wildcard_matches_a_field_or_its_suffix() {
         assert!(matches("* put 2 a 1", "0.004000 put 2 a 1"));
         assert!(!matches("* put 2 a 1", "put 2 a 1"));
         assert!(!matches("* put", "0 1 put"));
@@ -261,14 +273,14 @@ mod tests {
     }
 
     #[test]
-    fn a_name_stands_for_one_text() {
+    fn named_wildcard_binds_one_value() {
         assert!(matches("{a} {b} {a}", "1 2 1"));
         assert!(!matches("{a} {b} {a}", "1 2 2"));
         assert!(matches("{a} {b}", "1 1"));
     }
 
     #[test]
-    fn an_escape_makes_a_text_of_a_hole() {
+    fn escaped_wildcard_is_literal() {
         assert!(matches("\\* k:\\* \\{a}", "* k:* {a}"));
         assert!(!matches("\\*", "x"));
         assert!(matches("\\#a", "#a"));

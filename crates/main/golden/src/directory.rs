@@ -15,8 +15,8 @@ use splitbrain_core::base::limits::GOLDEN_LOCK_WALL_SECONDS;
 use splitbrain_os::children::ChildProcesses;
 use splitbrain_os::whole_file::{PARTIAL, write_whole};
 
-use crate::case::{GOLDEN_ENDING, TRANSCRIPT};
-use crate::comparison::{self, expect_own};
+use crate::case::{GOLDEN_EXTENSION, TRANSCRIPT};
+use crate::comparison::{self, check_is_golden};
 use crate::wall_time::{LOCK_TIMEOUT, now, wait_for_next_poll};
 
 /// Returns the names of the golden files in a directory. Subdirectories belong to other cases, and hidden files are
@@ -24,12 +24,12 @@ use crate::wall_time::{LOCK_TIMEOUT, now, wait_for_next_poll};
 ///
 /// # Errors
 /// If the directory exists and cannot be read.
-pub(super) fn golden_files(folder: &Path) -> Result<BTreeSet<String>, SystemError> {
+pub(super) fn golden_files(directory: &Path) -> Result<BTreeSet<String>, SystemError> {
     let is_golden = |name: &String| {
-        let path = folder.join(name);
-        !name.starts_with('.') && path.extension().is_some_and(|ending| ending == GOLDEN_ENDING) && !path.is_dir()
+        let path = directory.join(name);
+        !name.starts_with('.') && has_golden_extension(&path) && !path.is_dir()
     };
-    Ok(entries(folder)?.iter().map(|path| name_of(path)).filter(is_golden).collect())
+    Ok(entries(directory)?.iter().map(|path| name_of(path)).filter(is_golden).collect())
 }
 
 /// Reads a golden file, which may be absent.
@@ -38,13 +38,13 @@ pub(super) fn read(path: &Path) -> Result<Option<Vec<u8>>, SystemError> {
 }
 
 /// Returns the paths of everything in a directory, which may be absent.
-pub(super) fn entries(folder: &Path) -> Result<Vec<PathBuf>, SystemError> {
-    let read = || match fs::read_dir(folder) {
+pub(super) fn entries(directory: &Path) -> Result<Vec<PathBuf>, SystemError> {
+    let read = || match fs::read_dir(directory) {
         Ok(entries) => entries.map(|entry| Ok(entry?.path())).collect(),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
         Err(error) => Err(error),
     };
-    read().map_err(SystemError::while_trying(|| format!("read the directory {}", folder.display())))
+    read().map_err(SystemError::while_trying(|| format!("read the directory {}", directory.display())))
 }
 
 fn name_of(path: &Path) -> String {
@@ -52,25 +52,25 @@ fn name_of(path: &Path) -> String {
 }
 
 /// A directory of golden files, locked against other writers.
-pub(super) struct LockedGolden<'a> {
-    folder: &'a Path,
+pub(super) struct LockedDirectory<'a> {
+    directory: &'a Path,
     _lock: Flock<File>,
 }
 
-impl<'a> LockedGolden<'a> {
+impl<'a> LockedDirectory<'a> {
     /// Creates the directory if it is absent, locks it, and removes partial files that a crash has left. Fails when
     /// `processes` are shutting down, because an interrupted runner must not write.
     ///
     /// # Errors
     /// If the directory cannot be made or locked, another process holds the lock for too long, or the runner is
     /// interrupted.
-    pub(super) fn acquire(folder: &'a Path, processes: &ChildProcesses) -> Result<Self, SystemError> {
-        let lock = lock(folder, processes)
-            .map_err(SystemError::while_trying(|| format!("create and lock the directory {}", folder.display())))?;
-        for path in entries(folder)?.iter().filter(|path| is_partial_golden(&name_of(path))) {
+    pub(super) fn acquire(directory: &'a Path, processes: &ChildProcesses) -> Result<Self, SystemError> {
+        let lock = lock(directory, processes)
+            .map_err(SystemError::while_trying(|| format!("create and lock the directory {}", directory.display())))?;
+        for path in entries(directory)?.iter().filter(|path| is_partial_golden(&name_of(path))) {
             remove(path)?;
         }
-        Ok(Self { folder, _lock: lock })
+        Ok(Self { directory, _lock: lock })
     }
 
     /// Writes a file atomically.
@@ -78,17 +78,17 @@ impl<'a> LockedGolden<'a> {
     /// # Errors
     /// If the file cannot be written.
     pub(super) fn write(&self, name: &str, text: &str) -> Result<(), SystemError> {
-        write_whole(&self.folder.join(name), text)
+        write_whole(&self.directory.join(name), text)
     }
 }
 
 /// Locks a directory, and creates it if it is absent. The lock is polled, because a blocking call would not notice an
 /// interruption.
-fn lock(folder: &Path, processes: &ChildProcesses) -> io::Result<Flock<File>> {
+fn lock(directory: &Path, processes: &ChildProcesses) -> io::Result<Flock<File>> {
     let waiting = now();
     check_not_interrupted(processes)?;
-    fs::create_dir_all(folder)?;
-    let mut file = File::open(folder)?;
+    fs::create_dir_all(directory)?;
+    let mut file = File::open(directory)?;
     loop {
         match Flock::lock(file, FlockArg::LockExclusiveNonblock) {
             // An interruption while the lock was taken counts too.
@@ -119,8 +119,14 @@ pub(super) fn interrupted() -> io::Error {
 
 /// Returns whether a file has the name of a golden file that is being written: `.transcript.txt.XXXXXX.partial`.
 fn is_partial_golden(name: &str) -> bool {
-    let golden = name.strip_prefix('.').and_then(|name| name.strip_suffix(PARTIAL)?.rsplit_once('.'));
-    golden.is_some_and(|(golden, _)| Path::new(golden).extension().is_some_and(|ending| ending == GOLDEN_ENDING))
+    let Some(name) = name.strip_prefix('.') else { return false };
+    let Some(name) = name.strip_suffix(PARTIAL) else { return false };
+    let Some((golden, _random)) = name.rsplit_once('.') else { return false };
+    has_golden_extension(Path::new(golden))
+}
+
+fn has_golden_extension(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == GOLDEN_EXTENSION)
 }
 
 pub(super) fn remove(path: &Path) -> Result<(), SystemError> {
@@ -137,32 +143,34 @@ pub(super) fn unreferenced(
     snapshots: &Path,
     owned: &BTreeSet<PathBuf>,
 ) -> Result<Vec<PathBuf>, SystemError> {
+    // A directory of scripts that cannot be resolved is not among those that are searched.
     let scripts = fs::canonicalize(scripts).ok();
-    let is_of_scripts = |folder: &Path| scripts.is_some() && fs::canonicalize(folder).ok() == scripts;
+    let is_of_scripts = |directory: &Path| scripts.is_some() && fs::canonicalize(directory).ok() == scripts;
     // A directory that also holds the scripts may hold anything. Only files beside a transcript are then taken for
     // golden files, because the user is told to remove those that no script makes.
     let holds_anything = match (fs::canonicalize(snapshots), &scripts) {
         (Ok(snapshots), Some(scripts)) => scripts.starts_with(&snapshots),
         (Ok(_) | Err(_), Some(_) | None) => false,
     };
-    let (mut files, mut folders) = (Vec::new(), vec![snapshots.to_owned()]);
-    while let Some(folder) = folders.pop() {
-        if is_of_scripts(&folder) {
+    let mut files = Vec::new();
+    let mut directories = vec![snapshots.to_owned()];
+    while let Some(directory) = directories.pop() {
+        if is_of_scripts(&directory) {
             continue;
         }
-        let mut entries = entries(&folder)?;
+        let mut entries = entries(&directory)?;
         entries.retain(|path| !name_of(path).starts_with('.'));
         let may_hold_goldens = !holds_anything || entries.iter().any(|path| path.ends_with(TRANSCRIPT));
-        let is_orphaned = may_hold_goldens && !owned.contains(folder.as_path());
+        let is_orphaned = may_hold_goldens && !owned.contains(directory.as_path());
         for path in entries {
             // The user is told to remove these files, so files that are no golden files must not be among them.
             let is_golden = || {
-                path.extension().is_some_and(|ending| ending == GOLDEN_ENDING)
-                    && fs::read(&path).is_ok_and(|file| expect_own(&name_of(&path), &file).is_ok())
+                has_golden_extension(&path)
+                    && fs::read(&path).is_ok_and(|file| check_is_golden(&name_of(&path), &file).is_ok())
             };
             // Links are not followed: their targets may belong to another project.
             if fs::symlink_metadata(&path).is_ok_and(|found| found.is_dir()) {
-                folders.push(path);
+                directories.push(path);
             } else if is_orphaned && is_golden() {
                 files.push(path);
             }

@@ -8,44 +8,46 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use splitbrain_core::base::limits::{UNORDERED_COMPARISONS, UNORDERED_LOOKS, UNORDERED_PATTERNS, UNORDERED_TRIES};
 
-use crate::holes::pattern::{Bindings, HoleFault, Pattern};
-use crate::holes::template::{Template, TemplateLine, UnorderedBlock};
+use crate::wildcards::pattern::{Bindings, Pattern, WildcardError};
+use crate::wildcards::template::{Template, TemplateLine, UnorderedBlock};
 
 /// The shapes of the lines of a block.
 pub(super) struct Shapes<'a> {
     /// The texts of lines without wildcards.
-    closed: BTreeSet<&'a str>,
-    /// The patterns of lines with holes.
-    open: BTreeSet<&'a Pattern>,
+    literals: BTreeSet<&'a str>,
+    /// The patterns of lines with wildcards.
+    with_wildcards: BTreeSet<&'a Pattern>,
 }
 
 impl<'a> Shapes<'a> {
     /// Collects the shapes of a block.
     ///
     /// # Errors
-    /// If the block has too many lines with holes.
-    pub(super) fn of(template: &'a Template<'_>, block: &UnorderedBlock) -> Result<Self, HoleFault> {
-        let (mut closed, mut open) = (BTreeSet::new(), BTreeSet::new());
+    /// If the block has too many lines with wildcards.
+    pub(super) fn of(template: &'a Template<'_>, block: &UnorderedBlock) -> Result<Self, WildcardError> {
+        let mut literals = BTreeSet::new();
+        let mut with_wildcards = BTreeSet::new();
         for slot in &template.slots[block.slots.clone()] {
-            match slot.pattern.text() {
-                Some(text) => drop(closed.insert(text)),
-                None => drop(open.insert(&slot.pattern)),
+            if let Some(text) = slot.pattern.text() {
+                literals.insert(text);
+            } else {
+                with_wildcards.insert(&slot.pattern);
             }
         }
-        if open.len() <= UNORDERED_PATTERNS {
-            return Ok(Self { closed, open });
+        if with_wildcards.len() <= UNORDERED_PATTERNS {
+            return Ok(Self { literals, with_wildcards });
         }
         let what = format!(
             "this `# unordered` block has {} distinct lines with wildcards, but the limit is {UNORDERED_PATTERNS}; \
              split it into several blocks",
-            open.len()
+            with_wildcards.len()
         );
-        Err(HoleFault { line: block.line, what })
+        Err(WildcardError { line: block.line, what })
     }
 
     /// Returns whether a line has one of these shapes.
     pub(super) fn match_any(&self, line: &str) -> bool {
-        self.closed.contains(line) || self.open.iter().any(|pattern| pattern.has_shape_of(line))
+        self.literals.contains(line) || self.with_wildcards.iter().any(|pattern| pattern.has_shape_of(line))
     }
 }
 
@@ -77,18 +79,30 @@ pub(super) fn match_block<'a>(
     for line in lines.iter() {
         *left.entry(line).or_default() += 1;
     }
-    let (mut open, mut missing) = (Vec::new(), BTreeSet::new());
+    let mut with_wildcards = Vec::new();
+    let mut missing = BTreeSet::new();
     for slot in slots {
+        let Some(text) = slot.pattern.text() else {
+            with_wildcards.push(slot);
+            continue;
+        };
         // A line without wildcards matches only its own text, so taking that text cannot prevent a better match.
-        match slot.pattern.text().map(|text| take(&mut left, text)) {
-            Some(true) => {}
-            Some(false) => drop(missing.insert(slot.line)),
-            None => open.push(slot),
+        if !take(&mut left, text) {
+            missing.insert(slot.line);
         }
     }
-    let (texts, unmatched): (Vec<_>, _) =
-        lines.iter().filter_map(|line| left.remove_entry(line)).filter(|(_, count)| *count > 0).unzip();
-    let mut search = Search::new(open, &texts, unmatched, bindings);
+    let mut texts = Vec::new();
+    let mut unmatched = Vec::new();
+    // Removing each entry lists its text once, at its first appearance in the run.
+    for line in lines {
+        if let Some(count) = left.remove(line)
+            && count > 0
+        {
+            texts.push(*line);
+            unmatched.push(count);
+        }
+    }
+    let mut search = Search::new(with_wildcards, &texts, unmatched, bindings);
     if search.match_all()? {
         return Ok(Unmatched { missing, extra: Vec::new() });
     }
@@ -99,12 +113,18 @@ pub(super) fn match_block<'a>(
     Ok(Unmatched { missing, extra })
 }
 
-/// Takes one from the count of a string. Returns whether there was one.
+/// Takes one from the count of a text. Returns whether there was one.
 fn take(counts: &mut BTreeMap<&str, usize>, text: &str) -> bool {
-    counts.get_mut(text).filter(|count| **count > 0).map(|count| *count -= 1).is_some()
+    match counts.get_mut(text) {
+        Some(count) if *count > 0 => {
+            *count -= 1;
+            true
+        }
+        Some(_) | None => false,
+    }
 }
 
-/// A search that matches the lines with holes. Lines with the same pattern are of one kind. Kinds and texts are given
+/// A search that matches the lines with wildcards. Lines with the same pattern are of one kind. Kinds and texts are given
 /// by their indices.
 struct Search<'a> {
     /// The lines with their kinds. The most specific come first, because they leave the search the fewest choices.
@@ -118,7 +138,7 @@ struct Search<'a> {
     /// The texts that fit each kind, if names may have any value.
     fits: Vec<Vec<usize>>,
     bindings: &'a mut Bindings,
-    /// How many more times a string may be tried for a line with names.
+    /// How many more times a text may be tried for a line with names.
     tries: usize,
     /// How many more steps matchings may take.
     steps_left: usize,
@@ -126,23 +146,23 @@ struct Search<'a> {
 
 impl<'a> Search<'a> {
     fn new(
-        mut open: Vec<&'a TemplateLine>,
+        mut with_wildcards: Vec<&'a TemplateLine>,
         texts: &'a [&'a str],
         unmatched: Vec<usize>,
         bindings: &'a mut Bindings,
     ) -> Self {
-        open.sort_by_key(|slot| (!slot.pattern.has_names(), slot.pattern.has_any()));
-        let named = open.partition_point(|slot| slot.pattern.has_names());
-        let patterns: BTreeSet<_> = open.iter().map(|slot| &slot.pattern).collect();
+        with_wildcards.sort_by_key(|slot| (!slot.pattern.has_names(), slot.pattern.has_any()));
+        let named = with_wildcards.partition_point(|slot| slot.pattern.has_names());
+        let patterns: BTreeSet<_> = with_wildcards.iter().map(|slot| &slot.pattern).collect();
         let kinds: BTreeMap<_, _> = patterns.iter().copied().zip(0..).collect();
-        let slots = open.iter().map(|&slot| (slot, kinds[&slot.pattern])).collect();
+        let slots = with_wildcards.iter().map(|&slot| (slot, kinds[&slot.pattern])).collect();
         let compared = texts.len().min(UNORDERED_COMPARISONS / patterns.len().max(1));
         let fits = |pattern: &Pattern| (0..compared).filter(|&text| pattern.has_shape_of(texts[text])).collect();
         let fits = patterns.into_iter().map(fits).collect();
         Self { slots, named, texts, unmatched, fits, bindings, tries: UNORDERED_TRIES, steps_left: UNORDERED_LOOKS }
     }
 
-    /// Returns whether each line can have a string, with no text left over. Only then are names bound.
+    /// Returns whether each line can have a text, with no text left over. Only then are names bound.
     fn match_all(&mut self) -> Result<bool, TooManyWays> {
         if self.slots.len() != self.unmatched.iter().sum::<usize>() {
             return Ok(false);
@@ -154,7 +174,8 @@ impl<'a> Search<'a> {
         if !self.shapes_match(0)? {
             return Ok(false);
         }
-        let (mut choices, mut from) = (Vec::new(), 0);
+        let mut choices = Vec::new();
+        let mut from = 0;
         loop {
             if choices.len() == self.named {
                 if self.shapes_match(self.named)? {
@@ -165,6 +186,7 @@ impl<'a> Search<'a> {
                 from = 0;
                 continue;
             }
+            // Backtrack: undo the last choice, and try the next text for its line.
             let Some((text, names)) = choices.pop() else { return Ok(false) };
             self.unmatched[text] += 1;
             self.bindings.unbind(&names);
@@ -182,15 +204,23 @@ impl<'a> Search<'a> {
             }
         }
         let mut matching = Matching::new(&self.fits, &self.unmatched, &mut self.steps_left);
-        let unmatched = self.slots[self.named..].iter().filter(|(_, kind)| matching.add(*kind) != Ok(true));
-        missing.extend(unmatched.map(|(slot, _)| slot.line));
+        for (slot, kind) in &self.slots[self.named..] {
+            if matching.add(*kind) != Ok(true) {
+                missing.insert(slot.line);
+            }
+        }
         self.unmatched.iter().zip(&matching.holders).map(|(unmatched, holders)| unmatched - holders.len()).collect()
     }
 
-    /// Returns whether each line from the index `first` on can have a string, if names may have any value.
+    /// Returns whether each line from the index `first` on can have a text, if names may have any value.
     fn shapes_match(&mut self, first: usize) -> Result<bool, TooManyWays> {
         let mut matching = Matching::new(&self.fits, &self.unmatched, &mut self.steps_left);
-        self.slots[first..].iter().try_fold(true, |all, (_, kind)| Ok(all && matching.add(*kind)?))
+        for (_, kind) in &self.slots[first..] {
+            if !matching.add(*kind)? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Takes the first text from the index `from` on that matches a line and its bound names. Returns it with the names
@@ -198,8 +228,11 @@ impl<'a> Search<'a> {
     fn choose(&mut self, at: usize, from: usize) -> Result<Option<(usize, Vec<String>)>, TooManyWays> {
         let (slot, kind) = self.slots[at];
         let fits = &self.fits[kind];
-        for &text in fits[fits.partition_point(|&text| text < from)..].iter().filter(|&&text| self.unmatched[text] > 0)
-        {
+        let first_untried = fits.partition_point(|&text| text < from);
+        for &text in &fits[first_untried..] {
+            if self.unmatched[text] == 0 {
+                continue;
+            }
             self.tries = self.tries.checked_sub(1).ok_or(TooManyWays)?;
             if let Some(names) = slot.pattern.bind(self.texts[text], slot.line, self.bindings) {
                 self.unmatched[text] -= 1;
@@ -223,36 +256,52 @@ struct Matching<'a> {
     dead: BTreeSet<usize>,
 }
 
+/// An edge of an augmenting path: a line of the kind `taker` takes over `holders[text][index]`.
+#[derive(Clone, Copy)]
+struct Takeover {
+    taker: usize,
+    text: usize,
+    index: usize,
+}
+
 impl<'a> Matching<'a> {
     fn new(fits: &'a [Vec<usize>], unmatched: &'a [usize], steps_left: &'a mut usize) -> Self {
         let (holders, full) = (vec![Vec::new(); unmatched.len()], vec![0; fits.len()]);
         Self { fits, unmatched, steps_left, holders, full, dead: BTreeSet::new() }
     }
 
-    /// Finds a string for one more line of a kind, breadth-first. Other lines may move on for it. Returns whether there
+    /// Finds a text for one more line of a kind, breadth-first. Other lines may move on for it. Returns whether there
     /// is one.
     fn add(&mut self, start: usize) -> Result<bool, TooManyWays> {
-        // For each kind that was reached: the kind that wants its text, and where it is among the holders.
+        // Each kind that the search has reached, with the edge that led to it.
         let mut reached = BTreeMap::from([(start, None)]);
-        let (mut waiting, mut seen) = (VecDeque::from([start]), BTreeSet::new());
+        let mut waiting = VecDeque::from([start]);
+        let mut seen = BTreeSet::new();
         while let Some(mut kind) = waiting.pop_front() {
-            let fits = if self.dead.contains(&kind) { continue } else { &self.fits[kind] };
+            if self.dead.contains(&kind) {
+                continue;
+            }
+            let fits = &self.fits[kind];
             let is_full = |text: &&usize| self.holders[**text].len() == self.unmatched[**text];
             self.full[kind] += fits[self.full[kind]..].iter().take_while(is_full).count();
             if let Some(&free) = fits.get(self.full[kind]) {
                 self.holders[free].push(kind);
-                while let Some((wanting, text, at)) = reached[&kind] {
-                    let holders: &mut Vec<_> = &mut self.holders[text];
-                    (holders[at], kind) = (wanting, wanting);
+                // Back along the path, each line takes the text that the next one has given up.
+                while let Some(Takeover { taker, text, index }) = reached[&kind] {
+                    self.holders[text][index] = taker;
+                    kind = taker;
                 }
                 return Ok(true);
             }
             *self.steps_left = self.steps_left.checked_sub(fits.len()).ok_or(TooManyWays)?;
-            for &text in fits.iter().filter(|&&text| seen.insert(text)) {
-                for (at, &holder) in self.holders[text].iter().enumerate() {
+            for &text in fits {
+                if !seen.insert(text) {
+                    continue;
+                }
+                for (index, &holder) in self.holders[text].iter().enumerate() {
                     reached.entry(holder).or_insert_with(|| {
                         waiting.push_back(holder);
-                        Some((kind, text, at))
+                        Some(Takeover { taker: kind, text, index })
                     });
                 }
             }
@@ -289,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn looking_has_a_limit() {
+    fn matching_has_a_step_limit() {
         let mut steps_left = 0;
         let fits = [vec![0]];
         let mut matching = Matching::new(&fits, &[1], &mut steps_left);

@@ -1,4 +1,4 @@
-//! Compares golden files with holes. Holes are for values that differ from run to run of a user's program.
+//! Compares golden files with wildcards. Wildcards are for values that differ from run to run of a user's program.
 //!
 //! Only a golden file with `# with holes` among its first lines has wildcards. In such a file
 //!
@@ -21,18 +21,18 @@ mod placement;
 mod template;
 mod unordered;
 
-pub use self::pattern::HoleFault;
+pub use self::pattern::WildcardError;
 use self::pattern::escaped;
 use self::placement::{PlacedLine, place};
 use self::template::Template;
 use crate::difference::{AlignmentStep, DiffLine, DiffSide, TextDiff, push};
 use crate::header::Header;
 
-/// Compares a golden file with holes with the output of a run. Returns `None` if they match.
+/// Compares a golden file with wildcards with the output of a run. Returns `None` if they match.
 ///
 /// # Errors
 /// If the golden file is malformed.
-pub(super) fn compare(golden: &str, found: &str) -> Result<Option<TextDiff>, HoleFault> {
+pub(super) fn compare(golden: &str, found: &str) -> Result<Option<TextDiff>, WildcardError> {
     let mut both = Vec::new();
     for placed in place(golden, found)? {
         let (side, line, remark) = match placed {
@@ -42,7 +42,9 @@ pub(super) fn compare(golden: &str, found: &str) -> Result<Option<TextDiff>, Hol
             PlacedLine::Missing { raw, remark } => (DiffSide::Golden, raw, remark),
         };
         push(&mut both, side, &format!("{line}\n"));
-        both.extend(remark.map(|text| DiffLine { side: DiffSide::Remark, text: format!(" {text}") }));
+        if let Some(remark) = remark {
+            both.push(DiffLine { side: DiffSide::Remark, text: format!(" {remark}") });
+        }
     }
     Ok(TextDiff::of(&both))
 }
@@ -53,7 +55,9 @@ pub(super) fn alignment(golden: &str, found: &str) -> Option<Vec<AlignmentStep>>
     if !Template::read(golden).ok()?.blocks.is_empty() {
         return None;
     }
-    let (mut steps, mut old, mut new) = (Vec::new(), 0.., 0..);
+    let mut steps = Vec::new();
+    let mut old = 0..;
+    let mut new = 0..;
     for placed in place(golden, found).ok()? {
         steps.push(match placed {
             PlacedLine::Kept(_) => AlignmentStep::Both { golden: old.next()?, found: new.next()? },
@@ -69,7 +73,7 @@ pub(super) fn alignment(golden: &str, found: &str) -> Option<Vec<AlignmentStep>>
 ///
 /// # Errors
 /// If the golden file is malformed, or no such file exists.
-pub(super) fn accepted(golden: &str, found: &str) -> Result<String, HoleFault> {
+pub(super) fn accepted(golden: &str, found: &str) -> Result<String, WildcardError> {
     let mut text = String::new();
     for placed in place(golden, found)? {
         match placed {
@@ -80,12 +84,12 @@ pub(super) fn accepted(golden: &str, found: &str) -> Result<String, HoleFault> {
         text.push('\n');
     }
     // New lines may have changed what a name stands for, so the result is checked.
-    if Header::of(&text).has_holes && compare(&text, found) == Ok(None) {
+    if Header::of(&text).has_wildcards && compare(&text, found) == Ok(None) {
         return Ok(text);
     }
     let what =
         "cannot accept this run without losing wildcards; edit the golden file manually, or remove it".to_owned();
-    Err(HoleFault { line: 1, what })
+    Err(WildcardError { line: 1, what })
 }
 
 #[cfg(test)]

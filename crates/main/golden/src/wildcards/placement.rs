@@ -1,4 +1,4 @@
-//! Assigns the lines of a run to the lines of a golden file with holes.
+//! Assigns the lines of a run to the lines of a golden file with wildcards.
 //!
 //! First all lines are aligned by shape, as if names matched any text. In an unordered block each line may match any
 //! line of the block. Then names are bound from the first line to the last, and each block is matched as a set. If the
@@ -9,9 +9,9 @@ use std::collections::BTreeMap;
 
 use crate::difference::{AlignmentStep, align};
 use crate::header::Header;
-use crate::holes::pattern::{Bindings, HoleFault, Pattern};
-use crate::holes::template::{Template, TemplateLine, UnorderedBlock};
-use crate::holes::unordered::{Shapes, match_block};
+use crate::wildcards::pattern::{Bindings, Pattern, WildcardError};
+use crate::wildcards::template::{Template, TemplateLine, UnorderedBlock};
+use crate::wildcards::unordered::{Shapes, match_block};
 
 /// A line of the golden file or of the run, with the result of the comparison.
 pub(super) enum PlacedLine<'a> {
@@ -53,8 +53,8 @@ impl PartialEq<Expected<'_>> for FoundLine<'_> {
 /// Aligns all lines of a golden file and of a run, and returns them in one order.
 ///
 /// # Errors
-/// If the golden file is malformed, or a block has too many lines with holes, or can be matched in too many ways.
-pub(super) fn place<'a>(golden: &'a str, found: &'a str) -> Result<Vec<PlacedLine<'a>>, HoleFault> {
+/// If the golden file is malformed, or a block has too many lines with wildcards, or can be matched in too many ways.
+pub(super) fn place<'a>(golden: &'a str, found: &'a str) -> Result<Vec<PlacedLine<'a>>, WildcardError> {
     let template = Template::read(golden)?;
     let found: Vec<_> = found.split_terminator('\n').collect();
     let shapes: Vec<_> = template.blocks.iter().map(|block| Shapes::of(&template, block)).collect::<Result<_, _>>()?;
@@ -69,12 +69,14 @@ pub(super) fn place<'a>(golden: &'a str, found: &'a str) -> Result<Vec<PlacedLin
     let mut rest = steps.as_slice();
     while let Some(&step) = rest.first() {
         let block = slot_of(step).and_then(|slot| template.slots[slot].block);
-        let length = block.map_or(1, |block| length_of_block(rest, &template.blocks[block]));
-        match block {
-            Some(block) => placer.place_block(block, &rest[..length])?,
-            None => placer.place_line(step),
+        if let Some(block) = block {
+            let length = length_of_block(rest, &template.blocks[block]);
+            placer.place_block(block, &rest[..length])?;
+            rest = &rest[length..];
+        } else {
+            placer.place_line(step);
+            rest = &rest[1..];
         }
-        rest = &rest[length..];
     }
     placer.place_comments(template.raw.len());
     Ok(placer.placed)
@@ -140,12 +142,12 @@ impl<'a> LinePlacer<'_, 'a> {
         }
     }
 
-    fn place_block(&mut self, block: usize, steps: &[AlignmentStep]) -> Result<(), HoleFault> {
+    fn place_block(&mut self, block: usize, steps: &[AlignmentStep]) -> Result<(), WildcardError> {
         let Self { template, found, .. } = *self;
         let of_block = &template.blocks[block];
         let lines: Vec<_> = steps.iter().filter_map(|step| found_of(*step)).map(|at| found[at]).collect();
         let unmatched = match_block(&template.slots[of_block.slots.clone()], &lines, &mut self.bindings)
-            .map_err(|ways| HoleFault { line: of_block.line, what: ways.to_string() })?;
+            .map_err(|ways| WildcardError { line: of_block.line, what: ways.to_string() })?;
         for slot in of_block.slots.clone() {
             let TemplateLine { line, pattern, block: _ } = &template.slots[slot];
             if unmatched.missing.contains(line) {

@@ -1,10 +1,10 @@
-//! Parses a golden file with holes.
+//! Parses a golden file with wildcards.
 
 use std::ops::Range;
 
-use crate::holes::pattern::{HoleFault, Pattern};
+use crate::wildcards::pattern::{Pattern, WildcardError};
 
-/// A parsed golden file with holes.
+/// A parsed golden file with wildcards.
 pub(super) struct Template<'a> {
     /// All lines of the file, without line breaks.
     pub(super) raw: Vec<&'a str>,
@@ -38,11 +38,12 @@ impl<'a> Template<'a> {
     ///
     /// # Errors
     /// If a wildcard has an invalid name, or blocks are nested or unclosed.
-    pub(super) fn read(golden: &'a str) -> Result<Self, HoleFault> {
+    pub(super) fn read(golden: &'a str) -> Result<Self, WildcardError> {
         let mut template = Self { raw: golden.lines().collect(), slots: Vec::new(), blocks: Vec::new() };
+        // The line number and the first slot of the block whose `# end` is still to come.
         let mut open: Option<(usize, usize)> = None;
         for (line, raw) in (1..).zip(golden.lines()) {
-            let fault = |what: String| HoleFault { line, what };
+            let fault = |what: String| WildcardError { line, what };
             match raw.strip_prefix('#').map(str::trim) {
                 None => {
                     let pattern = Pattern::read(raw).map_err(fault)?;
@@ -69,7 +70,7 @@ impl<'a> Template<'a> {
         }
         match open {
             None => Ok(template),
-            Some((line, _)) => Err(HoleFault { line, what: "`# unordered` has no matching `# end`".to_owned() }),
+            Some((line, _)) => Err(WildcardError { line, what: "`# unordered` has no matching `# end`".to_owned() }),
         }
     }
 }
