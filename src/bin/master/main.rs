@@ -7,6 +7,7 @@ mod arguments;
 mod shared;
 mod subcommands;
 
+use std::ffi::OsStr;
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -14,7 +15,7 @@ use arguments::{MaelstromCommand, MasterArguments, MasterCommand, short_help};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory as _, Parser as _};
 use mimalloc::MiMalloc;
-use shared::common::{self, explain, tell};
+use shared::common::{print, report_error, tell};
 use shared::memory;
 use splitbrain_console::colour::{exit_with, with_suggestion};
 use splitbrain_core::base::{ShellCommand, ToolError, Verdict};
@@ -32,7 +33,7 @@ fn main() -> ExitCode {
     let first = words.next().unwrap_or_default();
     // `master node` is handled without clap, whose parser would delay the start of each node.
     if first == "node" {
-        return node::be_a_node(words);
+        return node::run_node(words);
     }
     memory::exit_when_allocation_fails();
     let arguments =
@@ -41,13 +42,19 @@ fn main() -> ExitCode {
         tell(format_args!("error: {error}"));
         return signals::exit_code(Verdict::Mistake);
     }
-    let result = match arguments.command {
+    let verdict = run_subcommand(arguments, &first).unwrap_or_else(report_error);
+    signals::exit_code(verdict)
+}
+
+/// Runs what the command line asks for. `first` is its first argument, as it was typed.
+fn run_subcommand(arguments: MasterArguments, first: &OsStr) -> Result<Verdict, ToolError> {
+    match arguments.command {
         None => run::run(&arguments.run),
         Some(MasterCommand::Run(arguments)) => run::run(&arguments),
         Some(MasterCommand::Fmt(arguments)) => fmt::fmt(&arguments),
         // Earlier releases ran a script with this name, and exit code 0 must not be taken for its verdict.
         Some(MasterCommand::Doctor | MasterCommand::Init { directory: None, .. } | MasterCommand::Schema)
-            if Path::new(&first).is_file() =>
+            if Path::new(first).is_file() =>
         {
             let name = first.display();
             Err(ToolError::usage(format!("`{name}` is also a file here; run it with `master ./{name}`, or rename it")))
@@ -77,15 +84,7 @@ fn main() -> ExitCode {
         Some(MasterCommand::Doctor) => doctor::doctor(),
         Some(MasterCommand::Completions { shell }) => completions::completions(shell),
         Some(MasterCommand::Man { directory }) => man::man(&directory),
-    };
-    let verdict = result.unwrap_or_else(|failure| match failure {
-        ToolError::Invalid(text) => {
-            tell(text);
-            Verdict::Mistake
-        }
-        ToolError::Environment(error) => explain(error),
-    });
-    signals::exit_code(verdict)
+    }
 }
 
 /// Prints what is wrong with the command line, or the help that it asks for, and exits.
@@ -93,7 +92,8 @@ fn refuse_arguments(error: &clap::Error) -> ! {
     if error.kind() == ErrorKind::DisplayHelp
         && let Some(help) = short_help::short_help()
     {
-        std::process::exit(i32::from(common::print(help).unwrap_or(Verdict::Environment).exit_code()));
+        let verdict = print(help).unwrap_or(Verdict::Environment);
+        std::process::exit(i32::from(verdict.exit_code()));
     }
     let Some(advice) = advice_on_script(error).or_else(|| advice_on_bug(error)) else { exit_with(error) };
     tell(format_args!("error: {advice}"));
@@ -106,10 +106,14 @@ fn advice_on_bug(error: &clap::Error) -> Option<String> {
         Some(ContextValue::String(text)) if !text.is_empty() => Some(text.as_str()),
         _ => None,
     };
-    let (option, name) = (text(ContextKind::InvalidArg)?, text(ContextKind::InvalidValue)?);
+    let option = text(ContextKind::InvalidArg)?;
+    let name = text(ContextKind::InvalidValue)?;
+    if !option.starts_with("--plant") {
+        return None;
+    }
     let near = text(ContextKind::SuggestedValue).map_or_else(String::new, |near| format!("did you mean `{near}`? "));
     let list = "`master explore --plant` without a name lists the deliberate bugs";
-    option.starts_with("--plant").then(|| format!("unknown bug name `{name}` for --plant; {near}{list}"))
+    Some(format!("unknown bug name `{name}` for --plant; {near}{list}"))
 }
 
 /// Explains a script that clap takes for an unknown subcommand: the second one of `master *.txt`, or that of
@@ -119,23 +123,25 @@ fn advice_on_script(error: &clap::Error) -> Option<String> {
     let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand) else { return None };
     if std::env::args_os().nth(1).is_some_and(|command| command == "explore") {
         let path = Path::new(word);
-        return (path.extension().is_some() || path.is_file()).then(|| {
-            format!(
-                "unexpected argument `{word}`; a script must be given with --script: `{}`",
-                ShellCommand::new("master explore").option("--script", path)
-            )
-        });
+        if path.extension().is_none() && !path.is_file() {
+            return None;
+        }
+        let command = ShellCommand::new("master explore").option("--script", path);
+        return Some(format!("unexpected argument `{word}`; a script must be given with --script: `{command}`"));
     }
     let follows_script = match error.get(ContextKind::PriorArg) {
         Some(ContextValue::String(prior)) => prior == SCRIPT,
         Some(ContextValue::Strings(prior)) => prior.iter().any(|prior| prior == SCRIPT),
         _ => false,
     };
+    if error.kind() != ErrorKind::ArgumentConflict || !follows_script {
+        return None;
+    }
     let is_subcommand = MasterArguments::command().get_subcommands().any(|known| known.get_name() == word);
-    (error.kind() == ErrorKind::ArgumentConflict && follows_script).then(|| {
-        if is_subcommand {
-            return format!("the subcommand `{word}` must be the first argument, as in `master {word} ...`");
-        }
+    let advice = if is_subcommand {
+        format!("the subcommand `{word}` must be the first argument, as in `master {word} ...`")
+    } else {
         format!("unexpected second script `{word}`; run one script at a time, or a whole directory with `master test`")
-    })
+    };
+    Some(advice)
 }

@@ -30,7 +30,8 @@ pub fn short_help() -> Option<String> {
         let Some(inner) = command.find_subcommand(word) else { break };
         command = inner.clone();
     }
-    (command.render_help().to_string().lines().count() > SCREEN_LINES).then(|| summary(&command))
+    let full_help = command.render_help().to_string();
+    if full_help.lines().count() > SCREEN_LINES { Some(summary(&command)) } else { None }
 }
 
 fn summary(command: &Command) -> String {

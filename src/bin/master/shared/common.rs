@@ -23,7 +23,7 @@ use splitbrain_record::TRACE;
 use splitbrain_script::{Assignment, DivertedInclude, Notation, Source, diverted_includes, nearest};
 
 use crate::arguments::{MasterArguments, WallLimits, WarningOptions};
-use crate::shared::repeat::{can_be_read_again, script_behind_standard_input};
+use crate::shared::repeat::{can_be_read_again, standard_input_path};
 
 /// Returns whether a missing path or `-` stands for standard input.
 pub fn is_standard_input(path: Option<&Path>) -> bool {
@@ -32,7 +32,7 @@ pub fn is_standard_input(path: Option<&Path>) -> bool {
 
 /// Returns the name of a script in messages. After `< FILE` that is the file.
 pub fn name_of(path: Option<&Path>) -> String {
-    let path = if is_standard_input(path) { script_behind_standard_input() } else { path.map(Path::to_owned) };
+    let path = if is_standard_input(path) { standard_input_path() } else { path.map(Path::to_owned) };
     path.map_or_else(|| "standard input".to_owned(), |path| path.display().to_string())
 }
 
@@ -61,8 +61,8 @@ pub fn read_source(
     }
     let _wait = waits.begin(|| format!("the end of the script from {name} (no time limit)"));
     let result = match path.filter(|path| !is_standard_input(Some(path))) {
-        Some(path) if !path.exists() => return Err(missing(&name)),
-        Some(path) if path.is_dir() => return Err(folder(path)),
+        Some(path) if !path.exists() => return Err(missing_script_error(&name)),
+        Some(path) if path.is_dir() => return Err(directory_error(path)),
         Some(path) => fs::File::open(path).and_then(|file| read_script(&mut BufReader::new(file), notation, extent)),
         None => read_script(&mut io::stdin().lock(), notation, extent),
     };
@@ -80,7 +80,9 @@ pub fn read_source(
 /// Says where `master < FILE` includes another file than `master FILE`.
 fn note_diverted_includes(source: &Source) {
     for DivertedInclude { line, read, by_name } in diverted_includes(&TABLE, source) {
-        let (name, read, by_name) = (&source.name, read.display(), by_name.display());
+        let name = &source.name;
+        let read = read.display();
+        let by_name = by_name.display();
         tell(format_args!(
             "note: {name}:{line}: on standard input, this line includes {read} from the working directory; without \
              `<`, it would include {by_name}"
@@ -102,15 +104,19 @@ fn read_script(input: &mut dyn BufRead, mut notation: Option<Notation>, extent: 
         if input.read_until(b'\n', &mut bytes)? == 0 {
             return Ok(bytes);
         }
-        let ends = str::from_utf8(&bytes[begin..]).is_ok_and(|line| TABLE.ends_script(line.trim_end()));
-        if ends && *notation.get_or_insert_with(|| Notation::of(&String::from_utf8_lossy(&bytes))) == Notation::Lines {
+        let is_exit = str::from_utf8(&bytes[begin..]).is_ok_and(|line| TABLE.ends_script(line.trim_end()));
+        if !is_exit {
+            continue;
+        }
+        let detected = notation.get_or_insert_with(|| Notation::of(&String::from_utf8_lossy(&bytes)));
+        if *detected == Notation::Lines {
             return Ok(bytes);
         }
     }
 }
 
 /// Returns the error that a script does not exist, with the subcommand that the user may have meant.
-fn missing(name: &str) -> ToolError {
+fn missing_script_error(name: &str) -> ToolError {
     let command = MasterArguments::command();
     let meant = nearest(name, command.get_subcommands().filter(|one| !one.is_hide_set()).map(clap::Command::get_name));
     let meant = meant.map_or_else(String::new, |meant| format!("; did you mean `master {meant}`?"));
@@ -118,7 +124,7 @@ fn missing(name: &str) -> ToolError {
 }
 
 /// Returns the error that a directory was named in place of a script, with the subcommand that takes this directory.
-fn folder(path: &Path) -> ToolError {
+fn directory_error(path: &Path) -> ToolError {
     let advice = if path.join(TRACE).exists() {
         format!("it is a recorded run; view it with `{}`", ShellCommand::new("master show").path(path))
     } else {
@@ -156,6 +162,17 @@ pub fn tell(text: impl std::fmt::Display) {
     let _ = writeln!(standard_error(), "{text}");
 }
 
+/// Prints an error, and returns its verdict.
+pub fn report_error(error: ToolError) -> Verdict {
+    match error {
+        ToolError::Invalid(text) => {
+            tell(text);
+            Verdict::Mistake
+        }
+        ToolError::Environment(error) => explain(error),
+    }
+}
+
 /// Prints a failure of the environment, and returns its verdict.
 #[expect(clippy::needless_pass_by_value, reason = "it is given to `unwrap_or_else`")]
 pub fn explain(failure: SystemError) -> Verdict {
@@ -172,6 +189,7 @@ pub fn listen() -> Result<Interruption, SystemError> {
     Ok(interruption)
 }
 
+/// Tells the user of long waits, and of the progress of the run.
 pub fn show_progress(waits: &Waits) -> Result<(), SystemError> {
     enable_run_progress(waits);
     announce(waits)
@@ -213,14 +231,15 @@ pub fn open_trace(path: &Path) -> Result<BufReader<fs::File>, SystemError> {
     let opened = fs::File::open(path);
     let opened = opened.map_err(SystemError::while_trying(|| format!("read the trace {}", path.display())))?;
     let mut file = BufReader::new(opened);
+    // A read error is left for the caller's first read to report.
     let mark = file.fill_buf().map_or(0, |head| head.len() - without_mark(head).len());
     file.consume(mark);
     Ok(file)
 }
 
 /// Removes a directory when the returned value is dropped, or when the master ends in any other way.
-pub fn remove_at_exit(folder: &Path, interruption: &Interruption) -> Removal {
-    Removal::at_exit(interruption, folder, platform().own_program())
+pub fn remove_at_exit(directory: &Path, interruption: &Interruption) -> Removal {
+    Removal::at_exit(interruption, directory, platform().own_program())
 }
 
 /// Creates a temporary directory that is [removed at exit](remove_at_exit).

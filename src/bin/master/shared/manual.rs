@@ -8,8 +8,8 @@ use splitbrain_script::nearest;
 type Page = (&'static str, &'static str);
 
 macro_rules! pages {
-    ($folder:literal: $($name:literal)*) => {
-        &[$(($name, include_str!(concat!("../../../../docs/", $folder, "/", $name, ".md")))),*]
+    ($directory:literal: $($name:literal)*) => {
+        &[$(($name, include_str!(concat!("../../../../docs/", $directory, "/", $name, ".md")))),*]
     };
 }
 

@@ -11,8 +11,8 @@ use signal_hook::consts::SIGABRT;
 use splitbrain_core::base::{SystemError, Verdict};
 use splitbrain_core::trace::{Event, EventHeader, Observer};
 
-/// How many events come between two looks at the memory. Short runs are never looked at.
-const EVENTS_BETWEEN_LOOKS: u64 = 4_096;
+/// How many events come between two checks of the memory. Short runs are never checked.
+const EVENTS_BETWEEN_CHECKS: u64 = 4_096;
 
 /// Makes a failed allocation end the process with the exit code for a failure of the machine.
 ///
@@ -36,19 +36,21 @@ fn can_allocations_fail() -> bool {
 
 /// Observes a run, and fails if the master could not grow by another quarter.
 #[derive(Default)]
-pub struct MemoryWatch {
+pub struct MemoryMonitor {
     events: u64,
-    /// The bytes in use at the last look that found room for more.
+    /// The bytes in use at the last check that found room for more.
     checked: u64,
 }
 
-impl Observer for MemoryWatch {
+impl Observer for MemoryMonitor {
     fn observe(&mut self, _header: EventHeader, _event: &Event<'_>) -> Result<(), SystemError> {
         self.events += 1;
-        if !self.events.is_multiple_of(EVENTS_BETWEEN_LOOKS) {
+        if !self.events.is_multiple_of(EVENTS_BETWEEN_CHECKS) {
             return Ok(());
         }
+        // Without /proc, the memory is not monitored.
         let used = bytes_in("/proc/self/status", "RssAnon:").unwrap_or(0);
+        // The last check found room for a quarter more, so a little growth needs no new one.
         if used <= self.checked + self.checked / 16 {
             return Ok(());
         }
@@ -63,20 +65,27 @@ impl Observer for MemoryWatch {
 
 /// Returns whether the limits of the process, its cgroup and the machine allow so many more bytes.
 fn has_room(used: u64, more: u64) -> bool {
-    let free = |name| bytes_in("/proc/meminfo", name);
     // Without `black_box` the compiler may leave out an allocation that nobody uses.
-    std::hint::black_box(&mut Vec::<u8>::new()).try_reserve_exact(more as usize).is_ok()
-        && cgroup_limit().is_none_or(|limit| used + more <= limit)
-        && free("MemAvailable:").is_none_or(|available| more <= available + free("SwapFree:").unwrap_or(0))
+    if std::hint::black_box(&mut Vec::<u8>::new()).try_reserve_exact(more as usize).is_err() {
+        return false;
+    }
+    if cgroup_limit().is_some_and(|limit| used + more > limit) {
+        return false;
+    }
+    let Some(available) = bytes_in("/proc/meminfo", "MemAvailable:") else { return true };
+    let swap = bytes_in("/proc/meminfo", "SwapFree:").unwrap_or(0);
+    more <= available + swap
 }
 
-/// Returns the figure after a name in a file of the kernel, which counts in KiB.
+/// Returns a field such as `RssAnon: 12 kB` of a file in /proc, in bytes. `None` if the host lacks it.
 fn bytes_in(path: &str, name: &str) -> Option<u64> {
     let text = fs::read_to_string(path).ok()?;
-    let figure = text.lines().find_map(|line| line.strip_prefix(name))?.split_whitespace().next()?;
-    Some(figure.parse::<u64>().ok()? * 1024)
+    let value = text.lines().find_map(|line| line.strip_prefix(name))?;
+    let kibibytes = value.split_whitespace().next()?;
+    Some(kibibytes.parse::<u64>().ok()? * 1024)
 }
 
+/// Returns the memory limit of this process's cgroup. `None` without cgroup v2, or if the limit is `max`.
 fn cgroup_limit() -> Option<u64> {
     let groups = fs::read_to_string("/proc/self/cgroup").ok()?;
     let group = groups.lines().find_map(|line| line.strip_prefix("0::"))?;

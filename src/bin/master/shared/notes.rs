@@ -10,8 +10,9 @@ use crate::shared::common::tell;
 /// Says which values a single run takes from the parameters that list several, unless `--set` has chosen them.
 pub fn note_first_values(source: &Source) {
     let combinations = matrix(&TABLE, source);
+    let Some(first) = combinations.first() else { return };
     let is_default = |value: &&Assignment| source.assignments.iter().all(|chosen| chosen.name != value.name);
-    let defaults: Vec<_> = combinations.iter().take(1).flatten().filter(is_default).map(ToString::to_string).collect();
+    let defaults: Vec<_> = first.iter().filter(is_default).map(ToString::to_string).collect();
     if !defaults.is_empty() {
         tell(format_args!(
             "note: {} lists several values, and runs only with {}; choose others with --set, or run all with `master \

@@ -18,7 +18,7 @@ use crate::arguments::{CompareArguments, RunArguments, TIME_MODES, WallLimits};
 pub fn repeat_line(arguments: &RunArguments) -> String {
     // The directory contains the record of this run, so the next one has to replace it.
     run_line(arguments, |command| match &arguments.out {
-        Some(folder) => command.option("--out", folder).literal("--force"),
+        Some(directory) => command.option("--out", directory).literal("--force"),
         None => command,
     })
 }
@@ -68,9 +68,11 @@ fn run_line(arguments: &RunArguments, with_out: impl FnOnce(ShellCommand) -> She
         .flag("--fail-fast", *fail_fast)
         .flag("--strict", *strict)
         .flag("--deny-warnings", warnings.deny_warnings);
-    let command = snapshots
-        .iter()
-        .fold(with_out(command), |command, folder| command.option("--snapshots", folder))
+    let mut command = with_out(command);
+    if let Some(directory) = snapshots {
+        command = command.option("--snapshots", directory);
+    }
+    let command = command
         .flag("--accept", *accept)
         .flag("--no-earlier-rules", *no_earlier_rules)
         .flag("--connections", *connections)
@@ -105,7 +107,9 @@ pub fn debug_line(
             .arguments(Assignment::options(&arguments.parameters.set))
             .optional("--format", arguments.format.as_ref());
     }
-    Some(command.arguments(limit_options(&WallLimits { step: arguments.limits.step, run: None })).to_string())
+    // `master debug` has no limit for the whole run.
+    let limits = WallLimits { step: arguments.limits.step, run: None };
+    Some(command.arguments(limit_options(&limits)).to_string())
 }
 
 /// Returns the command line that runs the script of a comparison under one protocol.
@@ -123,15 +127,20 @@ pub fn repeat_under_line(arguments: &CompareArguments, protocol: &Protocol) -> S
 
 /// Returns the arguments for limits that differ from the defaults.
 pub fn limit_options(WallLimits { step, run }: &WallLimits) -> impl Iterator<Item = String> {
-    let step = Some(*step).filter(|seconds| *seconds != limits::STEP_WALL_SECONDS);
-    let given = [("--step-limit", step), ("--wall-limit", *run)].into_iter();
-    given.filter_map(|(name, seconds)| Some([name.to_owned(), seconds?.to_string()])).flatten()
+    let mut options = Vec::new();
+    if *step != limits::STEP_WALL_SECONDS {
+        options.extend(["--step-limit".to_owned(), step.to_string()]);
+    }
+    if let Some(seconds) = run {
+        options.extend(["--wall-limit".to_owned(), seconds.to_string()]);
+    }
+    options.into_iter()
 }
 
 /// Completes a command line with the limits and the script.
 fn with_script(command: ShellCommand, limits: &WallLimits, script: Option<&Path>) -> String {
     let command = command.arguments(limit_options(limits));
-    let command = match (script.filter(|path| *path != Path::new("-")), script_behind_standard_input()) {
+    let command = match (script.filter(|path| *path != Path::new("-")), standard_input_path()) {
         (Some(path), _) => command.script(path),
         (None, Some(path)) => command.input(path),
         (None, None) => command.literal("< SCRIPT (to rerun, first save the piped script as the file SCRIPT)"),
@@ -143,12 +152,12 @@ fn with_script(command: ShellCommand, limits: &WallLimits, script: Option<&Path>
 pub fn can_be_read_again(script: Option<&Path>) -> bool {
     match script.filter(|path| *path != Path::new("-")) {
         Some(path) => path.is_file(),
-        None => script_behind_standard_input().is_some(),
+        None => standard_input_path().is_some(),
     }
 }
 
 /// Returns the path of the file that is standard input, if it is one, relative to the working directory.
-pub fn script_behind_standard_input() -> Option<PathBuf> {
+pub fn standard_input_path() -> Option<PathBuf> {
     let path = platform().path_of_stdin().filter(|path| path.is_file())?;
     let here = std::env::current_dir().ok()?;
     Some(path.strip_prefix(here).map(Path::to_path_buf).unwrap_or(path))

@@ -11,8 +11,10 @@ use splitbrain_explore::{CampaignEvent, Counterexample, summary_of};
 
 use crate::shared::common::tell;
 
-/// The intervals between two updates: on a terminal, and elsewhere.
-const INTERVALS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
+/// The time between two updates on a terminal.
+const TERMINAL_INTERVAL: Duration = Duration::from_secs(1);
+/// The time between two updates in a log, which keeps every line.
+const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Prints progress at intervals. Dropping it removes the line from the terminal.
 pub struct ProgressLine {
@@ -38,7 +40,7 @@ impl ProgressLine {
     pub fn update(&self, parts: impl FnOnce(Duration) -> Vec<String>) {
         let mut last = self.last.lock().expect("no thread panics with it");
         let now = self.begun.elapsed();
-        let interval = if self.is_terminal { INTERVALS.0 } else { INTERVALS.1 };
+        let interval = if self.is_terminal { TERMINAL_INTERVAL } else { LOG_INTERVAL };
         if now - *last < interval {
             return;
         }
@@ -102,18 +104,21 @@ impl SearchProgress {
         // Without a finished schedule the rate is 0, and the conversion of the quotient fails.
         let for_rest = Duration::try_from_secs_f64((self.seeds - schedules) as f64 / rate).ok();
         let until_limit = self.limit.map(|limit| limit.saturating_sub(now));
-        let left = for_rest
-            .into_iter()
-            .chain(until_limit)
-            .min()
-            // The time of shrinking would count as that of schedules.
-            .filter(|left| !left.is_zero() && *attempts == 0)
-            .map(|left| format!("about {} left", in_words(left)));
+        let time_left = [for_rest, until_limit].into_iter().flatten().min();
         let shrinking =
             if *attempts > 0 { format!(" (shrinking: {})", counted(*attempts, "run")) } else { String::new() };
-        let first = [format!("{schedules} of {} schedules", self.seeds), format!("found: {found}{shrinking}")];
+        let mut parts = vec![format!("{schedules} of {} schedules", self.seeds), format!("found: {found}{shrinking}")];
+        // The time of shrinking would count as that of schedules, and spoil the estimate.
+        if let Some(left) = time_left
+            && !left.is_zero()
+            && *attempts == 0
+        {
+            parts.push(format!("about {} left", in_words(left)));
+        }
         let speed = if rate > 0.0 && rate < 1.0 { format!("{:.0}/min", 60.0 * rate) } else { format!("{rate:.0}/s") };
-        first.into_iter().chain(left).chain([speed, format!("states: {states}")]).collect()
+        parts.push(speed);
+        parts.push(format!("states: {states}"));
+        parts
     }
 }
 

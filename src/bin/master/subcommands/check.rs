@@ -19,7 +19,7 @@ use splitbrain_record::{HISTORY, TRACE};
 
 use crate::arguments::CheckArguments;
 use crate::shared::common::{conclude, is_standard_input, listen, print, print_for_reader, prose, tell};
-use crate::subcommands::check::process::{CheckProcess, Judged};
+use crate::subcommands::check::process::{CheckProcess, CheckedHistory};
 
 /// The names of histories in a directory: those of a record, of Maelstrom and of Jepsen.
 const HISTORIES: [&str; 4] = [HISTORY, "history.edn", "history.txt", "jepsen.log"];
@@ -28,11 +28,12 @@ const HISTORIES: [&str; 4] = [HISTORY, "history.edn", "history.txt", "jepsen.log
 pub fn check(arguments: &CheckArguments) -> Result<Verdict, ToolError> {
     if let Some(parent) = arguments.parent {
         follow_parent(parent).map_err(SystemError::while_trying(|| "watch the parent `master check`".to_owned()))?;
-        return judge_for_parent(arguments);
+        return check_for_parent(arguments);
     }
     let interruption = listen()?;
     let mut process = CheckProcess::new(arguments);
-    let (mut worst, mut gaps) = (Verdict::Passed, Vec::new());
+    let mut worst = Verdict::Passed;
+    let mut gaps = Vec::new();
     for path in &arguments.histories {
         let path = history_in(path);
         let name = path.display();
@@ -70,7 +71,7 @@ pub fn check(arguments: &CheckArguments) -> Result<Verdict, ToolError> {
 }
 
 /// Judges each history, and prints a line of JSON for it: this is the process of [`CheckProcess`].
-fn judge_for_parent(arguments: &CheckArguments) -> Result<Verdict, ToolError> {
+fn check_for_parent(arguments: &CheckArguments) -> Result<Verdict, ToolError> {
     let interruption = Interruption::default();
     let is_over = || interruption.early_end().is_some();
     for path in &arguments.histories {
@@ -80,12 +81,14 @@ fn judge_for_parent(arguments: &CheckArguments) -> Result<Verdict, ToolError> {
         let mut parts = read(&path).and_then(|text| parse(arguments, &path, text));
         let warnings = parts.as_ref().map(|parts| parts.warnings.clone()).unwrap_or_default();
         let judged = match &mut parts {
-            Ok(parts) => judge_parts(arguments, &path, parts, &is_over)
+            Ok(parts) => check_parts(arguments, &path, parts, &is_over)
                 .map(|all| all.into_iter().map(|one| (one.verdict, one.text)).collect()),
             Err(reason) => Err(reason.clone()),
         };
         drop(limit);
-        print(serde_json::to_string(&Judged { warnings, parts: judged }).expect("verdicts and texts are JSON") + "\n")?;
+        let line =
+            serde_json::to_string(&CheckedHistory { warnings, parts: judged }).expect("verdicts and texts are JSON");
+        print(line + "\n")?;
     }
     Ok(Verdict::Passed)
 }
@@ -96,6 +99,7 @@ struct HistoryParts {
     calls: Vec<Call>,
     /// Whether all of `calls` are requests of the only workload.
     is_one_workload: bool,
+    /// Whether splitbrain has recorded the history.
     is_own: bool,
     warnings: Vec<String>,
 }
@@ -128,8 +132,12 @@ fn read(path: &Path) -> Result<String, String> {
 
 /// Decodes UTF-8, and invalid bytes as Latin-1. Replacement characters would make different values equal.
 fn with_latin_1(bytes: &[u8]) -> String {
-    let chunks = bytes.utf8_chunks();
-    chunks.flat_map(|chunk| chunk.valid().chars().chain(chunk.invalid().iter().copied().map(char::from))).collect()
+    let mut text = String::new();
+    for chunk in bytes.utf8_chunks() {
+        text.push_str(chunk.valid());
+        text.extend(chunk.invalid().iter().copied().map(char::from));
+    }
+    text
 }
 
 /// Returns the value that belongs to a name on the command line.
@@ -147,7 +155,9 @@ fn parse(arguments: &CheckArguments, path: &Path, text: String) -> Result<Histor
     // A record of splitbrain may contain both kinds, and requests of `lin-kv` are judged again together with the
     // operations of other clients on their keys. A history of another tool has only one kind.
     let mut own_calls = history.is_own.then(|| on_keys(&history.calls));
-    if let (Some(calls), None) = (&mut own_calls, model) {
+    if model.is_none()
+        && let Some(calls) = &mut own_calls
+    {
         drop_durable_keys(calls);
     }
     let workloads = match model {
@@ -169,7 +179,7 @@ fn unreadable_reason(path: &Path, text: &str, error: &HistoryError) -> String {
 }
 
 /// Judges the requests of workloads, and the single operations of other clients.
-fn judge_parts(
+fn check_parts(
     arguments: &CheckArguments,
     path: &Path,
     history: &mut HistoryParts,
@@ -208,8 +218,8 @@ fn judge_parts(
     if history.is_one_workload && parts.iter().any(|part| part.verdict == Verdict::Failed) {
         return Ok(parts);
     }
-    let folder = path.parent().filter(|folder| history.is_own && folder.join(TRACE).is_file());
-    let shown_by = folder.map(|folder| ShellCommand::new("master show").path(folder));
+    let directory = path.parent().filter(|directory| history.is_own && directory.join(TRACE).is_file());
+    let shown_by = directory.map(|directory| ShellCommand::new("master show").path(directory));
     let model = named(&ModelName::ALL, arguments.model.as_deref());
     let guarantee = guarantee.unwrap_or_default();
     let question = Question {

@@ -22,8 +22,10 @@ use crate::shared::repeat::repeat_under_line;
 /// Compares protocols. Before the first run it checks that the script can run under each of them.
 pub fn compare(arguments: &CompareArguments) -> Result<Verdict, ToolError> {
     let names = &arguments.protocols;
-    if let Some((_, twice)) = names.iter().enumerate().find(|(index, name)| names[..*index].contains(name)) {
-        return Err(ToolError::usage(format!("`{twice}` appears twice in --protocols; list each protocol once")));
+    for (index, name) in names.iter().enumerate() {
+        if names[..index].contains(name) {
+            return Err(ToolError::usage(format!("`{name}` appears twice in --protocols; list each protocol once")));
+        }
     }
     let (source, _) = read_source(arguments.script.as_deref(), None, Extent::UpToExit, &arguments.parameters.set)?;
     let script = parse_checked(&source, |statements| check_comparable(statements).into_iter().collect())?;
@@ -46,13 +48,14 @@ pub fn compare(arguments: &CompareArguments) -> Result<Verdict, ToolError> {
 
 /// Refuses a script that cannot run under one of these protocols, and names those under which it can.
 fn refuse_impossible(source: &Source, script: &Script, protocols: &[&'static Protocol]) -> Result<(), ToolError> {
-    let (mut possible, mut texts) = (Vec::new(), Vec::new());
+    let mut possible = Vec::new();
+    let mut texts = Vec::new();
     for protocol in protocols {
-        match check(&script.statements, Some(protocol)) {
-            errors if errors.is_empty() => possible.push(protocol.name),
-            errors => {
-                texts.push(format!("under {}:\n{}", protocol.name, DiagnosticReport::gather(source, errors)));
-            }
+        let errors = check(&script.statements, Some(protocol));
+        if errors.is_empty() {
+            possible.push(protocol.name);
+        } else {
+            texts.push(format!("under {}:\n{}", protocol.name, DiagnosticReport::gather(source, errors)));
         }
     }
     if texts.is_empty() {
@@ -94,7 +97,8 @@ fn run_once(
 ) -> Result<ProtocolResult, SystemError> {
     let (nodes, _removal) = scratch_directory(interruption)?;
     let nodes = nodes.path().join("nodes");
-    let (statistics, stderr) = (Statistics::default(), Memory::default());
+    let statistics = Statistics::default();
+    let stderr = Memory::default();
     let spawner =
         spawner(arguments.in_process, || processes(nodes, &arguments.limits, interruption).with_time(TimeMode::Auto));
     let options = RunOptions {

@@ -12,13 +12,13 @@ use crate::shared::manual;
 /// Prints the completions of a shell.
 pub fn completions(shell: Shell) -> Result<Verdict, ToolError> {
     let mut text = Vec::new();
-    generate(shell, &mut what_is_typed(), "master", &mut text);
+    generate(shell, &mut command_for_completion(), "master", &mut text);
     print(text)
 }
 
 /// Returns the command line as it is completed: without hidden subcommands, and with the topics of `help` as
 /// subcommands. The completions of some shells do not offer values of arguments.
-fn what_is_typed() -> Command {
+fn command_for_completion() -> Command {
     let whole = MasterArguments::command();
     let visible = || whole.get_subcommands().filter(|one| !one.is_hide_set());
     let bare = Command::new("master").disable_help_subcommand(true).args(whole.get_arguments().cloned());
@@ -40,5 +40,8 @@ fn help<'a>(subcommands: impl Iterator<Item = &'a Command>) -> Command {
 
 fn described(name: String, about: Option<String>) -> Command {
     let command = Command::new(name).disable_help_subcommand(true).disable_help_flag(true);
-    about.into_iter().fold(command, |command, about| command.about(about))
+    match about {
+        Some(about) => command.about(about),
+        None => command,
+    }
 }

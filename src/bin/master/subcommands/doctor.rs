@@ -18,7 +18,8 @@ missing  programs with sockets, fixed memory addresses, and `master grade`
 pub fn doctor() -> Result<Verdict, ToolError> {
     let master = &platform().own_program();
     if !platform().is_linux() {
-        let (cause, remedy) = (HostFeature::Ptrace.refusal(master).unwrap_or_default(), HostFeature::Ptrace.remedy());
+        let cause = HostFeature::Ptrace.refusal(master).unwrap_or_default();
+        let remedy = HostFeature::Ptrace.remedy();
         return print(format!("{WITHOUT_LINUX}           cause:  {cause}\n           remedy: {remedy}\n"));
     }
     let describe = |feature: HostFeature| match feature.refusal(master) {

@@ -15,7 +15,7 @@ use splitbrain_script::{self as script, Notation, Source};
 
 use crate::arguments::FormatArguments;
 use crate::shared::common::{
-    Extent, explain, is_standard_input, is_standard_output, print, print_for_reader, read_source, tell,
+    Extent, is_standard_input, is_standard_output, print, print_for_reader, read_source, report_error, tell,
 };
 
 /// Formats, converts or checks scripts.
@@ -25,7 +25,7 @@ pub fn fmt(arguments: &FormatArguments) -> Result<Verdict, ToolError> {
     for path in selected_paths(arguments)? {
         match ScriptFile::read(path, arguments) {
             Ok(file) => files.push(file),
-            Err(error) => verdict = verdict.max(report(error)),
+            Err(error) => verdict = verdict.max(report_error(error)),
         }
     }
     for file in &files {
@@ -33,7 +33,7 @@ pub fn fmt(arguments: &FormatArguments) -> Result<Verdict, ToolError> {
         if includers.is_empty() && file.may_be_data(arguments) {
             continue;
         }
-        verdict = verdict.max(format_file(file, &includers, arguments).unwrap_or_else(report));
+        verdict = verdict.max(format_file(file, &includers, arguments).unwrap_or_else(report_error));
     }
     Ok(verdict)
 }
@@ -75,16 +75,6 @@ fn scripts_in(directory: &Path) -> Result<Vec<PathBuf>, ToolError> {
     Ok(scripts)
 }
 
-fn report(error: ToolError) -> Verdict {
-    match error {
-        ToolError::Invalid(text) => {
-            tell(text);
-            Verdict::Mistake
-        }
-        ToolError::Environment(error) => explain(error),
-    }
-}
-
 /// A script as it was before any file was changed.
 struct ScriptFile {
     /// `None` for standard input.
@@ -121,6 +111,7 @@ impl ScriptFile {
             Err(error @ ToolError::Environment(_)) => return Err(error),
         };
         let included = if errors.is_none() { script::expand_each(&TABLE, &source, |_, _| {}) } else { None };
+        // A pipe has no canonical path, and no script includes it.
         let canonical_path = path.as_ref().and_then(|path| path.canonicalize().ok());
         Ok(Self { path, canonical_path, source, bytes, errors, included: included.unwrap_or_default() })
     }
@@ -194,23 +185,32 @@ fn format_file(
     if is_changed {
         check_meaning(file, &result, includers)?;
     }
-    match &file.path {
-        _ if !arguments.check && !arguments.write => print(result.text()),
-        _ if !is_changed => Ok(Verdict::Passed),
-        Some(path) if arguments.write => {
-            check_detection(path, &file.source, &result)?;
-            write_whole(path, result.text())?;
-            Ok(Verdict::Passed)
-        }
-        // Earlier releases skipped such a file, and a command that passed with them must still pass.
-        _ if file.errors.is_some() && file.is_named_in(arguments) => {
-            tell(format_args!(
-                "notice: the included file {name} is not formatted; check its directory to fail on that"
-            ));
-            Ok(Verdict::Passed)
-        }
-        _ => print_for_reader(format!("not formatted: {name}\n")).map(|()| Verdict::Failed),
+    if !arguments.check && !arguments.write {
+        return print(result.text());
     }
+    if !is_changed {
+        return Ok(Verdict::Passed);
+    }
+    if arguments.write
+        && let Some(path) = &file.path
+    {
+        check_detection(path, &file.source, &result)?;
+        write_whole(path, result.text())?;
+        return Ok(Verdict::Passed);
+    }
+    report_unformatted(file, arguments)
+}
+
+/// Reports a file that `--check` has found to be unformatted.
+fn report_unformatted(file: &ScriptFile, arguments: &FormatArguments) -> Result<Verdict, ToolError> {
+    let name = &file.source.name;
+    // Earlier releases skipped such a file, and a command that passed with them must still pass.
+    if file.errors.is_some() && file.is_named_in(arguments) {
+        tell(format_args!("notice: the included file {name} is not formatted; check its directory to fail on that"));
+        return Ok(Verdict::Passed);
+    }
+    print_for_reader(format!("not formatted: {name}\n"))?;
+    Ok(Verdict::Failed)
 }
 
 /// Returns whether a script is one pair of braces. Such a script counts as YAML, but `--to yaml` converts it.

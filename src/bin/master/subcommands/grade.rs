@@ -21,16 +21,27 @@ pub fn grade(arguments: &GradeArguments) -> Result<Verdict, ToolError> {
     let course = course(arguments)?;
     let _orphans = Orphans::adopt()?;
     let interruption = listen_for_signals()?;
-    let name_of = |folder: &PathBuf| folder.file_name().map_or(0, |name| name.to_string_lossy().chars().count());
+    let name_of = |directory: &PathBuf| directory.file_name().map_or(0, |name| name.to_string_lossy().chars().count());
     let name_width = course.submissions.iter().map(name_of).max().unwrap_or_default();
     let all = (course.submissions.len() * course.scripts.len() * course.seeds.len()) as u64;
-    let (progress, mut done, mut resumed, mut printed) = (ProgressLine::begin(), 0, 0, Ok(()));
+    let progress = ProgressLine::begin();
+    let mut done = 0;
+    let mut resumed = 0;
+    let mut printed = Ok(());
     let book = splitbrain_grade::grade(&course, &interruption, &mut |event| match event {
         GradingEvent::Run { is_resumed } => {
-            (done, resumed) = (done + 1, resumed + u64::from(is_resumed));
+            done += 1;
+            if is_resumed {
+                resumed += 1;
+            }
             progress.update(|elapsed| {
-                let left = (elapsed.as_secs() * (all - done)).checked_div(done - resumed).map(time_left);
-                [format!("{done} of {}", counted(all, "run"))].into_iter().chain(left).collect()
+                let mut parts = vec![format!("{done} of {}", counted(all, "run"))];
+                // Resumed runs take no time, so they do not count for the estimate.
+                let executed = done - resumed;
+                if executed > 0 {
+                    parts.push(time_left(elapsed.as_secs() * (all - done) / executed));
+                }
+                parts
             });
         }
         GradingEvent::Submission(marks) if printed.is_ok() => {
@@ -90,8 +101,8 @@ fn course(arguments: &GradeArguments) -> Result<Course, ToolError> {
     if last - first >= MAX_SEEDS {
         return Err(ToolError::usage(format!("--seeds: too many seeds; the maximum is {MAX_SEEDS}")));
     }
-    let shared = arguments.share.iter().map(|folder| existing("--share", folder)).collect::<Result<_, _>>()?;
-    let goldens = snapshots.as_deref().map(|folder| existing("--snapshots", folder)).transpose()?;
+    let shared = arguments.share.iter().map(|directory| existing("--share", directory)).collect::<Result<_, _>>()?;
+    let goldens = snapshots.as_deref().map(|directory| existing("--snapshots", directory)).transpose()?;
     let hidden = goldens.iter().cloned().chain([existing("--scripts", scripts)?]).collect();
     let limits = ResourceLimits {
         processor_seconds: arguments.cpu_limit,
@@ -114,9 +125,12 @@ fn course(arguments: &GradeArguments) -> Result<Course, ToolError> {
 }
 
 /// Returns the path of an option's directory without links.
-fn existing(option: &str, folder: &Path) -> Result<PathBuf, ToolError> {
-    let found = folder.canonicalize().ok().filter(|folder| folder.is_dir() && folder.parent().is_some());
+fn existing(option: &str, directory: &Path) -> Result<PathBuf, ToolError> {
+    let found = directory.canonicalize().ok().filter(|directory| directory.is_dir() && directory.parent().is_some());
     found.ok_or_else(|| {
-        ToolError::usage(format!("{option}: expected an existing directory other than /, found {}", folder.display()))
+        ToolError::usage(format!(
+            "{option}: expected an existing directory other than /, found {}",
+            directory.display()
+        ))
     })
 }

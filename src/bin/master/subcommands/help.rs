@@ -47,7 +47,8 @@ fn subcommand_help(name: &str, inner: &str) -> Option<String> {
     // Without `build`, the usage line would lack the name of the program.
     arguments.build();
     let command = arguments.find_subcommand(name)?;
-    Some(command.find_subcommand(inner).unwrap_or(command).clone().render_help().to_string())
+    let mut command = command.find_subcommand(inner).unwrap_or(command).clone();
+    Some(command.render_help().to_string())
 }
 
 /// Prints the bugs that `--plant` accepts, each with what it does wrong.

@@ -8,7 +8,7 @@ mod workflow;
 
 use std::fs::{self, File};
 use std::io::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use splitbrain_core::base::{ShellCommand, SystemError, ToolError, Verdict};
 use splitbrain_golden::{IGNORE_FILE, SCRIPTS, SNAPSHOTS, TRANSCRIPT, foreign_files, ignore_file_text};
@@ -32,6 +32,7 @@ pub fn init(directory: Option<&Path>, url: Option<String>, revision: Option<Stri
     let project = directory.unwrap_or(Path::new(""));
     let workflow = Workflow::of(project, &source)?;
     let is_kept = exists(&workflow.path);
+    // An unreadable file is kept like any other that differs from the new workflow.
     let kept_text = fs::read_to_string(&workflow.path).unwrap_or_default();
     if is_kept && !source.url.is_empty() && kept_text != workflow.text {
         return Err(ToolError::usage(format!(
@@ -66,8 +67,11 @@ fn ignore_foreign_files(project: &Path) -> Result<(), ToolError> {
         create(&ignore_file, &ignore_file_text(&foreign))?;
         "it lists these files, which are not scripts:"
     };
-    let line = |path: &PathBuf| format!("          {}\n", path.display());
-    print_for_reader(format!("        {heading}\n{}", foreign.iter().map(line).collect::<Vec<_>>().concat()))
+    let mut text = format!("        {heading}\n");
+    for path in &foreign {
+        text += &format!("          {}\n", path.display());
+    }
+    print_for_reader(text)
 }
 
 fn write_first_test(project: &Path) -> Result<(), ToolError> {

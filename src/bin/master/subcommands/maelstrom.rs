@@ -2,7 +2,6 @@
 
 mod nemesis;
 
-use std::fmt::Write as _;
 use std::fs;
 use std::ops::Range;
 use std::path::Path;
@@ -15,7 +14,7 @@ use splitbrain_script::Source;
 use crate::arguments::{LatencyDistribution, MaelstromArguments, NemesisFault};
 use crate::shared::common::{print, run_statement, tell};
 use crate::subcommands::maelstrom::nemesis::nemesis;
-use crate::subcommands::run::run_written;
+use crate::subcommands::run::run_generated;
 
 /// Runs tests until one does not pass, and prints the script of the last one, and then the verdict.
 pub fn maelstrom(arguments: &MaelstromArguments) -> Result<Verdict, ToolError> {
@@ -51,19 +50,20 @@ fn in_words(verdict: Verdict) -> &'static str {
 fn run_test(arguments: &MaelstromArguments, script: &str) -> Result<Verdict, ToolError> {
     let source = Source::from_bytes("this test".to_owned(), script.as_bytes().to_vec())?;
     let show_logs = |nodes: &Path| if arguments.log_stderr { print_logs(nodes) } else { Ok(()) };
-    run_written(&arguments.run_arguments(), &source, script.as_bytes(), &show_logs)
+    run_generated(&arguments.run_arguments(), &source, script.as_bytes(), &show_logs)
 }
 
 /// Prints what the nodes have written to standard error.
 fn print_logs(nodes: &Path) -> Result<(), SystemError> {
     let reading = || format!("read the logs in {}", nodes.display());
-    let folders = fs::read_dir(nodes).and_then(Iterator::collect::<Result<Vec<_>, _>>);
-    let mut folders = folders.map_err(SystemError::while_trying(reading))?;
-    folders.sort_by_key(fs::DirEntry::file_name);
+    let directories = fs::read_dir(nodes).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+    let mut directories = directories.map_err(SystemError::while_trying(reading))?;
+    directories.sort_by_key(fs::DirEntry::file_name);
     let out = Sink::new("standard error", standard_error());
-    for folder in folders {
-        let name = folder.file_name();
-        let log = fs::read(folder.path().join("log")).unwrap_or_default();
+    for directory in directories {
+        let name = directory.file_name();
+        // A node that never started has no log.
+        let log = fs::read(directory.path().join("log")).unwrap_or_default();
         for line in String::from_utf8_lossy(&log).lines() {
             out.line(format_args!("{}: {line}", name.display()))?;
         }
@@ -100,9 +100,33 @@ fn node_numbers(arguments: &MaelstromArguments) -> Result<Range<u32>, ToolError>
 
 /// Returns the script for a command line of Maelstrom.
 fn script_of(arguments: &MaelstromArguments, seed: u64) -> Result<String, ToolError> {
-    let MaelstromArguments { workload, bin, arguments: program_arguments, rate, time_limit, .. } = arguments;
     let numbers = node_numbers(arguments)?;
     let servers: Vec<_> = numbers.clone().map(NodeName::node).collect();
+    let mut script = format!("seed {seed}\n{}\n", run_statement(&node_command(arguments)?));
+    script += &match numbers {
+        Range { start: 0, end } => format!("nodes {end}\n"),
+        Range { start, end } => format!("nodes n{start}..n{}\n", end - 1),
+    };
+    if arguments.latency > 0 && servers.len() > 1 {
+        script += &delay_line(arguments);
+    }
+    script += &workload_line(arguments, servers.len());
+    let (faults, missing) = nemesis(arguments, seed, &servers);
+    script += &faults;
+    for fault in missing {
+        warn_of_missing_fault(fault);
+    }
+    match arguments.availability.as_deref() {
+        None => {}
+        Some("total") => script += "require availability == 1\n",
+        Some(fraction) => script += &format!("require availability >= {fraction}\n"),
+    }
+    Ok(script)
+}
+
+/// Returns the shell command that starts a node.
+fn node_command(arguments: &MaelstromArguments) -> Result<String, ToolError> {
+    let MaelstromArguments { bin, arguments: program_arguments, .. } = arguments;
     // Maelstrom takes a path here. A script would search PATH for a name without a slash.
     let is_here = !bin.contains('/') && Path::new(bin).is_file();
     let bin = if is_here { format!("./{bin}") } else { bin.clone() };
@@ -113,54 +137,44 @@ fn script_of(arguments: &MaelstromArguments, seed: u64) -> Result<String, ToolEr
         return Err(ToolError::Invalid(format!("error: --bin: file `{bin}` does not exist\n  = help: {hint}")));
     }
     let program = std::iter::once(bin.as_str()).chain(program_arguments.iter().map(String::as_str));
-    let program = shlex::try_join(program).map_err(|error| ToolError::Invalid(format!("error: --bin: {error}")))?;
-    let mut script = format!("seed {seed}\n{}\n", run_statement(&program));
-    let _ = match numbers {
-        Range { start: 0, end } => writeln!(script, "nodes {end}"),
-        Range { start, end } => writeln!(script, "nodes n{start}..n{}", end - 1),
-    };
-    if arguments.latency > 0 && servers.len() > 1 {
-        let (latency, distribution) = (arguments.latency, arguments.latency_dist);
-        let _ = match distribution {
-            LatencyDistribution::Constant => writeln!(script, "delay * * {latency}ms"),
-            LatencyDistribution::Uniform => {
-                writeln!(script, "delay * * {latency}ms jitter {latency}ms order any")
-            }
-            LatencyDistribution::Exponential => {
-                writeln!(script, "delay * * 1us jitter {latency}ms dist exponential order any")
-            }
-        };
+    shlex::try_join(program).map_err(|error| ToolError::Invalid(format!("error: --bin: {error}")))
+}
+
+fn delay_line(arguments: &MaelstromArguments) -> String {
+    let latency = arguments.latency;
+    match arguments.latency_dist {
+        LatencyDistribution::Constant => format!("delay * * {latency}ms\n"),
+        LatencyDistribution::Uniform => format!("delay * * {latency}ms jitter {latency}ms order any\n"),
+        LatencyDistribution::Exponential => format!("delay * * 1us jitter {latency}ms dist exponential order any\n"),
     }
-    let clients = arguments.concurrency.clients(servers.len());
-    let _ = write!(script, "workload {workload} rate={rate} time={time_limit}s clients={clients}");
+}
+
+fn workload_line(arguments: &MaelstromArguments, server_count: usize) -> String {
+    let MaelstromArguments { workload, rate, time_limit, .. } = arguments;
+    let clients = arguments.concurrency.clients(server_count);
+    let mut line = format!("workload {workload} rate={rate} time={time_limit}s clients={clients}");
     if workload == "broadcast" {
-        let _ = write!(script, " topology={}", arguments.topology.as_deref().unwrap_or("grid"));
+        line += &format!(" topology={}", arguments.topology.as_deref().unwrap_or("grid"));
     }
-    let options = [
-        ("model", arguments.strictest_model().map(str::to_owned)),
-        ("keys", arguments.key_count.map(|count| count.to_string())),
-        ("length", arguments.max_txn_length.map(|length| length.to_string())),
-        ("writes", arguments.max_writes_per_key.map(|writes| writes.to_string())),
-    ];
-    for (name, value) in options.iter().filter_map(|(name, value)| Some((name, value.as_ref()?))) {
-        let _ = write!(script, " {name}={value}");
+    if let Some(model) = arguments.strictest_model() {
+        line += &format!(" model={model}");
     }
-    script.push('\n');
-    let (faults, missing) = nemesis(arguments, seed, &servers);
-    script.push_str(&faults);
-    for fault in missing {
-        let nodes = if fault == NemesisFault::Partition { "more nodes and " } else { "" };
-        let name = fault.name();
-        tell(format_args!(
-            "warning: with this seed, no {name} occurs within the time limit; use {nodes}a lower --nemesis-interval"
-        ));
+    if let Some(keys) = arguments.key_count {
+        line += &format!(" keys={keys}");
     }
-    match arguments.availability.as_deref() {
-        None => {}
-        Some("total") => script.push_str("require availability == 1\n"),
-        Some(part) => {
-            let _ = writeln!(script, "require availability >= {part}");
-        }
+    if let Some(length) = arguments.max_txn_length {
+        line += &format!(" length={length}");
     }
-    Ok(script)
+    if let Some(writes) = arguments.max_writes_per_key {
+        line += &format!(" writes={writes}");
+    }
+    line + "\n"
+}
+
+fn warn_of_missing_fault(fault: NemesisFault) {
+    let nodes = if fault == NemesisFault::Partition { "more nodes and " } else { "" };
+    let name = fault.name();
+    tell(format_args!(
+        "warning: with this seed, no {name} occurs within the time limit; use {nodes}a lower --nemesis-interval"
+    ));
 }

@@ -142,10 +142,11 @@ fn add_after_help(roff: &mut Roff, text: &str) {
             notes.push(line);
         }
     }
-    for (index, paragraph) in notes.split(|line| line.is_empty()).filter(|lines| !lines.is_empty()).enumerate() {
-        if index == 0 {
-            roff.control("SH", ["NOTES"]);
-        }
+    let paragraphs: Vec<_> = notes.split(|line| line.is_empty()).filter(|lines| !lines.is_empty()).collect();
+    if !paragraphs.is_empty() {
+        roff.control("SH", ["NOTES"]);
+    }
+    for paragraph in paragraphs {
         roff.control("PP", []).text([roman(paragraph.join(" "))]);
     }
 }

@@ -21,7 +21,7 @@ use splitbrain_protocols::{Consistency, Protocol, node};
 use self::words::{Words, misuse, read, unknown};
 
 /// Runs as the node or helper process that the arguments after `node` describe, until that ends. Returns its exit code.
-pub fn be_a_node(words: impl Iterator<Item = OsString>) -> ExitCode {
+pub fn run_node(words: impl Iterator<Item = OsString>) -> ExitCode {
     run(Words(words.collect::<Vec<_>>().into_iter())).unwrap_or_else(|error| node::conclude(Err(error)))
 }
 
@@ -43,11 +43,11 @@ fn run(mut words: Words) -> io::Result<ExitCode> {
     match role.as_str() {
         "server" => {
             let protocol = protocol(&words.next()?)?;
-            let folder = words.next()?;
+            let directory = words.next()?;
             // A test may name a bug that does not exist, to check that the server then runs without one.
             let bug = words.0.next().and_then(|name| PlantedBug::named(name.to_str()?));
             follow()?;
-            let storage = node::storage_of_host(folder.as_ref())?;
+            let storage = node::storage_of_host(directory.as_ref())?;
             node::serve(node::server(bug.map_or(protocol, |bug| &bug.protocol)), Some(storage))?;
         }
         "client" => {

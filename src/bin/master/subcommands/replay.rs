@@ -27,9 +27,10 @@ pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, ToolError> {
     let attempt = |time: TimeMode, assumed| {
         let file = open_trace(&path)?;
         let (nodes, _removal) = scratch_directory(&interruption)?;
-        let (folder, loops) = (nodes.path().join("nodes"), recorded_loops(&path)?);
+        let directory = nodes.path().join("nodes");
+        let loops = recorded_loops(&path)?;
         let mut spawner = spawner(arguments.in_process, || {
-            processes(folder, &arguments.limits, &interruption).with_time(time).knowing_loops(loops)
+            processes(directory, &arguments.limits, &interruption).with_time(time).knowing_loops(loops)
         });
         let result = splitbrain_orchestrator::replay(file, assumed, &mut *spawner, &interruption, &mut |_, _, _, _| {});
         fallbacks.borrow_mut().extend(spawner.fallbacks().into_iter().map(|gap| gap.message));
@@ -64,25 +65,7 @@ pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, ToolError> {
             print_undecided(&name, "the recording has no input")
         }
         Ok(Replayed::Recording(recording)) => print_recording(&name, recording),
-        Ok(Replayed::Run(TraceReplay { steps, nodes, ending })) => {
-            let (steps, nodes) = (counted(steps, "step"), counted(nodes as u64, "node"));
-            let (end, verdict) = match ending {
-                Ending::End => (String::new(), Verdict::Passed),
-                Ending::Stopped(reason) => {
-                    (format!("\nthe run then stopped in a step that is not in the trace: {reason}"), Verdict::Passed)
-                }
-                Ending::Omitted => (
-                    "\nthis record omits the steps that followed; `master --out DIR SCRIPT` records a whole run"
-                        .to_owned(),
-                    Verdict::Undecided,
-                ),
-                Ending::Missing => {
-                    ("\nthe trace is truncated: the rest of the run is missing".to_owned(), Verdict::Undecided)
-                }
-            };
-            print(prose(&format!("{name}: replayed {steps} of {nodes} with identical output{end}\n")))?;
-            Ok(verdict)
-        }
+        Ok(Replayed::Run(run)) => print_run(&name, run),
         Err(stop) => {
             // The host may be the cause.
             for fallback in fallbacks.take() {
@@ -99,6 +82,26 @@ fn print_undecided(name: &dyn Display, reason: &str) -> Result<Verdict, ToolErro
     Ok(Verdict::Undecided)
 }
 
+fn print_run(name: &dyn Display, run: TraceReplay) -> Result<Verdict, ToolError> {
+    // The steps that a trace lacks might have differed.
+    let verdict = match run.ending {
+        Ending::End | Ending::Stopped(_) => Verdict::Passed,
+        Ending::Omitted | Ending::Missing => Verdict::Undecided,
+    };
+    let end = match run.ending {
+        Ending::End => String::new(),
+        Ending::Stopped(reason) => format!("\nthe run then stopped in a step that is not in the trace: {reason}"),
+        Ending::Omitted => {
+            "\nthis record omits the steps that followed; `master --out DIR SCRIPT` records a whole run".to_owned()
+        }
+        Ending::Missing => "\nthe trace is truncated: the rest of the run is missing".to_owned(),
+    };
+    let steps = counted(run.steps, "step");
+    let nodes = counted(run.nodes as u64, "node");
+    print(prose(&format!("{name}: replayed {steps} of {nodes} with identical output{end}\n")))?;
+    Ok(verdict)
+}
+
 fn print_recording(name: &dyn Display, recording: RecordingReplay) -> Result<Verdict, ToolError> {
     let RecordingReplay { node, inputs, outputs, end } = recording;
     let how = match &end {
@@ -109,7 +112,9 @@ fn print_recording(name: &dyn Display, recording: RecordingReplay) -> Result<Ver
         RecordingEnd::Refused(why) => format!("\nthe node rejected the last input, as in the recording: {why}"),
         RecordingEnd::Panicked => "\nthe node panicked on the last input".to_owned(),
     };
-    let (node, inputs, outputs) = (node.in_words(), counted(inputs, "input"), counted(outputs, "output"));
+    let node = node.in_words();
+    let inputs = counted(inputs, "input");
+    let outputs = counted(outputs, "output");
     print(prose(&format!("{name}: replayed {inputs} and {outputs} of {node} identically{how}\n")))?;
     Ok(if end == RecordingEnd::Panicked { Verdict::NodeFault } else { Verdict::Passed })
 }

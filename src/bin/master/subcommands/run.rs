@@ -31,10 +31,10 @@ use crate::shared::common::{
     Extent, are_outputs_merged, conclude, explain, is_standard_input, listen, mode, processes, read_source,
     remove_at_exit, spawner, tell,
 };
-use crate::shared::memory::MemoryWatch;
+use crate::shared::memory::MemoryMonitor;
 use crate::shared::notes::{note_first_protocol, note_first_values};
 use crate::shared::repeat::{can_be_read_again, debug_line, record_line, repeat_line};
-use crate::subcommands::run::answers::broken_promise;
+use crate::subcommands::run::answers::find_violation;
 use crate::subcommands::run::golden_files::FinishedRun;
 
 /// Runs a script, or the prompt if standard input is a terminal and there is no script.
@@ -62,26 +62,7 @@ struct Invocation<'a> {
 fn run_source(arguments: &RunArguments, reporter: Option<&RunReporter>) -> Result<Verdict, ToolError> {
     let invocation = Invocation { arguments, mode: mode(arguments.accept)?, reporter };
     if is_standard_input(arguments.script.as_deref()) && io::stdin().is_terminal() {
-        let for_scripts = [
-            ("--wall-limit", arguments.limits.run.is_some()),
-            ("--strict", arguments.strict),
-            ("--set", !arguments.parameters.set.is_empty()),
-        ];
-        if let Some((option, _)) = for_scripts.iter().find(|(_, is_given)| *is_given) {
-            return Err(ToolError::usage(format!("{option} cannot be used at the interactive prompt")));
-        }
-        return recorded(invocation, RunSource::Prompt, None, &|recording| {
-            let (verdict, gaps) = prompt(
-                options(arguments, recording),
-                recording.observers(arguments.packets)?,
-                recording.record.script(),
-            )?;
-            // The cause of the exit code may have scrolled away.
-            if let Some(gap) = gaps.iter().find(|gap| gap.is_undecided()) {
-                tell(gap.in_script("prompt"));
-            }
-            Ok(conclude(verdict, &gaps, arguments.warnings))
-        });
+        return run_prompt(invocation);
     }
     let (source, bytes) =
         read_source(arguments.script.as_deref(), arguments.format, Extent::UpToExit, &arguments.parameters.set)?;
@@ -89,8 +70,30 @@ fn run_source(arguments: &RunArguments, reporter: Option<&RunReporter>) -> Resul
     run_parsed(invocation, &source, &bytes, RunSource::Script { is_repeatable }, &|_| Ok(()))
 }
 
+/// Runs the commands that the user types.
+fn run_prompt(invocation: Invocation<'_>) -> Result<Verdict, ToolError> {
+    let arguments = invocation.arguments;
+    let for_scripts = [
+        ("--wall-limit", arguments.limits.run.is_some()),
+        ("--strict", arguments.strict),
+        ("--set", !arguments.parameters.set.is_empty()),
+    ];
+    if let Some((option, _)) = for_scripts.iter().find(|(_, is_given)| *is_given) {
+        return Err(ToolError::usage(format!("{option} cannot be used at the interactive prompt")));
+    }
+    recorded(invocation, RunSource::Prompt, None, &|recording| {
+        let (verdict, gaps) =
+            prompt(options(arguments, recording), recording.observers(arguments.packets)?, recording.record.script())?;
+        // The cause of the exit code may have scrolled away.
+        if let Some(gap) = gaps.iter().find(|gap| gap.is_undecided()) {
+            tell(gap.in_script("prompt"));
+        }
+        Ok(conclude(verdict, &gaps, arguments.warnings))
+    })
+}
+
 /// Runs a script that was generated, and is in no file. `after_run` is called with the directory of the nodes after the run.
-pub fn run_written(
+pub fn run_generated(
     arguments: &RunArguments,
     source: &Source,
     bytes: &[u8],
@@ -131,8 +134,11 @@ fn run_parsed(
     }
     recorded(invocation, kind, Some(&script), &|recording| {
         // The saved script must repeat the run without included files and without --set.
-        let expanded = script.is_expanded.then(|| script.canonical());
-        recording.record.script().bytes(expanded.as_ref().map_or(bytes, String::as_bytes))?;
+        if script.is_expanded {
+            recording.record.script().bytes(script.canonical().as_bytes())?;
+        } else {
+            recording.record.script().bytes(bytes)?;
+        }
         recording.record.script().flush()?;
         let _limit = arguments.limits.limit(&recording.interruption)?;
         let mut options = options(arguments, recording);
@@ -140,19 +146,21 @@ fn run_parsed(
             options.out = transcript_sink(&options.out);
         }
         let mut observers = recording.observers(arguments.packets)?;
-        observers.extend(reporter.into_iter().flat_map(RunReporter::observers));
+        if let Some(reporter) = reporter {
+            observers.extend(reporter.observers());
+        }
         let revision = reporter.map_or(Revision::Latest, |reporter| reporter.request.revision);
         let mut outcome = run_script_in_revision(&script, options, observers, revision);
         after_run(&recording.record.nodes())?;
-        let verdict = judge_answers(recording, &mut outcome, arguments.strict)?;
+        let verdict = check_responses(recording, &mut outcome, arguments.strict)?;
         recording.outcome.set(Some(outcome.clone()));
-        let verdict = judge_unanswered(&outcome, arguments.strict).max(verdict);
+        let verdict = check_unanswered(&outcome, arguments.strict).max(verdict);
         Ok(conclude(verdict, &outcome.gaps, arguments.warnings))
     })
 }
 
 /// Prints how many operations have no answer although they should. With `--strict` there is no verdict then.
-fn judge_unanswered(outcome: &ScriptOutcome, is_strict: bool) -> Verdict {
+fn check_unanswered(outcome: &ScriptOutcome, is_strict: bool) -> Verdict {
     let verdict = outcome.verdict;
     let Some(unanswered) = &outcome.unanswered else { return verdict };
     tell(format_args!("{UNANSWERED}{unanswered}"));
@@ -160,16 +168,19 @@ fn judge_unanswered(outcome: &ScriptOutcome, is_strict: bool) -> Verdict {
 }
 
 /// Adds a warning if clients got an impossible answer. With `--strict` the run fails then.
-fn judge_answers(recording: &Recording, outcome: &mut ScriptOutcome, is_strict: bool) -> Result<Verdict, SystemError> {
+fn check_responses(
+    recording: &Recording,
+    outcome: &mut ScriptOutcome,
+    is_strict: bool,
+) -> Result<Verdict, SystemError> {
     let Some(promise) = outcome.unjudged_promise else { return Ok(Verdict::Passed) };
-    let Some(violation) = recording.record.history()?.and_then(|history| broken_promise(&history, promise)) else {
-        return Ok(Verdict::Passed);
-    };
-    tell(format_args!("{}: {}", if is_strict { "failed" } else { "warning" }, violation.replace('\n', "\n  ")));
-    outcome.gaps.insert(
-        0,
-        Gap::warning(GapKind::Other, violation.lines().map(str::trim).take(2).collect::<Vec<_>>().join(" ")),
-    );
+    let Some(history) = recording.record.history()? else { return Ok(Verdict::Passed) };
+    let Some(violation) = find_violation(&history, promise) else { return Ok(Verdict::Passed) };
+    let label = if is_strict { "failed" } else { "warning" };
+    tell(format_args!("{label}: {}", violation.replace('\n', "\n  ")));
+    let first_lines: Vec<_> = violation.lines().map(str::trim).take(2).collect();
+    // Reports take the first warning as the cause of a failure.
+    outcome.gaps.insert(0, Gap::warning(GapKind::Other, first_lines.join(" ")));
     Ok(if is_strict { Verdict::Failed } else { Verdict::Passed })
 }
 
@@ -233,17 +244,21 @@ impl Recording {
     fn observers(&self, packets: ShownPackets) -> Result<Vec<Box<dyn Observer>>, SystemError> {
         let mut observers = self.record.readers()?;
         observers.push(Box::new(self.snapshots.clone()));
-        observers.push(Box::<MemoryWatch>::default());
+        observers.push(Box::<MemoryMonitor>::default());
         if let Some(file) = &self.pcap {
             observers.push(Box::new(PacketCapture::new(file.clone())?));
         }
-        observers.extend(self.connections.clone().map(|connections| Box::new(connections) as Box<dyn Observer>));
+        if let Some(connections) = &self.connections {
+            observers.push(Box::new(connections.clone()));
+        }
         let ShownPackets { sent: shows_sent, received: shows_received } = packets;
         if shows_sent || shows_received {
             let out = Sink::new("standard error", standard_error());
             observers.push(Box::new(PacketLog { out, shows_sent, shows_received }));
         }
-        observers.extend(self.hash.clone().map(|hash| Box::new(hash) as Box<dyn Observer>));
+        if let Some(hash) = &self.hash {
+            observers.push(Box::new(hash.clone()));
+        }
         Ok(observers)
     }
 }
@@ -264,7 +279,7 @@ fn recorded(
     // The signal handlers come before the temporary directory, so that a signal does not leave it behind.
     let interruption = listen()?;
     let record = RunRecord::begin(&destination(invocation, source))?;
-    let removal = record.temporary().map(|folder| remove_at_exit(folder, &interruption));
+    let removal = record.temporary().map(|directory| remove_at_exit(directory, &interruption));
     let recording = Recording {
         out: match reporter {
             Some(reporter) => reporter.transcript(),
@@ -304,7 +319,10 @@ fn recorded(
     // This ends all processes of the run.
     drop((removal, orphans));
     // Programs that read standard error may take any line there for a problem.
-    if let Some(pass) = pass.filter(|_| verdict == Verdict::Passed && io::stderr().is_terminal()) {
+    if let Some(pass) = pass
+        && verdict == Verdict::Passed
+        && io::stderr().is_terminal()
+    {
         tell(format_args!("passed: {pass}"));
     }
     if let Some(connections) = &recording.connections {
@@ -313,6 +331,19 @@ fn recorded(
     if let Some(hash) = &recording.hash {
         tell(format_args!("trace hash: {}", hash.text()));
     }
+    finish_record(recording, arguments, source, verdict, &debug_command);
+    Ok(verdict)
+}
+
+/// Keeps or removes the record, and prints the commands that repeat, debug and show the run. `debug_command` gets the
+/// directory of the record, if that is kept.
+fn finish_record(
+    recording: Recording,
+    arguments: &RunArguments,
+    source: RunSource,
+    verdict: Verdict,
+    debug_command: &dyn Fn(Option<&Path>) -> Option<String>,
+) {
     let is_worth_repeating = (verdict != Verdict::Passed || arguments.transcript) && !recording.out.is_closed();
     if matches!(source, RunSource::Script { .. }) && is_worth_repeating {
         tell(format_args!("repeat: {}", repeat_line(arguments)));
@@ -329,21 +360,24 @@ fn recorded(
             if !record.is_whole {
                 tell(format_args!("the record omits part of the run; to record it all: {}", record_line(arguments)));
             }
-            tell_of_stacks(Some(&record.path));
+            print_stacks_command(Some(&record.path));
             tell(record);
         }
-        Ok(None) => tell_of_stacks(arguments.out.as_deref()),
+        Ok(None) => print_stacks_command(arguments.out.as_deref()),
         Err(failure) => tell(format_args!("warning: {failure}")),
     }
-    Ok(verdict)
 }
 
 /// Returns what a pass of the run rests on: `3 checks held, with 1 warning`. `None` if no check has held.
 fn pass_in_words(outcome: &ScriptOutcome) -> Option<String> {
     let ScriptOutcome { checks, gaps, .. } = outcome;
-    let warnings =
-        if gaps.is_empty() { String::new() } else { format!(", with {}", counted(gaps.len() as u64, "warning")) };
-    (checks.held > 0).then(|| format!("{checks}{warnings}"))
+    if checks.held == 0 {
+        return None;
+    }
+    if gaps.is_empty() {
+        return Some(checks.to_string());
+    }
+    Some(format!("{checks}, with {}", counted(gaps.len() as u64, "warning")))
 }
 
 /// Completes the record, and reports to `master test`, which compares the output and suggests commands itself.
@@ -363,7 +397,7 @@ fn report(
     Ok(verdict)
 }
 
-fn tell_of_stacks(record: Option<&Path>) {
+fn print_stacks_command(record: Option<&Path>) {
     if let Some(command) = record.and_then(stacks_command) {
         tell(format_args!("stacks: {command}"));
     }
@@ -379,8 +413,8 @@ fn destination(invocation: Invocation<'_>, source: RunSource) -> RecordDestinati
     let Invocation { arguments, reporter, .. } = invocation;
     let is_repeatable = source == RunSource::Script { is_repeatable: true };
     match (&arguments.out, reporter) {
-        (Some(folder), _) if arguments.force => RecordDestination::Replaced(folder.clone()),
-        (Some(folder), _) => RecordDestination::Absent(folder.clone()),
+        (Some(directory), _) if arguments.force => RecordDestination::Replaced(directory.clone()),
+        (Some(directory), _) => RecordDestination::Absent(directory.clone()),
         (None, Some(reporter)) => RecordDestination::OfRunner { folder: reporter.directory.clone(), is_repeatable },
         (None, None) => RecordDestination::Temporary { is_repeatable },
     }

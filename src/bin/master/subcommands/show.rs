@@ -49,6 +49,14 @@ struct ChosenRun<'a> {
     protocol: Option<&'static Protocol>,
 }
 
+/// A run whose trace is in a file.
+struct TracedRun {
+    trace: PathBuf,
+    verdict: Verdict,
+    gaps: Vec<Gap>,
+    syscall_logs: Option<SyscallLogs>,
+}
+
 /// A run whose trace was read.
 struct DrawnRun {
     name: String,
@@ -127,6 +135,7 @@ impl Viewer<'_> {
                 self.add_states(diagram, trace)?;
             }
             let files = trace.parent().map(stack_files).unwrap_or_default();
+            // The report is still useful without a stack that cannot be read.
             diagram.stacks = files.iter().filter_map(|file| fs::read_to_string(file).ok()).collect();
             write(file, &page(diagram, name, &view))?;
         }
@@ -154,7 +163,8 @@ impl Viewer<'_> {
         print_for_reader(before)?;
         let mut rows = log_rows(diagram, view, paint);
         rows.retain(|row| self.arguments.logs || !row.is_from_node);
-        let (margin, out) = (LogMargin::of(diagram), &mut BufWriter::new(io::stdout()));
+        let margin = LogMargin::of(diagram);
+        let out = &mut BufWriter::new(io::stdout());
         let merger =
             SyscallMerger { diagram, view, margin, rows: rows.into(), paint, out, interruption: self.interruption };
         match merger.write(logs) {
@@ -165,8 +175,8 @@ impl Viewer<'_> {
         }
     }
 
-    /// Reads a recorded run, or runs a script. `folder` is for the files of that run.
-    fn draw(&self, run: &ChosenRun<'_>, folder: &Path) -> Result<DrawnRun, ToolError> {
+    /// Reads a recorded run, or runs a script. `directory` is for the files of that run.
+    fn draw(&self, run: &ChosenRun<'_>, directory: &Path) -> Result<DrawnRun, ToolError> {
         let arguments = self.arguments;
         // Standard error would write over the screen of a pager.
         let is_paged = arguments.html.is_none() && arguments.svg.is_none() && !io::stdout().is_terminal();
@@ -177,7 +187,7 @@ impl Viewer<'_> {
         let is_watched =
             arguments.svg.is_some() && has_fixed_nodes && arguments.why.is_none() && arguments.around.is_none();
         let watch = is_watched.then(|| PictureWatch::new(chosen_part(arguments)));
-        let (trace, verdict, gaps, syscall_logs) = match saved_trace(run.source) {
+        let TracedRun { trace, verdict, gaps, syscall_logs } = match saved_trace(run.source) {
             Some(_) if arguments.warnings.deny_warnings => {
                 return Err(ToolError::usage("--deny-warnings needs a script; a saved run is only shown"));
             }
@@ -188,13 +198,12 @@ impl Viewer<'_> {
                 if let Some(watch) = &watch {
                     watch.read(&trace);
                 }
-                (trace, Verdict::Passed, Vec::new(), None)
+                TracedRun { trace, verdict: Verdict::Passed, gaps: Vec::new(), syscall_logs: None }
             }
             None => {
-                fs::create_dir(folder).map_err(SystemError::while_trying(|| format!("create {}", folder.display())))?;
-                let trace = folder.join(TRACE);
-                let (verdict, gaps, syscall_logs) = self.record(run, errors.clone(), watch.as_ref(), &trace)?;
-                (trace, verdict, gaps, syscall_logs)
+                fs::create_dir(directory)
+                    .map_err(SystemError::while_trying(|| format!("create {}", directory.display())))?;
+                self.record(run, errors.clone(), watch.as_ref(), &directory.join(TRACE))?
             }
         };
         if watch.is_some_and(|watch| watch.is_too_high()) {
@@ -208,10 +217,7 @@ impl Viewer<'_> {
             _ => ToolError::usage(format!("{}: {error}", trace.display())),
         })?;
         diagram.add_missing_warnings(&gaps);
-        let servers = arguments.plant.as_deref().or(run.protocol.map(|protocol| protocol.name));
-        let choices = [run.seed.map(|seed| format!(" seed {seed}")), servers.map(|name| format!(" {name}"))];
-        let name = format!("{}{}", run.source.display(), choices.into_iter().flatten().collect::<String>());
-        let name = arguments.title.clone().unwrap_or(name);
+        let name = self.title_of(run);
         diagram.failed_test.clone_from(&arguments.failed_test);
         // The diagram has warnings and findings already, but not all details of a run that could not continue.
         let errors = match errors {
@@ -221,6 +227,23 @@ impl Viewer<'_> {
         Ok(DrawnRun { name, trace, diagram, verdict, errors, syscall_logs })
     }
 
+    /// Returns `--title`, or else the path with the choices that tell two runs apart: `a.txt seed 3 raft`.
+    fn title_of(&self, run: &ChosenRun<'_>) -> String {
+        if let Some(title) = &self.arguments.title {
+            return title.clone();
+        }
+        let mut title = run.source.display().to_string();
+        if let Some(seed) = run.seed {
+            title += &format!(" seed {seed}");
+        }
+        if let Some(bug) = &self.arguments.plant {
+            title += &format!(" {bug}");
+        } else if let Some(protocol) = run.protocol {
+            title += &format!(" {}", protocol.name);
+        }
+        title
+    }
+
     /// Runs a script, and writes its trace. Warnings and errors go to `errors`, or else to standard error.
     fn record(
         &self,
@@ -228,7 +251,7 @@ impl Viewer<'_> {
         errors: Option<Memory>,
         watch: Option<&PictureWatch>,
         trace: &Path,
-    ) -> Result<(Verdict, Vec<Gap>, Option<SyscallLogs>), ToolError> {
+    ) -> Result<TracedRun, ToolError> {
         let Self { arguments, interruption, .. } = *self;
         let (source, _) = read_source(Some(run.source), None, Extent::UpToExit, &arguments.parameters.set)?;
         let script = parse_checked(&source, |statements| check(statements, run.protocol))?;
@@ -262,12 +285,15 @@ impl Viewer<'_> {
         let _limit = arguments.limits.limit(interruption)?;
         let hash = arguments.trace_hash.then(TraceHash::default);
         let mut observers: Vec<Box<dyn Observer>> = vec![Box::new(lines)];
-        observers.extend(hash.clone().map(|hash| Box::new(hash) as _));
+        if let Some(hash) = &hash {
+            observers.push(Box::new(hash.clone()));
+        }
         let outcome = run_script(&script, options, observers);
         if let Some(hash) = hash {
             tell(format_args!("trace hash: {}", hash.text()));
         }
-        Ok((conclude(outcome.verdict, &outcome.gaps, arguments.warnings), outcome.gaps, syscall_logs))
+        let verdict = conclude(outcome.verdict, &outcome.gaps, arguments.warnings);
+        Ok(TracedRun { trace: trace.to_owned(), verdict, gaps: outcome.gaps, syscall_logs })
     }
 
     /// Returns what starts the nodes of a run, with the planted bug if there is one.
@@ -330,7 +356,8 @@ fn with_verdict(body: String, is_log: bool, diagram: &Diagram, view: &View, pain
     let operation = finding.operation(diagram).map(|index| &diagram.operations[index]);
     let why = operation.map(|one| ShellCommand::new("").option("--why", format!("{} {}", one.client, one.text)));
     let why = why.map(|why| format!("what led to it: {why}\n")).unwrap_or_default();
-    let (verdict, at) = (diagram.verdict(), finding.wrong_moment(diagram).at);
+    let verdict = diagram.verdict();
+    let at = finding.wrong_moment(diagram).at;
     // Such a verdict would only repeat a line of the log, as that of an assertion does.
     if is_log && why.is_empty() && body.contains(&verdict) {
         return body;
@@ -365,10 +392,10 @@ fn chosen_runs(arguments: &ShowArguments) -> Result<Vec<ChosenRun<'_>>, ToolErro
     }
     let planted = planted_bug(arguments).map(|bug| &bug.protocol);
     // An option that is given once is used for both runs.
-    let run = |place: usize| ChosenRun {
-        source: sources[place.min(sources.len() - 1)],
-        seed: seed.get(place).or(seed.last()).copied(),
-        protocol: protocol.get(place).or(protocol.last()).and_then(|name| Protocol::named(name)).or(planted),
+    let run = |index: usize| ChosenRun {
+        source: sources[index.min(sources.len() - 1)],
+        seed: seed.get(index).or(seed.last()).copied(),
+        protocol: protocol.get(index).or(protocol.last()).and_then(|name| Protocol::named(name)).or(planted),
     };
     Ok((0..count).map(run).collect())
 }
@@ -381,6 +408,7 @@ fn saved_trace(path: &Path) -> Option<PathBuf> {
     // The file may be one huge line, and a header names its format at the beginning.
     const HEADER_BYTES: u64 = 4_096;
     let mut first_line = String::new();
+    // A file that cannot be read is taken for a script, and reading that reports the error.
     let _ = BufReader::new(File::open(path).ok()?.take(HEADER_BYTES)).read_line(&mut first_line);
     first_line.contains("\"splitbrain trace\"").then(|| path.to_owned())
 }
@@ -435,7 +463,9 @@ fn view(arguments: &ShowArguments, diagrams: &[&Diagram]) -> Result<View, ToolEr
         view.nodes.extend(nodes);
     }
     let mut types: Vec<_> = diagrams.iter().flat_map(|diagram| message_types(diagram)).collect();
-    types.extend(diagrams.iter().any(|diagram| !diagram.disk_calls.is_empty()).then_some(DISK_CALL_TYPE));
+    if diagrams.iter().any(|diagram| !diagram.disk_calls.is_empty()) {
+        types.push(DISK_CALL_TYPE);
+    }
     if let Some(unknown) = view.types.iter().find(|one| !types.contains(&one.as_str())) {
         types.sort_unstable();
         types.dedup();
@@ -459,43 +489,48 @@ fn view(arguments: &ShowArguments, diagrams: &[&Diagram]) -> Result<View, ToolEr
 /// values are enough, as in the workload's report: `cas 0 1` finds `cas from=0 key=5 to=1`. Of several it is the first
 /// whose answer is wrong, or else the last.
 fn find_operation(diagram: &Diagram, text: &str, option: &str) -> Result<usize, ToolError> {
-    let words = |text: &str| text.replace(['\'', '"'], "").split_whitespace().map(str::to_owned).collect::<Vec<_>>();
-    let wanted = words(text);
-    // The client may be missing, or come second as in a script, or first as in a diagram.
-    let ways = |operation: &DrawnOperation| {
-        let found = words(&operation.text);
-        let client = operation.client.to_string();
-        [None, Some(1.min(found.len())), Some(0)].map(|place| {
-            let mut found = found.clone();
-            if let Some(place) = place {
-                found.insert(place, client.clone());
-            }
-            found
-        })
-    };
-    let is_written_so = |found: &Vec<String>| found.starts_with(&wanted);
-    let has_values = |found: &Vec<String>| {
-        let has_names = found.iter().any(|word| word.contains('='));
-        let mut values = found.iter().map(|word| word.split_once('=').map_or(word.as_str(), |(_, value)| value));
-        has_names && wanted.iter().all(|word| values.any(|value| value == word))
-    };
-    let find = |is_it: &dyn Fn(&Vec<String>) -> bool| {
-        let is_meant = |operation: &DrawnOperation| ways(operation).iter().any(is_it);
+    let wanted = unquoted_words(text);
+    let find = |matches: &dyn Fn(&[String]) -> bool| {
+        let is_meant = |operation: &DrawnOperation| spellings(operation).iter().any(|words| matches(words));
         let is_wrong = |operation: &DrawnOperation| operation.judgement == Judgement::Wrong && is_meant(operation);
         diagram.operations.iter().position(is_wrong).or_else(|| diagram.operations.iter().rposition(is_meant))
     };
-    find(&is_written_so).or_else(|| find(&has_values)).ok_or_else(|| {
-        if diagram.operations.is_empty() {
-            return ToolError::usage(format!(
-                "{option}: no operation matches `{text}`; the run has no client operations"
-            ));
-        }
-        let known = diagram.operations.iter().take(10).map(|one| format!("\n  {} {}", one.client, one.text));
-        ToolError::usage(format!(
-            "{option}: no operation matches `{text}`; the operations include:{}",
-            known.collect::<String>()
-        ))
-    })
+    if let Some(index) = find(&|words| words.starts_with(&wanted)) {
+        return Ok(index);
+    }
+    if let Some(index) = find(&|words| has_values(words, &wanted)) {
+        return Ok(index);
+    }
+    let problem = format!("{option}: no operation matches `{text}`");
+    if diagram.operations.is_empty() {
+        return Err(ToolError::usage(format!("{problem}; the run has no client operations")));
+    }
+    let mut message = format!("{problem}; the operations include:");
+    for operation in diagram.operations.iter().take(10) {
+        message += &format!("\n  {} {}", operation.client, operation.text);
+    }
+    Err(ToolError::usage(message))
+}
+
+fn unquoted_words(text: &str) -> Vec<String> {
+    text.replace(['\'', '"'], "").split_whitespace().map(str::to_owned).collect()
+}
+
+/// Returns the ways to write an operation: `get x`, `get c1 x` and `c1 get x`.
+fn spellings(operation: &DrawnOperation) -> [Vec<String>; 3] {
+    let without_client = unquoted_words(&operation.text);
+    let mut as_in_script = without_client.clone();
+    as_in_script.insert(without_client.len().min(1), operation.client.to_string());
+    let mut as_in_diagram = without_client.clone();
+    as_in_diagram.insert(0, operation.client.to_string());
+    [without_client, as_in_script, as_in_diagram]
+}
+
+/// Returns whether a request with `name=value` words has the wanted values as a subsequence.
+fn has_values(words: &[String], wanted: &[String]) -> bool {
+    let has_names = words.iter().any(|word| word.contains('='));
+    let mut values = words.iter().map(|word| word.split_once('=').map_or(word.as_str(), |(_, value)| value));
+    has_names && wanted.iter().all(|word| values.any(|value| value == word))
 }
 
 /// Colours a string. All colours are readable on a light and on a dark background.
@@ -504,7 +539,7 @@ fn painted(tone: Tone, text: &str) -> String {
     let style = match tone {
         Tone::Faint => Style::new().dimmed(),
         Tone::Command => Style::new().bold(),
-        Tone::Message(place) => TYPES[place % TYPES.len()].on_default(),
+        Tone::Message(index) => TYPES[index % TYPES.len()].on_default(),
         Tone::Change => AnsiColor::Green.on_default().bold(),
         Tone::Loss => AnsiColor::Red.on_default(),
         Tone::Plain => Style::new(),

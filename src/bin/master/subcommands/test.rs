@@ -33,8 +33,9 @@ pub fn test(arguments: &TestArguments) -> Result<Verdict, ToolError> {
     if arguments.list {
         return list(&suite.selection, arguments.format);
     }
-    let (out, width) = (standard_output(arguments.color), terminal_width(&io::stdout()).unwrap_or(usize::MAX));
-    let review = arguments.review.then(|| Review::new(out.clone(), width)).transpose()?;
+    let out = standard_output(arguments.color);
+    let width = terminal_width(&io::stdout()).unwrap_or(usize::MAX);
+    let review = if arguments.review { Some(Review::new(out.clone(), width)?) } else { None };
     let mut reports = reports(arguments, out, width)?;
     // These come first, so that a signal leaves neither a process nor a temporary directory behind.
     let _orphans = Orphans::adopt()?;
@@ -55,8 +56,14 @@ fn list(selection: &ScriptSelection, format: Format) -> Result<Verdict, ToolErro
 }
 
 fn suite(arguments: &TestArguments, mode: Mode) -> Suite {
-    let strict = arguments.strict.then(|| "--strict".to_owned());
-    let deny_warnings = arguments.warnings.deny_warnings.then(|| "--deny-warnings".to_owned());
+    let mut run_options = Vec::new();
+    if arguments.strict {
+        run_options.push("--strict".to_owned());
+    }
+    if arguments.warnings.deny_warnings {
+        run_options.push("--deny-warnings".to_owned());
+    }
+    run_options.extend(limit_options(&arguments.limits));
     Suite {
         selection: ScriptSelection {
             scripts: arguments.scripts.clone(),
@@ -79,7 +86,7 @@ fn suite(arguments: &TestArguments, mode: Mode) -> Suite {
         earlier_rules: EarlierRules::unless(arguments.no_earlier_rules),
         new_goldens: arguments.golden,
         step_limit_seconds: arguments.limits.step,
-        run_options: strict.into_iter().chain(deny_warnings).chain(limit_options(&arguments.limits)).collect(),
+        run_options,
     }
 }
 
@@ -102,8 +109,8 @@ fn reports(arguments: &TestArguments, out: Sink, width: usize) -> Result<Reporte
     if let Some(path) = &arguments.junit {
         reports.push(Box::new(JunitReporter::new(path.clone(), arguments.suite.as_deref())?));
     }
-    if let Some(folder) = &arguments.html {
-        reports.push(Box::new(HtmlReporter::new(folder.clone(), arguments.shard)?));
+    if let Some(directory) = &arguments.html {
+        reports.push(Box::new(HtmlReporter::new(directory.clone(), arguments.shard)?));
     }
     if let Some(path) = &arguments.summary {
         make_folder_of(path)?;
@@ -120,8 +127,11 @@ fn reports(arguments: &TestArguments, out: Sink, width: usize) -> Result<Reporte
 
 /// Returns the file for the page of a GitHub job, unless `--summary` names that file too.
 fn step_summary(arguments: &TestArguments) -> Option<PathBuf> {
+    if !matches!(arguments.format, Format::Github) {
+        return None;
+    }
     let path = PathBuf::from(std::env::var_os(STEP_SUMMARY).filter(|path| !path.is_empty())?);
     let resolved = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
     let is_named = arguments.summary.as_deref().is_some_and(|named| resolved(named) == resolved(&path));
-    (matches!(arguments.format, Format::Github) && !is_named).then_some(path)
+    if is_named { None } else { Some(path) }
 }

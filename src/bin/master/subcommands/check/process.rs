@@ -5,7 +5,7 @@
 
 use std::io::{self, BufRead as _, BufReader};
 use std::os::unix::process::ExitStatusExt as _;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command, Output, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ use crate::arguments::CheckArguments;
 
 /// The result of checking one history.
 #[derive(Serialize, Deserialize)]
-pub struct Judged {
+pub struct CheckedHistory {
     /// Warnings about lines that are ambiguous or out of order.
     pub warnings: Vec<String>,
     /// The verdicts on the parts of the history with their texts, or why it is no history.
@@ -45,11 +45,11 @@ impl<'a> CheckProcess<'a> {
     }
 
     /// Returns the verdicts on the next history; `None` if a signal has interrupted the check.
-    pub fn next(&mut self, interruption: &Interruption) -> Result<Option<Judged>, SystemError> {
+    pub fn next(&mut self, interruption: &Interruption) -> Result<Option<CheckedHistory>, SystemError> {
         self.wait(interruption).map_err(SystemError::while_trying(|| "check a history in a subprocess".to_owned()))
     }
 
-    fn wait(&mut self, interruption: &Interruption) -> io::Result<Option<Judged>> {
+    fn wait(&mut self, interruption: &Interruption) -> io::Result<Option<CheckedHistory>> {
         if self.running.is_none() {
             self.running = Some(self.start()?);
         }
@@ -69,7 +69,12 @@ impl<'a> CheckProcess<'a> {
             child.kill()?;
         }
         let (child, _) = self.running.take().expect("it was started");
-        let end = child.wait_with_output()?;
+        self.explain_exit(&child.wait_with_output()?, is_late)
+    }
+
+    /// Returns the result for a history whose process has exited without one. `is_late` says whether it was killed at
+    /// the time limit.
+    fn explain_exit(&self, end: &Output, is_late: bool) -> io::Result<Option<CheckedHistory>> {
         let stderr = String::from_utf8_lossy(&end.stderr);
         let reason = match (end.status.signal(), self.arguments.limits.run) {
             (_, Some(seconds)) if is_late || end.status.code() == Some(Verdict::Undecided.exit_code().into()) => {
@@ -89,7 +94,7 @@ impl<'a> CheckProcess<'a> {
                 )));
             }
         };
-        Ok(Some(Judged { warnings: Vec::new(), parts: Ok(vec![(Verdict::Undecided, reason)]) }))
+        Ok(Some(CheckedHistory { warnings: Vec::new(), parts: Ok(vec![(Verdict::Undecided, reason)]) }))
     }
 
     /// Starts a process for the histories that were not asked for yet.
@@ -107,7 +112,9 @@ impl<'a> CheckProcess<'a> {
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn()?;
-        let (output, (sender, lines)) = (BufReader::new(child.stdout.take().expect("it is a pipe")), channel());
+        let output = BufReader::new(child.stdout.take().expect("it is a pipe"));
+        let (sender, lines) = channel();
+        // A read has no timeout, so a thread forwards the lines. An error closes the channel, as an exit does.
         let forward = move || output.lines().map_while(Result::ok).try_for_each(|line| sender.send(line));
         std::thread::Builder::new().spawn(forward)?;
         Ok((child, lines))

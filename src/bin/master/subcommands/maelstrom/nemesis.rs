@@ -4,7 +4,6 @@
 //! begins a fault or ends it, in turn. All faults end with the time for requests, so that the final reads reach all nodes.
 
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
 
 use splitbrain_core::base::{Draw, NodeName, Rng};
 
@@ -16,12 +15,16 @@ type Action = (u64, String);
 /// Returns the lines of the faults, and the chosen faults that do not occur in them.
 pub fn nemesis(arguments: &MaelstromArguments, seed: u64, servers: &[NodeName]) -> (String, Vec<NemesisFault>) {
     let chosen: BTreeSet<_> = arguments.nemesis.iter().copied().collect();
-    let (interval, limit) = (arguments.nemesis_interval, arguments.time_limit * 1000);
+    let interval = arguments.nemesis_interval;
+    let limit = arguments.time_limit * 1000;
     let schedule = |name| Schedule { rng: Rng::new(Draw::of(seed).named(name)), now: 0, interval, limit };
-    let (mut actions, mut missing) = (Vec::new(), chosen.clone());
+    let mut actions = Vec::new();
+    let mut missing = chosen.clone();
     if chosen.contains(&NemesisFault::Partition) && servers.len() > 1 {
         actions = schedule("nemesis").partitions(servers);
-        missing.retain(|fault| *fault != NemesisFault::Partition || actions.is_empty());
+        if !actions.is_empty() {
+            missing.remove(&NemesisFault::Partition);
+        }
     }
     let of_processes: Vec<_> = chosen.into_iter().filter(|fault| *fault != NemesisFault::Partition).collect();
     if !of_processes.is_empty() {
@@ -29,16 +32,22 @@ pub fn nemesis(arguments: &MaelstromArguments, seed: u64, servers: &[NodeName]) 
         missing.retain(|fault| !processes.begun.contains(fault));
         actions.extend(processes.actions);
     }
+    (script_lines(actions), missing.into_iter().collect())
+}
+
+/// Returns the commands in the order of their times, with a `wait` between them where time passes.
+fn script_lines(mut actions: Vec<Action>) -> String {
     actions.sort_by_key(|(at, _)| *at);
-    let (mut lines, mut now) = (String::new(), 0);
+    let mut lines = String::new();
+    let mut now = 0;
     for (at, command) in actions {
         if at > now {
-            let _ = writeln!(lines, "wait {}ms", at - now);
+            lines += &format!("wait {}ms\n", at - now);
         }
-        let _ = writeln!(lines, "{command}");
+        lines += &format!("{command}\n");
         now = at;
     }
-    (lines, missing.into_iter().collect())
+    lines
 }
 
 /// Random times, `interval` milliseconds apart on average, before `limit`.
@@ -52,7 +61,7 @@ struct Schedule {
 impl Schedule {
     fn next_time(&mut self) -> Option<u64> {
         self.now += 1 + self.rng.below(2 * self.interval);
-        Some(self.now).filter(|now| *now < self.limit)
+        if self.now < self.limit { Some(self.now) } else { None }
     }
 
     fn partitions(mut self, servers: &[NodeName]) -> Vec<Action> {
@@ -142,8 +151,11 @@ impl Processes {
         let (command, servers) =
             if fault == NemesisFault::Kill { ("restart", &mut self.dead) } else { ("resume", &mut self.paused) };
         let servers = std::mem::take(servers);
-        self.actions.extend((!servers.is_empty()).then(|| (at, format!("{command} {}", names(&servers, ",")))));
-        !servers.is_empty()
+        if servers.is_empty() {
+            return false;
+        }
+        self.actions.push((at, format!("{command} {}", names(&servers, ","))));
+        true
     }
 }
 

@@ -9,7 +9,7 @@ use splitbrain_os::features::HostFeature;
 #[cfg(has_supervisor)]
 use splitbrain_supervisor as supervisor;
 
-use crate::subcommands::node::be_a_node;
+use crate::subcommands::node::run_node;
 use crate::subcommands::node::words::{Words, misuse, read, unknown};
 
 /// Runs as the helper with this role, until that ends.
@@ -17,7 +17,7 @@ pub fn run(role: &str, parent: i32, mut words: Words) -> io::Result<ExitCode> {
     let follow = || container::follow_parent(parent);
     match role {
         "guard" => {
-            let node_main = |words: &[String]| be_a_node(words.iter().map(Into::into));
+            let node_main = |words: &[String]| run_node(words.iter().map(Into::into));
             return container::isolating_guard(parent, &receive_config()?, &words.command()?, node_main);
         }
         "sandbox" => return container::run_in_sandbox(&json(&mut words)?, &words.command()?),
@@ -39,9 +39,10 @@ pub fn run(role: &str, parent: i32, mut words: Words) -> io::Result<ExitCode> {
         #[cfg(has_supervisor)]
         "traced" => match supervisor::exec_traced(json(&mut words)?, &words.command()?)? {},
         "within" => {
-            let (first, folder) = (read(&words.next()?)?, words.next()?);
+            let first = read(&words.next()?)?;
+            let directory = words.next()?;
             follow()?;
-            return container::run_in_namespaces(first, folder.as_ref(), &words.command()?);
+            return container::run_in_namespaces(first, directory.as_ref(), &words.command()?);
         }
         "relay" => {
             follow()?;

@@ -17,18 +17,21 @@ const BYTES: usize = 1 << 26;
 
 /// Returns the answers that the servers' consistency forbids, as a string, or `None` if there are none. A violation
 /// that takes long to find is not found.
-pub fn broken_promise(history: &str, promise: Consistency) -> Option<String> {
+pub fn find_violation(history: &str, promise: Consistency) -> Option<String> {
     let calls = on_keys(&read_history(history).ok()?);
     let (name, judged) = match promise {
         Consistency::Eventual => ("sessions", judge_sessions(&calls)),
-        Consistency::Consensus => ("linearizable", judge_own_keys(&calls)),
+        Consistency::Consensus => ("linearizable", check_own_keys(&calls)),
     };
+    if judged.verdict != Verdict::Failed {
+        return None;
+    }
     let (summary, evidence) = judged.text.split_at(judged.text.find('\n').unwrap_or(judged.text.len()));
-    (judged.verdict == Verdict::Failed).then(|| format!("the `{name}` check found a violation ({summary}){evidence}"))
+    Some(format!("the `{name}` check found a violation ({summary}){evidence}"))
 }
 
 /// Judges only keys whose values were all written in this run. A user's server may have values from before.
-fn judge_own_keys(calls: &[Call]) -> HistoryVerdict {
+fn check_own_keys(calls: &[Call]) -> HistoryVerdict {
     // Values of refused writes count as written: whether such a value may be read is for the checker to decide.
     let written: BTreeSet<_> =
         calls.iter().filter_map(|call| Some((call.operation().key(), call.written()?))).collect();
@@ -41,8 +44,11 @@ fn judge_own_keys(calls: &[Call]) -> HistoryVerdict {
     };
     let foreign: BTreeSet<_> = calls.iter().filter(is_foreign).map(|call| call.operation().key()).collect();
     let own: Vec<_> = calls.iter().filter(|call| !foreign.contains(call.operation().key())).cloned().collect();
-    let looks = Cell::new(0);
-    let is_over = || looks.replace(looks.get() + 1) >= MAX_BUDGET_CHECKS;
+    let budget_checks = Cell::new(0);
+    let is_over = || {
+        budget_checks.set(budget_checks.get() + 1);
+        budget_checks.get() > MAX_BUDGET_CHECKS
+    };
     let judged = judge(&own, &Question::default(), &Budget { bytes: BYTES, is_over: &is_over });
     judged.expect("all of these are operations on keys")
 }

@@ -29,6 +29,15 @@ pub struct FinishedRun<'a> {
     pub interruption: &'a Interruption,
 }
 
+/// The paths of golden files whose snapshots a run did not take.
+#[derive(Default)]
+struct UnusedFiles {
+    /// Those that the script names, in a command that never ran.
+    skipped: Vec<String>,
+    /// Those that may belong to another script.
+    foreign: Vec<String>,
+}
+
 impl FinishedRun<'_> {
     /// Compares the snapshots with their golden files, or accepts them if the run has passed. Returns the final
     /// verdict.
@@ -60,8 +69,8 @@ impl FinishedRun<'_> {
         let mut verdict = self.verdict;
         // A run that did not pass may have stopped before its snapshots, and has a better explanation.
         let has_passed = verdict == Verdict::Passed;
-        let (skipped, foreign) =
-            if has_passed { self.unused_files(self.snapshots, directory)? } else { Default::default() };
+        let UnusedFiles { skipped, foreign } =
+            if has_passed { self.unused_files(self.snapshots, directory)? } else { UnusedFiles::default() };
         let reason = "the `snapshot` command that names it never ran";
         failures.extend(skipped.iter().map(|path| format!("{name}: golden file `{path}` was not compared: {reason}")));
         let differs = if has_passed { !failures.is_empty() } else { mismatches.iter().any(|one| one.differs()) };
@@ -94,17 +103,18 @@ impl FinishedRun<'_> {
     }
 
     /// Returns the golden files of snapshots that were not taken: those that the script names, and the others.
-    fn unused_files(
-        &self,
-        taken: &TakenSnapshots,
-        directory: &Path,
-    ) -> Result<(Vec<String>, Vec<String>), SystemError> {
+    fn unused_files(&self, taken: &TakenSnapshots, directory: &Path) -> Result<UnusedFiles, SystemError> {
         let named = self.script.map(|script| snapshot_names(&script.statements)).unwrap_or_default();
-        let (mut skipped, mut foreign) = (Vec::new(), Vec::new());
+        let mut unused = UnusedFiles::default();
         for (name, path) in splitbrain_golden::unused_snapshots(taken, directory)? {
-            if named.contains(&name.as_str()) { &mut skipped } else { &mut foreign }.push(path.display().to_string());
+            let path = path.display().to_string();
+            if named.contains(&name.as_str()) {
+                unused.skipped.push(path);
+            } else {
+                unused.foreign.push(path);
+            }
         }
-        Ok((skipped, foreign))
+        Ok(unused)
     }
 
     /// Returns a notice if the script passes under an earlier revision, with exactly the snapshots of the golden files.
@@ -116,7 +126,7 @@ impl FinishedRun<'_> {
             let Some(taken) = self.run_again(script, revision)? else { return Ok(None) };
             let matches = !taken.in_order().is_empty()
                 && splitbrain_golden::compare_snapshots(&taken, directory)?.is_empty()
-                && self.unused_files(&taken, directory)?.0.is_empty();
+                && self.unused_files(&taken, directory)?.skipped.is_empty();
             Ok(matches.then(|| current.notice("--accept updates them")))
         })
     }
@@ -126,8 +136,11 @@ impl FinishedRun<'_> {
         let Self { arguments, interruption, .. } = *self;
         let attempt = || "create a temporary directory for nodes".to_owned();
         let in_process = own_program(&script.statements).is_none();
-        let nodes =
-            (!in_process).then(TemporaryDirectory::new).transpose().map_err(SystemError::while_trying(attempt))?;
+        let nodes = if in_process {
+            None
+        } else {
+            Some(TemporaryDirectory::new().map_err(SystemError::while_trying(attempt))?)
+        };
         let path = nodes.as_ref().map(|nodes| nodes.path().join("nodes")).unwrap_or_default();
         let spawner =
             spawner(in_process, || processes(path, &arguments.limits, interruption).with_time(arguments.time));
@@ -142,6 +155,7 @@ impl FinishedRun<'_> {
         let outcome = run_script_in_revision(script, options, vec![Box::new(taken.clone())], revision);
         let is_undecided = arguments.strict && outcome.unanswered.is_some();
         let verdict = verdict_with(outcome.verdict, &outcome.gaps, arguments.warnings.policy());
-        Ok((verdict == Verdict::Passed && !is_undecided).then_some(taken))
+        let has_passed = verdict == Verdict::Passed && !is_undecided;
+        Ok(if has_passed { Some(taken) } else { None })
     }
 }

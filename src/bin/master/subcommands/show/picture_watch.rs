@@ -11,7 +11,7 @@ use splitbrain_diagram::{View, is_far_too_high, read_diagram};
 use crate::shared::common::open_trace;
 
 /// The lengths of the beginnings that are tried, in bytes. Each is read again, so they are few.
-const BEGINNINGS: [u64; 4] = [1 << 20, 1 << 22, 1 << 24, 1 << 26];
+const PREFIX_LENGTHS: [u64; 4] = [1 << 20, 1 << 22, 1 << 24, 1 << 26];
 
 /// Watches whether a picture gets too high. Clones share the result.
 #[derive(Clone)]
@@ -34,8 +34,8 @@ impl PictureWatch {
     /// Tries the beginnings of a saved trace.
     pub fn read(&self, trace: &Path) {
         let length = trace.metadata().map_or(0, |found| found.len());
-        for bytes in BEGINNINGS.into_iter().filter(|bytes| *bytes < length) {
-            self.try_beginning(trace, bytes);
+        for bytes in PREFIX_LENGTHS.into_iter().filter(|bytes| *bytes < length) {
+            self.check_prefix(trace, bytes);
         }
     }
 
@@ -49,10 +49,14 @@ impl PictureWatch {
         WatchedErrors { watch: self.clone(), stream }
     }
 
-    fn try_beginning(&self, trace: &Path, bytes: u64) {
+    fn check_prefix(&self, trace: &Path, bytes: u64) {
+        if self.is_too_high() {
+            return;
+        }
         // Errors are reported when the whole trace is read.
-        let read = || read_diagram(open_trace(trace).ok()?.take(bytes)).ok();
-        self.is_too_high.set(self.is_too_high() || read().is_some_and(|diagram| is_far_too_high(diagram, &self.view)));
+        let Ok(file) = open_trace(trace) else { return };
+        let Ok(diagram) = read_diagram(file.take(bytes)) else { return };
+        self.is_too_high.set(is_far_too_high(diagram, &self.view));
     }
 }
 
@@ -68,9 +72,9 @@ impl Write for WatchedTrace {
         self.file.write_all(bytes)?;
         let added = self.written..self.written + bytes.len() as u64;
         self.written = added.end;
-        if BEGINNINGS.iter().any(|beginning| added.contains(beginning)) {
+        if PREFIX_LENGTHS.iter().any(|beginning| added.contains(beginning)) {
             self.file.flush()?;
-            self.watch.try_beginning(&self.path, self.written);
+            self.watch.check_prefix(&self.path, self.written);
         }
         if self.watch.is_too_high() { Err(io::Error::other("the SVG diagram is too tall")) } else { Ok(bytes.len()) }
     }

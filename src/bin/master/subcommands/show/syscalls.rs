@@ -81,7 +81,9 @@ pub fn prepare_logs(
     let paths = fs::canonicalize(&nodes).into_iter().chain([nodes]);
     let mut replacements: Vec<_> = paths.map(|path| (path.into(), FOLDER_OF_NODES.to_owned())).collect();
     // A program may also walk a path by its components.
-    replacements.extend(temporary.file_name().map(|name| (Path::new(name).into(), "RUN".to_owned())));
+    if let Some(name) = temporary.file_name() {
+        replacements.push((Path::new(name).into(), "RUN".to_owned()));
+    }
     let services = named_services(statements);
     let members = services.all().iter().flat_map(|service| service.members());
     let node_names = members.map(|(name, node)| (node, name)).collect();

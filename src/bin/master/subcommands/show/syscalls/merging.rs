@@ -107,7 +107,8 @@ impl SyscallMerger<'_> {
     /// This ignores `--from`, because it explains why later syscalls are missing.
     fn write_overflow(&mut self, log: &mut NodeLog, at: Time) -> io::Result<()> {
         log.unfinished.clear();
-        let (node, limit) = (self.diagram.services.label_of(log.node), MAX_SYSCALL_LOG_BYTES >> 20);
+        let node = self.diagram.services.label_of(log.node);
+        let limit = MAX_SYSCALL_LOG_BYTES >> 20;
         let text = format!("incomplete: the syscalls of {node} exceed {limit} MiB at {at} s; select some with --type");
         writeln!(self.out, "{}", (self.paint)(Tone::Loss, &text))
     }
@@ -168,7 +169,8 @@ fn has_run(step: &StepKind) -> bool {
 
 /// Returns the events at which a node's supervisor is gone. It may outlive its program, and run commands.
 fn ends_of_incarnations(steps: &[Step]) -> BTreeSet<u64> {
-    let (mut ends, mut running_later) = (BTreeSet::new(), BTreeSet::new());
+    let mut ends = BTreeSet::new();
+    let mut running_later = BTreeSet::new();
     for step in steps.iter().rev() {
         if has_run(&step.what) {
             running_later.insert(step.node);
