@@ -7,7 +7,8 @@ use splitbrain_core::base::{ShellCommand, ToolError, Verdict, counted, shell_wor
 use splitbrain_explore::{ReportedSchedule, SearchReport};
 
 use crate::arguments::{ReportFormat, WarningOptions};
-use crate::shared::common::{conclude, print, prose};
+use crate::shared::output::{print, prose};
+use crate::shared::verdicts::conclude;
 
 /// Prints the result of a search.
 pub fn print_report(report: &SearchReport, format: ReportFormat) -> Result<Verdict, ToolError> {

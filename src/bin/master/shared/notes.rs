@@ -5,7 +5,7 @@
 use splitbrain_commands::{Script, TABLE, listed_protocols};
 use splitbrain_script::{Assignment, Source, matrix};
 
-use crate::shared::common::tell;
+use crate::shared::output::tell;
 
 /// Says which values a single run takes from the parameters that list several, unless `--set` has chosen them.
 pub fn note_first_values(source: &Source) {

@@ -9,7 +9,7 @@ use splitbrain_console::{erase_progress, show_progress};
 use splitbrain_core::base::counted;
 use splitbrain_explore::{CampaignEvent, Counterexample, summary_of};
 
-use crate::shared::common::tell;
+use crate::shared::output::tell;
 
 /// The time between two updates on a terminal.
 const TERMINAL_INTERVAL: Duration = Duration::from_secs(1);

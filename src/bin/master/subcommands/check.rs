@@ -18,7 +18,10 @@ use splitbrain_orchestrator::Interruption;
 use splitbrain_record::{HISTORY, TRACE};
 
 use crate::arguments::CheckArguments;
-use crate::shared::common::{conclude, is_standard_input, listen, print, print_for_reader, prose, tell};
+use crate::shared::input::is_standard_input;
+use crate::shared::output::{print, print_for_reader, prose, tell};
+use crate::shared::verdicts::conclude;
+use crate::shared::waiting::listen;
 use crate::subcommands::check::process::{CheckProcess, CheckedHistory};
 
 /// The names of histories in a directory: those of a record, of Maelstrom and of Jepsen.

@@ -13,11 +13,14 @@ use splitbrain_protocols::Protocol;
 use splitbrain_script::{DiagnosticReport, Source};
 
 use crate::arguments::{CompareArguments, ReportFormat};
-use crate::shared::common::{
-    Extent, conclude, listen, print, processes, read_source, scratch_directory, spawner, tell,
-};
+use crate::shared::input::{Extent, read_source};
 use crate::shared::notes::note_first_values;
+use crate::shared::output::{print, tell};
 use crate::shared::repeat::repeat_under_line;
+use crate::shared::scratch::scratch_directory;
+use crate::shared::spawning::{processes, spawner};
+use crate::shared::verdicts::conclude;
+use crate::shared::waiting::listen;
 
 /// Compares protocols. Before the first run it checks that the script can run under each of them.
 pub fn compare(arguments: &CompareArguments) -> Result<Verdict, ToolError> {

@@ -6,8 +6,8 @@ use splitbrain_commands::TABLE;
 use splitbrain_core::base::{ToolError, Verdict};
 
 use crate::arguments::MasterArguments;
-use crate::shared::common::print;
 use crate::shared::manual;
+use crate::shared::output::print;
 
 /// Prints the completions of a shell.
 pub fn completions(shell: Shell) -> Result<Verdict, ToolError> {

@@ -14,12 +14,15 @@ use splitbrain_os::workers;
 use splitbrain_process::{WallLimit, listen_for_signals};
 
 use crate::arguments::{CrashesArguments, ReportFormat, WallLimits};
-use crate::shared::common::{
-    Extent, announce, conclude, is_standard_input, print, processes, read_source, scratch_directory, tell,
-};
 use crate::shared::findings::check_out;
+use crate::shared::input::{Extent, is_standard_input, read_source};
 use crate::shared::notes::note_first_values;
+use crate::shared::output::{print, tell};
+use crate::shared::scratch::scratch_directory;
 use crate::shared::search_progress::{ProgressLine, in_words};
+use crate::shared::spawning::processes;
+use crate::shared::verdicts::conclude;
+use crate::shared::waiting::announce;
 
 /// Tests the crash points of a script.
 pub fn crashes(arguments: &CrashesArguments) -> Result<Verdict, ToolError> {

@@ -11,7 +11,10 @@ use splitbrain_process::listen_for_signals;
 use splitbrain_record::recorded_loops;
 
 use crate::arguments::DebugArguments;
-use crate::shared::common::{Extent, read_source, scratch_directory, show_progress, tell};
+use crate::shared::input::{Extent, read_source};
+use crate::shared::output::tell;
+use crate::shared::scratch::scratch_directory;
+use crate::shared::waiting::show_progress;
 
 pub fn debug(arguments: DebugArguments) -> Result<Verdict, ToolError> {
     let DebugArguments {

@@ -4,7 +4,7 @@ use splitbrain_core::base::{ToolError, Verdict};
 use splitbrain_os::features::HostFeature;
 use splitbrain_os::platform::platform;
 
-use crate::shared::common::print;
+use crate::shared::output::print;
 
 /// Without Linux nothing is probed, and all that is missing has one cause.
 const WITHOUT_LINUX: &str = "\

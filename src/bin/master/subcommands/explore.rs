@@ -17,10 +17,14 @@ use splitbrain_process::{WallLimit, listen_for_signals};
 use splitbrain_script::Assignment;
 
 use crate::arguments::{ExploreArguments, ExploreCommand, WallLimits};
-use crate::shared::common::{Extent, announce, processes, read_source, run_statement, scratch_directory, tell};
 use crate::shared::findings::{check_out, print_report, verdict_of};
+use crate::shared::input::{Extent, read_source};
 use crate::shared::notes::note_first_values;
+use crate::shared::output::tell;
+use crate::shared::scratch::scratch_directory;
 use crate::shared::search_progress::SearchProgress;
+use crate::shared::spawning::{processes, run_statement};
+use crate::shared::waiting::announce;
 use crate::subcommands::explore::merge::merge_results;
 
 /// Searches for schedules that fail, shrinks and saves them; or merges the results of several machines.

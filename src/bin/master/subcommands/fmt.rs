@@ -14,9 +14,9 @@ use splitbrain_os::whole_file::write_whole;
 use splitbrain_script::{self as script, Notation, Source};
 
 use crate::arguments::FormatArguments;
-use crate::shared::common::{
-    Extent, is_standard_input, is_standard_output, print, print_for_reader, read_source, report_error, tell,
-};
+use crate::shared::input::{Extent, is_standard_input, read_source};
+use crate::shared::output::{is_standard_output, print, print_for_reader, tell};
+use crate::shared::verdicts::report_error;
 
 /// Formats, converts or checks scripts.
 pub fn fmt(arguments: &FormatArguments) -> Result<Verdict, ToolError> {

@@ -10,8 +10,9 @@ use splitbrain_os::workers;
 use splitbrain_process::listen_for_signals;
 
 use crate::arguments::GradeArguments;
-use crate::shared::common::{conclude, print_for_reader, prose, tell};
+use crate::shared::output::{print_for_reader, prose, tell};
 use crate::shared::search_progress::ProgressLine;
+use crate::shared::verdicts::conclude;
 
 /// The most seeds of one script.
 const MAX_SEEDS: u64 = 1_000;

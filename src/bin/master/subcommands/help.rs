@@ -6,8 +6,8 @@ use splitbrain_core::base::{ToolError, Verdict};
 use splitbrain_explore::planted::BUGS;
 
 use crate::arguments::MasterArguments;
-use crate::shared::common::{print, prose};
 use crate::shared::manual;
+use crate::shared::output::{print, prose};
 
 /// Explains a topic. With the topic `commands`, `name` is the command to explain, and with `manual`, the page to
 /// print. If it is empty, all of them are listed.

@@ -9,7 +9,7 @@ use splitbrain_core::store::Value;
 use splitbrain_record::HISTORY;
 
 use crate::arguments::{HistoryArguments, HistoryChecker};
-use crate::shared::common::print;
+use crate::shared::output::print;
 
 /// Prints the history in a record, or in a file.
 pub fn history(arguments: &HistoryArguments) -> Result<Verdict, ToolError> {

@@ -14,7 +14,7 @@ use splitbrain_core::base::{ShellCommand, SystemError, ToolError, Verdict};
 use splitbrain_golden::{IGNORE_FILE, SCRIPTS, SNAPSHOTS, TRANSCRIPT, foreign_files, ignore_file_text};
 use splitbrain_os::whole_file::make_folder_of;
 
-use crate::shared::common::{print, print_for_reader};
+use crate::shared::output::{print, print_for_reader};
 use install_source::InstallSource;
 use workflow::Workflow;
 

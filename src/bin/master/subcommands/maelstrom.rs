@@ -12,7 +12,8 @@ use splitbrain_core::trace::Sink;
 use splitbrain_script::Source;
 
 use crate::arguments::{LatencyDistribution, MaelstromArguments, NemesisFault};
-use crate::shared::common::{print, run_statement, tell};
+use crate::shared::output::{print, tell};
+use crate::shared::spawning::run_statement;
 use crate::subcommands::maelstrom::nemesis::nemesis;
 use crate::subcommands::run::run_generated;
 

@@ -13,7 +13,11 @@ use splitbrain_process::TimeMode;
 use splitbrain_record::{TRACE, recorded_loops};
 
 use crate::arguments::ReplayArguments;
-use crate::shared::common::{listen, open_trace, print, processes, prose, scratch_directory, spawner, tell};
+use crate::shared::input::open_trace;
+use crate::shared::output::{print, prose, tell};
+use crate::shared::scratch::scratch_directory;
+use crate::shared::spawning::{processes, spawner};
+use crate::shared::waiting::listen;
 
 /// Replays a recording, or the trace in a file or in the directory of a record. Prints whether the nodes behaved as
 /// before.

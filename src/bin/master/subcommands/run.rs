@@ -27,13 +27,16 @@ use splitbrain_record::{PacketCapture, PacketLog, RecordDestination, RunRecord, 
 use splitbrain_script::Source;
 
 use crate::arguments::{RunArguments, ShownPackets};
-use crate::shared::common::{
-    Extent, are_outputs_merged, conclude, explain, is_standard_input, listen, mode, processes, read_source,
-    remove_at_exit, spawner, tell,
-};
+use crate::shared::golden_mode::mode;
+use crate::shared::input::{Extent, is_standard_input, read_source};
 use crate::shared::memory::MemoryMonitor;
 use crate::shared::notes::{note_first_protocol, note_first_values};
+use crate::shared::output::{are_outputs_merged, tell};
 use crate::shared::repeat::{can_be_read_again, debug_line, record_line, repeat_line};
+use crate::shared::scratch::remove_at_exit;
+use crate::shared::spawning::{processes, spawner};
+use crate::shared::verdicts::{conclude, explain};
+use crate::shared::waiting::listen;
 use crate::subcommands::run::answers::find_violation;
 use crate::subcommands::run::golden_files::FinishedRun;
 

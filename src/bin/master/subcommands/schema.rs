@@ -3,7 +3,7 @@
 use splitbrain_commands::TABLE;
 use splitbrain_core::base::{ToolError, Verdict};
 
-use crate::shared::common::print;
+use crate::shared::output::print;
 
 /// Prints the schema.
 pub fn schema() -> Result<Verdict, ToolError> {

@@ -30,9 +30,12 @@ use splitbrain_protocols::Protocol;
 use splitbrain_record::{TRACE, recorded_loops, stack_files};
 
 use crate::arguments::ShowArguments;
-use crate::shared::common::{
-    Extent, conclude, listen, open_trace, print_for_reader, processes, read_source, scratch_directory, spawner, tell,
-};
+use crate::shared::input::{Extent, open_trace, read_source};
+use crate::shared::output::{print_for_reader, tell};
+use crate::shared::scratch::scratch_directory;
+use crate::shared::spawning::{processes, spawner};
+use crate::shared::verdicts::conclude;
+use crate::shared::waiting::listen;
 use crate::subcommands::show::picture_watch::PictureWatch;
 use crate::subcommands::show::syscalls::merging::SyscallMerger;
 

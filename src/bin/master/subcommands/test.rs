@@ -20,7 +20,8 @@ use splitbrain_process::listen_for_signals;
 use splitbrain_protocols::Protocol;
 
 use crate::arguments::{Format, TestArguments};
-use crate::shared::common::{mode, print, tell};
+use crate::shared::golden_mode::mode;
+use crate::shared::output::{print, tell};
 use crate::shared::repeat::limit_options;
 
 /// The environment variable in which GitHub Actions names the file for the page of the job.

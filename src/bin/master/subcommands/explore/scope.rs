@@ -13,8 +13,8 @@ use splitbrain_process::WallLimit;
 use splitbrain_process::listen_for_signals;
 
 use crate::arguments::{ExploreArguments, ReportFormat};
-use crate::shared::common::{print, prose, tell};
 use crate::shared::findings::{check_out, text_of_finding};
+use crate::shared::output::{print, prose, tell};
 use crate::shared::search_progress::ProgressLine;
 
 /// Searches a scope, and prints what is known of it then.

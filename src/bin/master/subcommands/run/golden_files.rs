@@ -15,7 +15,10 @@ use splitbrain_os::temporary::TemporaryDirectory;
 use splitbrain_protocols::Protocol;
 
 use crate::arguments::RunArguments;
-use crate::shared::common::{conclude, name_of, processes, spawner, tell};
+use crate::shared::input::name_of;
+use crate::shared::output::tell;
+use crate::shared::spawning::{processes, spawner};
+use crate::shared::verdicts::conclude;
 
 /// A run that has ended.
 pub struct FinishedRun<'a> {

@@ -8,7 +8,7 @@ use std::rc::Rc;
 
 use splitbrain_diagram::{View, is_far_too_high, read_diagram};
 
-use crate::shared::common::open_trace;
+use crate::shared::input::open_trace;
 
 /// The lengths of the beginnings that are tried, in bytes. Each is read again, so they are few.
 const PREFIX_LENGTHS: [u64; 4] = [1 << 20, 1 << 22, 1 << 24, 1 << 26];

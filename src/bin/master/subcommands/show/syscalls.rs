@@ -13,7 +13,7 @@ use splitbrain_process::SyscallLogs;
 use splitbrain_script::nearest;
 
 use crate::arguments::ShowArguments;
-use crate::shared::common::tell;
+use crate::shared::output::tell;
 
 /// Refuses the options that cannot work with `--syscalls`.
 pub fn check_options(arguments: &ShowArguments, run_count: usize, is_saved: bool) -> Result<(), ToolError> {

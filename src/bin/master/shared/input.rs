@@ -1,0 +1,148 @@
+//! Reads scripts and traces from files or standard input, and explains a path that is no script.
+
+use std::fs;
+use std::io::{self, BufRead, BufReader, Read as _};
+use std::path::Path;
+
+use clap::CommandFactory as _;
+use splitbrain_commands::TABLE;
+use splitbrain_core::base::input_text::without_mark;
+use splitbrain_core::base::{ShellCommand, SystemError, ToolError, limits};
+use splitbrain_golden::SCRIPTS;
+use splitbrain_orchestrator::Waits;
+use splitbrain_record::TRACE;
+use splitbrain_script::{Assignment, DivertedInclude, Notation, Source, diverted_includes, nearest};
+
+use crate::arguments::MasterArguments;
+use crate::shared::output::tell;
+use crate::shared::repeat::{can_be_read_again, standard_input_path};
+use crate::shared::waiting::announce;
+
+/// The part of a script that is read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Extent {
+    /// The whole script.
+    Whole,
+    /// From a pipe, only the lines up to `exit`: a program may write these, keep the pipe open, and wait for the
+    /// output.
+    UpToExit,
+}
+
+/// Reads a script. Returns it with its original bytes. `notation` is the one that the user has chosen.
+pub fn read_source(
+    path: Option<&Path>,
+    notation: Option<Notation>,
+    extent: Extent,
+    assignments: &[Assignment],
+) -> Result<(Source, Vec<u8>), ToolError> {
+    let name = name_of(path);
+    let extent = if can_be_read_again(path) { Extent::Whole } else { extent };
+    let waits = Waits::default();
+    if !can_be_read_again(path) {
+        announce(&waits)?;
+    }
+    let _wait = waits.begin(|| format!("the end of the script from {name} (no time limit)"));
+    let result = match path.filter(|path| !is_standard_input(Some(path))) {
+        Some(path) if !path.exists() => return Err(missing_script_error(&name)),
+        Some(path) if path.is_dir() => return Err(directory_error(path)),
+        Some(path) => fs::File::open(path).and_then(|file| read_script(&mut BufReader::new(file), notation, extent)),
+        None => read_script(&mut io::stdin().lock(), notation, extent),
+    };
+    let bytes = result.map_err(SystemError::while_trying(|| format!("read the script {name}")))?;
+    let mut source = Source::from_bytes(name, bytes.clone())?;
+    if is_standard_input(path) {
+        source = source.on_standard_input();
+    }
+    source.notation = notation.unwrap_or(source.notation);
+    source.assignments = assignments.to_vec();
+    note_diverted_includes(&source);
+    Ok((source, bytes))
+}
+
+/// Returns whether a missing path or `-` stands for standard input.
+pub fn is_standard_input(path: Option<&Path>) -> bool {
+    path.is_none_or(|path| path == Path::new("-"))
+}
+
+/// Returns the name of a script in messages. After `< FILE` that is the file.
+pub fn name_of(path: Option<&Path>) -> String {
+    let path = if is_standard_input(path) { standard_input_path() } else { path.map(Path::to_owned) };
+    path.map_or_else(|| "standard input".to_owned(), |path| path.display().to_string())
+}
+
+/// Says where `master < FILE` includes another file than `master FILE`.
+fn note_diverted_includes(source: &Source) {
+    for DivertedInclude { line, read, by_name } in diverted_includes(&TABLE, source) {
+        let name = &source.name;
+        let read = read.display();
+        let by_name = by_name.display();
+        tell(format_args!(
+            "note: {name}:{line}: on standard input, this line includes {read} from the working directory; without \
+             `<`, it would include {by_name}"
+        ));
+    }
+}
+
+/// Reads a script, or its lines up to the one that ends a script in lines. In YAML such a line has no meaning.
+fn read_script(input: &mut dyn BufRead, mut notation: Option<Notation>, extent: Extent) -> io::Result<Vec<u8>> {
+    // One byte over the limit is enough to know that it is exceeded.
+    let mut input = input.take(limits::SCRIPT_BYTES as u64 + 1);
+    let mut bytes = Vec::new();
+    if extent == Extent::Whole {
+        input.read_to_end(&mut bytes)?;
+        return Ok(bytes);
+    }
+    loop {
+        let begin = bytes.len();
+        if input.read_until(b'\n', &mut bytes)? == 0 {
+            return Ok(bytes);
+        }
+        let is_exit = str::from_utf8(&bytes[begin..]).is_ok_and(|line| TABLE.ends_script(line.trim_end()));
+        if !is_exit {
+            continue;
+        }
+        let detected = notation.get_or_insert_with(|| Notation::of(&String::from_utf8_lossy(&bytes)));
+        if *detected == Notation::Lines {
+            return Ok(bytes);
+        }
+    }
+}
+
+/// Returns the error that a script does not exist, with the subcommand that the user may have meant.
+fn missing_script_error(name: &str) -> ToolError {
+    let command = MasterArguments::command();
+    let meant = nearest(name, command.get_subcommands().filter(|one| !one.is_hide_set()).map(clap::Command::get_name));
+    let meant = meant.map_or_else(String::new, |meant| format!("; did you mean `master {meant}`?"));
+    ToolError::usage(format!("script `{name}` does not exist{meant}"))
+}
+
+/// Returns the error that a directory was named in place of a script, with the subcommand that takes this directory.
+fn directory_error(path: &Path) -> ToolError {
+    let advice = if path.join(TRACE).exists() {
+        format!("it is a recorded run; view it with `{}`", ShellCommand::new("master show").path(path))
+    } else {
+        format!("name a script in it, or run all its scripts with `{}`", test_command(path))
+    };
+    ToolError::usage(format!("`{}` is a directory, not a script; {advice}", path.display()))
+}
+
+/// Returns the command that runs all scripts in a directory. `master test` takes paths only below its scripts directory.
+fn test_command(directory: &Path) -> ShellCommand {
+    let test = ShellCommand::new("master test");
+    match (directory.canonicalize(), Path::new(SCRIPTS).canonicalize()) {
+        (Ok(resolved), Ok(scripts)) if resolved.starts_with(&scripts) => test.path(directory),
+        (Ok(resolved), Ok(scripts)) if scripts.starts_with(&resolved) => test,
+        _ => test.option("--scripts", directory),
+    }
+}
+
+/// Opens the trace of a run, or a recording. Skips the byte order mark that some editors write.
+pub fn open_trace(path: &Path) -> Result<BufReader<fs::File>, SystemError> {
+    let opened = fs::File::open(path);
+    let opened = opened.map_err(SystemError::while_trying(|| format!("read the trace {}", path.display())))?;
+    let mut file = BufReader::new(opened);
+    // A read error is left for the caller's first read to report.
+    let mark = file.fill_buf().map_or(0, |head| head.len() - without_mark(head).len());
+    file.consume(mark);
+    Ok(file)
+}
