@@ -146,7 +146,8 @@ fn the_manual_is_embedded_except_for_generated_pages_and_those_for_developers() 
     let contents = help(&["help", "manual"]);
     for path in manual_pages() {
         let file = path.file_name().unwrap().to_str().unwrap();
-        let is_embedded = |name: &&str| !["architecture", "cli", "commands", "performance"].contains(name);
+        let left_out = ["architecture", "cli", "commands", "performance", "supervision"];
+        let is_embedded = |name: &&str| !left_out.contains(name);
         if let Some(name) = file.strip_suffix(".md").filter(is_embedded) {
             assert!(contents.contains(&format!("\n{name} ")), "add {name} to src/bin/master/shared/manual.rs");
             let page = fs::read_to_string(&path).unwrap();

@@ -4,7 +4,7 @@
 //! A seccomp filter stops the program at the syscalls that involve time, blocking, randomness, pids
 //! or the host. The supervisor emulates these, and runs one thread at a time until it blocks. When all
 //! threads are blocked the step ends, and the master learns the next deadline. So the same inputs
-//! at the same times produce the same outputs.
+//! at the same times produce the same outputs. `docs/explanation/supervision.md` follows a syscall and a step.
 //!
 //! # The path of a syscall
 //! `syscalls/table.rs` gives every syscall a class, and `seccomp.rs` compiles these into the filter.
@@ -25,13 +25,13 @@
 //! | `syscall_buffer/` | answers reads and writes on TCP sockets without a stop |
 //! | `wait.rs`, `poller.rs`, `readiness.rs`, `epolls.rs`, `kernel_signals.rs` | why a thread is blocked, and what wakes it |
 //! | `descriptors.rs`, `lookup.rs`, `fd_passing.rs` | what each fd refers to, and its duplicate |
-//! | `clock.rs`, `time.rs`, `timers.rs`, `cpu_time.rs` | virtual time and CPU time |
+//! | `clock.rs`, `time.rs`, `timers.rs`, `cpu_time.rs` | virtual time, the throttle for busy-waiting, timers and CPU time |
 //! | `machine/` | what a node sees in place of the host: limits, mounts, inodes, `/proc` and `/sys` |
-//! | `namespaces/` | private directories, the user and IPC objects, where the host refuses namespaces |
+//! | `namespaces/` | private directories, the user and IPC objects, where the host refuses namespaces; the random names of Unix sockets |
 //! | `probes.rs` | finds out what the host lets a supervisor do |
 //! | `disk/` | power loss and disk faults in the data directory, on top of `splitbrain-disk` |
 //! | `debugger/` | stops a process for `master debug` |
-//! | `diagnostics.rs` | values in the diagnostic log |
+//! | `diagnostics.rs` | formats results of syscalls and deadlines for logs |
 //! | `syscall_log/` | the log of `master show --syscalls` |
 //! | `random.rs` | the node's random bytes |
 //! | `vdso.rs`, `instructions.rs`, `random_device.rs` | what needs no syscall: the vDSO, the CPU's counter, random numbers in C++ |
@@ -46,7 +46,7 @@
 //! | `spin/`, `watchdog.rs` | find a thread that never stops, park it, and say where it is |
 //! | `breakpoints.rs` | recognizes and hides the breakpoints of `spin/` and `stalls/` |
 //! | `code/`, `stacks/` | read functions, lines and frames; save the stacks of a failed run |
-//! | `sanitizers.rs` | turns off the leak check of AddressSanitizer |
+//! | `sanitizers.rs` | turns off the leak check of AddressSanitizer, and finds reports in output that the master never reads |
 //! | `stalls/` | hold single threads at syscalls and breakpoints, so that races show |
 
 #![cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
