@@ -21,7 +21,7 @@ impl Remarks {
         for (position, remark) in &mut remarks {
             // `next` becomes the index of the first command after this line.
             while let Some(line) = commands.next_if(|command| command <= position) {
-                next = next + 1;
+                next += 1;
                 last = Some(line);
             }
             let follows_command = remark.is_some() && last == Some(*position);

@@ -12,7 +12,7 @@ use std::time::SystemTime;
 
 use rustix::fs::{Mode, OFlags};
 use serde::{Deserialize, Serialize};
-use splitbrain_container::{EmulatedMounts, RawPath};
+use splitbrain_container::RawPath;
 use splitbrain_os::platform::{NO_ATIME, platform};
 
 /// The file in the directory of all nodes to which supervisors append each removed [`OriginalFile`], as a line of JSON.

@@ -79,7 +79,7 @@ impl Results {
     fn add(&mut self, name: &'static str, outcome: PropertyOutcome) {
         match outcome {
             PropertyOutcome::Violated(violation) => {
-                self.violations.push(format!("{name}: {}", first_line(&violation.text)))
+                self.violations.push(format!("{name}: {}", first_line(&violation.text)));
             }
             PropertyOutcome::Held(examined) => {
                 self.held.push(verdict_line(name, Verdict::Passed, examined.description()));

@@ -42,7 +42,7 @@ impl StandaloneMachine for RaftServer {
                 self.vote = vote;
             }
             RaftRecord::Append { skip, commit, entries } => {
-                self.log.recover(skip, commit, &entries).map_err(StoredStateError)?
+                self.log.recover(skip, commit, &entries).map_err(StoredStateError)?;
             }
         }
         Ok(())
