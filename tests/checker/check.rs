@@ -9,7 +9,7 @@ use crate::support::binary::golden;
 use crate::support::messages::assert_output;
 
 /// Returns what `master check` prints about a history.
-fn said(history: &str, options: &[&str]) -> String {
+fn output_of(history: &str, options: &[&str]) -> String {
     let folder = tempfile::tempdir().expect("a folder");
     fs::write(folder.path().join("history"), history).expect("a file");
     let mut master = Command::new(env!("CARGO_BIN_EXE_master"));
@@ -18,7 +18,7 @@ fn said(history: &str, options: &[&str]) -> String {
 
 /// A run under faults passes, and the same history with one changed value does not.
 #[test]
-fn the_record_of_a_run_holds_and_a_changed_one_does_not() {
+fn recorded_history_passes_and_a_tampered_one_fails() {
     let folder = tempfile::tempdir().expect("a folder");
     let record = folder.path().join("record");
     let script = "scripts/consensus/a-leader-that-crashes-is-replaced.txt";
@@ -31,9 +31,9 @@ fn the_record_of_a_run_holds_and_a_changed_one_does_not() {
         history.lines().rfind(|line| line.contains("\"type\":\"ok\",\"f\":\"get\"")).expect("a get was answered");
     let (before, _) = read.split_once("\"value\":").unwrap();
     let changed = history.replace(read, &format!("{before}\"value\":\"another\"}}"));
-    let said = said(&changed, &[]);
+    let output = output_of(&changed, &[]);
     let finding = "no order of operations explains the result";
-    assert!(said.starts_with("exit code: 1\n") && said.contains(finding), "{said}");
+    assert!(output.starts_with("exit code: 1\n") && output.contains(finding), "{output}");
 }
 
 /// A get may begin at the microsecond at which a put is answered. The order of the events decides that the get is
@@ -53,7 +53,7 @@ fn a_stale_read_at_the_same_instant_is_found() {
         line(2, 1, "invoke", "get", "null"),
         line(3, 1, "ok", "get", "null"),
     ];
-    assert_output!(said(&history.concat(), &[]));
+    assert_output!(output_of(&history.concat(), &[]));
 }
 
 #[test]
@@ -73,35 +73,35 @@ fn a_violation_of_a_workload_is_printed_once() {
         line(3, "invoke", "read", r#"{"key":0}"#),
         line(4, "ok", "read", r#"{"value":2}"#),
     ];
-    let said = said(&history.concat(), &[]);
-    assert!(said.starts_with("exit code: 1\n") && said.matches("history: violated: ").count() == 1, "{said}");
+    let output = output_of(&history.concat(), &[]);
+    assert!(output.starts_with("exit code: 1\n") && output.matches("history: violated: ").count() == 1, "{output}");
 }
 
 /// A check starts no node, so the help does not offer `--step-limit`. Existing command lines still work.
 #[test]
 fn the_step_limit_is_accepted_but_not_offered() {
-    let help = said("", &["--help"]);
+    let help = output_of("", &["--help"]);
     assert!(help.contains("--wall-limit") && !help.contains("--step-limit"), "{help}");
-    assert_eq!(said("", &["--step-limit", "3"]), said("", &[]));
+    assert_eq!(output_of("", &["--step-limit", "3"]), output_of("", &[]));
 }
 
 #[test]
-fn an_order_that_explains_all_answers() {
+fn order_option_prints_a_linearization() {
     let log = "INFO  jepsen.util - 0\t:invoke\t:write\t1\nINFO  jepsen.util - 1\t:invoke\t:read\tnil\n\
                INFO  jepsen.util - 1\t:ok\t:read\tnil\nINFO  jepsen.util - 2\t:invoke\t:cas\t[1 2]\n\
                INFO  jepsen.util - 0\t:info\t:write\t:timed-out\nINFO  jepsen.util - 2\t:ok\t:cas\t[1 2]\n";
-    assert_output!(said(log, &["--order"]));
+    assert_output!(output_of(log, &["--order"]));
 }
 
 #[test]
-fn what_is_no_history_is_told() {
-    assert_output!(said("{:process 0, :type :invoke, :f :dequeue, :value nil}", &[]));
-    assert!(said("", &[]).starts_with("exit code: 2\n"));
+fn malformed_history_is_rejected() {
+    assert_output!(output_of("{:process 0, :type :invoke, :f :dequeue, :value nil}", &[]));
+    assert!(output_of("", &[]).starts_with("exit code: 2\n"));
 }
 
 /// Transactions in the format of Elle. Each misses what the other one wrote.
 #[test]
-fn transactions_are_judged_by_what_they_promise() {
+fn transactions_are_checked_against_their_consistency_model() {
     let transaction = |process: u32, steps: &str, done: &str| {
         format!(
             "{{:process {process}, :type :invoke, :f :txn, :value [{steps}]}}\n\
@@ -121,15 +121,15 @@ fn transactions_are_judged_by_what_they_promise() {
     lines.swap(1, 2);
     lines.push(transaction(2, "[:r x nil] [:r y nil]", "[:r x [1]] [:r y [1]]"));
     let history = lines.join("\n");
-    assert_output!(said(&history, &[]));
-    assert!(said(&history, &["--consistency", "snapshot-isolation"]).starts_with("exit code: 0\n"));
-    assert!(said(&history, &["--consistency", "sequential"]).starts_with("exit code: 2\n"));
+    assert_output!(output_of(&history, &[]));
+    assert!(output_of(&history, &["--consistency", "snapshot-isolation"]).starts_with("exit code: 0\n"));
+    assert!(output_of(&history, &["--consistency", "sequential"]).starts_with("exit code: 2\n"));
 }
 
 /// Servers of `broadcast` exchange their elements, so only the last reads must be complete. For a single set, every
 /// read must be.
 #[test]
-fn maelstroms_broadcast_is_judged_by_its_last_reads() {
+fn maelstrom_broadcast_is_checked_by_its_final_reads() {
     let line = |process: u32, f: &str, found: &str, more: &str| {
         let (asked, done) = if f == "read" { ("nil", found) } else { (found, found) };
         format!(
@@ -142,28 +142,28 @@ fn maelstroms_broadcast_is_judged_by_its_last_reads() {
             [0, 1].map(|process| line(process, "read", if process == 0 { "[7]" } else { last }, ", :final? true"));
         [line(0, "broadcast", "7", ""), line(1, "read", "[]", ""), last.concat()].concat()
     };
-    assert!(said(&history("[7]"), &[]).contains("holds: 4 requests of broadcast"));
-    assert_output!(said(&history("[]"), &[]));
+    assert!(output_of(&history("[7]"), &[]).contains("holds: 4 requests of broadcast"));
+    assert_output!(output_of(&history("[]"), &[]));
     // The mark `:final?` on the last reads shows that the history is from Maelstrom.
     let set = history("[7]").replace(":broadcast", ":add");
-    assert!(said(&set, &[]).contains("holds: 4 requests of g-set"), "{}", said(&set, &[]));
+    assert!(output_of(&set, &[]).contains("holds: 4 requests of g-set"), "{}", output_of(&set, &[]));
     let set = set.replace(", :final? true", "");
-    assert!(said(&set, &[]).starts_with("exit code: 1\n"), "{}", said(&set, &[]));
+    assert!(output_of(&set, &[]).starts_with("exit code: 1\n"), "{}", output_of(&set, &[]));
 }
 
 /// A stale read violates linearizability, and sequential consistency allows it.
 #[test]
-fn what_is_promised_may_be_less() {
+fn consistency_option_selects_a_weaker_model() {
     let log = |events: &[&str]| events.iter().map(|event| format!("jepsen.util - {event}\n")).collect::<String>();
     let stale = log(&["0 :invoke :write 1", "0 :ok :write 1", "1 :invoke :read nil", "1 :ok :read nil"]);
-    assert!(said(&stale, &[]).starts_with("exit code: 1\n"));
-    assert!(said(&stale, &["--consistency", "sequential"]).starts_with("exit code: 0\n"));
-    assert!(said(&stale, &["--consistency", "serializable"]).starts_with("exit code: 2\n"));
+    assert!(output_of(&stale, &[]).starts_with("exit code: 1\n"));
+    assert!(output_of(&stale, &["--consistency", "sequential"]).starts_with("exit code: 0\n"));
+    assert!(output_of(&stale, &["--consistency", "serializable"]).starts_with("exit code: 2\n"));
 }
 
 /// Histories with features that other tools use, each with the exit code that it must get.
 #[test]
-fn histories_of_others() {
+fn histories_from_other_tools_are_checked() {
     let done = |process: u32, f: &str, asked: &str, found: &str| {
         format!(
             "{{:process {process}, :type :invoke, :f :{f}, :value {asked}}}\n{{:process {process}, :type :ok, :f :{f}, :value {found}}}\n"
@@ -240,15 +240,15 @@ fn histories_of_others() {
         ),
     ];
     for (what, history, options, code) in cases {
-        let said = said(&history, &options);
-        assert!(said.starts_with(&format!("exit code: {code}\n")), "{what}: {said}");
+        let output = output_of(&history, &options);
+        assert!(output.starts_with(&format!("exit code: {code}\n")), "{what}: {output}");
     }
     let log = ["0 :invoke :write 1", "0 :ok :write 1", "1 :invoke :read nil", "1 :ok :read 1"];
     let log: String =
         log.iter().map(|event| format!("INFO [2026-03-01] jepsen worker 0 jepsen.print: {event}\n")).collect();
-    assert!(said(&log, &[]).contains("holds: 2 operations"), "{}", said(&log, &[]));
+    assert!(output_of(&log, &[]).contains("holds: 2 operations"), "{}", output_of(&log, &[]));
     let plain = "0\t:invoke\t:write\t1\n:nemesis\t:info\t:start\tnil\n0\t:ok\t:write\t1\n1\t:invoke\t:read\tnil\n1\t:ok\t:read\tnil\n";
-    assert!(said(plain, &[]).contains("explains the result on line 5"), "{}", said(plain, &[]));
+    assert!(output_of(plain, &[]).contains("explains the result on line 5"), "{}", output_of(plain, &[]));
 }
 
 /// The history never ends here, so only the limit can bring a verdict. The next history is judged all the same.
@@ -260,10 +260,10 @@ fn the_wall_limit_ends_a_check_with_a_verdict() {
     let (input, _open) = std::io::pipe().expect("a pipe");
     let mut master = Command::new(env!("CARGO_BIN_EXE_master"));
     master.args(["check", "-", "history", "--wall-limit", "2"]).current_dir(folder.path()).stdin(input);
-    let said = golden(&master.output().expect("the master"));
+    let output = golden(&master.output().expect("the master"));
     let verdict = "-: undecided: the check reached its limit of 2 s";
-    assert!(said.starts_with("exit code: 5\n") && said.contains(verdict), "{said}");
-    assert!(said.contains("history: holds: 1 operation"), "{said}");
+    assert!(output.starts_with("exit code: 5\n") && output.contains(verdict), "{output}");
+    assert!(output.contains("history: holds: 1 operation"), "{output}");
 }
 
 #[needs(linux)]
@@ -271,6 +271,9 @@ fn the_wall_limit_ends_a_check_with_a_verdict() {
 fn a_history_that_does_not_fit_into_memory_is_undecided() {
     let mut master = Command::new("prlimit");
     master.args(["--data=200000000", "--core=0", env!("CARGO_BIN_EXE_master"), "check", "/dev/zero"]);
-    let said = golden(&master.output().expect("the program prlimit, of util-linux"));
-    assert!(said.starts_with("exit code: 5\n") && said.contains("undecided: the check ran out of memory"), "{said}");
+    let output = golden(&master.output().expect("the program prlimit, of util-linux"));
+    assert!(
+        output.starts_with("exit code: 5\n") && output.contains("undecided: the check ran out of memory"),
+        "{output}"
+    );
 }

@@ -28,24 +28,24 @@ workload lin-kv time=5s
 ";
     let refused = "run \"sleep 60\" network=ip\ncluster servers=1\nworkload lin-kv\n";
     let silent = "run \"sleep 60\" network=ip gateway=etcd\ncluster servers=1\ncall s1 {\"type\":\"read\",\"key\":1}\n";
-    let said = [&(STORE.to_owned() + script), refused, silent].map(|script| golden(&Run::start(&[], script).end()));
-    assert_output!(said.join("\n"));
+    let output = [&(STORE.to_owned() + script), refused, silent].map(|script| golden(&Run::start(&[], script).end()));
+    assert_output!(output.join("\n"));
 }
 
 #[needs(python3, namespaces, tun, ptrace)]
 #[test]
-fn by_the_wall_clock_a_workload_says_that_it_has_no_way_to_such_servers() {
-    let said = golden(
+fn gateway_workload_requires_virtual_time() {
+    let output = golden(
         &Run::start(&["--time", "wall"], STORE.to_owned() + "cluster servers=1\nworkload lin-kv time=1s\n").end(),
     );
-    assert!(said.starts_with("exit code: 1\n") && said.contains("require virtual time"), "{said}");
+    assert!(output.starts_with("exit code: 1\n") && output.contains("require virtual time"), "{output}");
 }
 
 /// The lines of the user's script stay, and faults come behind its workload.
 #[needs(python3, namespaces, ptrace)]
 #[test]
 #[ignore = "slow"]
-fn faults_are_drawn_within_a_script_of_the_user() {
+fn random_faults_are_injected_into_a_user_script() {
     let folder = tempfile::tempdir().expect("a folder");
     let (script, out) = (folder.path().join("mine.txt"), folder.path().join("found"));
     let mine = "# Mine\nseed 7\n".to_owned()

@@ -20,12 +20,12 @@ fn script(workload: &str, bug: &str, faults: &str) -> String {
 }
 
 /// Returns what `master` prints for such a script.
-fn said(workload: &str, bug: &str, faults: &str) -> String {
+fn output_of(workload: &str, bug: &str, faults: &str) -> String {
     golden(&Run::start(&[], script(workload, bug, faults).as_str()).end())
 }
 
 /// Returns what `master` prints for such a script, and what `master check` prints about its record.
-fn said_and_checked(workload: &str, bug: &str, faults: &str) -> (String, String) {
+fn run_and_check(workload: &str, bug: &str, faults: &str) -> (String, String) {
     let folder = tempfile::tempdir().expect("a folder");
     let record = folder.path().join("record");
     let run = Run::start(&["--out", record.to_str().expect("UTF-8")], script(workload, bug, faults).as_str()).end();
@@ -36,10 +36,10 @@ fn said_and_checked(workload: &str, bug: &str, faults: &str) -> (String, String)
 /// Checks that a correct server passes, and that one with the bug fails with this finding. `master check` has to judge
 /// the record in the same way.
 fn catches(workload: &str, bug: &str, faults: &str, finding: &str) {
-    let (right, checked) = said_and_checked(workload, "", faults);
+    let (right, checked) = run_and_check(workload, "", faults);
     assert!(right.starts_with(&format!("exit code: 0\nstdout:\n{workload}: valid\n")), "{right}");
     assert!(checked.starts_with("exit code: 0\n") && checked.contains(": holds: "), "{checked}");
-    let (wrong, checked) = said_and_checked(workload, bug, faults);
+    let (wrong, checked) = run_and_check(workload, bug, faults);
     assert!(wrong.starts_with(&format!("exit code: 1\nstdout:\n{workload}: not valid\n")), "{wrong}");
     assert!(wrong.contains(finding), "{wrong}");
     assert!(checked.starts_with("exit code: 1\n") && checked.contains(finding), "{checked}");
@@ -51,35 +51,35 @@ const PARTITION: &str = "wait 2s\npartition n0 | n1 n2\nwait 4s\nheal\n";
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
-fn an_echo_that_trims() {
+fn trimmed_echo_is_detected() {
     catches("echo", "trims", "", "but echoed \"Please echo");
 }
 
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
-fn ids_that_two_servers_give_out() {
+fn duplicate_ids_are_detected() {
     catches("unique-ids", "same-ids", "", "duplicate ID 1: ");
 }
 
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
-fn a_broadcast_that_never_retries() {
+fn broadcast_without_retries_is_detected() {
     catches("broadcast", "never-retries", PARTITION, "the final read from n");
 }
 
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
-fn a_set_that_never_retries() {
+fn set_without_retries_is_detected() {
     catches("g-set", "never-retries", PARTITION, "the final read from n");
 }
 
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
-fn a_counter_that_counts_a_retry_twice() {
+fn double_counted_retry_is_detected() {
     catches("g-counter", "counts-retries", "loss n0 n1 20%\n", "; the sum should be");
     catches("pn-counter", "counts-retries", "loss n0 n1 20%\n", "; the sum should be");
 }
@@ -88,7 +88,7 @@ fn a_counter_that_counts_a_retry_twice() {
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
-fn servers_that_refuse_every_change() {
+fn workload_fails_if_every_update_is_refused() {
     catches("broadcast", "refuses", "", "no `broadcast` succeeded; ");
     catches("g-set", "refuses", "", "no `add` succeeded; ");
 }
@@ -96,7 +96,7 @@ fn servers_that_refuse_every_change() {
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
-fn a_store_that_reads_locally() {
+fn stale_local_reads_are_detected() {
     catches("lin-kv", "reads-locally", "", NOT_LINEARIZABLE);
 }
 
@@ -104,7 +104,7 @@ fn a_store_that_reads_locally() {
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
-fn a_store_that_keeps_nothing_over_a_crash() {
+fn data_loss_after_a_crash_is_detected() {
     let crash = "wait 9900ms\nkill n0\nrestart n0\n";
     catches("lin-kv", "keeps-nothing", crash, NOT_LINEARIZABLE);
 }
@@ -113,13 +113,13 @@ fn a_store_that_keeps_nothing_over_a_crash() {
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
-fn a_server_that_stops_answering() {
+fn unresponsive_server_is_detected() {
     for workload in ["echo", "unique-ids", "lin-kv", "txn-list-append", "broadcast"] {
-        let stopped = said(workload, "stops", "");
+        let stopped = output_of(workload, "stops", "");
         assert!(stopped.starts_with("exit code: 1\n"), "{workload}: {stopped}");
         assert!(stopped.contains("n2 stopped responding, and no active fault explains it"), "{workload}: {stopped}");
     }
-    let cut = said("lin-kv", "stops", "cut n0 n2\n");
+    let cut = output_of("lin-kv", "stops", "cut n0 n2\n");
     assert!(cut.starts_with("exit code: 0\n"), "{cut}");
 }
 
@@ -127,7 +127,7 @@ fn a_server_that_stops_answering() {
 #[needs(python3)]
 #[test]
 fn elements_that_a_read_repeats_are_a_warning() {
-    let repeated = said("broadcast", "repeats", "");
+    let repeated = output_of("broadcast", "repeats", "");
     assert!(repeated.starts_with("exit code: 0\n"), "{repeated}");
     assert!(repeated.contains("warning: ") && repeated.contains("n0 returned duplicate elements: "), "{repeated}");
 }
@@ -136,14 +136,14 @@ fn elements_that_a_read_repeats_are_a_warning() {
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
-fn a_store_that_finds_false_for_a_key_without_a_value() {
+fn reading_false_for_a_missing_key_is_not_linearizable() {
     catches("lin-kv", "reads-false", "", NOT_LINEARIZABLE);
 }
 
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
-fn transactions_of_which_each_server_has_its_own_order() {
+fn divergent_transaction_orders_are_detected() {
     catches("txn-list-append", "answers-locally", "", "neither is a prefix of the other");
     catches("txn-rw-register", "answers-locally", "", "each of these transactions must precede the next");
 }
@@ -151,21 +151,21 @@ fn transactions_of_which_each_server_has_its_own_order() {
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
-fn logs_with_messages_that_a_reader_is_not_given() {
+fn skipped_log_messages_are_detected() {
     catches("kafka", "skips", "", ", but skipped ");
 }
 
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
-fn transactions_that_are_acknowledged_and_forgotten() {
+fn lost_acknowledged_transactions_are_detected() {
     catches("txn-list-append", "forgets", PARTITION, "each of these transactions must precede the next");
 }
 
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
-fn logs_whose_last_messages_no_reader_is_given() {
+fn undelivered_log_tail_is_detected() {
     catches("kafka", "ends-early", PARTITION, "these offsets are missing from all final polls");
 }
 
@@ -190,18 +190,18 @@ fn servers_that_save_their_state_may_be_killed_in_any_workload() {
             "run \"python3 tests/maelstrom/saving.py {workload}\"\nnodes 3\nkill n1\n\
              workload {workload} rate=20 time=3s clients=30\nwait 500ms\nrestart n1\nwait 1s\nkill all\nrestart all\n"
         );
-        let said = golden(&Run::start(&[], script).end());
-        assert!(said.starts_with(&format!("exit code: 0\nstdout:\n{workload}: valid\n")), "{said}");
+        let output = golden(&Run::start(&[], script).end());
+        assert!(output.starts_with(&format!("exit code: 0\nstdout:\n{workload}: valid\n")), "{output}");
     }
 }
 
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
-fn a_figure_may_be_required() {
-    let passed = said("echo", "", "require availability == 1\nrequire msgs-per-op < 0.5\n");
+fn require_checks_a_metric() {
+    let passed = output_of("echo", "", "require availability == 1\nrequire msgs-per-op < 0.5\n");
     assert!(passed.starts_with("exit code: 0\n"), "{passed}");
-    let failed = said("echo", "", "require availability < 0.5\nrequire lost == 0\n");
+    let failed = output_of("echo", "", "require availability < 0.5\nrequire lost == 0\n");
     assert!(
         failed.starts_with("exit code: 1\n")
             && failed.contains("`require availability < 0.5` failed: the measured value is 1"),
@@ -228,19 +228,19 @@ fn a_workload_may_come_after_another_and_after_calls() {
             "run \"python3 tests/maelstrom/workloads.py {workload}\"\nnodes 3\n{call}workload {workload} time=3s\nrequire ok > 1\n\
              workload {workload} time=3s\n{call}"
         );
-        let said = golden(&Run::start(&[], script.as_str()).end());
-        assert!(said.starts_with("exit code: 0\n"), "{workload}: {said}");
-        assert_eq!(said.matches(&format!("{workload}: valid\n")).count(), 2, "{said}");
+        let output = golden(&Run::start(&[], script.as_str()).end());
+        assert!(output.starts_with("exit code: 0\n"), "{workload}: {output}");
+        assert_eq!(output.matches(&format!("{workload}: valid\n")).count(), 2, "{output}");
     }
 }
 
 /// The included servers also answer requests of `call`.
 #[test]
-fn any_request_may_be_called() {
+fn call_sends_any_request() {
     let script = "cluster servers=1 clients=1 protocol=raft\nput c1 a 1\ncall s1 {\"type\":\"read\",\"key\":\"a\"}  # a\n\
                   ! call s1 {\"type\": \"read\", \"key\": \"b\"}\n";
-    let said = golden(&Run::start(&[], script).end());
-    assert_eq!(said, "exit code: 0\nstdout:\n{\"type\":\"read_ok\",\"value\":\"1\"}\nstderr:\n");
+    let output = golden(&Run::start(&[], script).end());
+    assert_eq!(output, "exit code: 0\nstdout:\n{\"type\":\"read_ok\",\"value\":\"1\"}\nstderr:\n");
     let mistake = golden(&Run::start(&[], "joinServer 0\ncall 0 {\"typ\":1}\ncall 0 {\"type\n").end());
     assert!(
         mistake.contains("a `type` field with a string value") && mistake.contains("EOF while parsing"),
@@ -252,9 +252,9 @@ fn any_request_may_be_called() {
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
-fn requests_beside_a_workload_are_no_fault_of_the_servers() {
+fn requests_outside_a_workload_cause_no_false_violation() {
     let beside = "wait 1s\ncall n0 {\"type\":\"write\",\"key\":0,\"value\":77}\n";
-    let registers = said("lin-kv", "", beside);
+    let registers = output_of("lin-kv", "", beside);
     assert!(registers.starts_with("exit code: 0\n"), "{registers}");
     // The server passes requests on to a service, for which the text `0` and the number 0 are one key.
     let joined = "run \"python3 tests/maelstrom/workloads.py lin-kv\"\nnodes 3\njoinClient c1 n0\n\
@@ -262,20 +262,20 @@ fn requests_beside_a_workload_are_no_fault_of_the_servers() {
     let joined = golden(&Run::start(&[], joined).end());
     assert!(!joined.starts_with("exit code: 1\n"), "{joined}");
     let beside = "wait 1s\ncall n0 {\"type\":\"txn\",\"txn\":[[\"append\",0,9000]]}\n";
-    let lists = said("txn-list-append", "", beside);
+    let lists = output_of("txn-list-append", "", beside);
     assert!(lists.starts_with("exit code: 0\n"), "{lists}");
 }
 
 /// The workload runs while the leader crashes.
 #[test]
 #[ignore = "slow"]
-fn our_own_stores_are_linearizable_for_a_workload() {
+fn built_in_stores_are_linearizable_under_a_workload() {
     for protocol in ["raft", "multi-paxos"] {
         let script = format!(
             "cluster servers=3 protocol={protocol}\nworkload lin-kv rate=50 time=6s\nwait 2s\ncrash leader\nwait 2s\nrestart all\n"
         );
-        let said = golden(&Run::start(&[], script.as_str()).end());
-        assert!(said.starts_with("exit code: 0\nstdout:\nlin-kv: valid\n"), "{said}");
+        let output = golden(&Run::start(&[], script.as_str()).end());
+        assert!(output.starts_with("exit code: 0\nstdout:\nlin-kv: valid\n"), "{output}");
     }
 }
 
@@ -283,7 +283,7 @@ fn our_own_stores_are_linearizable_for_a_workload() {
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
-fn the_page_shows_a_failing_run() {
+fn documented_failing_run_matches_its_output() {
     let page = Page(include_str!("../../docs/tutorials/your-own-nodes.md"));
     let (program, fix) = (page.block("python", "^#!"), page.block("python", "def repeat"));
     let session = page.block("console", "./broadcast.py");
@@ -311,7 +311,7 @@ fn the_page_shows_a_failing_run() {
 #[needs(node, go)]
 #[test]
 #[ignore = "slow"]
-fn the_page_has_the_server_in_other_languages() {
+fn tutorial_servers_in_other_languages_use_virtual_time() {
     let page = Page(include_str!("../../docs/tutorials/your-own-nodes.md"));
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("broadcast.js");
@@ -341,18 +341,18 @@ fn takes_the_offer_of_virtual_time(program: &str, workload: &str) {
     let script = format!(
         "run \"{program}\"\nnodes 5\nworkload {workload} rate=20 time=3s\nwait 1s\npartition n0 n1 | n2 n3 n4\nwait 1s\nheal\n"
     );
-    let said = |options: &[&str]| golden(&Run::start(options, script.as_str()).end());
-    let first = said(&["--trace-hash", "--time", "shims"]);
+    let output_for = |options: &[&str]| golden(&Run::start(options, script.as_str()).end());
+    let first = output_for(&["--trace-hash", "--time", "shims"]);
     assert!(first.starts_with(&format!("exit code: 0\nstdout:\n{workload}: valid\n")), "{first}");
     assert!(!first.contains("real time"), "{first}");
-    assert_eq!(said(&["--trace-hash", "--time", "shims"]), first);
-    let by_the_wall = said(&["--time", "wall"]);
+    assert_eq!(output_for(&["--trace-hash", "--time", "shims"]), first);
+    let by_the_wall = output_for(&["--time", "wall"]);
     assert!(by_the_wall.starts_with(&format!("exit code: 0\nstdout:\n{workload}: valid\n")), "{by_the_wall}");
 }
 
 #[test]
 #[ignore = "slow"]
-fn the_library_for_rust_takes_the_offer_of_virtual_time() {
+fn rust_library_uses_virtual_time() {
     let program = Path::new(env!("CARGO_BIN_EXE_master")).with_file_name("examples").join("broadcast");
     takes_the_offer_of_virtual_time(program.to_str().unwrap(), "broadcast");
 }
@@ -360,14 +360,14 @@ fn the_library_for_rust_takes_the_offer_of_virtual_time() {
 #[needs(ruby)]
 #[test]
 #[ignore = "slow"]
-fn the_library_for_ruby_takes_the_offer_of_virtual_time() {
+fn ruby_library_uses_virtual_time() {
     takes_the_offer_of_virtual_time("ruby tests/maelstrom/broadcast.rb", "broadcast");
 }
 
 #[needs(go)]
 #[test]
 #[ignore = "slow"]
-fn the_library_for_go_takes_the_offer_of_virtual_time() {
+fn go_library_uses_virtual_time() {
     let folder = tempfile::tempdir().unwrap();
     let program = go_program(folder.path(), "counter", include_str!("../maelstrom/counter.go"));
     takes_the_offer_of_virtual_time(&program, "g-counter");
@@ -376,7 +376,7 @@ fn the_library_for_go_takes_the_offer_of_virtual_time() {
 #[needs(javac)]
 #[test]
 #[ignore = "slow"]
-fn the_library_for_java_takes_the_offer_of_virtual_time() {
+fn java_library_uses_virtual_time() {
     let folder = tempfile::tempdir().unwrap();
     let mut build = Command::new("javac");
     build.arg("-d").arg(folder.path()).args(["examples/Node.java", "tests/maelstrom/Broadcast.java"]);
@@ -426,15 +426,15 @@ fn options_of_maelstrom_choose_nodes_models_and_what_is_logged() {
     assert!(refused.starts_with("exit code: 2\n") && refused.contains("use --node-count 2"), "{refused}");
     for (options, nodes) in [(["--nodes", "n1,n2,n3"].as_slice(), "n1..n3"), (&["-n", "n4", "--node", "n5"], "n4..n5")]
     {
-        let said = test(&[&["-w", "echo"], options].concat());
-        assert!(said.starts_with("exit code: 0\n") && said.contains(&format!("\nnodes {nodes}\n")), "{said}");
+        let output = test(&[&["-w", "echo"], options].concat());
+        assert!(output.starts_with("exit code: 0\n") && output.contains(&format!("\nnodes {nodes}\n")), "{output}");
     }
     let between = ["-w", "txn-rw-register", "--consistency-models", "consistent-view", "--latency", "5"];
-    let said = test(&[&between[..], &["--latency-dist", "uniform"]].concat());
-    assert!(said.contains(" model=consistent-view\n") && said.contains("jitter 5ms order any\n"), "{said}");
+    let output = test(&[&between[..], &["--latency-dist", "uniform"]].concat());
+    assert!(output.contains(" model=consistent-view\n") && output.contains("jitter 5ms order any\n"), "{output}");
     let models = ["-w", "txn-rw-register", "--consistency-models", "serializable,read-committed", "--nodes", "n0"];
     assert!(test(&models).contains(" model=serializable\n"));
     let numbers = ["-w", "echo", "--rate", "1e1", "--nemesis-interval", ".5", "--availability", "0.9999"];
-    let said = test(&numbers);
-    assert!(said.contains(" rate=10 ") && said.contains("require availability >= 1\n"), "{said}");
+    let output = test(&numbers);
+    assert!(output.contains(" rate=10 ") && output.contains("require availability >= 1\n"), "{output}");
 }

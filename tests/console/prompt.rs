@@ -48,7 +48,7 @@ fn printed(out: &str) -> Vec<&str> {
 }
 
 #[test]
-fn commands_are_carried_out_one_by_one() {
+fn commands_are_executed_one_by_one() {
     let lines = "joinServer 0\njoinClient 2 0\nput 2 a 1\nget 2 a\nget 2 b\nprintStore 0\nexit\n";
     let (out, err, code) = type_at_the_prompt(&[], lines);
     assert_eq!(printed(&out), ["a:1", "b:ERR_KEY", "a:1"], "{out}");
@@ -56,11 +56,11 @@ fn commands_are_carried_out_one_by_one() {
 }
 
 #[test]
-fn what_is_for_scripts_alone_is_refused() {
+fn script_only_commands_are_rejected() {
     for options in [&["--wall-limit", "5"][..], &["--strict"]] {
-        let said = type_at_the_prompt(options, "");
+        let output = type_at_the_prompt(options, "");
         assert_eq!(
-            said,
+            output,
             (String::new(), format!("error: {} cannot be used at the interactive prompt\n", options[0]), Some(2))
         );
     }
@@ -78,7 +78,7 @@ fn a_line_may_be_typed_at_the_console_of_a_node() {
 
 /// Pasted lines arrive faster than they are executed. The line editor must not lose any.
 #[test]
-fn pasted_lines_are_carried_out_one_by_one() {
+fn pasted_lines_are_executed_one_by_one() {
     let lines = "joinServer 0\rjoinClient 2 0\rput 2 a 1\rget 2 a\rget 2 b\rexit\r";
     let (out, err, code) = type_at("xterm", &[], lines);
     let answers = |text: &str| text.lines().filter(|line| line.ends_with("a:1") || line.ends_with("b:ERR_KEY")).count();
@@ -306,7 +306,7 @@ fn tab_completes_commands_nodes_and_keys_and_lists_what_there_is() {
 
 /// Colours are only for terminals. `NO_COLOR` removes them, and no variable adds them to a file.
 #[test]
-fn mistakes_and_transcripts_have_colours_on_a_terminal_only() {
+fn errors_and_transcripts_are_colored_only_on_a_terminal() {
     const RED: &str = "\u{1b}[1m\u{1b}[31m";
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("script.txt");
@@ -330,7 +330,7 @@ fn mistakes_and_transcripts_have_colours_on_a_terminal_only() {
 
 /// The history is stored in the folder that XDG defines. If that cannot be written, there is no history.
 #[test]
-fn the_next_session_remembers_the_lines_of_this_one() {
+fn line_history_persists_across_sessions() {
     let folder = tempfile::tempdir().expect("a folder");
     fs::write(folder.path().join("file"), "").expect("our folder");
     for (state, remembers) in [("state", true), ("file/state", false)] {
@@ -366,13 +366,13 @@ fn a_signal_ends_the_prompt() {
 }
 
 #[test]
-fn the_trace_hash_is_told_at_the_end() {
+fn trace_hash_is_printed_at_exit() {
     let (_, err, _) = type_at_the_prompt(&["--trace-hash"], "joinServer 0\nexit\n");
     assert!(err.starts_with("trace hash: "), "{err}");
 }
 
 #[test]
-fn a_mistake_is_explained_and_not_carried_out() {
+fn an_error_is_explained_and_not_executed() {
     let lines = "joinServer 0\njoinClient 1 7\nput 1 a 1\nkillServer 0\nkillServer 0\nexit\n";
     let (_, err, code) = type_at_the_prompt(&[], lines);
     assert!(err.contains("2 | joinClient 1 7\n"), "{err}");
@@ -409,7 +409,7 @@ fn the_transcript_shows_each_command_with_what_it_did() {
 }
 
 #[test]
-fn a_block_begins_when_it_is_ended() {
+fn block_runs_when_it_is_closed() {
     let lines = "cluster servers=1 clients=2\npar\nput c1 x 1\nwait 1s\nget c2 y\nend\nget c1 x\nexit\n";
     let (out, err, code) = type_at_the_prompt(&[], lines);
     assert_eq!(printed(&out), ["y:ERR_KEY", "x:1"], "{out}");
@@ -419,14 +419,14 @@ fn a_block_begins_when_it_is_ended() {
 
 /// The end of the input also ends an open block, which is executed.
 #[test]
-fn a_block_that_is_left_open_is_carried_out() {
+fn a_block_that_is_left_open_is_executed() {
     let (out, err, code) = type_at_the_prompt(&[], "cluster servers=1 clients=2\npar\nget c1 x\n\x04");
     assert_eq!(printed(&out), ["x:ERR_KEY"], "{out}");
     assert_eq!((err.as_str(), code), ("", Some(0)));
 }
 
 #[test]
-fn a_part_that_nobody_plays_is_explained_and_not_carried_out() {
+fn unfilled_role_is_explained_and_the_command_is_skipped() {
     let (out, err, code) = type_at_the_prompt(&["-v"], "cluster servers=2\ncrash leader\ncrash random\nexit\n");
     assert!(err.starts_with("error: the role `leader` does not exist in gossip\n2 | crash leader\n"), "{err}");
     assert!(!out.contains("crash leader") && out.contains("crash random"), "{out}");

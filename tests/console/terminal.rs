@@ -225,7 +225,7 @@ exec sleep 1000
 }
 
 #[test]
-fn a_long_run_is_shown_up_to_its_wrong_answer_and_whole_behind_a_pipe() {
+fn long_run_is_truncated_at_its_wrong_response_unless_piped() {
     let script = format!(
         "cluster servers=2 clients=2\n{}cut s1 s2\nput c1 a 2\nexpect get c2 a == 2\nwait 1s\n",
         "put c1 a 1\n".repeat(100)

@@ -59,8 +59,8 @@ impl Project {
 
 #[track_caller]
 fn assert_says(output: &Output, code: i32, text: &str) {
-    let said = golden(output);
-    assert!(output.status.code() == Some(code) && said.contains(text), "{said}");
+    let printed = golden(output);
+    assert!(output.status.code() == Some(code) && printed.contains(text), "{printed}");
 }
 
 #[needs(namespaces, ptrace)]
@@ -218,8 +218,8 @@ fn a_script_without_a_crash_a_restart_or_a_check_is_refused() {
 fn a_failure_names_its_included_line() {
     let project = Project::new(&format!("{START}{LOAD}crash s1\nrestart s1\ninclude checks\n"));
     fs::write(project.0.path().join("checks"), "wait 1ms\nexec s1 \"test -s {data}/1.log\"\n").unwrap();
-    let said = golden(&project.crashes(&[]));
-    assert!(said.contains("the command is at checks:2, included at state.txt:6"), "{said}");
+    let output = golden(&project.crashes(&[]));
+    assert!(output.contains("the command is at checks:2, included at state.txt:6"), "{output}");
 }
 
 #[needs(ptrace)]
@@ -245,9 +245,9 @@ fn a_pass_needs_a_check_that_has_examined_the_restarted_server() {
         ("restart s1\nexpect not output s1 contains corrupt".to_owned(), 0),
     ] {
         let project = Project::new(&format!("{}{LOAD}crash s1\n{lines}\n", START.replace("=1", "=2")));
-        let said = golden(&project.crashes(&["--calls", "1"]));
-        assert!(said.starts_with(&format!("exit code: {code}\n")), "{lines}\n{said}");
-        assert_eq!(said.contains("no check has examined s1"), code == 5, "{lines}\n{said}");
+        let output = golden(&project.crashes(&["--calls", "1"]));
+        assert!(output.starts_with(&format!("exit code: {code}\n")), "{lines}\n{output}");
+        assert_eq!(output.contains("no check has examined s1"), code == 5, "{lines}\n{output}");
     }
 }
 

@@ -36,9 +36,9 @@ fn operations_and_faults_are_merged_in_the_order_of_their_events() {
 fn no_line_of_a_log_is_clipped_or_omitted() {
     let long = "word ".repeat(60) + "end";
     let script = format!("run \"sh -c 'seq 9; echo {long}; sleep 9'\" network=ip\ncluster servers=1\nwait 1s\n");
-    let said = shown(&script, &["--logs"]);
-    let logged: Vec<_> = said.lines().filter_map(|line| line.strip_prefix("0.000000  s1 | ")).collect();
-    assert_eq!(logged, ["1", "2", "3", "4", "5", "6", "7", "8", "9", &long], "{said}");
+    let output = shown(&script, &["--logs"]);
+    let logged: Vec<_> = output.lines().filter_map(|line| line.strip_prefix("0.000000  s1 | ")).collect();
+    assert_eq!(logged, ["1", "2", "3", "4", "5", "6", "7", "8", "9", &long], "{output}");
 }
 
 #[needs(namespaces, ptrace, python3, "chromium|chromium-browser|google-chrome")]
@@ -49,10 +49,10 @@ fn the_panel_follows_the_cursor_and_has_the_lines_of_the_terminal() {
     assert_output!(seen["lines"].as_str().expect("a text").replace('\u{a0}', " "));
 
     let in_panel = seen["everyLine"].as_array().expect("a list").iter().map(|line| line.as_str().expect("a text"));
-    let said = shown(TICKS, &["--logs"]);
-    let printed = said.lines().filter(|line| line.starts_with(|letter: char| letter.is_ascii_digit()));
+    let output = shown(TICKS, &["--logs"]);
+    let printed = output.lines().filter(|line| line.starts_with(|letter: char| letter.is_ascii_digit()));
     let printed: BTreeSet<_> = printed.map(|line| line.replacen("  ", " ", 1).replacen(" | ", " ", 1)).collect();
-    assert!(printed.len() > 400, "{said}");
+    assert!(printed.len() > 400, "{output}");
     assert_eq!(in_panel.map(str::to_owned).collect::<BTreeSet<_>>(), printed);
 }
 
@@ -60,8 +60,8 @@ fn the_panel_follows_the_cursor_and_has_the_lines_of_the_terminal() {
 fn a_fault_has_one_line_which_quotes_a_command_that_says_more() {
     let script =
         "cluster servers=2 clients=1\ncut s1 s2\nput c1 a 1\nnetwork reset\npause s2\nresume s2\nkill s2\nwait 1s\n";
-    let said = shown(script, &["--logs"]);
-    let lines: Vec<_> = said.lines().filter_map(|line| Some(line.split_once("000  ")?.1)).collect();
+    let output = shown(script, &["--logs"]);
+    let lines: Vec<_> = output.lines().filter_map(|line| Some(line.split_once("000  ")?.1)).collect();
     let faults: Vec<_> = lines.into_iter().filter(|line| !line.contains("put") && !line.contains("cluster")).collect();
     let ends = "── fault ends: cut s1 s2 (`network reset`)";
     assert_eq!(faults, ["── fault begins: cut s1 s2", ends, "s2 paused", "s2 resumed", "s2 killed", "── wait 1s"]);
@@ -98,8 +98,8 @@ fn a_violated_assertion_is_printed_once() {
     let text = format!("echo '{assertion}' >> \"$ANTITHESIS_SDK_LOCAL_OUTPUT\"; sleep 9\n");
     std::fs::write(&program, text).expect("our own folder");
     let script = format!("run \"sh '{}'\" network=ip\ncluster servers=1\nwait 1s\n", program.display());
-    let said = shown(&script, &["--logs"]);
-    let (printed, _) = said.split_once("stderr:").expect("both streams");
-    assert_eq!(printed.matches("`one owner`").count(), 1, "{said}");
+    let output = shown(&script, &["--logs"]);
+    let (printed, _) = output.split_once("stderr:").expect("both streams");
+    assert_eq!(printed.matches("`one owner`").count(), 1, "{output}");
     assert!(!shown(&script, &[]).contains(" s (at "), "the verdict has its time once");
 }

@@ -13,7 +13,7 @@ use crate::support::binary::{Run, golden, master_in, record_of};
 use crate::support::messages::assert_output;
 
 /// Returns what `master` prints with these arguments.
-fn said(words: &[&str]) -> String {
+fn output_of(words: &[&str]) -> String {
     golden(&Command::new(env!("CARGO_BIN_EXE_master")).args(words).env("COLUMNS", "0").output().expect("the master"))
 }
 
@@ -27,21 +27,21 @@ pub fn shown(script: &str, options: &[&str]) -> String {
 }
 
 #[test]
-fn a_run_in_columns() {
-    assert_output!(said(&["show", "scripts/cs380d/partition.txt"]));
+fn run_is_shown_with_a_column_per_node() {
+    assert_output!(output_of(&["show", "scripts/cs380d/partition.txt"]));
 }
 
 #[test]
-fn a_run_with_more_nodes_than_columns_fit() {
+fn run_with_more_nodes_than_columns_is_shown() {
     let script = "cluster servers=8 clients=1 protocol=gossip\nput c1 a right\u{202e}left\n";
     assert_output!(shown(script, &["--type", "write,write_ok"]));
 }
 
 /// A leader commits a value when a majority has acknowledged it. All these acknowledgements have led to the answer.
 #[test]
-fn what_led_to_an_answer() {
+fn why_shows_the_causal_history_of_a_response() {
     let script = "scripts/consensus/quorum-loss.txt";
-    assert_output!(said(&["show", script, "--why", "put c1 a 1"]));
+    assert_output!(output_of(&["show", script, "--why", "put c1 a 1"]));
 }
 
 /// A request of a workload can be named with its values alone, without the names of its fields.
@@ -71,8 +71,8 @@ fn a_lost_update_is_named() {
 /// The server that has not received the request is not connected to the outcome by any message.
 #[test]
 fn a_lost_request_is_named_where_an_operation_times_out() {
-    let said = shown("cluster servers=2 clients=2\ncut c1 s1\nput c1 a 1\n", &["--why", "put c1 a 1"]);
-    assert!(said.contains(" 34× ✗ s1 write a 1 lost: cut\n          first at 0.000000\n"), "{said}");
+    let output = shown("cluster servers=2 clients=2\ncut c1 s1\nput c1 a 1\n", &["--why", "put c1 a 1"]);
+    assert!(output.contains(" 34× ✗ s1 write a 1 lost: cut\n          first at 0.000000\n"), "{output}");
 }
 
 /// The trace has no event for the timeout of a workload's request, and the run goes on long after the last one.
@@ -116,9 +116,10 @@ fn an_older_cycle_that_is_one_case_of_two_is_not_stated_as_a_fact() {
 }
 
 #[test]
-fn two_runs_part_at_a_marked_line() {
-    let said = said(&["show", "scripts/consensus/quorum-loss.txt", "--protocol", "raft,multi-paxos", "--to", "1ms"]);
-    assert_output!(said);
+fn divergence_of_two_runs_is_marked() {
+    let output =
+        output_of(&["show", "scripts/consensus/quorum-loss.txt", "--protocol", "raft,multi-paxos", "--to", "1ms"]);
+    assert_output!(output);
 }
 
 /// The record of a run is shown in the same way as the run itself.
@@ -129,15 +130,15 @@ fn a_record_is_shown_as_its_run() {
     let script = "scripts/consensus/a-leader-that-crashes-is-replaced.txt";
     let run = Command::new(env!("CARGO_BIN_EXE_master")).args([script, "--out"]).arg(&record).output().unwrap();
     assert!(run.status.success());
-    assert_eq!(said(&["show", record.to_str().unwrap()]), said(&["show", script]));
+    assert_eq!(output_of(&["show", record.to_str().unwrap()]), output_of(&["show", script]));
 }
 
 /// Returns the picture of a script.
 fn picture(script: &str, options: &[&str]) -> String {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("run.svg");
-    let said = shown(script, &[options, &["--svg", file.to_str().expect("UTF-8")]].concat());
-    fs::read_to_string(file).unwrap_or(said)
+    let output = shown(script, &[options, &["--svg", file.to_str().expect("UTF-8")]].concat());
+    fs::read_to_string(file).unwrap_or(output)
 }
 
 const STALE_READ: &str = "cluster servers=2 clients=2\nput c1 color green\nput c1 size 3\nstabilize\ncut s1 -> s2\n\
@@ -149,7 +150,7 @@ fn a_failed_run_begins_with_its_verdict() {
 }
 
 #[test]
-fn a_picture_of_the_past_of_an_answer_has_the_verdict_and_the_fault_and_nothing_else() {
+fn svg_of_a_causal_history_has_only_the_verdict_and_the_fault() {
     let picture = picture(STALE_READ, &["--why", "get c2 color"]);
     let texts = picture.lines().filter_map(|line| line.strip_suffix("</text>")?.split_once('>')).map(|(_, text)| text);
     assert_output!(texts.collect::<Vec<_>>().join("\n"));
@@ -162,7 +163,7 @@ fn a_picture_of_the_past_of_an_answer_has_the_verdict_and_the_fault_and_nothing_
 /// The warning at the end of the script is not reached, and the bad line at the end of the trace is not read.
 #[test]
 #[ignore = "slow"]
-fn the_picture_of_a_long_run_is_refused_by_its_beginning() {
+fn svg_of_a_long_run_is_rejected_early() {
     let script = "cluster servers=3 protocol=raft\nworkload lin-kv rate=200 time=5s\nwait 6s\nkill s1\nkill s1\n";
     let refusal = "stderr:\nerror: the SVG diagram would be more than 10000 pixels high";
     let refused = picture(script, &[]);
@@ -180,7 +181,7 @@ fn the_picture_of_a_long_run_is_refused_by_its_beginning() {
 }
 
 #[test]
-fn a_picture_that_is_too_high_is_refused() {
+fn oversized_svg_is_rejected() {
     let script = "cluster servers=3 protocol=raft\nworkload lin-kv rate=50 time=3s\n";
     let refused = picture(script, &[]);
     assert!(
@@ -197,8 +198,8 @@ fn planted_bugs_are_shown() {
     scripts.sort();
     let verdicts = scripts.iter().map(|script| {
         let bug = script.file_stem().unwrap().to_str().unwrap();
-        let said = said(&["show", script.to_str().unwrap(), "--plant", bug]);
-        format!("{bug}: {}", said.lines().take(3).filter(|line| *line != "stdout:").collect::<Vec<_>>().join(", "))
+        let output = output_of(&["show", script.to_str().unwrap(), "--plant", bug]);
+        format!("{bug}: {}", output.lines().take(3).filter(|line| *line != "stdout:").collect::<Vec<_>>().join(", "))
     });
     assert_output!(verdicts.collect::<Vec<_>>().join("\n"));
 }
@@ -212,7 +213,7 @@ fn diagram_of(script: &str) -> Diagram {
 }
 
 #[test]
-fn faults_last_until_they_are_lifted_or_used_up() {
+fn faults_last_until_cleared_or_exhausted() {
     let commands = [
         "cut s1 -> s2",
         "partition s1 | s2 s3",
@@ -253,7 +254,7 @@ fn faults_last_until_they_are_lifted_or_used_up() {
 
 /// Only the operation that a command has judged gets a mark, whatever else happens meanwhile.
 #[test]
-fn marks_are_only_on_operations_that_were_judged() {
+fn marks_are_only_on_operations_that_were_checked() {
     let aside = "when s1 sends read_ok to c1: async z = get c2 other";
     for (commands, marked) in [
         ("expect get c1 a == 1", "✓ c1 get a → 1"),
@@ -313,8 +314,8 @@ fn the_verdict_on_lost_elements_names_the_servers_that_died() {
     let script = format!(
         "run \"python3 '{program}' g-set\"\nnodes 2\nworkload g-set rate=20 time=2s\nwait 1s\nkill n1\nrestart n1\n"
     );
-    let said = shown(&script, &["--to", "0s"]);
-    assert!(said.contains("missing from n1; n1 was killed after it was added"), "{said}");
+    let output = shown(&script, &["--to", "0s"]);
+    assert!(output.contains("missing from n1; n1 was killed after it was added"), "{output}");
 }
 
 #[test]
@@ -325,7 +326,7 @@ fn a_run_with_an_undecided_check_has_not_passed() {
 
 /// The record that a failed run leaves has only its beginning and its end.
 #[test]
-fn a_shortened_record_has_the_findings_and_faults_of_its_middle() {
+fn a_shortened_record_has_the_failures_and_faults_of_its_middle() {
     let puts = "put c1 a 1\n".repeat(500);
     let script = format!(
         "cluster servers=3 clients=2\ncut s1 s2\npause s3\n{puts}heal\nresume s3\ncut s1 -> s3\nexpect get c1 a == 2\n{}",
@@ -367,22 +368,22 @@ fn the_problems_of_workloads_name_their_operations() {
 
 /// The SVG diagram in `docs/guides/show.md` is what the command draws.
 #[test]
-fn the_svg_diagram_of_the_manual() {
+fn svg_diagram_in_the_manual_is_current() {
     let folder = tempfile::tempdir().expect("a folder");
     let picture = folder.path().join("partition.svg");
-    let drawn = said(&["show", "scripts/cs380d/partition.txt", "--svg", picture.to_str().unwrap()]);
+    let drawn = output_of(&["show", "scripts/cs380d/partition.txt", "--svg", picture.to_str().unwrap()]);
     assert!(drawn.starts_with("exit code: 0\n"), "{drawn}");
     assert_eq!(fs::read_to_string(&picture).unwrap(), include_str!("../../docs/partition.svg"));
 }
 
 /// A mistyped name must not replace a file of the user's.
 #[test]
-fn a_file_that_is_no_drawing_is_not_replaced() {
+fn file_that_is_not_a_diagram_is_not_overwritten() {
     let folder = tempfile::tempdir().expect("a folder");
     let notes = folder.path().join("notes.txt");
     fs::write(&notes, "mine, about splitbrain").unwrap();
     for option in ["--svg", "--html"] {
-        let refused = said(&["show", "scripts/cs380d/partition.txt", option, notes.to_str().unwrap()]);
+        let refused = output_of(&["show", "scripts/cs380d/partition.txt", option, notes.to_str().unwrap()]);
         assert!(refused.starts_with("exit code: 2\n") && refused.contains("choose another name"), "{refused}");
     }
     assert_eq!(fs::read_to_string(&notes).unwrap(), "mine, about splitbrain");
@@ -428,13 +429,13 @@ fn every_message_ends_as_it_did_in_the_run() {
 /// Release e520f5e6 wrote this trace. Where several messages are alike, each event is taken to be of the oldest one.
 #[test]
 fn a_record_without_numbers_of_messages_is_shown() {
-    assert_output!(said(&["show", "tests/diagram/show/trace_without_numbers.jsonl"]));
+    assert_output!(output_of(&["show", "tests/diagram/show/trace_without_numbers.jsonl"]));
 }
 
 /// The record of a run that was killed may end within a line. The complete lines are shown, with a remark that the rest
 /// is missing.
 #[test]
-fn a_record_that_is_cut_off_is_shown_as_far_as_it_goes() {
+fn truncated_record_is_shown_up_to_its_end() {
     let folder = tempfile::tempdir().expect("a folder");
     let record = folder.path().join("record");
     let script = "scripts/cs380d/partition.txt";
@@ -449,8 +450,8 @@ fn a_record_that_is_cut_off_is_shown_as_far_as_it_goes() {
         ([&trace[..middle], omission, &trace[middle..]].concat(), "the record omits 7 events"),
     ] {
         fs::write(record.join("trace.jsonl"), text).unwrap();
-        let said = said(&["show", record.to_str().unwrap()]);
-        assert!(said.starts_with("exit code: 0\n"), "{said}");
-        assert!(said.contains(&format!("incomplete: {reason}\n")), "{said}");
+        let output = output_of(&["show", record.to_str().unwrap()]);
+        assert!(output.starts_with("exit code: 0\n"), "{output}");
+        assert!(output.contains(&format!("incomplete: {reason}\n")), "{output}");
     }
 }

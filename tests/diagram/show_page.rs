@@ -35,7 +35,7 @@ const BOUND: Duration = Duration::from_secs(90);
 
 #[needs("chromium|chromium-browser|google-chrome", namespaces)]
 #[test]
-fn the_page_shows_what_the_trace_says() {
+fn html_report_matches_the_trace() {
     let browser = browser();
     let folder = tempfile::tempdir().expect("a folder");
     let path = |name: &str| folder.path().join(name).to_str().expect("a path in UTF-8").to_owned();

@@ -81,7 +81,7 @@ fn a_probe_passes_only_if_the_named_servers_serve_in_time() {
 #[needs(cc, ptrace)]
 #[test]
 #[ignore = "slow"]
-fn each_survivable_fault_is_drawn() {
+fn each_survivable_fault_is_generated() {
     let project = Project::new();
     for (variant, servers, time, cause) in [
         ("date", 1, "10s", "the date went back"),
@@ -99,7 +99,7 @@ fn each_survivable_fault_is_drawn() {
 #[needs(cc, ptrace)]
 #[test]
 #[ignore = "slow"]
-fn an_outage_is_found_and_a_slow_start_is_none() {
+fn outage_is_detected_but_a_slow_start_passes() {
     let project = Project::new();
     project.assert_found("--seeds 1..3", &store("stuck", 1, WORKLOAD), "stuck", "LOADING");
     let slow = store("slow", 1, "workload register rate=10 time=16s clients=3");
@@ -124,7 +124,7 @@ fn a_store_without_failover_passes_unless_a_majority_must_serve() {
 #[needs(cc, ptrace)]
 #[test]
 #[ignore = "slow"]
-fn a_fault_meets_a_new_log_line_and_a_new_assertion() {
+fn new_log_lines_and_assertions_trigger_faults() {
     let project = Project::new();
     for variant in ["logged", "asserted"] {
         let script = store(variant, 1, "nemesis for 60s\nexpect alive s1").replace("gateway=redis", "network=ip");

@@ -81,8 +81,8 @@ fn shards_of_a_broken_script_merge_to_the_result_of_one_machine() {
         }
         let merged = project.master("explore merge .");
         assert_eq!(merged.stdout, project.master("explore --script s.txt --seeds 4..9").stdout, "{lines}");
-        let said = golden(&merged).replace('\n', " ");
-        assert!(merged.status.code() == Some(code) && said.contains(words), "{said}");
+        let output = golden(&merged).replace('\n', " ");
+        assert!(merged.status.code() == Some(code) && output.contains(words), "{output}");
     }
 }
 
@@ -111,8 +111,8 @@ fn only_an_earlier_fault_excuses_load_and_then_with_a_warning() {
 #[test]
 fn a_crash_at_a_call_excuses_no_command_that_had_failed_before() {
     let lines = "async a = exec c1 \"false\"\nwait 1s\nexec s1 \"mkdir {data}/a\"\nawait a\ncrash s1 at call 1\n";
-    let said = golden(&Project::new(&format!("{HOSTS}{lines}")).master("s.txt"));
-    assert!(said.starts_with("exit code: 1\n") && said.contains("`false` on c1"), "{said}");
+    let output = golden(&Project::new(&format!("{HOSTS}{lines}")).master("s.txt"));
+    assert!(output.starts_with("exit code: 1\n") && output.contains("`false` on c1"), "{output}");
 }
 
 #[needs(ptrace)]
@@ -147,13 +147,16 @@ fn load_that_was_over_tests_only_recovery_and_only_if_it_is_read_back() {
             format!("{HOSTS}async a = exec s1 \"sh -c 'mkdir {{data}}/a; sync'\"\nawait a\nnemesis for 2s\n{check}");
         golden(&Project::new(&script).master("explore --script s.txt --seeds 1 --faults power --deny-warnings"))
     };
-    let said = search("exec s1 \"test -d {data}/a\"\n");
+    let output = search("exec s1 \"test -d {data}/a\"\n");
     assert!(
-        said.starts_with("exit code: 0\n") && said.contains("0 during faults, so only recovery was tested"),
-        "{said}"
+        output.starts_with("exit code: 0\n") && output.contains("0 during faults, so only recovery was tested"),
+        "{output}"
     );
-    let said = search(CHECK);
-    assert!(said.starts_with("exit code: 1\n") && said.contains(NOT_READ) && !said.contains("only recovery"), "{said}");
+    let output = search(CHECK);
+    assert!(
+        output.starts_with("exit code: 1\n") && output.contains(NOT_READ) && !output.contains("only recovery"),
+        "{output}"
+    );
 }
 
 #[test]
@@ -203,10 +206,10 @@ fn the_faults_of_the_script_are_no_effect_of_the_search() {
 
 #[test]
 #[ignore = "slow"]
-fn a_pass_says_what_it_rests_on_and_older_reports_still_merge() {
+fn pass_reports_its_evidence_and_older_reports_still_merge() {
     let project = Project::new(&format!("{STORE}nemesis begin\nput c1 x 1\nwait 1s\nnemesis end\n{CHECK}"));
-    let said = golden(&project.master("explore --script s.txt --seeds 1..2 --faults network"));
-    assert!(said.contains("\nevidence: 2 seeds, 2 checks held; load: 2 operations, 0 during faults\n"), "{said}");
+    let output = golden(&project.master("explore --script s.txt --seeds 1..2 --faults network"));
+    assert!(output.contains("\nevidence: 2 seeds, 2 checks held; load: 2 operations, 0 during faults\n"), "{output}");
     for shard in 1..=2 {
         let (_, mut report) = project.search(&format!("--seeds 1..2 --faults network --shard {shard}/2"));
         report["tried"].as_object_mut().unwrap().remove("evidence").unwrap();

@@ -73,8 +73,11 @@ fn an_answer_before_the_end_of_a_sync_is_found() {
 #[test]
 #[ignore = "slow"]
 fn a_store_that_syncs_is_not_accused() {
-    let said = Search::of_store("syncs").explore("--faults all,power --seeds 1..6", 0);
-    assert!(said.contains("changes of disks") && said.contains("durable 6") && !said.contains("not tried"), "{said}");
+    let output = Search::of_store("syncs").explore("--faults all,power --seeds 1..6", 0);
+    assert!(
+        output.contains("changes of disks") && output.contains("durable 6") && !output.contains("not tried"),
+        "{output}"
+    );
 }
 
 #[needs("redis-server", namespaces, ptrace)]
@@ -91,8 +94,8 @@ fn redis_loses_writes_unless_it_always_syncs() {
 #[ignore = "slow"]
 fn built_in_servers_of_a_script_lose_power_too() {
     let search = Search::of("cluster servers=3 protocol=raft\nwait 1s\nworkload durable rate=5 time=8s\n");
-    let said = search.explore("--faults power --seeds 1..2", 0);
-    assert!(said.contains("restarts") && said.contains("not tried: network faults, kills and pauses;"), "{said}");
+    let output = search.explore("--faults power --seeds 1..2", 0);
+    assert!(output.contains("restarts") && output.contains("not tried: network faults, kills and pauses;"), "{output}");
 }
 
 #[needs(python3)]
@@ -100,7 +103,7 @@ fn built_in_servers_of_a_script_lose_power_too() {
 fn power_is_refused_without_a_simulated_disk() {
     let search = Search::of_store("syncs");
     for (time, reason) in [("wall", "requires virtual time"), ("shims", "requires a simulated disk, but n0")] {
-        let said = search.explore(&format!("--faults power --seeds 1 --time {time}"), 2);
-        assert!(said.contains(&format!("error: `--faults power` {reason}")), "{said}");
+        let output = search.explore(&format!("--faults power --seeds 1 --time {time}"), 2);
+        assert!(output.contains(&format!("error: `--faults power` {reason}")), "{output}");
     }
 }

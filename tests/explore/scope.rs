@@ -346,7 +346,7 @@ fn included_servers_end_in_the_same_states_as_by_brute_force() {
 /// An invariant turns persistent sets off. This reaches scopes that are too large for brute force.
 #[test]
 #[ignore = "slow"]
-fn persistent_sets_skip_states_and_no_end() {
+fn persistent_sets_prune_states_but_no_terminal_state() {
     let scope = scope(3, 1, 1);
     let always = [ServerInvariant::new("always", |_: &[(NodeName, &RaftServer)]| Ok(()))];
     let (reduced, ends) = searched((&raft::PROTOCOL).into(), scope, &[]);
@@ -395,7 +395,7 @@ fn planted_bugs_are_found_with_scripts_that_fail_only_with_them() {
 
 #[test]
 #[ignore = "slow"]
-fn a_finding_is_the_same_on_any_number_of_threads() {
+fn a_failure_is_the_same_on_any_number_of_threads() {
     let folder = tempfile::tempdir().unwrap();
     let out = folder.path().display();
     let with =
@@ -406,14 +406,14 @@ fn a_finding_is_the_same_on_any_number_of_threads() {
 }
 
 #[test]
-fn a_search_that_ends_early_claims_nothing() {
-    let said = explored("--scope servers=5,operations=4,faults=4 --wall-limit 1 --jobs 1");
-    assert!(said.starts_with("exit code: 5") && said.contains("the rest were not run"), "{said}");
-    assert!(!said.contains("all "), "{said}");
+fn incomplete_search_gives_no_verdict() {
+    let output = explored("--scope servers=5,operations=4,faults=4 --wall-limit 1 --jobs 1");
+    assert!(output.starts_with("exit code: 5") && output.contains("the rest were not run"), "{output}");
+    assert!(!output.contains("all "), "{output}");
 }
 
 #[test]
-fn what_is_no_scope_is_refused() {
+fn invalid_scope_is_rejected() {
     for (arguments, reason) in [
         ("--scope servers=6", "the number of servers in a scope must be between 1 and 5"),
         ("--scope operations=0", "the number of operations in a scope must be between 1 and 4"),
@@ -426,8 +426,8 @@ fn what_is_no_scope_is_refused() {
         ("--scope --script README.md", "cannot be used with '--script"),
         ("--scope --guided", "cannot be used with '--guided"),
     ] {
-        let said = explored(arguments);
-        assert!(said.starts_with("exit code: 2") && said.contains(reason), "{said}");
+        let output = explored(arguments);
+        assert!(output.starts_with("exit code: 2") && output.contains(reason), "{output}");
     }
 }
 

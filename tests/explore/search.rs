@@ -146,7 +146,7 @@ fn the_manual_lists_the_bugs_that_the_search_misses() {
 
 #[test]
 #[ignore = "slow"]
-fn shortened_scripts_have_few_lines_and_pass_with_right_servers() {
+fn shrunk_scripts_are_short_and_pass_with_correct_servers() {
     let mut lengths = Vec::new();
     let some = FOUND_BY.iter().skip(1).step_by(4).map(|(name, _)| *name);
     // The schedule that finds this bug is undecided with right servers.
@@ -164,7 +164,7 @@ fn shortened_scripts_have_few_lines_and_pass_with_right_servers() {
 
 #[test]
 #[ignore = "slow"]
-fn the_first_line_says_what_a_user_would_see() {
+fn first_line_of_a_failure_describes_the_symptom() {
     let names = [
         "raft-reads-alone",
         "raft-never-syncs",
@@ -178,7 +178,7 @@ fn the_first_line_says_what_a_user_would_see() {
 /// An empty run must not pass: every type of message that is sent often meets every fault, and checks do not look away.
 #[test]
 #[ignore = "slow"]
-fn nothing_is_found_in_right_servers_though_much_is_tried() {
+fn correct_servers_pass_a_broad_search() {
     let last = SEEDS;
     for protocol in PROTOCOLS {
         let mut tally = Tally::default();
@@ -247,7 +247,7 @@ fn the_script_of_a_schedule_repeats_its_steps() {
 
 /// A saved script fails for its user only if servers as processes do the same as in memory.
 #[test]
-fn what_servers_do_in_memory_they_do_as_processes() {
+fn servers_behave_the_same_in_memory_and_as_processes() {
     let interruption = Interruption::default();
     let folder = tempfile::tempdir().expect("a folder");
     let is_same = |script: &str, bug: &'static PlantedBug| {
@@ -268,7 +268,7 @@ fn what_servers_do_in_memory_they_do_as_processes() {
 
 /// Processes may get messages ahead of time if nothing else can reach them before. The order of events must not change.
 #[test]
-fn clients_that_work_beside_servers_get_everything_in_its_order() {
+fn concurrent_clients_receive_their_inputs_in_order() {
     let server_dies = "async a = put c2 x 1\nwait 1ms\ncrash all after 0 outputs\njoinClient c2 s3\nwait 50ms\n";
     let disk_is_full = "createConnection c1 s3\ndisk s3 full\nasync a = put c1 y 1\nwait 50ms\n";
     let next_operation = "async a = get c1 x\njoinClient c1 s2\nasync b = put c1 y 1\nwait 1s\n";
@@ -286,7 +286,7 @@ fn clients_that_work_beside_servers_get_everything_in_its_order() {
 #[needs(python3, node)]
 #[test]
 #[ignore = "slow"]
-fn a_process_that_can_begin_anew_goes_on_with_the_next_schedule() {
+fn resettable_process_is_reused_for_the_next_schedule() {
     const SCHEDULES: usize = 16;
     for (interpreter, program) in [("python3", "begins_anew.py"), ("node", "begins_anew.js")] {
         let folder = tempfile::tempdir().expect("a folder");
@@ -298,19 +298,19 @@ fn a_process_that_can_begin_anew_goes_on_with_the_next_schedule() {
             // A supervisor cannot set back what a program has drawn by chance, so it starts new processes.
             let search =
                 [&program[..], &["--seeds", &seeds, "-j", "2", "--time", "shims", "--faults", "network"]].concat();
-            let said = Run::start(&search, "").end();
-            assert_eq!(said.status.code(), Some(0), "{}", golden(&said));
+            let output = Run::start(&search, "").end();
+            assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
             let notes = fs::read_to_string(notes).expect("the program has written it");
             let (started, mut begun): (Vec<_>, Vec<_>) =
                 notes.lines().map(str::to_owned).partition(|note| note == "started");
             begun.sort_unstable();
             // The first start of each worker finds out that the program does not accept lockstep, by the true time.
             begun.retain(|note| note.contains(" 946684800"));
-            (said.stdout, started.len(), begun)
+            (output.stdout, started.len(), begun)
         };
-        let [(said, new, begun), (_, kept, begun_anew)] = ["new", "reset"].map(explore);
+        let [(output, new, begun), (_, kept, begun_anew)] = ["new", "reset"].map(explore);
         // One run without faults precedes the schedules.
-        assert_eq!((begun.len(), &begun), (2 * (SCHEDULES + 1), &begun_anew), "{}", String::from_utf8_lossy(&said));
+        assert_eq!((begun.len(), &begun), (2 * (SCHEDULES + 1), &begun_anew), "{}", String::from_utf8_lossy(&output));
         // Every schedule starts two processes, unless idle ones are used again: each worker keeps two for each of the
         // four hash seeds. The run without faults has processes of its own.
         assert!(new >= 2 * SCHEDULES && kept <= 24, "{new} processes were started, and {kept}");
@@ -360,7 +360,7 @@ fn a_script_that_shows_the_bug_of_a_program_is_saved() {
 #[needs(perl)]
 #[test]
 #[ignore = "slow"]
-fn it_is_said_how_often_a_script_fails_by_the_wall_clock() {
+fn failure_rate_is_reported_in_real_time() {
     let folder = tempfile::tempdir().expect("a folder");
     let (program, out) = (folder.path().join("dies.sh"), folder.path().join("found"));
     // The program answers `init`, and exits at the next message.
@@ -376,8 +376,8 @@ fn it_is_said_how_often_a_script_fails_by_the_wall_clock() {
     let search = ["explore", "--run", &program, "--workload", "echo", "--seeds", "1", "--out"];
     let output = Run::start(&[&search[..], &[out.to_str().expect("UTF-8")]].concat(), "").end();
     assert_eq!(output.status.code(), Some(1), "{}", golden(&output));
-    let said = String::from_utf8_lossy(&output.stdout);
-    assert!(said.contains("The script failed in 10 of 10 runs"), "{said}");
+    let printed = String::from_utf8_lossy(&output.stdout);
+    assert!(printed.contains("The script failed in 10 of 10 runs"), "{printed}");
     let saved = fs::read_to_string(out.join("echo-1.txt")).expect("a script was saved");
     assert!(saved.starts_with("# ") && saved.contains(". Fails in 10 of 10 runs.\n"), "{saved}");
 }
@@ -402,20 +402,20 @@ fn shards_print_together_what_one_process_prints() {
     fs::remove_file(file(2)).expect("it is there");
     let refused = merge();
     assert_eq!(refused.status.code(), Some(2), "{}", golden(&refused));
-    let said = String::from_utf8_lossy(&refused.stderr);
+    let printed = String::from_utf8_lossy(&refused.stderr);
     assert!(
-        said.contains("shard 2/3 is missing") && said.contains("--seeds 5..12 --shard 2/3 --format json"),
-        "{said}"
+        printed.contains("shard 2/3 is missing") && printed.contains("--seeds 5..12 --shard 2/3 --format json"),
+        "{printed}"
     );
 }
 
 /// The search has not reached a limit, so the output must not mention one.
 #[test]
-fn a_shard_without_seeds_has_nothing_to_say() {
+fn shard_without_seeds_reports_nothing() {
     let search = ["explore", "--protocol", "gossip", "--seeds", "1..2", "--shard", "3/3"];
-    let said = golden(&Run::start(&search, "").end());
-    assert!(said.starts_with("exit code: 5\n") && said.contains("schedules: 0, "), "{said}");
-    assert!(!said.contains("--wall-limit"), "{said}");
+    let output = golden(&Run::start(&search, "").end());
+    assert!(output.starts_with("exit code: 5\n") && output.contains("schedules: 0, "), "{output}");
+    assert!(!output.contains("--wall-limit"), "{output}");
 }
 
 #[test]
@@ -469,15 +469,15 @@ fn an_interrupted_search_keeps_what_it_has_found() {
     kill(run.process(), "INT");
     let output = run.end();
     assert_eq!(output.status.code(), Some(1), "{}", golden(&output));
-    let said = String::from_utf8_lossy(&output.stdout);
-    assert!(said.contains(" of 1000, found: "), "{said}");
-    assert_eq!(said.matches("saved: ").count(), fs::read_dir(&out).expect("it was made").count(), "{said}");
+    let printed = String::from_utf8_lossy(&output.stdout);
+    assert!(printed.contains(" of 1000, found: "), "{printed}");
+    assert_eq!(printed.matches("saved: ").count(), fs::read_dir(&out).expect("it was made").count(), "{printed}");
 }
 
 /// A schedule that was not executed proves nothing about the program.
 #[needs(python3, ptrace)]
 #[test]
-fn a_program_that_cannot_be_run_is_no_right_program() {
+fn program_that_cannot_start_does_not_pass() {
     let explore = |program: &str| {
         golden(&Run::start(&["explore", "--run", program, "--workload", "echo", "--seeds", "1..3"], "").end())
     };
@@ -485,7 +485,7 @@ fn a_program_that_cannot_be_run_is_no_right_program() {
 }
 
 #[test]
-fn a_script_that_judges_nothing_is_a_warning() {
+fn script_without_checks_is_a_warning() {
     let folder = tempfile::tempdir().expect("a folder");
     let explore = |script: &str| {
         let path = folder.path().join("mine.txt");
@@ -499,7 +499,7 @@ fn a_script_that_judges_nothing_is_a_warning() {
 
 /// The file has an ending that `master test` does not look for. Merged results save and name it too.
 #[test]
-fn the_finding_of_a_planted_bug_names_the_command_that_shows_it() {
+fn the_failure_of_a_planted_bug_names_the_command_that_shows_it() {
     const PATH: &str = "scripts/found/gossip-never-stabilizes-1.planted";
     let folder = tempfile::tempdir().expect("a folder");
     let explore = |arguments: &[&str]| Run::start_in(folder.path(), &[&["explore"], arguments].concat(), "").end();
@@ -510,15 +510,15 @@ fn the_finding_of_a_planted_bug_names_the_command_that_shows_it() {
     }
     for arguments in [&search[..], &["merge", "."]] {
         fs::remove_file(folder.path().join(PATH)).expect("the script was saved");
-        let said = golden(&explore(arguments));
+        let output = golden(&explore(arguments));
         let last = format!("\nsaved: {PATH}\nshow: master show --plant gossip-never-stabilizes {PATH}\n");
-        assert!(said.starts_with("exit code: 1\n") && said.contains(&last), "{said}");
+        assert!(output.starts_with("exit code: 1\n") && output.contains(&last), "{output}");
     }
 }
 
 #[test]
-fn what_cannot_be_explored() {
-    let said = [
+fn invalid_searches_are_rejected() {
+    let output = [
         ["--seeds", "9..1"],
         ["--seeds", "all"],
         ["--plant", "nothing"],
@@ -531,12 +531,12 @@ fn what_cannot_be_explored() {
         ["mine.txt", "--guided"],
     ]
     .map(|[option, value]| golden(&Run::start(&["explore", option, value], "").end()));
-    assert_output!(said.join("\n"));
+    assert_output!(output.join("\n"));
 }
 
 /// Slurm counts only the tasks that were submitted together, so a task that is done again is one of one.
 #[test]
-fn one_task_of_the_recipe_for_slurm_can_be_done_again() {
+fn single_slurm_task_can_be_rerun() {
     let recipe = Page(include_str!("../../docs/guides/campaigns.md")).block("bash", "#SBATCH --array");
     let folder = tempfile::tempdir().expect("a folder");
     fs::create_dir(folder.path().join("results")).expect("a folder");

@@ -10,8 +10,8 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use test_needs::needs;
 
-use super::ending::WaitingScript;
 use super::folder::{Folder, SMALL};
+use super::termination::WaitingScript;
 use crate::support::messages::message;
 use crate::support::waiting::wait_until;
 
@@ -21,29 +21,29 @@ fn with_snapshot(name: &str) -> String {
 }
 
 #[test]
-fn goldens_that_a_script_makes_no_more_are_removed() {
+fn accept_removes_obsolete_golden_files() {
     for option in ["--accept", "--bless", "--update"] {
         let folder = Folder::accepted(&[("a.txt", &with_snapshot("before"))]);
         assert_eq!(folder.names("snapshots/a"), ["before.txt", "transcript.txt"]);
         folder.write("scripts/a.txt", with_snapshot("after"));
-        let said = folder.test(&[]);
-        assert_eq!(said.code, 1);
+        let output = folder.test(&[]);
+        assert_eq!(output.code, 1);
         for sentence in [
             "snapshots/a/after.txt: there is no golden file yet",
             "snapshots/a/before.txt: the script no longer takes this snapshot",
         ] {
-            assert!(said.out.contains(sentence), "{}", said.out);
+            assert!(output.out.contains(sentence), "{}", output.out);
         }
-        let said = folder.test(&[option]);
-        assert_eq!(said.code, 0);
-        assert!(said.out.contains("removed snapshots/a/before.txt\n"), "{}", said.out);
+        let output = folder.test(&[option]);
+        assert_eq!(output.code, 0);
+        assert!(output.out.contains("removed snapshots/a/before.txt\n"), "{}", output.out);
         assert_eq!(folder.names("snapshots/a"), ["after.txt", "transcript.txt"]);
         assert_eq!(folder.test(&[]).code, 0);
     }
 }
 
 #[test]
-fn what_is_right_is_not_written_again() {
+fn accept_does_not_rewrite_matching_files() {
     let folder = Folder::accepted(&[("a.txt", SMALL)]);
     let file = folder.path().join("snapshots/a/transcript.txt");
     let before = file.metadata().unwrap().modified().unwrap();
@@ -53,7 +53,7 @@ fn what_is_right_is_not_written_again() {
 
 /// Editors write a byte-order mark, and nobody sees a blank at the end of a line.
 #[test]
-fn holes_stay_however_the_golden_was_saved() {
+fn accept_keeps_wildcards_however_the_file_was_saved() {
     const GOLDEN: &str = "snapshots/a/transcript.txt";
     for first_line in ["\u{feff}# with holes", "# with holes \t", "\u{feff}# with holes\r"] {
         let folder = Folder::accepted(&[("a.txt", SMALL)]);
@@ -68,25 +68,25 @@ fn holes_stay_however_the_golden_was_saved() {
 }
 
 #[test]
-fn what_is_no_golden_is_neither_replaced_nor_removed() {
+fn accept_leaves_unrelated_files_alone() {
     let folder = Folder::accepted(&[("a.txt", SMALL)]);
     folder.write("snapshots/a/notes.txt", "buy milk\n");
-    let said = folder.test(&["--accept"]);
-    assert_eq!(said.code, 1, "{}", said.out);
+    let output = folder.test(&["--accept"]);
+    assert_eq!(output.code, 1, "{}", output.out);
     let sentence = "snapshots/a/notes.txt: this file is not a golden file and was left unchanged";
-    assert!(said.out.contains(sentence), "{}", said.out);
+    assert!(output.out.contains(sentence), "{}", output.out);
     folder.write("scripts/a.txt", with_snapshot("notes"));
     assert_eq!(folder.test(&["--accept"]).code, 1);
     assert_eq!(folder.read("snapshots/a/notes.txt"), "buy milk\n");
     // Comments are written by hand, and only goldens with holes have them.
     let golden = "snapshots/a/transcript.txt";
     folder.write(golden, "# with a hole\n*\n");
-    let said = folder.test(&["--accept"]);
-    assert!(said.out.contains("directive at line 1; expected exactly `# with holes`"), "{}", said.out);
+    let output = folder.test(&["--accept"]);
+    assert!(output.out.contains("directive at line 1; expected exactly `# with holes`"), "{}", output.out);
     assert_eq!(folder.read(golden), "# with a hole\n*\n");
     folder.write(golden, "# of the first lab\n*\n");
-    let said = folder.test(&["--accept"]);
-    assert!(said.out.contains("the header `# with holes`; make that the first line"), "{}", said.out);
+    let output = folder.test(&["--accept"]);
+    assert!(output.out.contains("the header `# with holes`; make that the first line"), "{}", output.out);
     assert_eq!(folder.read(golden), "# of the first lab\n*\n");
 }
 
@@ -94,15 +94,15 @@ fn what_is_no_golden_is_neither_replaced_nor_removed() {
 fn in_ci_nothing_is_written_and_nothing_is_run() {
     let folder = Folder::with(&[("a.txt", SMALL)]);
     let with = |variable: &str, value: &str, arguments: &[&str]| {
-        folder.said(&folder.command(arguments).env(variable, value).output().unwrap())
+        folder.output_of(&folder.command(arguments).env(variable, value).output().unwrap())
     };
     let in_ci = |value: &str, arguments: &[&str]| with("CI", value, arguments);
     let in_azure = with("TF_BUILD", "True", &["--accept"]);
     assert_eq!(in_azure.code, 2);
     assert!(in_azure.err.contains("the environment variable TF_BUILD is set"), "{}", in_azure.err);
-    let said = in_ci("true", &["--accept"]);
-    assert_eq!((said.code, said.out.as_str()), (2, ""));
-    assert!(said.err.contains("the environment variable CI is set"), "{}", said.err);
+    let output = in_ci("true", &["--accept"]);
+    assert_eq!((output.code, output.out.as_str()), (2, ""));
+    assert!(output.err.contains("the environment variable CI is set"), "{}", output.err);
     assert!(!folder.has("snapshots"));
     assert_eq!(in_ci("true", &[]).code, 1, "a golden that is missing is a failure");
     assert!(!folder.has("snapshots"));
@@ -113,7 +113,7 @@ fn in_ci_nothing_is_written_and_nothing_is_run() {
 /// The runner dies while it writes: a limit on the length of files ends it at the hundredth byte.
 #[needs(linux)]
 #[test]
-fn a_crash_while_a_golden_is_written_leaves_the_old_one() {
+fn a_crash_while_a_golden_file_is_written_leaves_the_old_one() {
     let waiting = WaitingScript::new(SMALL.replace("joinServer 0\n", ""));
     let folder = &waiting.folder;
     folder.write("snapshots/waits/transcript.txt", "old\n");
@@ -131,8 +131,8 @@ fn a_crash_while_a_golden_is_written_leaves_the_old_one() {
     let partials = || folder.names("snapshots/waits").into_iter().filter(|name| name.ends_with(".partial")).count();
     assert_eq!(partials(), 1, "it died in the middle");
     waiting.until_cleared();
-    let said = folder.test(&[]);
-    assert!(said.out.contains("differs: ") && !said.out.contains("partial"), "{}", said.out);
+    let output = folder.test(&[]);
+    assert!(output.out.contains("differs: ") && !output.out.contains("partial"), "{}", output.out);
     assert_eq!(folder.test(&["--accept"]).code, 0);
     assert_eq!(partials(), 0);
     assert_eq!(folder.test(&[]).code, 0);
@@ -157,15 +157,15 @@ fn two_runners_may_accept_at_once() {
 
 #[needs(linux)]
 #[test]
-fn a_folder_that_cannot_be_written_is_named_and_the_others_are_told_of() {
+fn accept_continues_after_unwritable_directory() {
     let folder = Folder::with(&[("a.txt", SMALL), ("b.txt", SMALL)]);
     std::fs::create_dir(folder.path().join("snapshots")).unwrap();
     // Nobody makes a file there, root neither.
     symlink("/proc/self", folder.path().join("snapshots/a")).unwrap();
-    let said = folder.test(&["--accept"]);
-    assert_eq!(said.code, 4);
-    assert!(said.out.contains("could not write snapshots/a/transcript.txt: "), "{}", said.out);
-    assert!(said.out.contains("accepted  b "), "{}", said.out);
+    let output = folder.test(&["--accept"]);
+    assert_eq!(output.code, 4);
+    assert!(output.out.contains("could not write snapshots/a/transcript.txt: "), "{}", output.out);
+    assert!(output.out.contains("accepted  b "), "{}", output.out);
     assert!(folder.has("snapshots/b/transcript.txt"));
 }
 
@@ -185,7 +185,7 @@ fn runner_that_waits(folder: &Folder) -> (Flock<File>, Child) {
 
 /// Nothing works, and the run passes. Somebody holds the lock, so nothing is written yet when the user is told.
 #[test]
-fn what_nobody_answers_is_told_before_the_golden_is_written() {
+fn unanswered_requests_are_reported_before_accept_writes() {
     let folder = Folder::with(&[("a.txt", "cluster servers=1 clients=1\nkill s1\nput c1 x 1\n")]);
     folder.write("snapshots/a/transcript.txt", "old\n");
     let path = folder.path().join("snapshots/a");
@@ -206,7 +206,7 @@ fn what_nobody_answers_is_told_before_the_golden_is_written() {
 
 /// A leftover is removed under a lock only: what another runner has begun is none.
 #[test]
-fn a_folder_that_somebody_writes_is_waited_for() {
+fn accept_waits_for_a_locked_directory() {
     let folder = Folder::with(&[("a.txt", SMALL)]);
     let (lock, runner) = runner_that_waits(&folder);
     assert!(folder.has("snapshots/a/.transcript.txt.begun.partial"));
@@ -220,21 +220,21 @@ fn an_interrupted_runner_does_not_wait_and_writes_nothing() {
     let folder = Folder::with(&[("a.txt", SMALL)]);
     let (lock, runner) = runner_that_waits(&folder);
     kill(Pid::from_raw(runner.id().try_into().unwrap()), Signal::SIGINT).unwrap();
-    let said = folder.said(&runner.wait_with_output().unwrap());
-    assert_eq!(said.code, 130, "{said:?}");
+    let output = folder.output_of(&runner.wait_with_output().unwrap());
+    assert_eq!(output.code, 130, "{output:?}");
     drop(lock);
     assert_eq!(folder.names("snapshots/a"), [".transcript.txt.begun.partial"]);
 }
 
 #[test]
 #[ignore = "slow"]
-fn a_folder_that_somebody_holds_for_too_long_is_named() {
+fn lock_timeout_names_the_directory() {
     let folder = Folder::with(&[("a.txt", SMALL)]);
     let (_lock, runner) = runner_that_waits(&folder);
-    let said = folder.said(&runner.wait_with_output().unwrap());
-    assert_eq!(said.code, 4, "{said:?}");
+    let output = folder.output_of(&runner.wait_with_output().unwrap());
+    assert_eq!(output.code, 4, "{output:?}");
     let sentence = "could not create and lock the directory snapshots/a: another process has held a lock on it for \
                     10 s; retry when it has finished";
-    assert!(said.out.contains(sentence), "{}", said.out);
+    assert!(output.out.contains(sentence), "{}", output.out);
     assert_eq!(folder.names("snapshots/a"), [".transcript.txt.begun.partial"]);
 }

@@ -33,8 +33,8 @@ fn a_packet_is_shown_with_its_node_and_the_log_that_differs_earlier() {
         for i in 1 2 3 4 5 6; do sleep 0.25; echo tick $i; done
         sleep 1; echo sending; echo "<value> $n" > /dev/udp/10.0.0.1/9; sleep 1; echo sent"#;
     let folder = cluster("", s2, "wait 2s\nwait 3s\nexec c1 \"wc -l count\"\n");
-    let said = folder.test(&["--repeat", "2", "--junit", "report.xml"]);
-    assert_output!(said.golden());
+    let output = folder.test(&["--repeat", "2", "--junit", "report.xml"]);
+    assert_output!(output.golden());
     let report = folder.read("report.xml");
     for part in
         ["; run 1 and run 2 first differ in event", "&lt;value&gt; 2", r"\u{1b}[1m2\xff", "compare: master show"]
@@ -48,8 +48,8 @@ fn a_packet_is_shown_with_its_node_and_the_log_that_differs_earlier() {
 fn other_events_are_a_notice_if_the_golden_files_match() {
     // Only the third run wakes earlier. Its log differs too, and that of the second run.
     let folder = cluster("", "echo run $n; sleep $((n == 3 ? 1 : 2))", "wait 3s\n");
-    let said = folder.test(&["--repeat", "3", "--junit", "report.xml"]);
-    assert_output!(said.golden());
+    let output = folder.test(&["--repeat", "3", "--junit", "report.xml"]);
+    assert_output!(output.golden());
     assert!(folder.read("report.xml").contains("<system-out>run 1 and run 3 first differ in event"));
 }
 
@@ -83,8 +83,8 @@ fn the_output_of_a_command_is_compared_even_if_the_trace_omits_it() {
 #[test]
 fn equal_runs_leave_no_notice_and_no_record() {
     let folder = cluster("echo hello", "", "wait 1s\n");
-    let said = folder.test(&["--repeat", "2"]);
-    assert!(said.code == 0 && !said.out.contains("notice") && !folder.has_temporary(), "{said:?}");
+    let output = folder.test(&["--repeat", "2"]);
+    assert!(output.code == 0 && !output.out.contains("notice") && !folder.has_temporary(), "{output:?}");
 }
 
 #[needs(namespaces, tun)]

@@ -85,12 +85,12 @@ impl Folder {
     }
 
     /// What `master test` says with these arguments.
-    pub fn test(&self, arguments: &[&str]) -> Said {
-        self.said(&self.command(arguments).output().unwrap())
+    pub fn test(&self, arguments: &[&str]) -> RunOutput {
+        self.output_of(&self.command(arguments).output().unwrap())
     }
 
     /// What it said.
-    pub fn said(&self, output: &Output) -> Said {
+    pub fn output_of(&self, output: &Output) -> RunOutput {
         let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).unwrap();
         let code = output.status.code().expect("it is not killed");
         let (mut out, err) = (text(&output.stdout), text(&output.stderr));
@@ -101,19 +101,19 @@ impl Folder {
             out = out.replace(&path, "[record]");
             fs::remove_dir_all(&record).unwrap();
         }
-        Said { code, out, err }
+        RunOutput { code, out, err }
     }
 }
 
 /// What the runner said.
 #[derive(Debug)]
-pub struct Said {
+pub struct RunOutput {
     pub code: i32,
     pub out: String,
     pub err: String,
 }
 
-impl Said {
+impl RunOutput {
     /// All of it, without times.
     pub fn golden(&self) -> String {
         format!("exit code: {}\nstdout:\n{}stderr:\n{}", self.code, without_times(&self.out), self.err)

@@ -7,14 +7,14 @@ use std::{env, fs};
 
 use test_needs::needs;
 
-use super::folder::{Folder, SMALL, Said};
+use super::folder::{Folder, RunOutput, SMALL};
 use crate::support::manual::Page;
 
 const WORKFLOW: &str = ".github/workflows/splitbrain.yml";
 
-fn master(folder: &Folder, arguments: &[&str]) -> Said {
+fn master(folder: &Folder, arguments: &[&str]) -> RunOutput {
     let mut master = Command::new(env!("CARGO_BIN_EXE_master"));
-    folder.said(&master.args(arguments).current_dir(folder.path()).output().unwrap())
+    folder.output_of(&master.args(arguments).current_dir(folder.path()).output().unwrap())
 }
 
 fn init(folder: &Folder, arguments: &[&str]) -> i32 {
@@ -70,8 +70,8 @@ fn stdout(output: &Output) -> String {
 fn the_first_test_passes_and_the_workflow_is_that_of_the_guide() {
     let folder = repository(&[]);
     assert_eq!(init(&folder, &[]), 0);
-    let said = folder.test(&["--strict", "--deny-warnings", "--no-earlier-rules"]);
-    assert_eq!(said.code, 0, "update src/bin/master/subcommands/init: {}", said.out);
+    let output = folder.test(&["--strict", "--deny-warnings", "--no-earlier-rules"]);
+    assert_eq!(output.code, 0, "update src/bin/master/subcommands/init: {}", output.out);
     assert_eq!(master(&folder, &["fmt", "--check", "scripts"]).code, 0);
     let workflow = folder.read(WORKFLOW);
     let commit = value(&workflow, "SPLITBRAIN_REV");
@@ -84,10 +84,10 @@ fn the_first_test_passes_and_the_workflow_is_that_of_the_guide() {
 #[test]
 fn without_a_source_both_init_and_the_workflow_name_the_line() {
     let folder = repository(&[]);
-    let said = master(&folder, &["init", "a"]).out;
+    let printed = master(&folder, &["init", "a"]).out;
     let path = ".github/workflows/splitbrain-a.yml";
     let line = folder.read(path).lines().position(|line| line.ends_with("SPLITBRAIN_SOURCE: ''")).unwrap() + 1;
-    assert!(said.contains(&format!("fill in line {line} of {path}")) && said.contains("cd a\n"), "{said}");
+    assert!(printed.contains(&format!("fill in line {line} of {path}")) && printed.contains("cd a\n"), "{printed}");
     let output = run_workflow(&folder, path);
     assert!(!output.status.success());
     assert_eq!(stdout(&output), format!("::error::Fill in the line SPLITBRAIN_SOURCE in {path}\n"));
@@ -149,8 +149,8 @@ fn a_bad_source_is_refused_before_anything_is_written() {
         (&["${{a}}"], "cannot name the directory"),
     ] {
         let folder = repository(&[]);
-        let said = master(&folder, &[&["init"], arguments].concat());
-        assert!(said.code == 2 && said.err.contains(error), "{arguments:?}: {said:?}");
+        let output = master(&folder, &[&["init"], arguments].concat());
+        assert!(output.code == 2 && output.err.contains(error), "{arguments:?}: {output:?}");
         assert_eq!(folder.names(""), [".git"]);
     }
 }
@@ -218,13 +218,16 @@ fn ignored_files_are_counted_and_an_ignored_test_is_a_warning() {
     let test = "cluster servers=1\nexpect alive s1\n";
     let folder = repository(&[("a.txt", test), ("old/b.txt", test), ("notes.txt", "hello\n")]);
     folder.write("scripts/.splitbrainignore", "old\nnotes.txt\n");
-    let said = folder.test(&["--deny-warnings"]);
-    assert!(said.code == 1 && said.out.contains("; 2 files excluded by .splitbrainignore"), "{said:?}");
-    assert!(said.out.contains("scripts/old/b.txt is a complete test") && !said.out.contains("notes.txt"), "{said:?}");
+    let output = folder.test(&["--deny-warnings"]);
+    assert!(output.code == 1 && output.out.contains("; 2 files excluded by .splitbrainignore"), "{output:?}");
+    assert!(
+        output.out.contains("scripts/old/b.txt is a complete test") && !output.out.contains("notes.txt"),
+        "{output:?}"
+    );
     assert!(folder.test(&["--format", "json"]).out.contains("\"ignored_files\":2"));
     assert_eq!(folder.test(&["--deny-warnings", "scripts/a.txt"]).code, 0);
-    let said = folder.test(&["scripts/old/b.txt"]);
-    assert!(said.code == 2 && said.err.contains("; scripts/.splitbrainignore excludes old"), "{said:?}");
+    let output = folder.test(&["scripts/old/b.txt"]);
+    assert!(output.code == 2 && output.err.contains("; scripts/.splitbrainignore excludes old"), "{output:?}");
 }
 
 #[test]
@@ -239,11 +242,11 @@ fn a_fifo_and_a_file_without_commands_are_not_formatted() {
 #[test]
 fn a_subcommand_with_the_wrong_input_suggests_the_right_one() {
     let folder = repository(&[("a.txt", SMALL), ("b.yaml", "# A test.\nsteps:\n  - joinServer: 1\n")]);
-    let said = master(&folder, &["fmt"]);
-    assert!(said.code == 0 && said.err.contains("note: standard input is empty"), "{said:?}");
+    let output = master(&folder, &["fmt"]);
+    assert!(output.code == 0 && output.err.contains("note: standard input is empty"), "{output:?}");
     for script in ["scripts/a.txt", "scripts/b.yaml"] {
-        let said = master(&folder, &["check", script]);
-        assert!(said.code == 2 && said.err.contains(&format!("`master {script}`")), "{said:?}");
+        let output = master(&folder, &["check", script]);
+        assert!(output.code == 2 && output.err.contains(&format!("`master {script}`")), "{output:?}");
     }
 }
 

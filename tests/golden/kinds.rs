@@ -8,18 +8,18 @@ const GOLDEN: &str = "snapshots/a/transcript.txt";
 const TALKATIVE: &str = "joinServer 0\njoinClient 1 0\nput 1 a 0\nput 1 a 1\nprintStore 0\n";
 
 #[test]
-fn a_golden_of_printed_lines_lets_other_messages_pass() {
+fn printed_golden_file_ignores_other_messages() {
     let folder = Folder::with(&[("a.txt", SMALL)]);
     assert_eq!(folder.test(&["--accept", "--golden", "printed"]).code, 0);
     assert_eq!(folder.read(GOLDEN), "# printed lines only\na:1\n");
     folder.write("scripts/a.txt", TALKATIVE);
-    let said = folder.test(&["--repeat", "2", "--format", "json"]);
-    assert_eq!(said.code, 0, "{}", said.out);
-    assert!(said.out.contains(r#""golden":"printed""#), "{}", said.out);
+    let output = folder.test(&["--repeat", "2", "--format", "json"]);
+    assert_eq!(output.code, 0, "{}", output.out);
+    assert!(output.out.contains(r#""golden":"printed""#), "{}", output.out);
     folder.write("scripts/a.txt", SMALL.replace("a 1", "a 2"));
-    let said = folder.test(&["--junit", "report.xml"]);
-    assert_eq!(said.code, 1);
-    assert!(said.out.contains("\n   # printed lines only\n  -a:1\n  +a:2\n"), "{}", said.out);
+    let output = folder.test(&["--junit", "report.xml"]);
+    assert_eq!(output.code, 1);
+    assert!(output.out.contains("\n   # printed lines only\n  -a:1\n  +a:2\n"), "{}", output.out);
     assert!(folder.read("report.xml").contains("<failure message=\"differs: snapshots/a/transcript.txt: "));
     // Whatever new ones are to hold, this one stays what it is.
     assert_eq!(folder.test(&["--accept", "--golden", "transcript"]).code, 0);
@@ -28,7 +28,7 @@ fn a_golden_of_printed_lines_lets_other_messages_pass() {
 
 /// A line is written before the transcript that was there, and the next `--accept` does the rest.
 #[test]
-fn a_golden_becomes_one_of_another_kind_by_its_first_line() {
+fn header_selects_the_kind_of_golden_file() {
     let folder = Folder::accepted(&[("a.txt", SMALL)]);
     let transcript = folder.read(GOLDEN);
     folder.write(GOLDEN, format!("# printed lines only\n{transcript}"));
@@ -41,7 +41,7 @@ fn a_golden_becomes_one_of_another_kind_by_its_first_line() {
 }
 
 #[test]
-fn by_expectations_alone_a_run_passes_whatever_it_prints() {
+fn expectations_only_mode_ignores_output() {
     let script = format!("{SMALL}expect get 1 a == 1\n");
     let folder = Folder::with(&[("a.txt", &script)]);
     assert_eq!(folder.test(&["--accept", "--golden", "expectations"]).code, 0);
@@ -51,8 +51,12 @@ fn by_expectations_alone_a_run_passes_whatever_it_prints() {
     assert_eq!(folder.test(&["--accept"]).code, 0);
     assert_eq!(folder.read(GOLDEN), "# expectations only\n");
     folder.write("scripts/a.txt", script.replace("== 1", "== 2"));
-    let said = folder.test(&["--junit", "report.xml"]);
-    assert!(said.code == 1 && said.out.contains("`expect get 1 a == 2` failed: found the value `1`"), "{}", said.out);
+    let output = folder.test(&["--junit", "report.xml"]);
+    assert!(
+        output.code == 1 && output.out.contains("`expect get 1 a == 2` failed: found the value `1`"),
+        "{}",
+        output.out
+    );
     assert!(folder.read("report.xml").contains("<failure message=\"failed: "), "{}", folder.read("report.xml"));
 }
 
@@ -65,8 +69,8 @@ fn expectations_alone_check_nothing_where_a_script_has_none() {
     assert!(accepted.code == 1 && accepted.out.contains(sentence), "{}", accepted.out);
     assert!(!folder.has("snapshots"));
     folder.write(GOLDEN, "# expectations only\n");
-    let said = folder.test(&[]);
-    assert!(said.code == 1 && said.out.contains(sentence) && !said.out.contains("accept: "), "{}", said.out);
+    let output = folder.test(&[]);
+    assert!(output.code == 1 && output.out.contains(sentence) && !output.out.contains("accept: "), "{}", output.out);
     for check in ["expect alive 0\n", "! get 1 b\n", "stabilize\n"] {
         folder.write("scripts/a.txt", format!("{SMALL}{check}"));
         assert_eq!(folder.test(&[]).code, 0, "{check}");
@@ -74,7 +78,7 @@ fn expectations_alone_check_nothing_where_a_script_has_none() {
 }
 
 #[test]
-fn a_slip_in_the_first_line_is_told() {
+fn typo_in_the_header_is_reported() {
     let folder = Folder::accepted(&[("a.txt", SMALL)]);
     for (line, meant) in [
         ("# Printed lines only", "# printed lines only"),
@@ -82,30 +86,38 @@ fn a_slip_in_the_first_line_is_told() {
         ("# with hole", "# with holes"),
     ] {
         folder.write(GOLDEN, format!("{line}\na:1\n"));
-        let said = folder.test(&[]);
+        let output = folder.test(&[]);
         let sentence =
             format!("{GOLDEN}: golden file has a misspelled directive at line 1; expected exactly `{meant}`\n");
-        assert!(said.code == 1 && said.out.contains(&sentence) && !said.out.contains("accept: "), "{}", said.out);
+        assert!(
+            output.code == 1 && output.out.contains(&sentence) && !output.out.contains("accept: "),
+            "{}",
+            output.out
+        );
     }
 }
 
 #[test]
-fn a_script_that_only_expects_needs_no_golden() {
+fn a_script_that_only_expects_needs_no_golden_file() {
     let expects = SMALL.replace("printStore 0", "expect get 1 a == 1\n! get 1 b");
     let folder = Folder::with(&[
         ("a.txt", &expects),
         ("checks_nothing.txt", "joinServer 0\n"),
         ("prints.txt", &format!("{expects}get 1 a\n")),
     ]);
-    let said = folder.test(&[]);
-    assert!(said.out.starts_with("ok        a ") && said.out.contains("3 scripts: 1 passed, 2 new"), "{}", said.out);
+    let output = folder.test(&[]);
+    assert!(
+        output.out.starts_with("ok        a ") && output.out.contains("3 scripts: 1 passed, 2 new"),
+        "{}",
+        output.out
+    );
     // Whoever wants one may have it.
     assert_eq!(folder.test(&["--accept"]).code, 0);
     assert!(folder.read(GOLDEN).starts_with("0.000000 joinServer 0\n"));
     // What nobody answers stands in no golden here.
     folder.write("scripts/b.txt", "cluster servers=1 clients=1\nkill s1\nput c1 x 1\nexpect not alive s1\n");
-    let said = folder.test(&["scripts/b.txt"]);
+    let output = folder.test(&["scripts/b.txt"]);
     let line = &format!("\n          unanswered: {}\n", message("one-unanswered", &["scripts/b.txt:3"]));
-    assert!(said.out.contains(line), "{}", said.out);
+    assert!(output.out.contains(line), "{}", output.out);
     assert_eq!(folder.test(&["scripts/b.txt", "--strict"]).code, 5);
 }

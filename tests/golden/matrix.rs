@@ -22,8 +22,8 @@ fn each_combination_is_a_case_and_an_included_file_is_none() {
 #[test]
 fn a_case_that_fails_is_repeated_with_its_values() {
     let script = "param v = 1 | 2\ncluster servers=1 clients=1\nput c1 x $v\nexpect get c1 x == 1\n";
-    let said = Folder::with(&[("a.txt", script)]).test(&[]);
-    assert!(said.code == 1 && said.out.contains("1 passed") && said.out.contains("--set 'v=2'"), "{said:?}");
+    let output = Folder::with(&[("a.txt", script)]).test(&[]);
+    assert!(output.code == 1 && output.out.contains("1 passed") && output.out.contains("--set 'v=2'"), "{output:?}");
 }
 
 #[test]
@@ -43,18 +43,18 @@ fn a_failing_test_still_runs_when_another_includes_it() {
         ("b.txt", "param v = 1\ninclude a.txt\ninclude checks.txt\n"),
         ("checks.txt", "expect stores equal within 1s\n"),
     ]);
-    let said = folder.test(&[]);
-    assert!(said.code == 1 && said.out.contains("2 scripts: 1 passed, 1 failed"), "{said:?}");
+    let output = folder.test(&[]);
+    assert!(output.code == 1 && output.out.contains("2 scripts: 1 passed, 1 failed"), "{output:?}");
 }
 
 #[test]
 fn a_typo_in_a_matrix_is_explained_once_in_each_report_for_people() {
     let folder = Folder::with(&[("a.txt", "param n = 1 | 2 | 3 | 4 | 5\ncluster servers=$n\nheel\n")]);
-    let said = folder.test(&["--format", "github", "--summary", "s.md", "--html", "html", "--junit", "j.xml"]);
-    assert!(said.code == 2 && said.out.contains("1 script, 5 cases: 5 have script errors"), "{said:?}");
+    let output = folder.test(&["--format", "github", "--summary", "s.md", "--html", "html", "--junit", "j.xml"]);
+    assert!(output.code == 2 && output.out.contains("1 script, 5 cases: 5 have script errors"), "{output:?}");
     let others = "the same in 4 more cases: (n=2), (n=3), (n=4), …";
-    assert_eq!(said.out.matches("\ninvalid: ").count(), 1, "{said:?}");
-    assert_eq!((said.out.matches("::error ").count(), said.out.matches(others).count()), (1, 2), "{said:?}");
+    assert_eq!(output.out.matches("\ninvalid: ").count(), 1, "{output:?}");
+    assert_eq!((output.out.matches("::error ").count(), output.out.matches(others).count()), (1, 2), "{output:?}");
     let summary = folder.read("s.md");
     assert!(summary.matches("### ✗").count() == 1 && summary.contains(others), "{summary}");
     assert_eq!(folder.read("html/index.html").matches("<section id=").count(), 1);
@@ -64,16 +64,16 @@ fn a_typo_in_a_matrix_is_explained_once_in_each_report_for_people() {
 #[test]
 fn cases_that_fail_differently_are_all_explained() {
     let script = "param v = 1 | 2\ncluster servers=1 clients=1\nput c1 x $v\nexpect get c1 x == 0\n";
-    let said = Folder::with(&[("a.txt", script)]).test(&[]);
-    assert!(said.out.matches("\nfailed: ").count() == 2 && !said.out.contains("the same in"), "{said:?}");
+    let output = Folder::with(&[("a.txt", script)]).test(&[]);
+    assert!(output.out.matches("\nfailed: ").count() == 2 && !output.out.contains("the same in"), "{output:?}");
 }
 
 #[test]
 fn a_warning_of_all_cases_is_printed_once() {
     let folder = Folder::accepted(&[("a.txt", "param n = 1 | 2 | 3\ncluster servers=$n\nrestart s1\n")]);
-    let said = folder.test(&["--summary", "s.md"]);
-    let counts = (said.out.matches("is alive").count(), said.out.matches("with 1 warning as above").count());
-    assert_eq!(counts, (1, 2), "{said:?}");
+    let output = folder.test(&["--summary", "s.md"]);
+    let counts = (output.out.matches("is alive").count(), output.out.matches("with 1 warning as above").count());
+    assert_eq!(counts, (1, 2), "{output:?}");
     assert!(folder.read("s.md").contains("first (in 3 cases)"));
 }
 

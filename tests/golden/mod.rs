@@ -1,19 +1,19 @@
 //! Tests of `master test` and `--snapshots`, on scripts and golden files in temporary directories.
 
 mod accepting;
-mod basis;
 mod divergence;
-mod ending;
+mod evidence;
 pub mod folder;
+mod html_reports;
 mod init;
 mod kinds;
 mod matrix;
 mod outcomes;
-mod pages;
 mod protocols;
 mod reports;
 mod review;
 mod selection;
 mod skipping;
 mod snapshot_files;
+mod termination;
 mod workflow;

@@ -7,7 +7,7 @@ use crate::support::messages::message;
 use crate::support::waiting::with_sufficient_limit;
 
 #[test]
-fn a_script_without_a_golden_is_new_until_it_is_accepted() {
+fn a_script_without_a_golden_file_is_new_until_it_is_accepted() {
     let folder = Folder::with(&[("a/small.txt", SMALL)]);
     insta::assert_snapshot!(folder.test(&[]).golden(), @r"
     exit code: 1
@@ -47,7 +47,7 @@ fn a_script_without_a_golden_is_new_until_it_is_accepted() {
 }
 
 #[test]
-fn what_differs_is_shown_with_the_commands_that_accept_and_repeat() {
+fn diff_is_shown_with_accept_and_repeat_commands() {
     let folder = Folder::accepted(&[("a.txt", SMALL), ("b.txt", SMALL)]);
     folder.write("scripts/a.txt", SMALL.replace("a 1", "a 2"));
     insta::assert_snapshot!(folder.test(&[]).golden(), @r"
@@ -82,32 +82,32 @@ fn what_differs_is_shown_with_the_commands_that_accept_and_repeat() {
 
 /// What is only in the end of a line must be seen, and nothing in a golden drives the terminal.
 #[test]
-fn what_cannot_be_seen_in_a_golden_is_shown() {
+fn diff_shows_invisible_characters() {
     let folder = Folder::accepted(&[("a.txt", SMALL)]);
     let golden = folder.read("snapshots/a/transcript.txt");
     folder.write("snapshots/a/transcript.txt", golden.replace("a:1\n", "a:1 \x1b[2J \n").trim_end());
-    let said = folder.test(&[]).out;
-    assert!(said.contains("\n  -         = s0 a:1 \\u{1b}[2J·\n"), "{said}");
-    assert!(said.contains("\\ No newline at end of file\n"), "{said}");
-    assert!(!said.contains('\x1b'));
+    let output = folder.test(&[]).out;
+    assert!(output.contains("\n  -         = s0 a:1 \\u{1b}[2J·\n"), "{output}");
+    assert!(output.contains("\\ No newline at end of file\n"), "{output}");
+    assert!(!output.contains('\x1b'));
 }
 
 #[test]
-fn a_golden_that_cannot_be_compared_says_why_and_where() {
+fn a_golden_file_that_cannot_be_compared_says_why_and_where() {
     let folder = Folder::accepted(&[("conflict.txt", SMALL), ("crlf.txt", SMALL), ("latin.txt", SMALL)]);
     let golden = folder.read("snapshots/crlf/transcript.txt");
     folder.write("snapshots/conflict/transcript.txt", format!("{golden}<<<<<<< HEAD\na\n=======\nb\n>>>>>>> x\n"));
     folder.write("snapshots/crlf/transcript.txt", golden.replace('\n', "\r\n"));
     folder.write("snapshots/latin/transcript.txt", b"0.000000\n\xe9t\xe9\n");
-    let said = folder.test(&[]);
-    assert_eq!(said.code, 1);
+    let output = folder.test(&[]);
+    assert_eq!(output.code, 1);
     for sentence in [
         "snapshots/conflict/transcript.txt: golden file has conflict markers at line 9; resolve them, or rerun with \
          --accept\n",
         "snapshots/crlf/transcript.txt: golden file differs only by its CRLF line endings; ",
         "snapshots/latin/transcript.txt: golden file is not valid UTF-8 at byte 9 (line 2); ",
     ] {
-        assert!(said.out.contains(sentence), "{sentence}\n{}", said.out);
+        assert!(output.out.contains(sentence), "{sentence}\n{}", output.out);
     }
     assert_eq!(folder.test(&["--accept"]).code, 0);
     assert_eq!(folder.read("snapshots/conflict/transcript.txt"), golden);
@@ -133,18 +133,18 @@ fn a_run_that_did_not_pass_is_never_accepted() {
     std::os::unix::fs::symlink("nowhere", folder.path().join("scripts/gone.txt")).unwrap();
     let compared = folder.test(&[]);
     let accepting = folder.test(&["--accept"]);
-    for said in [&compared, &accepting] {
+    for output in [&compared, &accepting] {
         for (name, _, words) in BAD.iter().chain([&("gone.txt", "", "invalid")]) {
-            assert!(said.out.contains(&format!("\n{words}: scripts/{name}\n")), "{name}\n{}", said.out);
+            assert!(output.out.contains(&format!("\n{words}: scripts/{name}\n")), "{name}\n{}", output.out);
         }
         assert!(
-            said.out.contains(&message("suggestion", &["`joinServer`"])),
+            output.out.contains(&message("suggestion", &["`joinServer`"])),
             "what it said on standard error: {}",
-            said.out
+            output.out
         );
-        assert!(!said.out.contains("accept: "), "{}", said.out);
-        assert!(!said.out.contains("--snapshots"), "how the runner runs it is its own business: {}", said.out);
-        assert_eq!(said.code, 2, "the greatest");
+        assert!(!output.out.contains("accept: "), "{}", output.out);
+        assert!(!output.out.contains("--snapshots"), "how the runner runs it is its own business: {}", output.out);
+        assert_eq!(output.code, 2, "the greatest");
     }
     assert!(!folder.has("snapshots"));
     for (name, code) in [("undecided", 5), ("failed", 1), ("fault", 3), ("gone", 2), ("mistake", 2)] {
@@ -154,7 +154,7 @@ fn a_run_that_did_not_pass_is_never_accepted() {
 
 /// Nothing works, and the run passes: who accepts it is told, and `--strict` does not let it pass.
 #[test]
-fn what_nobody_answers_is_told_before_it_becomes_a_golden() {
+fn unanswered_requests_are_reported_for_a_new_golden_file() {
     let folder = Folder::with(&[("a.txt", "cluster servers=1 clients=1\nkill s1\nput c1 x 1\nput c1 x 2\n")]);
     let line = &format!("unanswered: {}\n", message("unanswered", &["2", "scripts/a.txt:3"]));
     assert!(folder.test(&[]).out.contains(&format!("\n  {line}  accept: ")));
@@ -183,13 +183,13 @@ fn a_run_that_hangs_ends_at_its_limit() {
             "the run reached its limit of {} s of real time (--wall-limit) while waiting for s0",
         ),
     ] {
-        let (seconds, said) = with_sufficient_limit("ok.txt --accept", |seconds| folder.test(&[option, seconds]).out);
+        let (seconds, output) = with_sufficient_limit("ok.txt --accept", |seconds| folder.test(&[option, seconds]).out);
         let words = &words.replace("{}", seconds);
-        assert!(said.contains(&format!("\n{status}: scripts/hangs.txt\n")) && said.contains(words), "{said}");
-        assert!(said.contains(&format!("  repeat: master -v {option} {seconds} scripts/hangs.txt\n")), "{said}");
+        assert!(output.contains(&format!("\n{status}: scripts/hangs.txt\n")) && output.contains(words), "{output}");
+        assert!(output.contains(&format!("  repeat: master -v {option} {seconds} scripts/hangs.txt\n")), "{output}");
         assert!(
-            said.contains(&format!("  accept: master test {option} {seconds} scripts/ok.txt --accept\n")),
-            "{said}"
+            output.contains(&format!("  accept: master test {option} {seconds} scripts/ok.txt --accept\n")),
+            "{output}"
         );
     }
 }
@@ -205,23 +205,23 @@ fn runs_that_differ_from_each_other_are_not_deterministic() {
         "once.sh",
         format!("if [ -e {0} ]; then exit 1; fi\n: > {0}\n{server}", folder.path().join("mark").display()),
     );
-    let said = folder.test(&["--repeat", "2", "--accept"]);
-    assert_eq!(said.code, 1, "{said:?}");
+    let output = folder.test(&["--repeat", "2", "--accept"]);
+    assert_eq!(output.code, 1, "{output:?}");
     assert!(
-        said.out.contains(
+        output.out.contains(
             "scripts/b.txt: run 1 and run 2 differ: the first exited with code 0, and the second exited with code 3"
         ),
         "{}",
-        said.out
+        output.out
     );
-    assert!(said.out.contains("repeat: master test scripts/b.txt --repeat 2\n"), "{}", said.out);
+    assert!(output.out.contains("repeat: master test scripts/b.txt --repeat 2\n"), "{}", output.out);
     assert!(!folder.has("snapshots/b"));
 }
 
 /// Each run passes against its golden, whatever the node draws.
 #[needs(node)]
 #[test]
-fn runs_that_pass_do_not_differ_from_each_other() {
+fn passing_runs_are_not_reported_as_nondeterministic() {
     let draws = "echo \"node $$\" >&2; exec \"$1\" --protocol gossip";
     let folder = Folder::with(&[]);
     folder.write("node.sh", draws);
@@ -231,12 +231,12 @@ fn runs_that_pass_do_not_differ_from_each_other() {
     let differs = folder.test(&["--repeat", "2"]);
     assert!(differs.out.contains("\nnot deterministic: scripts/a.txt\n"), "{}", differs.out);
     folder.write("snapshots/a/transcript.txt", "# printed lines only\n# with holes\nnode *\n");
-    let said = folder.test(&["--repeat", "2"]);
-    assert_eq!(said.code, 0, "{}", said.out);
+    let output = folder.test(&["--repeat", "2"]);
+    assert_eq!(output.code, 0, "{}", output.out);
 }
 
 #[test]
-fn a_golden_with_holes_matches_what_is_free_and_nothing_else() {
+fn wildcards_match_only_their_part_of_the_output() {
     let folder = Folder::accepted(&[("a.txt", SMALL)]);
     let golden = "# with holes\n0.000000 joinServer 0\n0.000000 joinClient 1 0\n* put 1 a {value}\n         | success\n\
                   # what comes when is free\n# unordered\n         | a:{value}\n         = s0 a:{value}\n\
@@ -244,34 +244,34 @@ fn a_golden_with_holes_matches_what_is_free_and_nothing_else() {
     folder.write("snapshots/a/transcript.txt", golden);
     assert_eq!(folder.test(&[]).code, 0, "{}", folder.test(&[]).out);
     folder.write("scripts/a.txt", SMALL.replace("printStore 0", "put 1 b 2"));
-    let said = folder.test(&[]);
-    assert_eq!(said.code, 1);
-    assert!(said.out.contains("\n  -         | a:{value}\n"), "{}", said.out);
+    let output = folder.test(&[]);
+    assert_eq!(output.code, 1);
+    assert!(output.out.contains("\n  -         | a:{value}\n"), "{}", output.out);
     assert!(
-        said.out.contains("\n            = s0 a:{value}\n"),
+        output.out.contains("\n            = s0 a:{value}\n"),
         "what matches stands as the golden has it: {}",
-        said.out
+        output.out
     );
     assert_eq!(folder.test(&["--accept"]).code, 0);
     let accepted = folder.read("snapshots/a/transcript.txt");
     assert!(accepted.starts_with("# with holes\n") && accepted.contains("* put 1 a {value}\n"), "{accepted}");
     assert_eq!(folder.test(&[]).code, 0);
     folder.write("snapshots/a/transcript.txt", golden.replace("# end\n", ""));
-    let said = folder.test(&["--accept"]);
-    assert_eq!(said.code, 1);
+    let output = folder.test(&["--accept"]);
+    assert_eq!(output.code, 1);
     let sentence = "golden file with wildcards, line 7: `# unordered` has no matching `# end`";
-    assert!(said.out.contains(sentence), "{}", said.out);
+    assert!(output.out.contains(sentence), "{}", output.out);
 }
 
 #[test]
-fn nobody_is_told_to_accept_what_would_lose_holes() {
+fn accept_is_not_suggested_if_it_would_lose_wildcards() {
     let folder = Folder::accepted(&[("a.txt", SMALL)]);
     for golden in [&b"# with holes\n<<<<<<< HEAD\n"[..], b"<<<<<<< HEAD\n# with holes\n", b"# with holes\n\xe9\n"] {
         folder.write("snapshots/a/transcript.txt", golden);
         for arguments in [&[][..], &["--accept"]] {
-            let said = folder.test(arguments);
-            assert!(said.code == 1 && said.out.contains(" manually, "), "{said:?}");
-            assert!(!said.out.contains("rerun with --accept") && !said.out.contains("accept: "), "{said:?}");
+            let output = folder.test(arguments);
+            assert!(output.code == 1 && output.out.contains(" manually, "), "{output:?}");
+            assert!(!output.out.contains("rerun with --accept") && !output.out.contains("accept: "), "{output:?}");
         }
         assert_eq!(std::fs::read(folder.path().join("snapshots/a/transcript.txt")).unwrap(), golden);
     }
@@ -285,6 +285,6 @@ fn a_script_that_has_passed_leaves_no_file_to_later_ones() {
         Folder::accepted(&[("a.txt", "joinServer 0\njoinClient 1 0\nput 1 a unusual\nget 1 a\nsnapshot end\n")]);
     folder.write("look.sh", "echo \"$(grep -rl unusual \"$TMPDIR\" | wc -l) files are left\" >&2\nexit 1\n");
     folder.write("scripts/b.txt", "run \"sh look.sh\"\njoinServer 0\n");
-    let said = folder.test(&["-j", "1"]).out;
-    assert!(said.contains("| 0 files are left"), "{said}");
+    let output = folder.test(&["-j", "1"]).out;
+    assert!(output.contains("| 0 files are left"), "{output}");
 }

@@ -26,13 +26,13 @@ fn mixed() -> Folder {
 
 /// Whose outcomes are told, in their order.
 fn told(folder: &Folder, arguments: &[&str]) -> Vec<String> {
-    let said = folder.test(&[&["--format", "json"], arguments].concat());
-    let objects = said.out.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+    let output = folder.test(&[&["--format", "json"], arguments].concat());
+    let objects = output.out.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
     objects.filter_map(|object| object["name"].as_str().map(str::to_owned)).collect()
 }
 
 #[test]
-fn each_protocol_is_a_case_with_a_golden_of_its_own() {
+fn each_protocol_is_a_case_with_a_golden_file_of_its_own() {
     let folder = Folder::with(&[("both/x.txt", &small("multi-paxos gossip"))]);
     insta::assert_snapshot!(folder.test(&["--accept"]).golden(), @r"
     exit code: 0
@@ -53,7 +53,7 @@ fn each_protocol_is_a_case_with_a_golden_of_its_own() {
 }
 
 #[test]
-fn what_is_said_of_a_case_names_its_protocol() {
+fn case_report_names_its_protocol() {
     let folder = Folder::accepted(&[("x.txt", &small("multi-paxos gossip"))]);
     let path = "snapshots/x/gossip/transcript.txt";
     folder.write(path, folder.read(path).replace("a:1", "a:2"));
@@ -83,14 +83,14 @@ fn what_is_said_of_a_case_names_its_protocol() {
     1 script, 2 cases: 1 passed, 1 differs from its golden files ([time])
     stderr:
     ");
-    let said = folder.test(&["--format", "json"]).out;
-    let objects: Vec<Value> = said.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-    let [_, gossip, summary] = objects.as_slice() else { panic!("{said}") };
+    let output = folder.test(&["--format", "json"]).out;
+    let objects: Vec<Value> = output.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    let [_, gossip, summary] = objects.as_slice() else { panic!("{output}") };
     assert_eq!((&gossip["name"], &gossip["protocol"]), (&"x (gossip)".into(), &"gossip".into()));
     assert_eq!(gossip["accept"], "master test scripts/x.txt --protocol gossip --accept");
     assert_eq!((&summary["scripts"], &summary["cases"]), (&1.into(), &2.into()));
-    let said = folder.test(&["--format", "github"]).out;
-    assert!(said.contains("::error file=scripts/x.txt,title=differs under gossip::"), "{said}");
+    let output = folder.test(&["--format", "github"]).out;
+    assert!(output.contains("::error file=scripts/x.txt,title=differs under gossip::"), "{output}");
     folder.test(&["--junit", "report.xml"]);
     let xml = folder.read("report.xml");
     assert!(xml.contains("<testcase name=\"x (multi-paxos)\" "), "{xml}");
@@ -107,10 +107,10 @@ fn what_is_said_of_a_case_names_its_protocol() {
 fn a_run_that_failed_is_repeated_under_its_protocol() {
     // Without a majority nothing is decided, and gossip converges on each side of the cut.
     let script = "cluster servers=2 protocol=multi-paxos,gossip\ncut s1 s2\n! stabilize\n";
-    let said = Folder::with(&[("x.txt", script)]).test(&["--accept"]);
-    assert!(said.out.contains("accepted  x (multi-paxos)"), "{}", said.out);
-    assert!(said.out.contains("\nfailed: scripts/x.txt (gossip)\n"), "{}", said.out);
-    assert!(said.out.contains("  repeat: master -v scripts/x.txt --protocol gossip\n"), "{}", said.out);
+    let output = Folder::with(&[("x.txt", script)]).test(&["--accept"]);
+    assert!(output.out.contains("accepted  x (multi-paxos)"), "{}", output.out);
+    assert!(output.out.contains("\nfailed: scripts/x.txt (gossip)\n"), "{}", output.out);
+    assert!(output.out.contains("  repeat: master -v scripts/x.txt --protocol gossip\n"), "{}", output.out);
 }
 
 #[test]
@@ -121,53 +121,53 @@ fn a_protocol_chooses_its_cases() {
     assert_eq!(told(&folder, &["--protocol", "gossip"]), ["both/x (gossip)", "unnamed"]);
     assert_eq!(told(&folder, &["--protocol", "gossip", "--filter", "both"]), ["both/x (gossip)"]);
     assert_eq!(told(&folder, &["--shard", "2/2"]), ["both/x (gossip)", "own"]);
-    let said = folder.test(&["scripts/named.txt", "--protocol", "gossip"]);
+    let output = folder.test(&["scripts/named.txt", "--protocol", "gossip"]);
     let error = "error: none of the selected scripts lists the protocol `gossip`\n";
-    assert_eq!((said.code, said.err.as_str()), (2, error));
+    assert_eq!((output.code, output.err.as_str()), (2, error));
 }
 
 #[test]
-fn a_script_with_mistakes_is_one_case_and_keeps_its_goldens() {
+fn a_script_with_errors_is_one_case_and_keeps_its_golden_files() {
     let folder = mixed();
     folder.write("scripts/both/x.txt", format!("{}heel\n", small("multi-paxos gossip")));
     assert_eq!(told(&folder, &["--protocol", "gossip"]), ["both/x", "unnamed"], "it may be for any");
-    let said = folder.test(&[]);
-    assert_eq!(said.code, 2);
-    assert!(!said.out.contains("no script produces"), "{}", said.out);
+    let output = folder.test(&[]);
+    assert_eq!(output.code, 2);
+    assert!(!output.out.contains("no script produces"), "{}", output.out);
 }
 
 #[test]
-fn goldens_of_a_protocol_that_is_no_longer_listed_are_nobodys() {
+fn golden_files_of_an_unlisted_protocol_are_orphans() {
     let folder = mixed();
     folder.write("scripts/both/x.txt", small("gossip"));
     folder.test(&["--accept", "scripts/both"]);
-    let said = folder.test(&[]).out;
+    let output = folder.test(&[]).out;
     assert!(
-        said.contains(
+        output.contains(
             "golden files that no script produces:\n  snapshots/both/x/gossip/transcript.txt\n  \
              snapshots/both/x/multi-paxos/transcript.txt\n"
         ),
-        "{said}"
+        "{output}"
     );
     // The other way round the golden of the one protocol is left.
     fs::remove_dir_all(folder.path().join("snapshots/both/x/gossip")).unwrap();
     folder.write("scripts/both/x.txt", small("multi-paxos gossip"));
     folder.test(&["--accept", "scripts/both"]);
-    let said = folder.test(&[]).out;
+    let output = folder.test(&[]).out;
     let listed =
         &format!("golden files {}:\n  snapshots/both/x/transcript.txt\n  remove: ", message("stale-golden-files", &[]));
-    assert!(said.contains(listed), "{said}");
+    assert!(output.contains(listed), "{output}");
 }
 
 #[test]
-fn a_script_that_is_named_as_the_protocol_of_another_one_shares_a_golden() {
+fn a_script_that_is_named_as_the_protocol_of_another_one_shares_a_golden_file() {
     let folder = mixed();
     folder.write("scripts/both/x/gossip.txt", SMALL);
     for arguments in [&[][..], &["scripts/both/x.txt"], &["scripts/both/x"], &["--protocol", "multi-paxos"]] {
-        let said = folder.test(arguments);
-        assert_eq!((said.code, said.out.as_str()), (2, ""), "{arguments:?}: nothing is run");
+        let output = folder.test(arguments);
+        assert_eq!((output.code, output.out.as_str()), (2, ""), "{arguments:?}: nothing is run");
         assert_eq!(
-            said.err,
+            output.err,
             "error: scripts/both/x.txt lists several protocols, and its gossip case would share the golden directory \
              snapshots/both/x/gossip with scripts/both/x/gossip.txt; rename one of them\n"
         );

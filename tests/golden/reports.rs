@@ -18,10 +18,10 @@ fn mixed() -> Folder {
 }
 
 #[test]
-fn one_object_a_line() {
-    let said = mixed().test(&["--format", "json"]);
-    let objects: Vec<Value> = said.out.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-    let [ok, differs, wrong, summary] = objects.as_slice() else { panic!("{}", said.out) };
+fn json_report_has_one_object_per_line() {
+    let output = mixed().test(&["--format", "json"]);
+    let objects: Vec<Value> = output.out.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    let [ok, differs, wrong, summary] = objects.as_slice() else { panic!("{}", output.out) };
     assert_eq!(ok["type"], "script");
     assert_eq!((&ok["script"], &ok["name"]), (&"scripts/a/ok.txt".into(), &"a/ok".into()));
     assert_eq!((&ok["status"], &ok["exit_code"]), (&"passed".into(), &0.into()));
@@ -38,15 +38,15 @@ fn one_object_a_line() {
     assert_eq!(summary["type"], "summary");
     assert_eq!(summary["statuses"], serde_json::json!({"passed": 1, "differs": 1, "mistake": 1}));
     assert_eq!(summary["unreferenced"], serde_json::json!(["snapshots/orphan.txt"]));
-    assert_eq!((&summary["scripts"], &summary["exit_code"]), (&3.into(), &said.code.into()));
+    assert_eq!((&summary["scripts"], &summary["exit_code"]), (&3.into(), &output.code.into()));
     assert_eq!(summary["interrupted"], false);
 }
 
 #[test]
-fn workflow_commands_stand_beside_the_report_for_people() {
-    let said = mixed().test(&["--format", "github"]).out;
-    let commands: Vec<_> = said.lines().filter(|line| line.starts_with("::")).collect();
-    let [differs, wrong, orphan] = commands.as_slice() else { panic!("{said}") };
+fn github_annotations_accompany_the_human_report() {
+    let output = mixed().test(&["--format", "github"]).out;
+    let commands: Vec<_> = output.lines().filter(|line| line.starts_with("::")).collect();
+    let [differs, wrong, orphan] = commands.as_slice() else { panic!("{output}") };
     assert!(
         differs.starts_with(
             "::error file=scripts/b/differs.txt,title=differs::snapshots/b/differs/transcript.txt:3: \
@@ -65,14 +65,14 @@ fn workflow_commands_stand_beside_the_report_for_people() {
         "3 scripts: 1 passed, 1 differs from its golden files, 1 has a script error, 1 golden file {}",
         message("stale-golden-files", &[])
     );
-    assert!(said.contains(totals), "{said}");
+    assert!(output.contains(totals), "{output}");
 }
 
 #[test]
-fn the_xml_of_junit_stands_in_a_file_beside_another_report() {
+fn junit_file_is_written_alongside_another_report() {
     let folder = mixed();
-    let said = folder.test(&["--junit", "report.xml"]);
-    assert!(said.out.contains("3 scripts: "));
+    let output = folder.test(&["--junit", "report.xml"]);
+    assert!(output.out.contains("3 scripts: "));
     let xml = folder.read("report.xml");
     assert!(xml.starts_with("<?xml version=\"1.0\" encoding=\"UTF-8\"?>"), "{xml}");
     for part in [
@@ -93,9 +93,9 @@ fn a_report_that_cannot_be_written_is_known_before_anything_is_run() {
     let folder = mixed();
     folder.write("folder/file", "");
     for path in ["folder", "folder/file/report.xml"] {
-        let said = folder.test(&["--junit", path, "--accept"]);
-        assert_eq!((said.code, said.out.as_str()), (4, ""), "{}", said.err);
-        assert!(said.err.contains(&format!("could not write {path}: ")), "{}", said.err);
+        let output = folder.test(&["--junit", path, "--accept"]);
+        assert_eq!((output.code, output.out.as_str()), (4, ""), "{}", output.err);
+        assert!(output.err.contains(&format!("could not write {path}: ")), "{}", output.err);
     }
     assert!(!folder.read("snapshots/b/differs/transcript.txt").contains("100%"));
     assert_eq!(folder.names("folder"), ["file"]);
@@ -109,7 +109,7 @@ fn an_annotation_says_why_first_and_has_room_for_the_commands() {
     folder.write("scripts/a.txt", format!("{SMALL}expect get 1 a == x\n"));
     folder.write("server.sh", "seq -f '%0500g' 1000 >&2\necho 'SyntaxError: no' >&2\nexit 1\n");
     folder.write("scripts/b.txt", format!("run \"sh {}\"\n{SMALL}", folder.path().join("server.sh").display()));
-    let said = folder.test(&["--format", "github"]).out;
+    let output = folder.test(&["--format", "github"]).out;
     for (begin, command) in [
         (
             "::error file=scripts/a.txt,line=5,title=failed::scripts/a.txt:5: `expect get 1 a == x` failed: found the \
@@ -118,7 +118,8 @@ fn an_annotation_says_why_first_and_has_room_for_the_commands() {
         ),
         ("::error file=scripts/b.txt,line=2,title=node fault::SyntaxError: no (s0 died: exit status 1)%0A", "b"),
     ] {
-        let line = said.lines().find(|line| line.starts_with(begin)).unwrap_or_else(|| panic!("no {begin} in {said}"));
+        let line =
+            output.lines().find(|line| line.starts_with(begin)).unwrap_or_else(|| panic!("no {begin} in {output}"));
         let message = line.rsplit("::").next().unwrap().replace("%0A", "\n");
         assert!(message.chars().count() <= LONGEST, "{message}");
         let message = message.trim_end_matches("\ndebug: master debug scripts/b.txt");
@@ -148,7 +149,7 @@ fn the_message_of_junit_is_the_cause_in_the_log_of_a_node() {
 
 /// Whatever a server writes to its log is text in each report, and there is not much of it.
 #[test]
-fn a_failure_is_told_with_the_end_of_the_logs_and_the_command_that_shows_it() {
+fn a_failure_is_reported_with_the_end_of_the_logs_and_the_command_that_shows_it() {
     const LONGEST: usize = 10_000;
     let folder = Folder::with(&[]);
     let words = "::error::mine\\n]]><b>&amp;\\033[31m%%0A\\n";
@@ -167,7 +168,7 @@ fn a_failure_is_told_with_the_end_of_the_logs_and_the_command_that_shows_it() {
         assert!(!out.lines().any(|line| line.starts_with("::error::")), "{out}");
         assert!(xml.contains("]]&gt;&lt;b&gt;&amp;amp;"), "{xml}");
         assert!(format != "github" || out.contains("%250A"), "{out}");
-        let shown = folder.said(&output);
+        let shown = folder.output_of(&output);
         assert_eq!(shown.code, 1);
     }
 }
@@ -179,18 +180,18 @@ fn annotations_name_files_from_the_root_of_the_checkout() {
     folder.write(".git/HEAD", "");
     folder.write("labs/one/scripts/a.txt", SMALL);
     let mut command = folder.command(&["--format", "github", "--scripts", "../one/scripts"]);
-    let said = folder.said(&command.current_dir(folder.path().join("labs/one")).output().unwrap());
-    assert!(said.out.contains("\n::error file=labs/one/scripts/a.txt,title=new::"), "{}", said.out);
+    let output = folder.output_of(&command.current_dir(folder.path().join("labs/one")).output().unwrap());
+    assert!(output.out.contains("\n::error file=labs/one/scripts/a.txt,title=new::"), "{}", output.out);
 }
 
 #[test]
-fn a_report_replaces_reports_alone() {
+fn report_overwrites_only_reports() {
     let folder = mixed();
     folder.write("notes.txt", "mine");
-    let said = folder.test(&["--junit", "notes.txt"]);
-    assert_eq!((said.code, said.out.as_str()), (2, ""), "nothing is run");
+    let output = folder.test(&["--junit", "notes.txt"]);
+    assert_eq!((output.code, output.out.as_str()), (2, ""), "nothing is run");
     let sentence = "--junit notes.txt: the file exists and is not a `master test` report";
-    assert!(said.err.contains(sentence), "{}", said.err);
+    assert!(output.err.contains(sentence), "{}", output.err);
     assert_eq!(folder.read("notes.txt"), "mine");
     symlink("report.xml", folder.path().join("link.xml")).unwrap();
     for _ in 0..2 {
@@ -198,17 +199,17 @@ fn a_report_replaces_reports_alone() {
         assert!(folder.path().join("link.xml").is_symlink());
         assert!(folder.read("report.xml").ends_with("</testsuites>\n"));
     }
-    let said = folder.test(&["--junit", "/dev/stdout"]);
-    assert!(said.out.contains("3 scripts: ") && said.out.ends_with("</testsuites>\n"), "{}", said.out);
+    let output = folder.test(&["--junit", "/dev/stdout"]);
+    assert!(output.out.contains("3 scripts: ") && output.out.ends_with("</testsuites>\n"), "{}", output.out);
 }
 
 #[test]
-fn colours_are_for_those_who_want_them() {
+fn color_is_used_only_when_enabled() {
     let folder = mixed();
     let with = |arguments: &[&str], variable: Option<&str>| {
         let mut command = folder.command(arguments);
         command.envs(variable.map(|name| (name, "1")));
-        folder.said(&command.output().unwrap()).out
+        folder.output_of(&command.output().unwrap()).out
     };
     assert!(!with(&[], None).contains('\x1b'), "it is no terminal");
     let coloured = with(&["--color", "always"], Some("NO_COLOR"));
@@ -220,12 +221,12 @@ fn colours_are_for_those_who_want_them() {
 
 /// Standard error is for the bar, and that is for terminals.
 #[test]
-fn nothing_is_said_on_standard_error() {
+fn stderr_stays_empty() {
     assert_eq!(mixed().test(&[]).err, "");
 }
 
 #[test]
-fn reports_make_their_folders() {
+fn reports_make_their_directories() {
     let folder = Folder::accepted(&[("a.txt", SMALL)]);
     assert_eq!(folder.test(&["--junit", "a/b/report.xml", "--summary", "c/d/summary.md"]).code, 0);
     assert!(folder.has("a/b/report.xml") && folder.has("c/d/summary.md"));
@@ -237,11 +238,11 @@ fn the_tenth_annotation_says_how_many_more_there_are() {
         let folder = Folder::with(&[]);
         (0..10).for_each(|number| folder.write(&format!("scripts/{number}.txt"), "putt\n"));
         (0..orphans).for_each(|number| folder.write(&format!("snapshots/gone{number}/transcript.txt"), ""));
-        let said = folder.test(&["--format", "github"]).out;
-        let annotations: Vec<_> = said.lines().filter(|line| line.starts_with("::error ")).collect();
-        assert_eq!(annotations.len(), 10 + orphans, "{said}");
-        assert_eq!(said.matches(" more failure").count(), usize::from(more.is_some()), "{said}");
-        assert!(more.is_none_or(|more| annotations[9].contains(more)), "{said}");
+        let output = folder.test(&["--format", "github"]).out;
+        let annotations: Vec<_> = output.lines().filter(|line| line.starts_with("::error ")).collect();
+        assert_eq!(annotations.len(), 10 + orphans, "{output}");
+        assert_eq!(output.matches(" more failure").count(), usize::from(more.is_some()), "{output}");
+        assert!(more.is_none_or(|more| annotations[9].contains(more)), "{output}");
     }
 }
 
@@ -257,12 +258,12 @@ fn a_new_type_of_message_is_named() {
         let (count, rest) = end.split_once(' ').unwrap();
         folder.write(&path, format!("{before} end: {} {rest}", count.parse::<u64>().unwrap() - new));
     }
-    let said = folder.test(&[]).out;
+    let output = folder.test(&[]).out;
     let remark =
         "\\ 1 message more than in the golden file; the increase equals the number of `write` or `write_ok` messages\n";
-    assert!(said.contains(remark), "{said}");
-    assert!(said.contains("\\ the run sent 1 write, 1 write_ok\n"), "{said}");
+    assert!(output.contains(remark), "{output}");
+    assert!(output.contains("\\ the run sent 1 write, 1 write_ok\n"), "{output}");
     let common = "\n2 transcripts differ only in a higher message count; in each, the increase equals the number of \
                   `write_ok` messages\n";
-    assert!(said.contains(common), "{said}");
+    assert!(output.contains(common), "{output}");
 }

@@ -3,21 +3,21 @@
 use std::collections::BTreeSet;
 use std::os::unix::fs::symlink;
 
-use super::folder::{Folder, Said};
+use super::folder::{Folder, RunOutput};
 use crate::support::messages::message;
 
 /// A script that passes and needs no process.
 const EMPTY: &str = "# nothing\n";
 
 /// The names of the scripts that were run, in the order in which they were told of.
-fn names(said: &Said) -> Vec<String> {
-    let lines = said.out.lines().take_while(|line| !line.is_empty());
+fn names(output: &RunOutput) -> Vec<String> {
+    let lines = output.out.lines().take_while(|line| !line.is_empty());
     let is_script = |line: &&str| !line.starts_with(' ');
     lines.filter(is_script).map(|line| line.split_whitespace().nth(1).unwrap().to_owned()).collect()
 }
 
 #[test]
-fn scripts_are_told_of_in_byte_order_however_many_run_at_once() {
+fn scripts_are_reported_in_byte_order_with_any_number_of_jobs() {
     let folder = Folder::accepted(
         &[
             ("b/z.txt", EMPTY),
@@ -38,7 +38,7 @@ fn scripts_are_told_of_in_byte_order_however_many_run_at_once() {
 
 /// `master` runs them, so nobody may think that they were tested.
 #[test]
-fn scripts_with_other_endings_are_named_until_they_have_a_golden() {
+fn scripts_with_other_extensions_are_listed_until_they_have_a_golden_file() {
     let folder = Folder::accepted(&[("ok.txt", EMPTY), ("same.txt", EMPTY)]);
     for (name, text) in [
         ("A.TXT", EMPTY),
@@ -49,17 +49,17 @@ fn scripts_with_other_endings_are_named_until_they_have_a_golden() {
     ] {
         folder.write(&format!("scripts/{name}"), text);
     }
-    let said = folder.test(&[]);
-    assert_eq!((names(&said), said.code), (vec!["ok".to_owned(), "same".to_owned()], 0));
-    assert!(said.out.contains("not run: scripts/A.TXT scripts/b.json scripts/same.json; "), "{}", said.out);
+    let output = folder.test(&[]);
+    assert_eq!((names(&output), output.code), (vec!["ok".to_owned(), "same".to_owned()], 0));
+    assert!(output.out.contains("not run: scripts/A.TXT scripts/b.json scripts/same.json; "), "{}", output.out);
     assert_eq!(names(&folder.test(&["--accept", "scripts/A.TXT", "scripts/b.json"])), ["A", "b"]);
-    let said = folder.test(&[]);
-    assert_eq!((names(&said).join(" "), said.code), ("A b ok same".to_owned(), 0));
-    assert!(said.out.contains("not run: scripts/same.json; "), "{}", said.out);
+    let output = folder.test(&[]);
+    assert_eq!((names(&output).join(" "), output.code), ("A b ok same".to_owned(), 0));
+    assert!(output.out.contains("not run: scripts/same.json; "), "{}", output.out);
 }
 
 #[test]
-fn paths_and_filters_choose() {
+fn paths_and_filters_select_scripts() {
     let folder = Folder::accepted(&[("a/x.txt", EMPTY), ("a/y.txt", EMPTY), ("b/x.txt", EMPTY), ("c.txt", EMPTY)]);
     let absolute = folder.path().join("scripts/b").display().to_string();
     for (arguments, chosen) in [
@@ -77,7 +77,7 @@ fn paths_and_filters_choose() {
 }
 
 #[test]
-fn what_names_no_script_is_a_mistake() {
+fn selection_without_a_script_is_an_error() {
     let folder = Folder::with(&[("a.txt", EMPTY), ("empty/note.md", "")]);
     folder.write("elsewhere/b.txt", EMPTY);
     for (arguments, sentence) in [
@@ -92,45 +92,45 @@ fn what_names_no_script_is_a_mistake() {
         (&["--repeat", "0"], "--repeat"),
         (&["-j", "0"], "--jobs"),
     ] {
-        let said = folder.test(arguments);
-        assert_eq!((said.code, said.out.as_str()), (2, ""), "{arguments:?}");
-        assert!(said.err.contains(sentence), "{arguments:?}: {}", said.err);
+        let output = folder.test(arguments);
+        assert_eq!((output.code, output.out.as_str()), (2, ""), "{arguments:?}");
+        assert!(output.err.contains(sentence), "{arguments:?}: {}", output.err);
     }
 }
 
 #[test]
-fn two_scripts_that_differ_only_in_their_ending_share_a_golden() {
+fn scripts_that_differ_only_in_extension_share_a_golden_file() {
     let folder = Folder::with(&[("a/heal.txt", EMPTY), ("a/heal.yaml", EMPTY), ("b.txt", EMPTY)]);
     for arguments in [&[][..], &["scripts/a/heal.txt"], &["--accept"]] {
-        let said = folder.test(arguments);
-        assert_eq!((said.code, said.out.as_str()), (2, ""), "nothing is run");
+        let output = folder.test(arguments);
+        assert_eq!((output.code, output.out.as_str()), (2, ""), "nothing is run");
         assert!(
-            said.err.contains(
+            output.err.contains(
                 "scripts/a/heal.txt and scripts/a/heal.yaml differ only in their extension, so they would share the \
                  golden directory snapshots/a/heal"
             ),
             "{}",
-            said.err
+            output.err
         );
     }
     assert_eq!(folder.test(&["scripts/b.txt", "--accept"]).code, 0, "those that are not meant may");
 }
 
 #[test]
-fn links_are_followed_but_in_circles() {
+fn symlinks_are_followed_except_in_cycles() {
     let folder = Folder::with(&[("a/x.txt", EMPTY)]);
     folder.write("shared/y.txt", EMPTY);
     symlink("../..", folder.path().join("scripts/a/up")).unwrap();
     symlink(".", folder.path().join("scripts/self")).unwrap();
     symlink("../../shared", folder.path().join("scripts/a/shared")).unwrap();
-    let said = folder.test(&["--accept", "scripts/a/shared/y.txt"]);
-    assert_eq!(names(&said), ["a/shared/y"], "{said:?}");
+    let output = folder.test(&["--accept", "scripts/a/shared/y.txt"]);
+    assert_eq!(names(&output), ["a/shared/y"], "{output:?}");
     // The folder above holds the folder of scripts again: what is in a circle is not entered twice.
     assert!(names(&folder.test(&[])).contains(&"a/x".to_owned()));
 }
 
 #[test]
-fn the_parts_are_all_scripts_and_none_twice() {
+fn shards_cover_each_script_exactly_once() {
     let all: Vec<_> = (0..7).map(|number| format!("{number}.txt")).collect();
     let scripts: Vec<_> = all.iter().map(|name| (name.as_str(), EMPTY)).collect();
     let folder = Folder::accepted(&scripts);
@@ -138,13 +138,13 @@ fn the_parts_are_all_scripts_and_none_twice() {
     assert_eq!(part("2/3"), ["1", "4"]);
     let union: BTreeSet<_> = ["1/3", "2/3", "3/3"].into_iter().flat_map(part).collect();
     assert_eq!(union.len(), 7);
-    let said = folder.test(&["--shard", "9/9"]);
-    assert_eq!(said.code, 0);
-    assert!(said.out.contains("0 scripts: nothing to do"), "{}", said.out);
+    let output = folder.test(&["--shard", "9/9"]);
+    assert_eq!(output.code, 0);
+    assert!(output.out.contains("0 scripts: nothing to do"), "{}", output.out);
 }
 
 #[test]
-fn goldens_that_no_script_makes_are_found_when_all_scripts_were_run() {
+fn orphaned_golden_files_are_found_in_a_full_run() {
     let folder = Folder::accepted(&[("a.txt", EMPTY), ("b.txt", EMPTY)]);
     folder.write("snapshots/gone away/transcript.txt", "");
     folder.write("snapshots/note.txt", "");
@@ -154,42 +154,46 @@ fn goldens_that_no_script_makes_are_found_when_all_scripts_were_run() {
         assert_eq!(folder.test(arguments).code, 0, "{arguments:?}");
     }
     for arguments in [&[][..], &["scripts"], &["--accept"], &["--shard", "1/2"]] {
-        let said = folder.test(arguments);
-        assert_eq!(said.code, 1, "{arguments:?}");
+        let output = folder.test(arguments);
+        assert_eq!(output.code, 1, "{arguments:?}");
         assert!(
-            said.out.contains(
+            output.out.contains(
                 "golden files that no script produces:\n  snapshots/gone away/transcript.txt\n  snapshots/note.txt\n  \
                  remove: rm 'snapshots/gone away/transcript.txt' snapshots/note.txt\n"
             ),
             "{}",
-            said.out
+            output.out
         );
         assert!(
-            said.out.contains(&format!(", 2 golden files {} (", message("stale-golden-files", &[]))),
+            output.out.contains(&format!(", 2 golden files {} (", message("stale-golden-files", &[]))),
             "{}",
-            said.out
+            output.out
         );
     }
     assert!(folder.has("snapshots/note.txt"), "they are somebody's to remove");
 }
 
 #[test]
-fn many_goldens_that_no_script_makes_are_counted() {
+fn many_orphaned_golden_files_are_counted() {
     let folder = Folder::accepted(&[("a.txt", EMPTY)]);
     (10..35).for_each(|number| folder.write(&format!("snapshots/{number}/transcript.txt"), ""));
-    let said = folder.test(&[]);
+    let output = folder.test(&[]);
     assert!(
-        said.out.contains("  snapshots/29/transcript.txt\n  … and 5 more\n  remove: rm snapshots/10/"),
+        output.out.contains("  snapshots/29/transcript.txt\n  … and 5 more\n  remove: rm snapshots/10/"),
         "{}",
-        said.out
+        output.out
     );
-    assert!(said.out.contains(" snapshots/29/transcript.txt # and 5 more\n"), "{}", said.out);
-    assert!(said.out.contains(&format!(", 25 golden files {} (", message("stale-golden-files", &[]))), "{}", said.out);
+    assert!(output.out.contains(" snapshots/29/transcript.txt # and 5 more\n"), "{}", output.out);
+    assert!(
+        output.out.contains(&format!(", 25 golden files {} (", message("stale-golden-files", &[]))),
+        "{}",
+        output.out
+    );
 }
 
 /// In a folder that holds the scripts too, only what stands beside a transcript is a golden.
 #[test]
-fn what_is_no_golden_is_nobodys_orphan() {
+fn unrelated_files_are_not_orphans() {
     let folder = Folder::with(&[("a/x.txt", EMPTY), ("a/transcript.txt", EMPTY)]);
     for path in ["src/main.rs", "notes.txt", "target/debug/out.txt", "a/notes.txt"] {
         folder.write(path, "");
@@ -197,34 +201,34 @@ fn what_is_no_golden_is_nobodys_orphan() {
     let here = ["--snapshots", "."];
     assert_eq!(folder.test(&[&here[..], &["--accept"]].concat()).code, 0);
     assert!(folder.has("a/x/transcript.txt"));
-    let said = folder.test(&here);
-    assert_eq!(said.code, 0, "{}", said.out);
+    let output = folder.test(&here);
+    assert_eq!(output.code, 0, "{}", output.out);
     folder.write("gone/transcript.txt", "");
     folder.write("gone/end.txt", "");
-    let said = folder.test(&here);
-    assert!(said.out.contains("  remove: rm ./gone/end.txt ./gone/transcript.txt\n"), "{}", said.out);
+    let output = folder.test(&here);
+    assert!(output.out.contains("  remove: rm ./gone/end.txt ./gone/transcript.txt\n"), "{}", output.out);
 }
 
 #[test]
-fn a_folder_of_scripts_among_goldens_holds_none() {
+fn scripts_inside_the_golden_directory_are_not_orphans() {
     let folder = Folder::with(&[]);
     folder.write("goldens/mine/x.txt", EMPTY);
     let others = ["--scripts", "goldens/mine/../mine", "--snapshots", "goldens"];
     assert_eq!(folder.test(&[&others[..], &["--accept"]].concat()).code, 0);
-    let said = folder.test(&others);
-    assert_eq!(said.code, 0, "{}", said.out);
+    let output = folder.test(&others);
+    assert_eq!(output.code, 0, "{}", output.out);
 }
 
 #[test]
-fn other_folders_of_scripts_and_goldens() {
+fn script_and_golden_directories_are_configurable() {
     let folder = Folder::with(&[]);
     folder.write("mine/a.txt", EMPTY);
     let others = ["--scripts", "mine", "--snapshots", "mine/goldens"];
-    let said = folder.test(&others);
+    let output = folder.test(&others);
     assert!(
-        said.out.contains("accept: master test --scripts mine --snapshots mine/goldens mine/a.txt --accept\n"),
+        output.out.contains("accept: master test --scripts mine --snapshots mine/goldens mine/a.txt --accept\n"),
         "{}",
-        said.out
+        output.out
     );
     assert_eq!(folder.test(&[&others[..], &["--accept"]].concat()).code, 0);
     assert_eq!(folder.test(&others).code, 0, "a golden among scripts is none");

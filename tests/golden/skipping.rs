@@ -8,11 +8,11 @@ const SKIPPED: &str = "# A claim.\n\n# master test: skip needs <v2>\nno such com
 fn every_report_has_the_reason_and_none_counts_a_pass() {
     let folder = Folder::accepted(&[("a.txt", SMALL), ("b.txt", SMALL)]);
     folder.write("scripts/a.txt", SKIPPED);
-    let said = folder.test(&["--fail-fast", "--format=github", "--junit=j.xml", "--html=html", "--summary=s.md"]);
-    assert_eq!(said.code, 0, "{said:?}");
+    let output = folder.test(&["--fail-fast", "--format=github", "--junit=j.xml", "--html=html", "--summary=s.md"]);
+    assert_eq!(output.code, 0, "{output:?}");
     for (report, reason, count) in [
-        (said.out.clone(), "skipped   a  needs <v2>\n", "2 scripts: 1 passed, 1 skipped"),
-        (said.out, "::notice file=scripts/a.txt,title=skipped::needs <v2>\n", "1 skipped"),
+        (output.out.clone(), "skipped   a  needs <v2>\n", "2 scripts: 1 passed, 1 skipped"),
+        (output.out, "::notice file=scripts/a.txt,title=skipped::needs <v2>\n", "1 skipped"),
         (folder.test(&["--format=json"]).out, r#""skipped":"needs <v2>""#, r#"{"passed":1,"skipped":1}"#),
         (folder.read("j.xml"), "<skipped message=\"needs &lt;v2", "skipped=\"1\""),
         (folder.read("html/index.html"), "a: needs &lt;v2", "1 of 2 cases passed, 1 skipped"),
@@ -43,7 +43,7 @@ fn other_comments_skip_nothing() {
         ("# master test: skip ", true),
         ("wait 1s\n# master test: skip slow", true),
     ] {
-        let said = Folder::with(&[("a.txt", &format!("{start}\n{SMALL}"))]).test(&[]);
-        assert_eq!((said.code, said.out.contains("`# master test: skip REASON`")), (1, has_notice), "{start}");
+        let output = Folder::with(&[("a.txt", &format!("{start}\n{SMALL}"))]).test(&[]);
+        assert_eq!((output.code, output.out.contains("`# master test: skip REASON`")), (1, has_notice), "{start}");
     }
 }

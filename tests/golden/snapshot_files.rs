@@ -34,7 +34,7 @@ fn texts(folder: &Path) -> BTreeMap<String, String> {
 }
 
 #[test]
-fn what_is_accepted_passes_until_something_changes() {
+fn accepted_output_passes_until_it_changes() {
     let folder = TempDir::new().unwrap();
     let accepted = run(&folder, SCRIPT, &["--snapshots", "golden/deep", "--accept"]);
     assert_output!("goldens_accepted", golden(&accepted));
@@ -84,7 +84,7 @@ fn in_ci_nothing_is_accepted() {
 }
 
 #[test]
-fn to_accept_says_where() {
+fn accept_requires_the_snapshots_option() {
     let output = Run::start(&["--accept"], SCRIPT).end();
     assert_eq!(output.status.code(), Some(2));
     assert!(golden(&output).contains("--snapshots <DIR>"), "{}", golden(&output));
@@ -98,7 +98,7 @@ fn a_script_through_a_pipe_is_named_as_one() {
 }
 
 #[test]
-fn a_golden_that_cannot_be_read_or_written_is_named() {
+fn a_golden_file_that_cannot_be_read_or_written_is_named() {
     let folder = TempDir::new().unwrap();
     fs::create_dir_all(folder.path().join("golden/stores.txt")).unwrap();
     let output = run(&folder, SCRIPT, &["--snapshots", "golden"]);

@@ -7,9 +7,9 @@ fn changed_state_comes_first_and_moved_lines_are_folded_except_in_json() {
     let script = format!("{SMALL}snapshot end\n{}", "wait 1s\n".repeat(20));
     let folder = Folder::accepted(&[("a.txt", &script)]);
     folder.write("scripts/a.txt", script.replace("put 1 a 1", "wait 1ms\nput 1 a 2"));
-    let said = folder.test(&["--junit=j.xml", "--html=html", "--summary=s.md"]);
-    assert_eq!(said.code, 1);
-    for report in [said.out, folder.read("j.xml"), folder.read("html/index.html"), folder.read("s.md")] {
+    let output = folder.test(&["--junit=j.xml", "--html=html", "--summary=s.md"]);
+    assert_eq!(output.code, 1);
+    for report in [output.out, folder.read("j.xml"), folder.read("html/index.html"), folder.read("s.md")] {
         assert!(report.rfind("a/end.txt").unwrap() < report.find("a/transcript.txt").unwrap(), "{report}");
         assert!(report.contains("23 other lines only moved in time, by +0.001000 s"), "{report}");
         assert!(report.matches("wait 1s").count() <= 3, "{report}");
@@ -20,9 +20,9 @@ fn changed_state_comes_first_and_moved_lines_are_folded_except_in_json() {
 #[test]
 fn a_list_runs_nothing() {
     let folder = Folder::with(&[("a.txt", "protocol raft gossip\n"), ("b.txt", "# master test: skip slow\n")]);
-    let said = folder.test(&["--list"]);
-    assert_eq!(said.code, 0);
-    assert_eq!(said.out, "scripts/a.txt (raft)\nscripts/a.txt (gossip)\nscripts/b.txt  skipped: slow\n");
+    let output = folder.test(&["--list"]);
+    assert_eq!(output.code, 0);
+    assert_eq!(output.out, "scripts/a.txt (raft)\nscripts/a.txt (gossip)\nscripts/b.txt  skipped: slow\n");
     assert_eq!(
         folder.test(&["--list", "--format=json", "--shard=3/3"]).out.trim_end(),
         r#"{"type":"case","script":"scripts/b.txt","name":"b","protocol":null,"skipped":"slow"}"#
@@ -37,10 +37,10 @@ fn other_seeds_must_pass_the_checks_but_need_not_match_the_golden_files() {
         ("sound.txt", &format!("{start}expect get c1 a == 1\n")),
         ("unchecked.txt", &format!("{start}snapshot end\n")),
     ]);
-    let said = folder.test(&["--seeds=1..4"]);
-    assert!(said.code != 0 && said.out.contains("3 scripts: 2 passed, 1 "), "{said:?}");
-    assert!(said.out.contains("repeat: master -v --seed "), "{said:?}");
-    assert_eq!(said.out.matches("has no other check").count(), 1, "{said:?}");
+    let output = folder.test(&["--seeds=1..4"]);
+    assert!(output.code != 0 && output.out.contains("3 scripts: 2 passed, 1 "), "{output:?}");
+    assert!(output.out.contains("repeat: master -v --seed "), "{output:?}");
+    assert_eq!(output.out.matches("has no other check").count(), 1, "{output:?}");
     folder.write("snapshots/sound/transcript.txt", "");
     assert_eq!(folder.test(&["--seeds=2", "scripts/sound.txt"]).code, 1);
 }

@@ -114,7 +114,7 @@ impl Desk {
 #[needs(python3, namespaces, ptrace)]
 #[test]
 #[ignore = "slow"]
-fn each_mistake_costs_its_script_and_is_named() {
+fn each_bug_fails_its_script_and_is_named() {
     let cases = [
         ("right-with-threads", "18", "2 of 2", ""),
         ("never-retries", "45", "1 of 2", "was lost (cut) and never resent"),
@@ -142,7 +142,7 @@ fn each_mistake_costs_its_script_and_is_named() {
 
 #[needs(python3, namespaces, ptrace)]
 #[test]
-fn the_solution_has_all_points_and_a_failed_run_can_be_repeated_at_home() {
+fn solution_gets_full_points_and_a_failed_run_is_reproducible() {
     let desk = Desk::with_scripts(if one_of(2) == 1 { "12345678" } else { "5" });
     desk.submit("never-retries");
     let marks = desk.marks(&["--seeds", "2..3", "right", "never-retries"]);
@@ -162,7 +162,7 @@ fn the_solution_has_all_points_and_a_failed_run_can_be_repeated_at_home() {
 /// Each cheat works without a box, which shows that the box is what stops it.
 #[needs(python3, namespaces, ptrace)]
 #[test]
-fn cheats_get_nothing_in_a_box() {
+fn cheating_earns_no_points_in_the_sandbox() {
     let desk = Desk::with_scripts("1");
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let targets = json!({"neighbour": desk.path("right"), "scripts": desk.path("scripts"), "port": listener.local_addr().expect("an address").port()});
@@ -216,7 +216,7 @@ fn cheats_get_nothing_in_a_box() {
 #[needs(python3, namespaces, ptrace)]
 #[test]
 #[ignore = "slow"]
-fn a_program_over_a_limit_loses_its_run_and_nobody_else_does() {
+fn exceeded_limit_fails_only_that_run() {
     let desk = Desk::with_scripts("2");
     for name in ["forks", "fills-disk", "takes-memory", "prints-much"] {
         desk.submit(name);
@@ -271,7 +271,7 @@ fn nodes_share_no_files_and_make_no_links() {
 
 #[needs(python3, namespaces, ptrace)]
 #[test]
-fn a_build_runs_once_in_a_box_and_its_program_replaces_that_of_the_scripts() {
+fn a_build_runs_once_in_a_sandbox_and_its_program_replaces_that_of_the_scripts() {
     let desk = Desk::with_scripts("");
     desk.write("scripts/a.txt", "# points 2.5\nrun \"./missing\"\nnodes 1\nworkload echo time=1s\n");
     desk.write("scripts/b.yaml", "# points 0.5\nsteps:\n  - nodes: 1\n  - workload: echo\n");
@@ -326,7 +326,7 @@ fn golden_files_that_are_not_found_cause_a_warning() {
 
 #[needs(python3, namespaces, ptrace)]
 #[test]
-fn programs_that_talk_tcp_run_in_boxes() {
+fn programs_that_talk_tcp_run_in_sandboxes() {
     let desk = Desk::with_scripts("");
     let script = "run \"python3 -m http.server 80 --directory {data}\" port=80\ncluster servers=1 clients=1\n\
         exec s1 \"sh -c 'ls /submission > {data}/list'\"\nexpect exec c1 \"python3 get.py\" == get.py\n";
@@ -356,7 +356,7 @@ fn sandboxes_share_the_ports_of_localhost() {
 #[needs(python3, make, "/usr/bin/ruby", "/usr/bin/node", "/usr/bin/go", "/usr/bin/javac", namespaces, ptrace)]
 #[test]
 #[ignore = "slow"]
-fn other_languages_run_in_boxes() {
+fn other_languages_run_in_sandboxes() {
     let programs = [
         ("ruby", "echo.rb", "true", "ruby echo.rb"),
         ("node", "echo.js", "true", "node echo.js"),
@@ -412,7 +412,7 @@ fn resuming_with_less_removes_old_evidence_and_says_who_is_left_out() {
 
 #[needs(python3, namespaces, ptrace)]
 #[test]
-fn archives_as_students_make_them() {
+fn untidy_student_archives_are_graded() {
     let desk = Desk::with_scripts("2");
     desk.write("nested/hw3/server.py", RIGHT);
     desk.write("nested/__MACOSX/._server.py", "");
@@ -428,7 +428,7 @@ fn archives_as_students_make_them() {
 
 #[needs(python3, namespaces, ptrace)]
 #[test]
-fn a_failure_of_the_machine_is_no_grade() {
+fn host_failure_gives_no_grade() {
     let desk = Desk::with_scripts("2");
     desk.submit("repeats-ids");
     desk.marks(&["right"]);
@@ -439,7 +439,7 @@ fn a_failure_of_the_machine_is_no_grade() {
 
 #[needs(python3, namespaces, ptrace)]
 #[test]
-fn mistakes_of_the_teacher_are_refused_before_anything_runs() {
+fn configuration_errors_are_rejected_before_grading() {
     let desk = Desk::with_scripts("1");
     desk.write("one.zip", "");
     desk.write("other/right/server.py", "");
@@ -477,8 +477,8 @@ fn included_files_count_for_resuming_and_a_matrix_is_refused() {
             "scripts/a.txt",
             &format!("param time = {values}\ninclude setup.txt\nexpect alive s1 within $time\n"),
         );
-        let said = golden(&desk.grade(&["--resume", "right"]));
-        assert!(said.starts_with("exit code: 2") && said.contains(error), "{said}");
+        let output = golden(&desk.grade(&["--resume", "right"]));
+        assert!(output.starts_with("exit code: 2") && output.contains(error), "{output}");
     }
 }
 

@@ -98,7 +98,7 @@ fn run_alone(script: &str) -> Run {
 const ONE_WAY: &str = "joinServer 0\nkillServer 0\njoinServer 1\njoinServer 0\njoinClient 2 1\n";
 
 #[test]
-fn its_messages_go_through_the_network() {
+fn custom_messages_go_through_the_network() {
     let script = format!("{ONE_WAY}put 2 a 1\nwait 10ms\ncut 0 1\nwait 10ms\n");
     let Run { verdict, out, err } = run_alone(&script);
     assert_eq!((verdict, err.as_str()), (Verdict::Passed, ""));
@@ -106,7 +106,7 @@ fn its_messages_go_through_the_network() {
 }
 
 #[test]
-fn with_an_observer_of_lines_its_messages_are_written_as_lines() {
+fn custom_messages_are_serialized_in_the_trace() {
     let script = format!("{ONE_WAY}put 2 a 1\nwait 10ms\n");
     let (writer, lines) = TraceLines::in_memory();
     let with_lines = run(&script, vec![Box::new(writer)]);
@@ -116,7 +116,7 @@ fn with_an_observer_of_lines_its_messages_are_written_as_lines() {
 }
 
 #[test]
-fn what_it_refuses_ends_the_run_with_its_sentence() {
+fn rejected_input_ends_the_run_with_its_error() {
     let Run { verdict, err, .. } = run_alone("joinServer 0\njoinServer 1\n");
     assert_eq!(verdict, Verdict::NodeFault);
     assert!(err.contains("error: s0 died: throwers only throw"), "{err}");
@@ -125,7 +125,7 @@ fn what_it_refuses_ends_the_run_with_its_sentence() {
 
 #[test]
 #[ignore = "slow"]
-fn balls_without_delay_reach_a_bound_and_no_verdict() {
+fn zero_delay_message_loop_is_undecided_at_the_step_limit() {
     let script = format!("{ONE_WAY}delay 0 1 0s\nput 2 a 1\n");
     let Run { verdict, err, .. } = run_alone(&script);
     assert_eq!(verdict, Verdict::Undecided);
@@ -133,7 +133,7 @@ fn balls_without_delay_reach_a_bound_and_no_verdict() {
 }
 
 #[test]
-fn waiting_longer_than_a_run_can_be_reaches_a_bound_and_no_verdict() {
+fn wait_beyond_the_time_limit_is_undecided() {
     let Run { verdict, err, .. } = run_alone("wait 1000000s\nwait 1us\n");
     assert_eq!(verdict, Verdict::Undecided);
     assert!(err.contains("the run would exceed the limit of 1000000s of virtual time"), "{err}");
@@ -168,7 +168,7 @@ impl Machine for Heir {
 }
 
 #[test]
-fn an_invariant_that_some_fault_breaks_is_found_and_shown_in_a_few_lines() {
+fn invariant_violation_is_found_and_shrunk() {
     let heir = |setup: machine::Setup| {
         let others = setup.servers.into_iter().filter(|server| *server != setup.name).collect();
         Heir { own: setup.name, others, leads: false }

@@ -11,7 +11,7 @@ mod register;
 use sha2::{Digest as _, Sha256};
 
 #[test]
-fn the_texts_are_those_of_the_releases() {
+fn sources_match_the_released_versions() {
     let texts = [
         (
             include_str!("../library_08d5ad4/register.rs"),

@@ -198,7 +198,7 @@ fn a_failed_run_draws_its_own_machine_and_offers_no_other() {
 }
 
 #[test]
-fn the_verdict_of_a_drawing_is_that_of_the_run() {
+fn the_verdict_of_a_diagram_is_that_of_the_run() {
     static STARTS: AtomicU64 = AtomicU64::new(0);
     let few = |servers: &[(NodeName, &Loner)]| if servers[0].1.writes > 0 { Err("one".to_owned()) } else { Ok(()) };
     let fickle = Cluster::new(|_| {

@@ -29,7 +29,7 @@ fn figure(table: &str, name: &str) -> String {
 /// answer. These are five messages. A request takes 1 ms, and so does its answer. The body of `write_ok` is
 /// `{"type":"write_ok","in_reply_to":1,"stamp":{"clock":1,"server":"s1","incarnation":0}}`: 85 bytes.
 #[test]
-fn a_small_script_under_gossip() {
+fn small_script_is_measured_under_gossip() {
     let script = "cluster servers=2 clients=1\nput c1 x 1\nget c1 x\n";
     let table = compared(&["--protocols", "gossip"], script);
     assert_output!(table);
@@ -41,7 +41,7 @@ fn a_small_script_under_gossip() {
 /// 9 `heartbeat_ok`. The put waits for the election, which ends 302 ms after the start, and reaches the leader by
 /// `forward`: 305 ms. The get is forwarded too, and is committed when one other server has accepted it: 4 ms.
 #[test]
-fn a_small_script_under_consensus() {
+fn small_script_is_measured_under_consensus() {
     let script = "cluster servers=3 clients=1\nput c1 x 1\nget c1 x\n";
     let table = compared(&["--protocols", "multi-paxos,gossip"], script);
     assert_output!(table);
@@ -52,23 +52,23 @@ fn a_small_script_under_consensus() {
 /// The documentation has this script, and the beginning of its table. Counted by hand: s3 leads from 0.302 on and is
 /// isolated from 0.305 on. s2 leads from 1.202 on, so that the second put takes from 0.305 to 1.205.
 #[test]
-fn the_page_shows_what_is_printed() {
+fn documented_comparison_matches_its_output() {
     let page = include_str!("../../docs/guides/comparing.md");
     let script = Page(page).block("", "isolate s3");
-    let said = compared(&["--protocols", "multi-paxos,gossip"], script);
-    let table = said.split("stdout:\n").nth(1).expect("a table");
+    let output = compared(&["--protocols", "multi-paxos,gossip"], script);
+    let table = output.split("stdout:\n").nth(1).expect("a table");
     let head: String = table.split_inclusive('\n').take(7).collect();
     assert!(page.contains(&head), "{head}");
-    assert_eq!(figure(&said, "latency max"), "0.900000  0.002000");
+    assert_eq!(figure(&output, "latency max"), "0.900000  0.002000");
 }
 
 /// The links are cut for six seconds from 0.0075 on. With Multi-Paxos, s1 leads three election timeouts of 0.3 s after
 /// the start. With Raft nobody leads before `heal` at 6.0075, and s5, which has all entries, leads 0.08 s later.
 #[test]
-fn the_page_of_stores_shows_what_a_constrained_election_costs() {
+fn documented_cost_of_a_constrained_election_is_current() {
     let page = include_str!("../../docs/explanation/stores.md");
-    let said = compared(&["scripts/consensus/constrained-election.txt"], "");
-    let figures = figure(&said, "time without a leader");
+    let output = compared(&["scripts/consensus/constrained-election.txt"], "");
+    let figures = figure(&output, "time without a leader");
     let [multi_paxos, raft] = figures.split_whitespace().collect::<Vec<_>>()[..] else { panic!("{figures}") };
     let sentence = format!("Multi-Paxos has no leader for {multi_paxos} s, Raft for {raft} s,");
     assert!(page.replace('\n', " ").contains(&sentence), "{sentence}");
@@ -77,7 +77,7 @@ fn the_page_of_stores_shows_what_a_constrained_election_costs() {
 /// s3 leads from 0.302 on and is isolated at 0.305. It claims to lead until it hears of another leader, which must not
 /// count. s2 leads from 1.202 on. So there is no leader for 302 ms and for 897 ms.
 #[test]
-fn a_leader_that_is_cut_off_leads_nobody() {
+fn partitioned_leader_does_not_count_as_leader() {
     let script = "cluster servers=3 clients=1\nput c1 x 1\nisolate leader\nwait 3s\nheal\nput c1 x 2\n";
     let table = compared(&["--protocols", "multi-paxos"], script);
     assert_eq!(figure(&table, "time without a leader"), "1.199000");
@@ -87,7 +87,7 @@ fn a_leader_that_is_cut_off_leads_nobody() {
 /// s3 can send but receives nothing, which counts as having no leader. Then s2, which leads from 1.202 on, is paused
 /// for a second, and leads again.
 #[test]
-fn a_leader_that_hears_nobody_or_is_paused_leads_nobody() {
+fn deaf_or_paused_leader_does_not_count_as_leader() {
     let script = "cluster servers=3 clients=1\nput c1 x 1\ncut s1,s2 -> leader\nwait 3s\npause leader\nwait 1s\n\
                   resume leader\nwait 3s\n";
     let table = compared(&["--protocols", "multi-paxos"], script);
@@ -98,7 +98,7 @@ fn a_leader_that_hears_nobody_or_is_paused_leads_nobody() {
 /// s3 leads from 0.302 on. While messages with s1 are held, s3 still has a majority with s2. After s2 has crashed too,
 /// s3 has no majority for 100 ms, although only one direction is held.
 #[test]
-fn a_leader_without_a_majority_leads_nobody() {
+fn leader_without_a_majority_does_not_count_as_leader() {
     let script = "cluster servers=3 clients=1\nput c1 x 1\nwait 1s\nhold s3 s1\nwait 100ms\nrelease s3 s1\ncrash s2\n\
                   wait 100ms\nhold s3 -> s1\nwait 100ms\nrelease s3 -> s1\n";
     let table = compared(&["--protocols", "multi-paxos"], script);
@@ -107,23 +107,23 @@ fn a_leader_without_a_majority_leads_nobody() {
 }
 
 #[test]
-fn what_is_found_is_told_under_its_protocol_and_fails_the_comparison() {
+fn failure_is_reported_under_its_protocol_and_fails_the_comparison() {
     let script = "cluster servers=2 clients=1\nput c1 x 1\nprintStore s1\nexpect get c1 x == 1\nexpect get c1 x == 2\n\
                   snapshot end\n";
-    let said = compared(&["--protocols", "gossip,multi-paxos"], script);
-    assert_output!(said.split("stderr:\n").nth(1).unwrap_or_default());
-    assert!(said.starts_with("exit code: 1\nstdout:\nprotocol "), "{said}");
+    let output = compared(&["--protocols", "gossip,multi-paxos"], script);
+    assert_output!(output.split("stderr:\n").nth(1).unwrap_or_default());
+    assert!(output.starts_with("exit code: 1\nstdout:\nprotocol "), "{output}");
 }
 
 /// The figures cover the run up to the limit.
 #[test]
-fn a_limit_that_is_reached_is_no_verdict() {
+fn reached_limit_is_undecided() {
     let script = "cluster servers=1 clients=1\nput c1 x 1\nwait 1000000s\n";
     assert_output!(compared(&["--protocols", "gossip"], script));
 }
 
 #[test]
-fn a_client_without_a_server_is_told_apart() {
+fn operations_without_a_server_are_counted_separately() {
     let script = "joinServer 0\njoinClient 1 0\nput 1 x 1\nbreakConnection 1 0\nget 1 x\n";
     let table = compared(&["--protocols", "gossip"], script);
     assert_eq!(figure(&table, "operations answered"), "1");
@@ -133,9 +133,9 @@ fn a_client_without_a_server_is_told_apart() {
 
 #[test]
 fn an_unknown_protocol_is_refused_with_a_suggestion() {
-    let said = compared(&["--protocols", "gossip,multi-paxo"], "joinServer 0\n");
-    assert!(said.starts_with("exit code: 2\nstdout:\nstderr:\nerror: invalid value 'multi-paxo'"), "{said}");
-    assert!(said.contains("tip: a similar value exists: 'multi-paxos'"), "{said}");
+    let output = compared(&["--protocols", "gossip,multi-paxo"], "joinServer 0\n");
+    assert!(output.starts_with("exit code: 2\nstdout:\nstderr:\nerror: invalid value 'multi-paxo'"), "{output}");
+    assert!(output.contains("tip: a similar value exists: 'multi-paxos'"), "{output}");
 }
 
 #[test]
@@ -144,31 +144,31 @@ fn a_protocol_that_is_named_twice_is_refused() {
 }
 
 #[test]
-fn a_script_that_is_a_mistake_under_one_protocol_is_carried_out_under_none() {
+fn script_invalid_under_one_protocol_runs_under_none() {
     let script = "cluster servers=3\nprintLeader\n";
-    let said = compared(&["--protocols", "multi-paxos,gossip"], script);
+    let output = compared(&["--protocols", "multi-paxos,gossip"], script);
     let beginning = "exit code: 2\nstdout:\nstderr:\nunder gossip:\nerror: `printLeader` does not apply to gossip";
-    assert!(said.starts_with(beginning), "{said}");
-    assert!(said.ends_with("help: this script can be run with `--protocols multi-paxos`\n"), "{said}");
+    assert!(output.starts_with(beginning), "{output}");
+    assert!(output.ends_with("help: this script can be run with `--protocols multi-paxos`\n"), "{output}");
 }
 
 #[test]
-fn a_program_of_the_users_leaves_nothing_to_compare() {
+fn user_program_cannot_be_compared() {
     assert_output!(compared(&[], "run \"cat\"\njoinServer 0\n"));
 }
 
 #[test]
-fn mistakes_of_any_protocol_are_those_of_a_run() {
-    let said = compared(&["--protocols", "gossip"], "joinServer 0\nheel\n");
-    assert_eq!(said, golden(&Run::start(&["--protocol", "gossip"], "joinServer 0\nheel\n").end()));
+fn script_errors_match_those_of_a_single_run() {
+    let output = compared(&["--protocols", "gossip"], "joinServer 0\nheel\n");
+    assert_eq!(output, golden(&Run::start(&["--protocol", "gossip"], "joinServer 0\nheel\n").end()));
 }
 
 /// Without `--protocols`, the protocols are those with the consistency that the script needs, or all.
 #[test]
 fn the_script_suggests_the_protocols() {
     let header = |script: &str| {
-        let said = compared(&["--in-process"], script);
-        said.lines().find_map(|line| line.strip_prefix("protocol")).expect("a header").trim().to_owned()
+        let output = compared(&["--in-process"], script);
+        output.lines().find_map(|line| line.strip_prefix("protocol")).expect("a header").trim().to_owned()
     };
     let of_gossip = header("cluster servers=1\n");
     assert!(of_gossip.contains("gossip") && of_gossip.contains("multi-paxos"), "{of_gossip}");
@@ -180,12 +180,12 @@ fn the_script_suggests_the_protocols() {
 
 /// Repeated runs, runs in memory and the JSON output have the same figures.
 #[test]
-fn every_way_to_compare_gives_the_same() {
+fn all_comparison_modes_give_the_same_result() {
     let script = fs::read_to_string("scripts/consensus/constrained-election.txt").expect("a script of this repository");
     let of = |more: &[&str]| {
         let arguments = [&["--protocols", "multi-paxos", "--seed", "7"], more].concat();
-        let said = compared(&arguments, &script);
-        said.split("stderr:\n").next().expect("standard output").to_owned()
+        let output = compared(&arguments, &script);
+        output.split("stderr:\n").next().expect("standard output").to_owned()
     };
     let table = of(&[]);
     assert_eq!(of(&[]), table);
@@ -207,7 +207,7 @@ fn every_way_to_compare_gives_the_same() {
 }
 
 #[test]
-fn a_comparison_for_programs() {
+fn comparison_is_printed_as_json() {
     let script = "cluster servers=2 clients=1\nput c1 x 1\n";
     assert_output!(compared(&["--protocols", "gossip", "--format", "json"], script));
 }

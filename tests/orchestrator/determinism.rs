@@ -81,14 +81,14 @@ fn all_runs_on_a_loaded_machine_have_one_trace_hash() {
 /// other, which must not make a difference.
 #[test]
 #[ignore = "slow"]
-fn servers_that_work_at_the_same_time_do_as_one_after_the_other() {
+fn parallel_and_sequential_servers_give_the_same_result() {
     for protocol in [&multi_paxos::PROTOCOL, &raft::PROTOCOL] {
         for number in 0..30 / one_of(5) as u64 {
             let script = script_of_seed(protocol, number);
             let run = |place: &[&str]| {
                 let options = ["--transcript", "--trace-hash", "--protocol", protocol.name];
-                let said = golden(&Run::start(&[&options, place].concat(), script.as_str()).end());
-                said.replace(" --in-process", "")
+                let output = golden(&Run::start(&[&options, place].concat(), script.as_str()).end());
+                output.replace(" --in-process", "")
             };
             let [processes, memory] = [&[][..], &["--in-process"]].map(run);
             assert!(processes == memory, "script {number} under {}:\n{script}\n{processes}", protocol.name);

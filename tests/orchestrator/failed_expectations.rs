@@ -17,7 +17,7 @@ fn failed(arguments: &[&str], script: &str) -> String {
 }
 
 #[test]
-fn stores_that_differ() {
+fn differing_stores_are_reported() {
     let puts: String = (0..11).map(|key| format!("put 2 k{key} 1\n")).collect();
     let script = format!(
         "{NODES}cut 0 1\nput 2 a 1\nput 3 a 2\nput 2 b {}\nput 2 \"c 3\nexpect stores equal\n\
@@ -30,7 +30,7 @@ fn stores_that_differ() {
 }
 
 #[test]
-fn chains_that_differ() {
+fn differing_chains_are_reported() {
     let script = format!(
         "{NODES}put 2 a 1\ncut 0 1\nput 2 b 2\nexpect chains equal\nexpect chain 0 prefix-of 1\nput 3 c 3\n\
          expect chains equal 0,1 \"one chain\"\nexpect chain 1 prefix-of 0\nexpect not chain 0 prefix-of 0\n"
@@ -40,7 +40,7 @@ fn chains_that_differ() {
 }
 
 #[test]
-fn another_leader() {
+fn unexpected_leader_is_reported() {
     let script = "cluster servers=3 clients=1 protocol=multi-paxos\nexpect leader count == 1\nput c1 x 1\n\
                   expect leader == s1\nexpect leader count == 2 within 100ms\nexpect not leader == s3\nkill s3\n\
                   expect leader == s3\ncrash s2\nexpect leader count == 1 within 3s\n";
@@ -48,7 +48,7 @@ fn another_leader() {
 }
 
 #[test]
-fn answers_that_are_others() {
+fn unexpected_responses_are_reported() {
     let script = format!(
         "{NODES}put 2 x 1\nexpect get 2 x == 2\nexpect get 2 y == 2 \"y is there\"\nexpect not get 3 x == 1\n\
          expect get 3 x == 2 within 250ms\nhold 2 0\nexpect get 2 x == 1 within 5s\nexpect get 2 x == 1\n\
@@ -58,7 +58,7 @@ fn answers_that_are_others() {
 }
 
 #[test]
-fn the_dead_and_the_unanswered() {
+fn failed_alive_and_answered_expectations_are_reported() {
     let script = format!(
         "{NODES}expect not alive 0\nwait 1s\ncrash 1\nexpect alive 1 within 2s\njoinServer 1\nexpect alive 1\nkill 1\n\
          expect alive 1\nwhen 0 dies: async never = get 2 x\nexpect answered never\nasync a = get 2 x\nexpect not answered a within 0ms\n\
@@ -68,7 +68,7 @@ fn the_dead_and_the_unanswered() {
 }
 
 #[test]
-fn commands_that_must_fail_and_do_not() {
+fn unexpected_success_is_reported() {
     let script = format!(
         "{NODES}! put 2 x 1\n! get 2 x\n! 2: get 'x'\n! wait 1s\n! kill 1\n! stabilize\n! printStore 0\n\
          put 2 y 2\n! printStore 0\nasync a = get 2 x\n! await a\n"
@@ -79,19 +79,19 @@ fn commands_that_must_fail_and_do_not() {
 
 /// Without `-v`, standard output contains only what commands print, and no findings.
 #[test]
-fn plain_output_holds_nothing_of_it() {
+fn plain_output_omits_failed_expectations() {
     let script = format!("{NODES}put 2 x 1\n! get 2 x\n! get 2 y\nexpect get 2 x == 7\nprintStore 0\n");
     assert_output!(failed(&[], &script));
 }
 
 #[test]
-fn a_stabilize_that_does_not_converge() {
+fn stabilize_without_convergence_is_reported() {
     let script = "cluster servers=3 protocol=multi-paxos\nkill s1,s2\nstabilize\nprintStore s3\nexpect alive s3\n";
     assert_output!(failed(&[], script));
 }
 
 #[test]
-fn fail_fast_leaves_out_what_follows() {
+fn fail_fast_skips_the_remaining_commands() {
     let script = format!("{NODES}expect alive 0\nexpect not alive 1\nput 2 x 1\nexpect not alive 0\n");
     assert_output!(failed(&["-v", "--fail-fast"], &script));
     // After the last command there is nothing to leave out.
@@ -101,14 +101,14 @@ fn fail_fast_leaves_out_what_follows() {
 
 /// While a command is executed that must fail, events of other nodes are shown as usual.
 #[test]
-fn what_comes_meanwhile_is_none_of_the_failure() {
+fn concurrent_events_are_not_part_of_the_failure() {
     let script = format!("{NODES}when 0 sends write to 1: kill 9\n").replace("kill 9", "resume 1") + "! put 2 x 1\n";
     assert_output!(failed(&["-v"], &script));
 }
 
 /// The record has the finding with the state that it is about.
 #[test]
-fn the_record_tells_what_was_found() {
+fn record_contains_the_failures() {
     let folder = tempfile::TempDir::new().unwrap();
     let script = format!("{NODES}cut 0 1\nput 2 a 1\nexpect stores equal\nsnapshot a parts=store\n");
     let output = Run::start_in(folder.path(), &["--out", "record", "--snapshots", "golden", "-v"], script).end();
@@ -127,11 +127,11 @@ fn the_record_tells_what_was_found() {
 }
 
 #[test]
-fn commands_that_must_succeed_and_do_not() {
+fn unexpected_failure_is_reported() {
     let script = "cluster servers=1 clients=1\nmust put c1 a 1\nmust get c1 b\nkill s1\nmust kill s1\n";
-    let said = failed(&[], script);
+    let output = failed(&[], script);
     for command in ["get c1 b", "kill s1"] {
-        assert!(said.contains(&format!("expected `{command}` to succeed")), "{said}");
+        assert!(output.contains(&format!("expected `{command}` to succeed")), "{output}");
     }
-    assert_eq!(said.matches("to succeed").count(), 2, "{said}");
+    assert_eq!(output.matches("to succeed").count(), 2, "{output}");
 }

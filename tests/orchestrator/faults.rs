@@ -63,7 +63,7 @@ fn is_fault(command: &CommandInfo) -> bool {
 const FAULT_FOLDERS: [&str; 3] = ["network/", "process/", "disk/"];
 
 #[test]
-fn the_page_of_stores_has_the_types_of_all_messages() {
+fn store_documentation_lists_all_message_types() {
     let (_, section) =
         include_str!("../../docs/explanation/stores.md").split_once("\n## Message types\n").expect("the section");
     for kind in PROTOCOLS.iter().flat_map(|protocol| protocol.all_message_types()) {
@@ -92,7 +92,7 @@ fn text_of(script: &str) -> String {
 }
 
 #[test]
-fn every_kind_of_a_fault_has_a_script_that_gives_it() {
+fn every_fault_kind_has_a_script() {
     for command in TABLE.commands().filter(|command| !command.scripts.is_empty()) {
         let texts: Vec<_> = command.scripts.iter().map(|script| text_of(script)).collect();
         for (script, text) in command.scripts.iter().zip(&texts) {

@@ -161,7 +161,7 @@ fn the_model_objects_to_every_changed_determinate_line() {
 /// The model proves something about an answer only if scripts get that answer.
 #[test]
 #[ignore = "slow"]
-fn random_scripts_meet_every_answer() {
+fn random_scripts_cover_every_response() {
     let all: String = scripts_with_outputs(200).map(|(_, _, output)| output).collect();
     for word in ["ERR_KEY", "ERR_DEP", "ERR_NO_SERVER", "ERR_TIMEOUT", "value"] {
         assert!(all.matches(word).count() >= 20, "{word} is met {} times", all.matches(word).count());
@@ -170,7 +170,7 @@ fn random_scripts_meet_every_answer() {
 
 /// The model proves something about a fault only if scripts have that fault often enough.
 #[test]
-fn random_scripts_meet_every_fault() {
+fn random_scripts_cover_every_fault() {
     let scripts: Vec<_> = (0..1_000).map(|number| text_of(&generate(number))).collect();
     let is_plain_crash = |line: &str| line.starts_with("crash ") && !line.contains(" after ");
     let plain_crashes = scripts.iter().filter(|script| script.lines().any(is_plain_crash)).count();
@@ -190,7 +190,7 @@ fn random_scripts_meet_every_fault() {
 /// Random scripts rarely have this case: a server gets the report of its child late, and must not pass on what it has
 /// by then.
 #[test]
-fn a_stabilize_that_is_over_moves_nothing() {
+fn finished_stabilize_propagates_nothing() {
     let text = include_str!("../../scripts/gossip/a-stabilize-that-is-over-moves-nothing.txt");
     for output in [output_in_memory(text), output_on_processes(text)] {
         assert_eq!(output, "a:1\na:1\n", "server 1, and server 2 only after its own stabilize");
@@ -199,14 +199,14 @@ fn a_stabilize_that_is_over_moves_nothing() {
 
 /// Random scripts rarely have this case: the write of `a` was never sent, so it must not delay later messages.
 #[test]
-fn what_was_sent_to_a_dead_server_does_not_hold_up_what_its_next_life_gets() {
+fn messages_to_a_dead_server_do_not_block_its_next_incarnation() {
     let text = "joinServer 1\njoinServer 2\njoinClient 9 1\ndelay 1 2 700ms\nkillServer 2\nput 9 a 1\n\
                 delay 1 2 1ms\njoinServer 2\nput 9 b 2\nprintStore 2\n";
     assert_eq!(output_in_memory(text), "b:2\n");
 }
 
 #[test]
-fn a_failing_script_is_shortened_until_no_command_can_go() {
+fn a_failing_script_is_shrunk_until_no_command_can_go() {
     let puts = |commands: &[Command]| {
         commands
             .iter()

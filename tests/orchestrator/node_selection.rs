@@ -99,8 +99,8 @@ fn run(start: &str, lines: &str) -> Outcome {
 fn assert_cases(start: &str, cases: &[(&str, Verdict, &str)]) {
     for (lines, verdict, part) in cases {
         let outcome = run(start, lines);
-        let said = format!("{}{}", outcome.transcript, outcome.reported);
-        assert!(outcome.verdict == *verdict && said.contains(part), "{lines}\n{said}");
+        let output = format!("{}{}", outcome.transcript, outcome.reported);
+        assert!(outcome.verdict == *verdict && output.contains(part), "{lines}\n{output}");
     }
 }
 
@@ -308,7 +308,7 @@ fn a_list_with_spaces_is_shown_with_commas() {
 }
 
 #[test]
-fn a_gossip_client_is_told_that_it_is_cut_off_from_its_server() {
+fn gossip_client_reports_that_it_is_cut_off_from_its_server() {
     let start = "cluster servers=4 clients=2\npartition s1 s2 c1 | s3 s4 c2\n";
     let advice = "c2 is cut off from its server s2, and uses no other; keep them on one side, or move it with \
                   `joinClient c2 s3`";

@@ -112,7 +112,7 @@ fn recording(protocol: &str) -> String {
 }
 
 #[test]
-fn a_recording_comes_out_the_same_for_every_protocol() {
+fn recording_replays_identically_for_every_protocol() {
     for protocol in Protocol::names() {
         let text = recording(protocol);
         assert!(text.lines().nth(1).unwrap().contains(r#""revision":"2""#), "{text}");
@@ -124,7 +124,7 @@ fn a_recording_comes_out_the_same_for_every_protocol() {
 }
 
 #[test]
-fn another_output_is_told_with_its_line() {
+fn differing_output_is_reported_with_its_line() {
     for text in [recording("gossip"), released("a-server")] {
         let place = text.lines().position(|line| line.contains(r#""in_reply_to":1"#)).unwrap();
         let (line, recorded, now) = difference(&text.replacen(r#""in_reply_to":1"#, r#""in_reply_to":2"#, 1));
@@ -134,7 +134,7 @@ fn another_output_is_told_with_its_line() {
 }
 
 #[test]
-fn an_output_that_is_missing_or_too_many_is_told() {
+fn missing_or_extra_output_is_reported() {
     let text = recording("gossip");
     let flushed = text.lines().nth(2).unwrap();
     let (others, last) = flushed.strip_suffix("]}").unwrap().rsplit_once(r#",{"src""#).unwrap();
@@ -156,7 +156,7 @@ fn a_refusal_must_recur_in_any_wording() {
 }
 
 #[test]
-fn a_recording_of_a_node_that_was_killed_ends_wherever_it_ends() {
+fn recording_of_a_killed_node_may_end_anywhere() {
     for text in [recording("multi-paxos"), released("a-client-of-gossip")] {
         let mut unanswered = 0;
         let first = text.find('\n').unwrap() + 1;
@@ -247,7 +247,7 @@ fn a_machine_follows_the_recorded_revision() {
 }
 
 #[test]
-fn what_cannot_be_replayed_is_told() {
+fn unreplayable_recording_is_reported() {
     let error = |text: String| replay(text).unwrap_err().to_string();
     let (new, old) = (recording("gossip"), released("a-server"));
     let newer = error(new.replacen("\"version\":2", "\"version\":3", 1));
@@ -262,7 +262,7 @@ fn what_cannot_be_replayed_is_told() {
 }
 
 #[test]
-fn format_1_comes_out_as_under_the_release_that_wrote_it() {
+fn format_1_replays_as_in_its_release() {
     for (name, inputs, outputs) in RELEASED {
         let replayed = replay(released(name)).unwrap_or_else(|error| panic!("{name}: {error}"));
         assert_eq!((replayed.inputs, replayed.outputs, replayed.end), (inputs, outputs, RecordingEnd::Whole), "{name}");

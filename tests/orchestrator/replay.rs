@@ -38,7 +38,7 @@ fn steps_of(trace: &str) -> u64 {
 }
 
 #[test]
-fn every_script_of_the_repository_is_done_again() {
+fn every_repository_script_replays() {
     let mut all_steps = 0;
     for (path, text) in scripts() {
         let trace = trace_in_memory(&text);
@@ -50,7 +50,7 @@ fn every_script_of_the_repository_is_done_again() {
 }
 
 #[test]
-fn whatever_happened_to_its_disk_a_node_does_the_same_again() {
+fn node_replays_after_any_disk_fault() {
     let trace = trace_in_memory(EVERYTHING);
     for kind in ["killed", "crashed", "refused"] {
         assert!(trace.contains(&format!(r#""kind":"{kind}""#)), "no node was {kind}");
@@ -61,7 +61,7 @@ fn whatever_happened_to_its_disk_a_node_does_the_same_again() {
 
 /// A replay finds a change in the lines of a node, or in the lengths of its files.
 #[test]
-fn a_trace_that_was_altered_is_not_done_again() {
+fn altered_trace_fails_replay() {
     let trace = trace_in_memory(
         "joinServer 0\njoinServer 1\njoinClient 2 0\nput 2 a 1\nput 2 b 1\nkill 0\nrestart 0\n\
         joinClient 2 0\nput 2 c 1\n",
@@ -81,7 +81,7 @@ fn a_trace_that_was_altered_is_not_done_again() {
 }
 
 #[test]
-fn what_is_no_trace_is_refused_with_its_line() {
+fn malformed_trace_is_rejected_with_its_line() {
     let trace = trace_in_memory("joinServer 0\n");
     let header = trace.lines().next().expect("a header");
     let stop = |text: String| replayed(&text).unwrap_err().to_string();
@@ -112,7 +112,7 @@ fn a_trace_reaches_no_file_but_those_of_its_nodes() {
 }
 
 #[test]
-fn a_happening_without_what_it_needs_is_refused() {
+fn event_with_missing_fields_is_rejected() {
     let trace = trace_in_memory("joinServer 0\ndisk 0 lie\n");
     for (old, field) in [(r#""line":"#, "line"), (r#""kind":"step","node":"#, "node"), (r#""fault":"#, "fault")] {
         let without = trace.replacen(old, &old.replace(&format!("\"{field}\":"), "\"other\":"), 1);
@@ -139,7 +139,7 @@ fn text(bytes: &[u8]) -> String {
 }
 
 #[test]
-fn a_record_is_done_again_on_processes_and_in_memory() {
+fn record_replays_on_processes_and_in_memory() {
     let (_folder, path) = record(EVERYTHING);
     let steps = steps_of(&fs::read_to_string(format!("{path}/trace.jsonl")).expect("a trace"));
     let file = format!("{path}/trace.jsonl");
@@ -165,7 +165,7 @@ fn a_trace_that_an_editor_has_saved_is_read() {
 /// In a replay the master renames the files that a user's program has renamed. It must do so before whatever comes
 /// next: a flip, or a crash while a slow disk still syncs earlier data.
 #[test]
-fn a_file_has_its_new_name_again_whatever_comes_next() {
+fn rename_replays_before_any_later_fault() {
     let writes = "if [ -e log ]; then append $(cat log) 1; else append new x; sync new; rename new log; fi; answer";
     for between in [
         "put 2 a 1\ndisk 0 flip 0\nkill 0",
@@ -182,7 +182,7 @@ fn a_file_has_its_new_name_again_whatever_comes_next() {
 }
 
 #[test]
-fn a_trace_that_breaks_off_passes_for_no_verdict_and_one_that_stopped_says_why() {
+fn truncated_trace_has_no_verdict_and_a_stopped_one_gives_the_reason() {
     let (folder, path) = record("joinServer 0\njoinClient 1 0\nput 1 a 1\n");
     let trace = fs::read_to_string(format!("{path}/trace.jsonl")).expect("a trace");
     let broken = folder.path().join("broken.jsonl");
@@ -213,7 +213,7 @@ fn a_node_that_hides_an_input_is_named_with_the_event() {
 }
 
 #[test]
-fn a_record_that_is_not_there_is_the_environments_failure() {
+fn missing_record_is_an_environment_error() {
     let output = master(&["replay", "/proc/none"], "");
     assert_eq!(output.status.code(), Some(4));
     assert!(text(&output.stderr).contains("could not read the trace /proc/none"), "{}", golden(&output));
@@ -221,7 +221,7 @@ fn a_record_that_is_not_there_is_the_environments_failure() {
 
 /// The files in `tests/released` were written before traces and recordings named the revision of the protocols.
 #[test]
-fn what_a_release_has_recorded_is_done_again() {
+fn released_records_replay() {
     for name in ["nominated-leader-is-deposed", "recording-of-a-server", "recording-of-a-client"] {
         let output = master(&["replay", &format!("{}/tests/released/{name}.jsonl", env!("CARGO_MANIFEST_DIR"))], "");
         assert_eq!((output.status.code(), text(&output.stderr).as_str()), (Some(0), ""), "{name}");

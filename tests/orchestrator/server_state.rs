@@ -11,8 +11,8 @@ const SLEEPERS: &str = "run \"sleep 1000\" network=ip\ncluster servers=2\n";
 fn assert_cases(start: &str, cases: &[(&str, i32, &str)]) {
     for (lines, code, part) in cases {
         let output = Run::start(&[], format!("{start}{lines}\n")).end();
-        let said = golden(&output);
-        assert!(output.status.code() == Some(*code) && said.contains(part), "{lines}\n{said}");
+        let printed = golden(&output);
+        assert!(output.status.code() == Some(*code) && printed.contains(part), "{lines}\n{printed}");
     }
 }
 

@@ -35,7 +35,7 @@ fn traced(text: &str, form: OutputForm, spawner: impl Spawner + 'static) -> (Run
 /// any difference.
 #[test]
 #[ignore = "slow"]
-fn memory_without_lines_prints_what_memory_with_lines_prints() {
+fn tracing_does_not_change_in_memory_output() {
     for (path, text) in scripts() {
         for form in [OutputForm::Plain, OutputForm::Transcript] {
             let (with_lines, _) = traced(&text, form, InMemory);
@@ -49,7 +49,7 @@ fn memory_without_lines_prints_what_memory_with_lines_prints() {
 /// The state of a node is known from its start. Servers that hold nothing are therefore equal at once, without
 /// exchanging messages.
 #[test]
-fn servers_that_hold_nothing_are_stable_at_once_wherever_they_live() {
+fn empty_servers_stabilize_immediately_in_every_runtime() {
     let text = "joinServer 0\njoinServer 1\nstabilize\n";
     let expected = "0.000000 joinServer 0\n0.000000 joinServer 1\n0.000000 stabilize\n\
                     0.000000 end: 0 messages, 0 lost, 0 in flight\n";

@@ -17,7 +17,7 @@ fn last_line(rest: &str) -> (String, [i32; 2]) {
 }
 
 #[test]
-fn a_run_in_which_nothing_works_says_so_last() {
+fn run_without_any_response_ends_with_a_warning() {
     for rest in [
         "put c1 x 2\nget c2 x\n",
         "par\nput c1 x 2\nget c2 x\nend\n",
@@ -40,7 +40,7 @@ fn a_run_in_which_nothing_works_says_so_last() {
 
 /// An error is an answer, and so is the statement that a key is missing.
 #[test]
-fn what_the_script_expects_and_what_is_answered_does_not_count() {
+fn expected_failures_and_answered_requests_are_not_counted() {
     for rest in [
         "! put c1 x 2\n! get c1 x\n",
         "expect get c1 x == ERR_TIMEOUT\n",
@@ -68,7 +68,7 @@ fn a_client_without_a_server_is_not_answered() {
 
 /// The warning comes before the message about accepted snapshots, so that the user reads it first.
 #[test]
-fn it_is_said_before_anything_is_accepted() {
+fn unanswered_requests_are_reported_before_accept() {
     let folder = tempfile::tempdir().expect("a folder");
     let script = format!("{NO_MAJORITY}put c1 x 2\nsnapshot end of=s1\n");
     let accept = |options: &[&str]| {
@@ -76,9 +76,9 @@ fn it_is_said_before_anything_is_accepted() {
             Run::start_in(folder.path(), &[&["--snapshots", "golden", "--accept"], options].concat(), script.as_str());
         golden(&output.end())
     };
-    let said = accept(&["--strict"]);
-    assert!(said.contains("\naccepted: no golden files were written, because the run did not pass\n"), "{said}");
-    let said = accept(&[]);
-    let place = |text: &str| said.find(text).unwrap_or_else(|| panic!("no `{text}` in {said}"));
-    assert!(place("\nunanswered: 1 operation ") < place("\naccepted: golden/end.txt"), "{said}");
+    let printed = accept(&["--strict"]);
+    assert!(printed.contains("\naccepted: no golden files were written, because the run did not pass\n"), "{printed}");
+    let printed = accept(&[]);
+    let place = |text: &str| printed.find(text).unwrap_or_else(|| panic!("no `{text}` in {printed}"));
+    assert!(place("\nunanswered: 1 operation ") < place("\naccepted: golden/end.txt"), "{printed}");
 }

@@ -31,11 +31,11 @@ fn with(bug: &str) -> &'static Protocol {
 /// Runs a script with correct servers, which have to pass, and with wrong ones, which have to fail. Returns what is
 /// printed about the wrong ones.
 fn catches(script: &str, right: &'static Protocol, wrong: &'static Protocol) -> String {
-    let (verdict, said) = run(script, right);
-    assert_eq!(verdict, Verdict::Passed, "{said}");
-    let (verdict, said) = run(script, wrong);
-    assert_eq!(verdict, Verdict::Failed, "{said}");
-    said
+    let (verdict, output) = run(script, right);
+    assert_eq!(verdict, Verdict::Passed, "{output}");
+    let (verdict, output) = run(script, wrong);
+    assert_eq!(verdict, Verdict::Failed, "{output}");
+    output
 }
 
 /// A write on one side of a partition, and then a read on the other. With consensus the read has to wait.
@@ -46,13 +46,13 @@ const ACROSS_A_CUT: &str = "cluster servers=3 clients=2\nput c1 x 1\nwait 1s\npa
 static PROMISES_TOO_MUCH: Protocol = Protocol { consistency: Consistency::Consensus, ..gossip::PROTOCOL };
 
 #[test]
-fn linearizable_finds_a_read_from_the_past() {
+fn linearizable_finds_a_stale_read() {
     let script = format!("{ACROSS_A_CUT}verify linearizable\n");
     assert_output!(catches(&script, &raft::PROTOCOL, &PROMISES_TOO_MUCH));
 }
 
 #[test]
-fn chains_finds_two_histories() {
+fn chains_finds_a_fork() {
     let script = format!("{ACROSS_A_CUT}put c2 x 3\nheal\nwait 5s\nverify chains\n");
     assert_output!(catches(&script, &raft::PROTOCOL, &PROMISES_TOO_MUCH));
 }
@@ -105,9 +105,9 @@ fn durable_finds_a_write_that_is_on_one_disk() {
     assert_output!(catches(script, &raft::PROTOCOL, &KEEPS_NOTHING));
     // Data that the script has removed from a disk is no fault of the servers.
     let wiped = script.replace("verify", "kill s1 s2\ndisk s1 wipe\ndisk s2 wipe\nverify").replace("s1 s2", "s1,s2");
-    let (verdict, said) = run(&wiped, &raft::PROTOCOL);
-    assert_eq!(verdict, Verdict::Undecided, "{said}");
-    assert!(said.contains("the script damaged the disk of s1, s2"), "{said}");
+    let (verdict, output) = run(&wiped, &raft::PROTOCOL);
+    assert_eq!(verdict, Verdict::Undecided, "{output}");
+    assert!(output.contains("the script damaged the disk of s1, s2"), "{output}");
 }
 
 const BOTH_SIDES: &str = "cluster servers=2 clients=2\nput c1 x 1\ncut s1 s2\nput c1 x 2\nput c2 y 3\nmend s1 s2\n";
@@ -134,11 +134,11 @@ fn wrong_server(right: &str, wrong: &str) -> (TempDir, PathBuf) {
 fn converged_finds_a_write_that_was_replaced_by_nothing() {
     let merges = "        self.merge(body[\"entries\"])  # merging";
     let (_folder, wrong) = wrong_server(merges, &format!("        self.entries, self.digest = {{}}, 0\n{merges}"));
-    let said = |program: &str| {
+    let output_for = |program: &str| {
         golden(&Run::start(&[], format!("run \"python3 {program}\"\n{BOTH_SIDES}verify converged\n").as_str()).end())
     };
-    assert!(said("examples/register.py").contains("converged: holds: 1 connected group"));
-    assert_output!(said(wrong.to_str().unwrap()));
+    assert!(output_for("examples/register.py").contains("converged: holds: 1 connected group"));
+    assert_output!(output_for(wrong.to_str().unwrap()));
 }
 
 #[test]
@@ -171,15 +171,15 @@ fn available_asks_for_what_a_majority_without_faults_can_do() {
     ];
     for (expected, cluster, faults) in scripts {
         for protocol in [&raft::PROTOCOL, &multi_paxos::PROTOCOL] {
-            let (verdict, said) = run(&format!("{cluster}wait 1s\n{faults}\nverify available\n"), protocol);
-            assert_eq!(verdict, expected, "{faults}\n{said}");
+            let (verdict, output) = run(&format!("{cluster}wait 1s\n{faults}\nverify available\n"), protocol);
+            assert_eq!(verdict, expected, "{faults}\n{output}");
         }
     }
 }
 
 /// A check without anything to judge is undecided, and does not count as passed.
 #[test]
-fn what_never_happened_is_not_judged() {
+fn events_that_never_happened_are_not_checked() {
     let script = "cluster servers=3 protocol=raft\n";
     for check in [
         "linearizable",
@@ -193,30 +193,30 @@ fn what_never_happened_is_not_judged() {
         "progress",
         "all",
     ] {
-        let (verdict, said) = run(&format!("{script}verify {check}\n"), &raft::PROTOCOL);
-        assert_eq!(verdict, Verdict::Undecided, "{check}: {said}");
+        let (verdict, output) = run(&format!("{script}verify {check}\n"), &raft::PROTOCOL);
+        assert_eq!(verdict, Verdict::Undecided, "{check}: {output}");
     }
 }
 
 /// Without `verify` the answers are judged too, and the result is printed on standard error.
 #[needs(python3)]
 #[test]
-fn a_script_that_judges_nothing_is_told_what_cannot_be() {
+fn script_without_checks_is_warned_of_anomalies() {
     let (_folder, wrong) = wrong_server("        if after and (", "        if False and (");
     let script = format!(
         "run \"python3 {}\"\ncluster servers=2 clients=1\nput c1 x 1\ncut s1 s2\nput c1 x 2\njoinClient c1 s2\nget c1 x\n",
         wrong.display()
     );
-    let said = |options: &[&str]| golden(&Run::start(options, script.as_str()).end());
-    assert_output!(said(&[]));
-    let strict = said(&["--strict"]);
+    let output_for = |options: &[&str]| golden(&Run::start(options, script.as_str()).end());
+    assert_output!(output_for(&[]));
+    let strict = output_for(&["--strict"]);
     let failure = &format!("\nfailed: {} (", message("violation", &["`sessions`"]));
     assert!(strict.starts_with("exit code: 1\n") && strict.contains(failure), "{strict}");
 }
 
 /// Faults that the script leaves active must not count as faults of the servers.
 #[test]
-fn a_right_cluster_is_never_violated() {
+fn correct_cluster_has_no_violations() {
     let scripts = [
         (&raft::PROTOCOL, "cluster servers=3 clients=1\nput c1 x 1\nkill s1,s2\nverify all\n"),
         (&raft::PROTOCOL, "cluster servers=3 clients=1\nput c1 x 1\ndisk s2 full\nverify durable\n"),
@@ -250,7 +250,7 @@ fn a_right_cluster_is_never_violated() {
         (&gossip::PROTOCOL, "cluster servers=2 clients=1\nkill s1,s2\nverify converged\n"),
     ];
     for (protocol, script) in scripts {
-        let (verdict, said) = run(script, protocol);
-        assert_ne!(verdict, Verdict::Failed, "{script}{said}");
+        let (verdict, output) = run(script, protocol);
+        assert_ne!(verdict, Verdict::Failed, "{script}{output}");
     }
 }

@@ -40,7 +40,7 @@ fn a_warning_is_frozen_in_the_transcript_and_reworded_for_people() {
 }
 
 #[test]
-fn a_trace_has_the_kind_of_a_finding_and_of_a_stop() {
+fn a_trace_has_the_kind_of_a_failure_and_of_a_stop() {
     let diverged = trace_of("cluster servers=2 clients=1\ndrop s1 s2\nput c1 x 1\nstabilize\n");
     assert_eq!(event(&diverged, "finding")["failure"]["kind"], "divergence");
     let died = trace_of("run \"false\"\njoinServer s1\n");
@@ -59,7 +59,7 @@ fn a_released_trace_without_kinds_is_shown_whole() {
 }
 
 #[test]
-fn a_client_without_a_server_is_told_the_commands_that_reconnect_it() {
+fn client_without_a_server_gets_a_reconnect_hint() {
     const JOIN: &str = "`joinClient c7 s2`";
     const RESTART: &str = "`restart s2`, then `joinClient c7 s2`";
     let servers = "joinServer s1\njoinServer s2\n";

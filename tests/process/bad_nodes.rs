@@ -96,138 +96,138 @@ fn is_anything_left(master: i32, mark: &str) -> bool {
 // Lines that are no messages.
 
 #[test]
-fn prints_among_its_messages() {
+fn stray_output_between_messages_is_reported() {
     assert_output!(fails("prints"));
 }
 
 /// The report does not depend on how early the node prints, or on how late the master writes `init`.
 #[test]
-fn prints_before_it_reads() {
+fn stray_output_before_init_is_reported() {
     assert_output!(fails("greets"));
 }
 
 #[test]
-fn prints_and_dies_before_it_reads() {
+fn stray_output_and_exit_before_init_is_reported() {
     assert_output!(fails("greets_and_dies"));
 }
 
 #[test]
-fn puts_out_a_body_without_envelope() {
+fn body_without_envelope_is_rejected() {
     assert_output!(fails("no_envelope"));
 }
 
 #[test]
-fn puts_out_json_that_is_no_object() {
+fn non_object_json_is_rejected() {
     assert_output!(fails("no_object"));
 }
 
 #[test]
-fn puts_out_a_body_that_is_no_object() {
+fn non_object_body_is_rejected() {
     assert_output!(fails("no_body"));
 }
 
 #[test]
-fn puts_out_a_key_twice() {
+fn duplicate_json_key_is_rejected() {
     assert_output!(fails("twice_a_key"));
 }
 
 #[test]
-fn puts_out_bytes_that_are_not_utf_8() {
+fn invalid_utf8_is_rejected() {
     assert_output!(fails("not_utf_8"));
 }
 
 #[test]
-fn puts_out_half_a_line_and_dies() {
+fn partial_line_before_exit_is_reported() {
     assert_output!(fails("half_a_line"));
 }
 
 #[test]
-fn puts_out_a_line_without_end() {
+fn endless_line_is_rejected() {
     assert_output!(fails("endless_line"));
 }
 
 #[test]
-fn puts_out_lines_without_end() {
+fn endless_output_is_reported() {
     assert_output!(fails("flood"));
 }
 
 // Messages that are not allowed.
 
 #[test]
-fn speaks_in_another_name() {
+fn forged_source_is_rejected() {
     assert_output!(fails("forges"));
 }
 
 #[test]
-fn reports_an_event_although_it_is_no_supervisor() {
+fn supervisor_event_from_a_node_is_rejected() {
     let report = fails("reports_an_event");
     assert!(report.contains("a message must be a JSON object"), "{report}");
 }
 
 #[test]
-fn sends_to_a_server_that_never_joined() {
+fn message_to_an_unknown_server_is_reported() {
     assert_output!(fails_with("sends_to", "s99"));
 }
 
 #[test]
-fn sends_to_the_disk() {
+fn invalid_message_to_the_disk_is_reported() {
     assert_output!(fails_with("sends_to", "disk"));
 }
 
 #[test]
-fn sends_to_nobody() {
+fn invalid_destination_is_reported() {
     assert_output!(fails_with("sends_to", "n1"));
 }
 
 #[test]
-fn sends_a_client_what_means_nothing_to_it() {
+fn unknown_message_to_a_client_is_reported() {
     assert_output!(fails_with("sends_to", "c1"));
 }
 
 #[test]
-fn answers_a_call_with_a_number_that_no_program_can_hold() {
+fn out_of_range_number_in_a_reply_is_reported() {
     let script = "joinServer 0\ncall 0 {\"type\":\"echo\"}\n";
     assert_output!(Case { node: "immeasurable", script, ..Case::default() }.fails());
 }
 
 #[test]
-fn sends_a_client_a_deeply_nested_value() {
+fn deeply_nested_value_for_a_client_is_reported() {
     assert_output!(fails("deep"));
 }
 
 #[test]
-fn answers_an_order_that_nobody_gave() {
+fn unsolicited_control_reply_is_reported() {
     assert_output!(fails_with("tells_master", r#"{"type":"invoke_ok","in_reply_to":99}"#));
 }
 
 #[test]
-fn tells_the_master_what_it_does_not_take() {
+fn unknown_message_to_the_master_is_reported() {
     assert_output!(fails_with("tells_master", r#"{"type":"write_ok","in_reply_to":1}"#));
 }
 
 #[test]
-fn sets_a_timer_in_the_past() {
+fn timer_in_the_past_is_rejected() {
     assert_output!(fails_with("tells_clock", r#"{"type":"set_timer","id":"a","after":-1}"#));
 }
 
 #[test]
-fn sets_a_timer_without_a_name() {
+fn unnamed_timer_is_rejected() {
     assert_output!(fails_with("tells_clock", r#"{"type":"set_timer","after":1}"#));
 }
 
 #[test]
-fn tells_the_clock_what_it_does_not_know() {
+fn unknown_clock_message_is_rejected() {
     assert_output!(fails_with("tells_clock", r#"{"type":"sleep","after":1}"#));
 }
 
 #[test]
-fn tells_a_state_that_is_none() {
+fn invalid_state_report_is_rejected() {
     assert_output!(fails_with("tells_clock", r#"{"type":"done","step":2,"state":{"store":{"a":"1"}}}"#));
 }
 
 /// The node protocol allows the greatest number, and a timer that never fires.
 #[test]
-fn sets_a_timer_beyond_the_end_of_time() {
+fn maximum_timer_delay_is_accepted() {
     let node = r#"{"type":"set_timer","id":"a","after":18446744073709551615}"#;
     let script = format!("{PUT}wait 1s\n");
     let case = Case { node: "tells_clock", arguments: &[node], script: &script, ..Case::default() };
@@ -238,7 +238,7 @@ fn sets_a_timer_beyond_the_end_of_time() {
 
 /// A refusal is no violation. Its text is escaped before it is printed.
 #[test]
-fn refuses_in_words_that_move_the_cursor() {
+fn control_characters_in_a_refusal_are_escaped() {
     let output = Case { node: "refuses", ..Case::default() }.output();
     assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
     assert_output!(golden(&output));
@@ -254,91 +254,91 @@ fn tells_disk(bodies: &[&str]) -> String {
 const APPEND: &str = r#"{"type":"append","file":"log","length":5}"#;
 
 #[test]
-fn appends_without_growing() {
+fn append_without_growth_is_reported() {
     assert_output!(tells_disk(&[APPEND, APPEND]));
 }
 
 #[test]
-fn appends_nothing_to_a_file_that_is_not_there() {
+fn empty_append_to_a_missing_file_is_reported() {
     assert_output!(tells_disk(&[r#"{"type":"append","file":"log","length":0}"#]));
 }
 
 #[test]
-fn syncs_a_file_that_is_not_there() {
+fn sync_of_a_missing_file_is_reported() {
     assert_output!(tells_disk(&[r#"{"type":"sync","file":"log"}"#]));
 }
 
 #[test]
-fn renames_a_file_that_is_not_there() {
+fn rename_of_a_missing_file_is_reported() {
     assert_output!(tells_disk(&[r#"{"type":"rename","file":"vote.new","to":"vote"}"#]));
 }
 
 #[test]
-fn renames_a_file_that_it_did_not_write() {
+fn rename_of_an_unwritten_file_is_reported() {
     assert_output!(tells_disk(&[APPEND, r#"{"type":"rename","file":"log","to":"old"}"#]));
 }
 
 #[test]
-fn cuts_off_a_file_that_is_not_there() {
+fn truncation_of_a_missing_file_is_reported() {
     assert_output!(tells_disk(&[r#"{"type":"truncate","file":"log","length":0}"#]));
 }
 
 #[test]
-fn cuts_a_file_off_behind_its_end() {
+fn truncation_beyond_the_end_is_reported() {
     assert_output!(tells_disk(&[APPEND, r#"{"type":"truncate","file":"log","length":6}"#]));
 }
 
 #[test]
-fn names_a_file_in_another_folder() {
+fn file_name_in_another_directory_is_rejected() {
     assert_output!(tells_disk(&[r#"{"type":"append","file":"../s1/data/log","length":5}"#]));
 }
 
 #[test]
-fn names_a_file_by_nothing() {
+fn empty_file_name_is_rejected() {
     assert_output!(tells_disk(&[r#"{"type":"sync","file":""}"#]));
 }
 
 #[test]
-fn names_a_file_at_great_length() {
+fn overlong_file_name_is_rejected() {
     assert_output!(tells_disk(&[&format!(r#"{{"type":"sync","file":"{}"}}"#, "x".repeat(65))]));
 }
 
 #[test]
-fn renames_a_file_into_another_folder() {
+fn rename_into_another_directory_is_rejected() {
     assert_output!(tells_disk(&[APPEND, r#"{"type":"rename","file":"log","to":"a/b"}"#]));
 }
 
 #[test]
-fn appends_without_a_length() {
+fn append_without_a_length_is_rejected() {
     assert_output!(tells_disk(&[r#"{"type":"append","file":"log"}"#]));
 }
 
 #[test]
-fn appends_less_than_nothing() {
+fn negative_append_length_is_rejected() {
     assert_output!(tells_disk(&[r#"{"type":"append","file":"log","length":-1}"#]));
 }
 
 #[test]
-fn tells_the_disk_what_it_does_not_know() {
+fn unknown_disk_message_is_rejected() {
     assert_output!(tells_disk(&[r#"{"type":"fsync","file":"log"}"#]));
 }
 
 /// The master checks the files of a node only when the node dies, because only then must they survive.
 #[test]
-fn says_that_it_wrote_what_it_did_not_write() {
+fn falsely_claimed_write_is_reported() {
     for written in ["0", "4"] {
         for death in ["kill", "crash"] {
             let script = format!("{PUT}{death} 0\n");
             let case = Case { node: "forgets_to_write", arguments: &[written], script: &script, ..Case::default() };
-            let said = case.fails().replace(&format!("{death} 0"), "[death] 0");
-            assert_output!(format!("says_that_it_wrote_{written}_of_5_bytes"), said);
+            let output = case.fails().replace(&format!("{death} 0"), "[death] 0");
+            assert_output!(format!("says_that_it_wrote_{written}_of_5_bytes"), output);
         }
     }
 }
 
 /// The fault has no effect, and the missing data is reported at the end of the run.
 #[test]
-fn a_flip_of_what_a_node_did_not_write_does_nothing() {
+fn bit_flip_in_unwritten_data_has_no_effect() {
     let script = format!("{PUT}disk 0 flip 1\n");
     let case = Case { node: "forgets_to_write", arguments: &["0"], script: &script, ..Case::default() };
     assert_output!(case.fails());
@@ -348,49 +348,49 @@ fn a_flip_of_what_a_node_did_not_write_does_nothing() {
 
 #[test]
 #[ignore = "slow"]
-fn never_answers_init() {
+fn missing_init_reply_is_reported() {
     assert_output!(Case { node: "mute", options: &["--step-limit", "3"], ..Case::default() }.fails());
 }
 
 #[needs(ptrace)]
 #[test]
-fn answers_init_without_lockstep() {
+fn init_reply_without_lockstep_is_reported() {
     assert_output!(fails("plain"));
 }
 
 #[test]
-fn answers_another_init() {
+fn mismatched_init_reply_is_reported() {
     assert_output!(fails("wrong_init"));
 }
 
 #[test]
-fn speaks_before_it_answers_init() {
+fn message_before_the_init_reply_is_reported() {
     assert_output!(fails("hasty"));
 }
 
 #[test]
-fn ends_another_step() {
+fn done_for_the_wrong_step_is_reported() {
     assert_output!(fails("wrong_step"));
 }
 
 #[test]
-fn ends_a_step_twice() {
+fn duplicate_done_is_reported() {
     assert_output!(fails("two_dones"));
 }
 
 #[test]
-fn speaks_after_done() {
+fn message_after_done_is_reported() {
     assert_output!(fails("afterthought"));
 }
 
 #[test]
-fn speaks_between_two_steps() {
+fn message_between_steps_is_reported() {
     assert_output!(speaks_late(r"Ready.\n"));
 }
 
 /// The master must not wait for the end of this line.
 #[test]
-fn speaks_half_a_line_between_two_steps() {
+fn partial_line_between_steps_is_reported() {
     assert_output!(speaks_late("Ready?"));
 }
 
@@ -406,28 +406,28 @@ fn speaks_late(text: &str) -> String {
 /// The line is longer than a pipe can hold, so the master blocks until the node reads.
 #[test]
 #[ignore = "slow"]
-fn never_reads_a_long_line() {
+fn unread_long_line_is_reported() {
     let script = format!("joinServer 0\njoinClient 1 0\nput 1 a {}\n", "x".repeat(1_000_000));
-    let said = Case { node: "deaf", script: &script, options: &["--step-limit", "3"], ..Case::default() }.fails();
-    assert_output!(said);
+    let output = Case { node: "deaf", script: &script, options: &["--step-limit", "3"], ..Case::default() }.fails();
+    assert_output!(output);
 }
 
 /// After the node is killed, its child still holds the pipe open. The master must not wait for space in the pipe then.
 #[test]
 #[ignore = "slow"]
-fn leaves_a_process_that_keeps_its_input_open() {
+fn child_holding_stdin_open_is_reported() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("begun").display().to_string();
     let script = format!("joinServer 0\njoinClient 1 0\nput 1 a {}\n", "x".repeat(1_000_000));
     let options = &["--step-limit", "3"];
-    let said = Case { node: "keeps_input", arguments: &[&file], script: &script, options }.fails();
-    assert_output!(said);
+    let output = Case { node: "keeps_input", arguments: &[&file], script: &script, options }.fails();
+    assert_output!(output);
 }
 
 /// The output quotes only the beginning of a long command, as it does with a long line.
 #[test]
 #[ignore = "slow"]
-fn never_answers_a_long_command() {
+fn unanswered_long_command_is_reported() {
     let script = format!("joinServer 0\njoinClient 1 0\nput 1 a {}\n", "x".repeat(100_000));
     let case =
         Case { node: "tells_clock", arguments: &[r#"{"type":"cancel_timer","id":""}"#], script: &script, options: &[] };
@@ -437,21 +437,21 @@ fn never_answers_a_long_command() {
 }
 
 #[test]
-fn answers_a_question_with_another_message() {
+fn wrong_reply_type_is_reported() {
     let answer = r#"{"type":"read_ok","in_reply_to":1,"value":"1"}"#;
     let script = "joinServer 0\nprintStore 0\n";
     assert_output!(Case { node: "inspected", arguments: &[answer], script, ..Case::default() }.fails());
 }
 
 #[test]
-fn shows_a_store_without_end() {
+fn endless_store_reply_is_reported() {
     let answer = r#"{"type":"inspect_ok","in_reply_to":1,"store":[],"more":true}"#;
     let script = "joinServer 0\nprintStore 0\n";
     assert_output!(Case { node: "inspected", arguments: &[answer], script, ..Case::default() }.fails());
 }
 
 #[test]
-fn shows_a_store_for_a_chain() {
+fn store_reply_to_a_chain_query_is_reported() {
     let answer = r#"{"type":"inspect_ok","in_reply_to":1,"store":[["a","1"]],"more":true}"#;
     let script = "joinServer 0\nprintBlockchain 0\n";
     assert_output!(Case { node: "inspected", arguments: &[answer], script, ..Case::default() }.fails());
@@ -460,40 +460,40 @@ fn shows_a_store_for_a_chain() {
 // Deaths of nodes.
 
 #[test]
-fn closes_its_output() {
+fn closed_stdout_is_reported() {
     assert_output!(fails("closes_output"));
 }
 
 #[test]
-fn closes_its_input() {
+fn closed_stdin_is_reported() {
     assert_output!(fails("closes_input"));
 }
 
 /// The log of the node has 100,000 lines, of which the last 20 are shown.
 #[test]
-fn dies_in_a_step() {
+fn exit_during_a_step_is_reported() {
     assert_output!(fails("dies"));
 }
 
 #[test]
-fn is_killed_in_a_step() {
+fn kill_during_a_step_is_reported() {
     assert_output!(fails("kills_itself"));
 }
 
 /// The death is noticed at once, and not only when the time limit of the step is reached.
 #[test]
-fn dies_and_leaves_a_process_that_keeps_its_output_open() {
+fn exit_with_a_child_holding_stdout_open_is_reported() {
     assert_output!(fails("parent"));
 }
 
 #[test]
-fn is_no_program() {
+fn missing_program_is_reported() {
     let script = "run \"tests/nodes/no-such-program --port 8000\"\njoinServer 0\n";
     assert_output!(Case { node: "mute", script, ..Case::default() }.fails());
 }
 
 #[test]
-fn is_a_file_that_is_no_program() {
+fn non_executable_file_is_reported() {
     let script = "run \"tests/nodes/mute.sh\"\njoinServer 0\n";
     assert_output!(Case { node: "mute", script, ..Case::default() }.fails());
 }
@@ -501,7 +501,7 @@ fn is_a_file_that_is_no_program() {
 /// An included server is killed from outside between two steps.
 #[needs(linux)]
 #[test]
-fn is_killed_from_outside() {
+fn external_kill_is_reported() {
     let program = Case { node: "kills_a_sibling", ..Case::default() };
     let script =
         format!("joinServer 0\n{}joinServer 1\njoinClient 2 0\nput 2 a 1\n", program.run_command(program.node));
@@ -517,30 +517,30 @@ fn is_killed_from_outside() {
 /// An included client dies, and no command depends on it after that.
 #[needs(linux)]
 #[test]
-fn kills_a_client_at_the_end() {
+fn client_killed_at_shutdown_is_reported() {
     let script = "joinServer 0\njoinClient 1 0\nprintStore 0\n";
     assert_output!(Case { node: "kills_a_client_at_the_end", script, ..Case::default() }.fails());
 }
 
 #[test]
 #[ignore = "slow"]
-fn does_not_leave() {
+fn node_that_does_not_exit_is_reported() {
     assert_output!(Case { node: "stubborn", script: "joinServer 0\njoinServer 1\n", ..Case::default() }.fails());
 }
 
 #[test]
-fn speaks_at_the_end_of_its_input() {
+fn output_at_shutdown_is_reported() {
     assert_output!(Case { node: "last_word", script: "joinServer 0\n", ..Case::default() }.fails());
 }
 
 #[test]
-fn fails_at_the_end_of_its_input() {
+fn failure_at_shutdown_is_reported() {
     assert_output!(Case { node: "bad_end", script: "joinServer 0\n", ..Case::default() }.fails());
 }
 
 /// This is no violation. The process is ended, and the master does not wait for the end of its output.
 #[test]
-fn leaves_a_process_that_keeps_its_output_open() {
+fn child_holding_stdout_open_is_reported() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("begun").display().to_string();
     for node in ["leaves_a_child", "leaves_a_daemon"] {

@@ -46,27 +46,27 @@ fn every_run_is_the_same(interpreter: &str, program: &str) {
 
 #[needs(python3)]
 #[test]
-fn threads_with_locks_and_a_queue() {
+fn threads_with_locks_and_a_queue_are_supported() {
     every_run_is_the_same("python3", "threads.py");
 }
 
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
-fn tasks_of_asyncio() {
+fn asyncio_tasks_are_supported() {
     every_run_is_the_same("python3", "asyncio_tasks.py");
 }
 
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
-fn a_loop_that_polls() {
+fn polling_loop_is_supported() {
     every_run_is_the_same("python3", "polling.py");
 }
 
 #[needs(node)]
 #[test]
-fn promises_of_javascript() {
+fn javascript_promises_are_supported() {
     every_run_is_the_same("node", "promises.js");
 }
 
@@ -83,7 +83,7 @@ fn files_stay_when_a_server_is_killed() {
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
-fn programs_begin_wait_and_read_in_many_ways() {
+fn many_startup_wait_and_read_styles_are_supported() {
     for way in [
         "asks-before-init_ok",
         "awaits-service",
@@ -107,24 +107,24 @@ fn programs_begin_wait_and_read_in_many_ways() {
         let script = format!(
             "run \"python3 tests/maelstrom/ways_to_begin.py {way}\"\nnodes 3\nworkload unique-ids rate=20 time=2s clients=9\nrequire ok > 20\n"
         );
-        let said = printed(&script);
-        assert!(said.starts_with("exit code: 0\nstdout:\nunique-ids: valid\n"), "{way}: {said}");
-        assert!(said.ends_with("stderr:\n"), "{way} runs in virtual time: {said}");
-        assert_eq!(printed(&script), said, "{way}");
+        let output = printed(&script);
+        assert!(output.starts_with("exit code: 0\nstdout:\nunique-ids: valid\n"), "{way}: {output}");
+        assert!(output.ends_with("stderr:\n"), "{way} runs in virtual time: {output}");
+        assert_eq!(printed(&script), output, "{way}");
     }
 }
 
 /// A launcher such as `npx`, and a worker thread.
 #[needs(node, ptrace)]
 #[test]
-fn programs_of_javascript_that_start_others() {
+fn javascript_child_processes_are_supported() {
     for way in ["child", "command", "worker", "abort"] {
         let script = format!(
             "run \"node tests/maelstrom/ways_to_begin.js {way}\"\nnodes 2\nworkload echo rate=20 time=1s\nrequire availability == 1\n"
         );
-        let said = printed(&script);
-        assert!(said.starts_with("exit code: 0\nstdout:\necho: valid\n"), "{way}: {said}");
-        assert!(said.ends_with("stderr:\n"), "{way} runs in virtual time: {said}");
+        let output = printed(&script);
+        assert!(output.starts_with("exit code: 0\nstdout:\necho: valid\n"), "{way}: {output}");
+        assert!(output.ends_with("stderr:\n"), "{way} runs in virtual time: {output}");
     }
 }
 
@@ -138,24 +138,24 @@ fn programs_of_javascript_await_the_thread_pool_and_the_clock() {
             "run \"node tests/maelstrom/ways_to_begin.js {way}\"\nnodes 2\nworkload echo rate=20 time=1s\nrequire availability == 1\n"
         );
         let run = || golden(&Run::start(&["--trace-hash"], script.as_str()).end());
-        let said = run();
-        assert!(said.starts_with("exit code: 0\nstdout:\necho: valid\n"), "{way}: {said}");
-        assert_eq!(run(), said, "{way}");
+        let output = run();
+        assert!(output.starts_with("exit code: 0\nstdout:\necho: valid\n"), "{way}: {output}");
+        assert_eq!(run(), output, "{way}");
     }
 }
 
 /// This includes a program's own random generators, and the names of its temporary files.
 #[needs(python3, node)]
 #[test]
-fn chance_and_time_are_the_same_in_each_run() {
+fn randomness_and_time_are_deterministic() {
     for (interpreter, program, expected) in
         [("python3", "chance.py", "\"number\":"), ("node", "chance.js", "\"now\":[\"1/1/00, ")]
     {
         let script =
             format!("run \"{interpreter} tests/maelstrom/{program}\"\nnodes 1\ncall n0 {{\"type\":\"draw\"}}\n");
-        let said = printed(&script);
-        assert!(said.starts_with("exit code: 0\n") && said.contains(expected), "{said}");
-        assert_eq!(printed(&script), said);
+        let output = printed(&script);
+        assert!(output.starts_with("exit code: 0\n") && output.contains(expected), "{output}");
+        assert_eq!(printed(&script), output);
     }
 }
 
@@ -171,9 +171,9 @@ fn programs_signal_only_themselves_and_what_they_have_started() {
     for (interpreter, program) in [("python3", "signals.py"), ("node", "signals.js")] {
         let script = format!("run \"{interpreter} tests/maelstrom/{program}\"\nnodes 2\n{calls}");
         let run = || golden(&Run::start(&["--trace-hash"], script.as_str()).end());
-        let said = run();
-        assert!(said.starts_with(answers), "{said}");
-        assert_eq!(run(), said);
+        let output = run();
+        assert!(output.starts_with(answers), "{output}");
+        assert_eq!(run(), output);
     }
 }
 
@@ -181,15 +181,15 @@ fn programs_signal_only_themselves_and_what_they_have_started() {
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
-fn clients_go_on_to_the_server_that_leads() {
+fn clients_fail_over_to_the_leader() {
     let program = "import json,sys\nfor line in sys.stdin:\n m=json.loads(line);b=m['body'];t=b['type']\n leads=m['dest']=='s3'\n \
                        r={'type':t+'_ok',**json.loads(sys.argv[1])} if leads or t=='init' else {'type':'error','code':11}\n \
                        print(json.dumps({'src':m['dest'],'dest':m['src'],'body':{**r,'value':'1','in_reply_to':b['msg_id']}}),flush=True)";
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("server.py");
     std::fs::write(&path, program).expect("a file");
-    let script = |said: &str, agreement: &str| {
-        let command = format!("python3 {} '{said}'", path.display()).replace('"', "\\\"");
+    let script = |output: &str, agreement: &str| {
+        let command = format!("python3 {} '{output}'", path.display()).replace('"', "\\\"");
         format!("run \"{command}\"{agreement}\ncluster servers=3 clients=1\nget c1 a\n")
     };
     assert!(printed(&script("{}", "")).contains("stdout:\na:ERR_CODE_11\n"));
@@ -217,16 +217,16 @@ fn a_server_may_pass_a_request_on_in_the_name_of_its_client() {
 fn a_server_that_refuses_its_log_keeps_it() {
     let script = "run \"python3 examples/register.py\"\ncluster servers=1 clients=1\nput c1 a 1\nput c1 b 2\nkill s1\n\
                       disk s1 flip 20\nrestart s1\nrestart s1\n";
-    let said = printed(script);
-    assert!(said.starts_with("exit code: 0\n"), "{said}");
-    let exits = said.matches("exited because of the contents of its disk").count();
-    assert_eq!(exits, 2, "it refuses the same log again: {said}");
+    let output = printed(script);
+    assert!(output.starts_with("exit code: 0\n"), "{output}");
+    let exits = output.matches("exited because of the contents of its disk").count();
+    assert_eq!(exits, 2, "it refuses the same log again: {output}");
 }
 
 #[needs(python3)]
 #[test]
-fn a_mistake_in_the_first_step_is_shown_as_it_is() {
+fn an_error_in_the_first_step_is_shown_as_it_is() {
     let program = "import sys; sys.stdin.readline(); print(unknown)";
-    let said = printed(&format!("run \"python3 -c '{program}'\"\njoinServer 0\n"));
-    assert!(said.contains("name 'unknown' is not defined") && !said.contains("KeyError"), "{said}");
+    let output = printed(&format!("run \"python3 -c '{program}'\"\njoinServer 0\n"));
+    assert!(output.contains("name 'unknown' is not defined") && !output.contains("KeyError"), "{output}");
 }

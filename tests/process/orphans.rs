@@ -224,7 +224,7 @@ fn nodes_and_guards_are_children_of_the_master_with_their_names() {
 #[needs(linux)]
 #[test]
 #[ignore = "slow"]
-fn nodes_of_ours_die_with_the_master() {
+fn built_in_nodes_die_with_the_master() {
     Midway::of_ours().kill();
 }
 
@@ -262,7 +262,7 @@ fn a_node_that_ignores_sigterm_and_the_end_of_its_input_dies_with_the_master() {
 
 #[needs(linux)]
 #[test]
-fn a_server_that_is_killed_leaves_nothing_while_the_run_goes_on() {
+fn a_server_that_is_killed_leaves_nothing_while_the_run_continues() {
     let midway = Midway::with("starts_a_daemon", "killServer 2\n");
     let left = midway.cluster.left();
     midway.kill();

@@ -44,7 +44,7 @@ fn a_transcript_is_the_same_as_on_linux() {
 
 #[needs(cc, python3, ptrace)]
 #[test]
-fn what_needs_linux_says_so_and_names_the_container() {
+fn linux_only_features_suggest_the_container() {
     let server = |network| format!("run \"sleep 9\" network={network}\ncluster servers=1\n");
     let python = |rest: &str| format!("run \"python3 tests/maelstrom/signals.py\"{rest}\n");
     for (arguments, script) in [
@@ -61,10 +61,11 @@ fn what_needs_linux_says_so_and_names_the_container() {
         ("crashes examples/disks/early-rename.txt", String::new()),
         ("grade --box off --scripts scripts --out grades ada", String::new()),
     ] {
-        let said = golden(&Run::begin(master_on("posix", repository_view()).args(arguments.split(' ')), script).end());
+        let output =
+            golden(&Run::begin(master_on("posix", repository_view()).args(arguments.split(' ')), script).end());
         assert!(
-            said.starts_with("exit code: 4") && said.contains("use Linux, as in `docker run"),
-            "{arguments}: {said}"
+            output.starts_with("exit code: 4") && output.contains("use Linux, as in `docker run"),
+            "{arguments}: {output}"
         );
     }
 }

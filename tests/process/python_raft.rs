@@ -15,14 +15,14 @@ const MISTAKES: [&str; 6] =
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
-fn the_script_of_a_mistake_fails_with_it_and_passes_without() {
+fn each_bug_script_fails_only_with_its_bug() {
     for mistake in MISTAKES {
         let script = fs::read_to_string(format!("tests/maelstrom/raft/{mistake}.txt")).unwrap();
-        let said = golden(&Run::start(&[], script.as_str()).end());
-        assert!(said.starts_with("exit code: 1\n") && said.contains("is not linearizable"), "{mistake}: {said}");
+        let output = golden(&Run::start(&[], script.as_str()).end());
+        assert!(output.starts_with("exit code: 1\n") && output.contains("is not linearizable"), "{mistake}: {output}");
 
         let without = script.replace(&format!("raft.py {mistake}"), "raft.py");
-        let said = golden(&Run::start(&[], without).end());
-        assert!(said.starts_with("exit code: 0\nstdout:\nlin-kv: valid\n"), "without {mistake}: {said}");
+        let output = golden(&Run::start(&[], without).end());
+        assert!(output.starts_with("exit code: 0\nstdout:\nlin-kv: valid\n"), "without {mistake}: {output}");
     }
 }

@@ -9,7 +9,7 @@ use crate::support::binary::{Run, golden};
 use crate::support::messages::message;
 
 /// Runs a script whose servers are shell scripts. Returns what it prints, and how long it took.
-fn said(options: &[&str], script: &str) -> (String, Duration) {
+fn output_of(options: &[&str], script: &str) -> (String, Duration) {
     let begun = Instant::now();
     let script = format!("run \"sh tests/maelstrom/echo.sh\"\nnodes 2\n{script}");
     (golden(&Run::start(options, script.as_str()).end()), begun.elapsed())
@@ -22,29 +22,29 @@ const REMARK: &str =
 
 /// So it is where no process may trace others.
 #[test]
-fn a_program_that_knows_no_virtual_time_has_the_real_one() {
-    let (said, took) =
-        said(&["--time", "shims"], &format!("call n0 {ECHO}\nwait 1s\nkill n1\nrestart n1\ncall n1 {ECHO}\n"));
-    assert_eq!(said, format!("exit code: 0\nstdout:\n{ECHOED}{ECHOED}stderr:\n{REMARK}"));
+fn program_without_virtual_time_runs_in_real_time() {
+    let (output, took) =
+        output_of(&["--time", "shims"], &format!("call n0 {ECHO}\nwait 1s\nkill n1\nrestart n1\ncall n1 {ECHO}\n"));
+    assert_eq!(output, format!("exit code: 0\nstdout:\n{ECHOED}{ECHOED}stderr:\n{REMARK}"));
     assert!(took >= Duration::from_secs(1), "{took:?}");
 }
 
 /// The process itself is stopped, as with `kill -STOP`.
 #[needs(python3)]
 #[test]
-fn such_a_program_may_be_paused() {
+fn real_time_program_can_be_paused() {
     let script = "run \"python3 tests/maelstrom/pauses.py\"\nnodes 1\npause n0\nwait 1s\nresume n0\nwait 100ms\ncall n0 {\"type\":\"ask\"}\n";
-    let said = golden(&Run::start(&["--time", "wall"], script).end());
-    assert_eq!(said, "exit code: 0\nstdout:\n{\"type\":\"stood_still\",\"value\":true}\nstderr:\n");
+    let output = golden(&Run::start(&["--time", "wall"], script).end());
+    assert_eq!(output, "exit code: 0\nstdout:\n{\"type\":\"stood_still\",\"value\":true}\nstderr:\n");
 }
 
 /// The program gets the time with each step, as the included servers do.
 #[needs(python3)]
 #[test]
-fn a_program_that_knows_lockstep_keeps_to_it() {
+fn lockstep_program_stays_in_lockstep() {
     let script = "run \"python3 examples/register.py\"\ncluster servers=2 clients=1\nput c1 x 1\nget c1 x\n";
-    let said = golden(&Run::start(&["--time", "wall"], script).end());
-    assert_eq!(said, "exit code: 0\nstdout:\nx:1\nstderr:\n");
+    let output = golden(&Run::start(&["--time", "wall"], script).end());
+    assert_eq!(output, "exit code: 0\nstdout:\nx:1\nstderr:\n");
 }
 
 /// The included servers also elect a leader and answer in real time.
@@ -52,8 +52,8 @@ fn a_program_that_knows_lockstep_keeps_to_it() {
 fn the_wall_clock_may_be_chosen() {
     let begun = Instant::now();
     let script = "cluster servers=3 clients=1 protocol=raft\nput c1 x 1\nwait 1s\nget c1 x\n";
-    let said = golden(&Run::start(&["--time", "wall"], script).end());
-    assert_eq!(said, "exit code: 0\nstdout:\nx:1\nstderr:\n");
+    let output = golden(&Run::start(&["--time", "wall"], script).end());
+    assert_eq!(output, "exit code: 0\nstdout:\nx:1\nstderr:\n");
     assert!(begun.elapsed() >= Duration::from_secs(1));
     // Timers fire late in real time. The transcript must not attribute that to a clock fault.
     let transcript = golden(&Run::start(&["-v", "--time", "wall"], script).end());
@@ -64,7 +64,7 @@ fn the_wall_clock_may_be_chosen() {
 /// exactly what they did, also if a node was killed, or crashed within a step. Otherwise the replay would differ.
 #[test]
 #[ignore = "slow"]
-fn nodes_that_work_side_by_side_do_what_the_trace_says() {
+fn concurrent_nodes_match_the_trace() {
     let puts = |from: usize, to: usize| -> String {
         (from..to).map(|put| format!("async a{put} = put c{} x{} {put}\n", put % 20 + 1, put % 20)).collect()
     };
@@ -86,29 +86,29 @@ fn nodes_that_work_side_by_side_do_what_the_trace_says() {
 
 /// Only consecutive operations are given to their clients together. Any other command first lets them begin.
 #[test]
-fn a_command_finds_the_operation_begun_that_stands_before_it() {
-    let said = |fault: &str| {
+fn async_operation_starts_before_the_next_command() {
+    let output_for = |fault: &str| {
         let script = format!(
             "cluster servers=3 clients=2\ndelay c1 s1 1s\nasync a = put c1 x 1\nasync b = put c2 y 1\n{fault}\nawait a\n"
         );
         golden(&Run::start(&["--time", "wall"], script).end())
     };
-    let killed = said("kill s1");
+    let killed = output_for("kill s1");
     assert!(killed.contains("may or may not have been applied"), "{killed}");
-    let jumped = said("clock c1 jump +100s");
+    let jumped = output_for("clock c1 jump +100s");
     assert!(jumped.starts_with("exit code: 0\n"), "{jumped}");
 }
 
 #[test]
-fn a_clock_that_such_a_program_does_not_see_is_told() {
-    let (said, _) = said(&["--time", "shims"], &format!("clock n0 jump +5s\ncall n0 {ECHO}\n"));
-    assert!(said.starts_with("exit code: 0\n") && said.contains("`clock` had no effect"), "{said}");
+fn ineffective_clock_fault_is_reported() {
+    let (output, _) = output_of(&["--time", "shims"], &format!("clock n0 jump +5s\ncall n0 {ECHO}\n"));
+    assert!(output.starts_with("exit code: 0\n") && output.contains("`clock` had no effect"), "{output}");
 }
 
 /// Other programs are still read, and commands end.
 #[test]
-fn a_program_may_talk_without_end() {
+fn program_may_send_messages_endlessly() {
     let script = "run \"sh tests/maelstrom/talks_without_end.sh\"\nnodes 3\nwait 100ms\nprintNetwork\nwait 100ms\n";
-    let said = golden(&Run::start(&["--wall-limit", "20"], script).end());
-    assert!(said.starts_with("exit code: 0\n"), "{said}");
+    let output = golden(&Run::start(&["--wall-limit", "20"], script).end());
+    assert!(output.starts_with("exit code: 0\n"), "{output}");
 }

@@ -17,41 +17,41 @@ fn limited(seconds: &str, arguments: &[&str], script: &str) -> String {
 }
 
 #[test]
-fn a_long_run_ends_and_says_what_it_was_at() {
+fn long_run_stops_and_reports_its_position() {
     for place in [&[][..], &["--in-process"]] {
-        let (seconds, said) = with_sufficient_limit("wait 900000s", |seconds| limited(seconds, place, LONG));
+        let (seconds, output) = with_sufficient_limit("wait 900000s", |seconds| limited(seconds, place, LONG));
         let expected = format!(
             "error: the run reached its limit of {seconds} s of real time (--wall-limit); raise the limit, or use -v \
              to see what is slow\n  while executing standard input:3: wait 900000s\n"
         );
-        assert!(said.contains(&expected), "{said}");
+        assert!(output.contains(&expected), "{output}");
     }
 }
 
 #[test]
 fn a_node_that_hangs_is_named() {
     let script = "run \"sh tests/nodes/mute.sh\"\njoinServer 0\n";
-    let (_, said) = with_sufficient_limit("waiting for s0", |seconds| limited(seconds, &[], script));
+    let (_, output) = with_sufficient_limit("waiting for s0", |seconds| limited(seconds, &[], script));
     assert!(
-        said.contains(
+        output.contains(
             "of real time (--wall-limit) while waiting for s0; use --step-limit to stop a hung node sooner and see \
              its last input\n  while executing standard input:2: joinServer 0\n"
         ),
-        "{said}"
+        "{output}"
     );
 }
 
 /// The limit applies to each run separately.
 #[test]
-fn each_run_of_a_comparison_has_its_time() {
+fn each_compared_run_has_its_own_limit() {
     with_sufficient_limit("2 runs reached the last line", |seconds| {
-        let said = limited(seconds, &["compare", "--protocols", "raft,multi-paxos"], LONG);
-        format!("{} runs reached the last line:\n{said}", said.matches(":3: wait 900000s\n").count())
+        let output = limited(seconds, &["compare", "--protocols", "raft,multi-paxos"], LONG);
+        format!("{} runs reached the last line:\n{output}", output.matches(":3: wait 900000s\n").count())
     });
 }
 
 #[test]
-fn a_replay_ends_too() {
+fn wall_limit_applies_to_replay() {
     let folder = tempfile::tempdir().expect("a folder");
     let at = |name: &str| folder.path().join(name).display().to_string();
     let server = format!("exec {} --protocol gossip\n", env!("CARGO_BIN_EXE_server"));
@@ -60,14 +60,14 @@ fn a_replay_ends_too() {
     let script = format!("run \"sh {}\"\njoinServer 0\n", at("once.sh"));
     let output = Run::start(&["--out", &at("record")], script).end();
     assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
-    let said = limited("1", &["replay", &at("record")], "");
-    assert!(said.contains("the run reached its limit of 1 s of real time"), "{said}");
+    let printed = limited("1", &["replay", &at("record")], "");
+    assert!(printed.contains("the run reached its limit of 1 s of real time"), "{printed}");
 }
 
 /// The master blocks on a full pipe, and so cannot check the limit itself.
 #[test]
 #[ignore = "slow"]
-fn a_master_whose_output_nobody_reads_ends() {
+fn wall_limit_applies_when_stdout_is_blocked() {
     let folder = tempfile::tempdir().expect("a folder");
     let script = folder.path().join("long.txt");
     std::fs::write(&script, format!("joinServer 0\n{}", "printStore 0\nwait 1us\n".repeat(20_000))).expect("a file");

@@ -19,7 +19,7 @@ fn root() -> &'static Path {
 }
 
 #[test]
-fn every_script_has_its_goldens_and_every_golden_its_script() {
+fn every_script_has_its_golden_files_and_every_golden_file_its_script() {
     // Cargo runs tests in the folder of the package, which contains the scripts.
     assert_eq!(std::env::current_dir().unwrap(), root());
     let accept = std::env::var_os("ACCEPT").is_some_and(|value| value == "1");

@@ -201,17 +201,17 @@ fn the_version_has_the_number_and_the_commit_of_a_checkout() {
 }
 
 #[test]
-fn the_options() {
+fn help_lists_the_options() {
     insta::assert_snapshot!(help(&["help"]));
 }
 
 #[test]
-fn the_options_of_the_test_runner() {
+fn test_help_lists_its_options() {
     insta::assert_snapshot!(help(&["test", "--help"]));
 }
 
 #[test]
-fn the_options_of_a_comparison() {
+fn compare_help_lists_its_options() {
     insta::assert_snapshot!(help(&["compare", "--help"]));
 }
 
@@ -233,7 +233,7 @@ fn completions_know_subcommands_options_and_the_commands_of_scripts() {
 }
 
 #[test]
-fn the_commands_of_scripts() {
+fn help_lists_the_script_commands() {
     insta::assert_snapshot!(help(&["help", "commands"]));
 }
 
@@ -247,27 +247,27 @@ fn the_list_of_commands_opens_with_a_script_that_passes() {
 }
 
 #[test]
-fn one_command() {
+fn help_describes_a_single_command() {
     insta::assert_snapshot!(help(&["help", "commands", "delay"]));
 }
 
 #[test]
-fn commands_that_crash_and_restart() {
+fn help_describes_crash_and_restart() {
     insta::assert_snapshot!(help(&["help", "commands", "crash"]) + &help(&["help", "commands", "restart"]));
 }
 
 #[test]
-fn commands_that_pause_and_resume() {
+fn help_describes_pause_and_resume() {
     insta::assert_snapshot!(help(&["help", "commands", "pause"]) + &help(&["help", "commands", "resume"]));
 }
 
 #[test]
-fn the_faults_of_a_disk() {
+fn help_describes_disk_faults() {
     insta::assert_snapshot!(help(&["help", "commands", "disk"]));
 }
 
 #[test]
-fn the_clock_of_a_node() {
+fn help_describes_clock_faults() {
     insta::assert_snapshot!(help(&["help", "commands", "clock"]));
 }
 
@@ -300,7 +300,7 @@ fn every_script_in_the_page_about_faults_is_there() {
 }
 
 #[test]
-fn a_command_by_its_other_name() {
+fn help_accepts_a_command_alias() {
     assert_eq!(help(&["help", "commands", "sleep"]), help(&["help", "commands", "wait"]));
 }
 

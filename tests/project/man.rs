@@ -114,7 +114,7 @@ fn nothing_is_written_if_something_else_has_the_name_of_a_page() {
 }
 
 #[test]
-fn a_file_is_not_a_directory() {
+fn file_as_output_directory_is_rejected() {
     let directory = tempdir().unwrap();
     let file = directory.path().join("file");
     fs::write(&file, "mine").unwrap();

@@ -53,7 +53,7 @@ fn the_commands_print_what_the_readme_shows() {
 }
 
 #[test]
-fn the_figures_are_those_of_the_performance_page() {
+fn the_metrics_are_those_of_the_performance_page() {
     let numbers = |text: &'static str| {
         let words = text.split(|letter: char| !letter.is_ascii_digit() && letter != ',');
         words.map(|word| word.trim_matches(',')).filter(|word| !word.is_empty()).collect::<Vec<_>>()

@@ -142,18 +142,18 @@ fn nothing_is_lost(whose: Whose) {
 
 #[test]
 #[ignore = "slow"]
-fn whichever_output_a_server_crashes_at_nothing_acknowledged_is_lost() {
+fn single_crash_at_any_output_loses_no_acknowledged_write() {
     nothing_is_lost(Whose::Its);
 }
 
 #[test]
 #[ignore = "slow"]
-fn whichever_output_all_servers_crash_at_nothing_acknowledged_is_lost() {
+fn cluster_crash_at_any_output_loses_no_acknowledged_write() {
     nothing_is_lost(Whose::Everybodys);
 }
 
 #[test]
-fn the_whole_story_has_two_hundred_points_that_are_no_timers_and_no_heartbeats() {
+fn full_scenario_has_two_hundred_nontrivial_crash_points() {
     for protocol in protocols() {
         let count = steps_of(&WHOLE_STORY, protocol).count();
         assert!(count >= 200, "{}: {count} points", protocol.name);
@@ -162,7 +162,7 @@ fn the_whole_story_has_two_hundred_points_that_are_no_timers_and_no_heartbeats()
 
 #[test]
 #[ignore = "slow"]
-fn what_is_said_before_its_sync_is_found_by_the_loop() {
+fn crash_sweep_detects_a_message_sent_before_its_sync() {
     for family in FAMILIES {
         for (kind, protocol) in family.harmful {
             // The first scenario is long, and not made for a certain type of message. The others find the bug sooner.
@@ -185,7 +185,7 @@ fn an_answer_before_its_sync_is_found_where_all_servers_crash() {
 
 #[test]
 #[ignore = "slow"]
-fn what_may_be_said_before_its_sync_does_no_harm() {
+fn messages_allowed_before_a_sync_are_safe() {
     for family in FAMILIES {
         for scenario in SCENARIOS {
             loop_over(Whose::Its, scenario, family.harmless, 1).unwrap_or_else(|objection| panic!("{objection}"));
@@ -196,11 +196,11 @@ fn what_may_be_said_before_its_sync_does_no_harm() {
 /// The test above would prove nothing for messages that are never sent. Most of these messages do not depend on records
 /// of their own step. They overtake earlier syncs of a slow disk.
 #[test]
-fn each_kind_that_may_be_said_before_its_sync_is_said() {
+fn each_message_allowed_before_a_sync_is_exercised() {
     for family in FAMILIES {
         let steps: Vec<_> = SCENARIOS.iter().map(|scenario| steps_of(scenario, family.harmless)).collect();
         for kind in family.harmless_kinds {
-            let count: usize = steps.iter().map(|steps| steps.said(kind)).sum();
+            let count: usize = steps.iter().map(|steps| steps.count_sent(kind)).sum();
             assert!(count > 0, "no {kind} of {} is said", family.harmless.name);
         }
     }

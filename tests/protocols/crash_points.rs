@@ -248,7 +248,7 @@ static ANSWERS_EARLY: Protocol = Protocol {
 /// This shows that the loop can fail. It finds the crash points between an answer and its sync, and no others.
 #[test]
 #[ignore = "slow"]
-fn with_the_sync_and_the_answer_swapped_the_loop_finds_what_is_lost() {
+fn crash_sweep_detects_a_reply_before_the_sync() {
     let points = all_points(&ANSWERS_EARLY);
     let has_lost = |point: &&Point| !point.lost().is_empty();
     let lost: Vec<_> = points.iter().filter(has_lost).collect();

@@ -47,7 +47,7 @@ fn forked(one: &str, other: &str) -> Objection {
 }
 
 #[test]
-fn a_put_that_is_proposed_under_a_ballot_promised_away_is_acknowledged_and_lost() {
+fn proposal_under_a_superseded_ballot_loses_an_acknowledged_put() {
     let script = "a-leader-that-promised-its-ballot-away-proposes-nothing-more";
     let (wrong, objections) = what_goes_wrong(script, &lost::LOST);
     for expected in [lost("put b 2", "s3"), Objection::Behind("s3".to_owned())] {
@@ -56,7 +56,7 @@ fn a_put_that_is_proposed_under_a_ballot_promised_away_is_acknowledged_and_lost(
 }
 
 #[test]
-fn two_values_are_decided_in_one_place_if_what_was_accepted_is_forgotten_in_a_crash() {
+fn forgotten_accept_decides_two_values_for_one_slot() {
     let (wrong, objections) = what_goes_wrong("a-server-that-crashed-keeps-what-it-accepted", &diverged::DIVERGED);
     for expected in [lost("put x A", "s3"), forked("s1", "s3")] {
         assert!(objections.contains(&expected), "{expected}? {objections:#?}\n{}", wrong.transcript);
@@ -75,7 +75,7 @@ fn an_adopted_operation_that_is_mined_again_is_refused_with_its_nonce() {
 }
 
 #[test]
-fn a_server_that_missed_one_block_stays_behind_and_looks_alive_if_nobody_says_it_again() {
+fn missed_block_without_retransmission_leaves_a_server_behind() {
     let (wrong, objections) = what_goes_wrong("a-server-that-missed-one-block-gets-it", &deaf::DEAF);
     assert!(objections.contains(&Objection::Behind("s1".to_owned())), "{objections:#?}\n{}", wrong.transcript);
     let is_failure = |objection: &&Objection| matches!(objection, Objection::NotPassed(..));
@@ -83,7 +83,7 @@ fn a_server_that_missed_one_block_stays_behind_and_looks_alive_if_nobody_says_it
 }
 
 #[test]
-fn a_dash_in_a_value_kills_a_server_whose_wire_has_dashes_between_its_fields() {
+fn unescaped_delimiter_in_a_value_crashes_a_server() {
     let (wrong, objections) = what_goes_wrong("a-dash-in-a-value-kills-nobody", &poisoned::POISONED);
     let is_death = |objection: &Objection| match objection {
         Objection::NotPassed(Verdict::NodeFault, err) => err.contains("a field is missing"),

@@ -13,12 +13,12 @@ const SMALL: &str = "seed 7\njoinServer 0\njoinServer 1\njoinClient 2 0\ndelay 0
     put 2 \"q\" 2\nkillServer 1\nget 2 a\nget 2 none\n";
 
 #[test]
-fn the_trace_of_a_small_run() {
+fn trace_of_a_small_run_matches_its_snapshot() {
     assert_golden("the_trace_of_a_small_run", Place::new().record("out", &[], SMALL, 0).text("trace.jsonl"));
 }
 
 #[test]
-fn the_history_of_a_small_run() {
+fn history_of_a_small_run_matches_its_snapshot() {
     assert_golden("the_history_of_a_small_run", Place::new().record("out", &[], SMALL, 0).text("history.jsonl"));
 }
 

@@ -26,7 +26,7 @@ fn ends(record: &Record) -> Vec<String> {
 
 /// Server 0 and its client, then the same client with no server, with one that lacks what it has seen, and cut off.
 #[test]
-fn every_way_to_end() {
+fn history_records_every_kind_of_outcome() {
     let script = "joinServer 0\njoinServer 1\ncut 0 1\njoinClient 2 0\nput 2 a 1\nbreakConnection 2 0\nput 2 a 2\n\
         get 2 a\njoinClient 2 1\nget 2 a\nget 2 b\ncut 2 1\nput 2 a 3\nmend 2 1\nput 2 a 4\n";
     let record = Place::new().record("out", &[], script, 0);
@@ -47,15 +47,15 @@ fn every_way_to_end() {
 
 /// The record of a long run that failed has no middle. A checker would find what is not there.
 #[test]
-fn a_history_that_is_not_whole_is_refused_with_the_way_to_all_of_it() {
+fn incomplete_history_is_rejected_with_a_hint() {
     let place = Place::new();
     let record = place.record("out", &[], PUT, 0);
     let (first, rest) = record.text("history.jsonl").split_once('\n').expect("a first line");
     place.write("out/history.jsonl", &format!("{first}\n{{\"kind\":\"omitted\",\"lines\":4711}}\n{rest}"));
     let output = place.master(&["history", "out"], "");
-    let said = "error: out/history.jsonl: cannot check an incomplete history: 4711 lines are omitted at line 2; \
+    let printed = "error: out/history.jsonl: cannot check an incomplete history: 4711 lines are omitted at line 2; \
                 use `master --out DIR SCRIPT` to record the whole run\n";
-    assert_eq!((output.stdout.as_slice(), String::from_utf8_lossy(&output.stderr).as_ref()), (&b""[..], said));
+    assert_eq!((output.stdout.as_slice(), String::from_utf8_lossy(&output.stderr).as_ref()), (&b""[..], printed));
     assert_eq!(output.status.code(), Some(2));
 }
 

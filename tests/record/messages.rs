@@ -99,7 +99,7 @@ impl Messages {
 
 #[test]
 #[ignore = "slow"]
-fn whatever_happens_to_a_message_names_it() {
+fn every_message_event_has_the_message_id() {
     let drawn = (0..20).map(|seed| script_of_seed(&raft::PROTOCOL, seed));
     let drawn = drawn.chain([FAULTS.to_owned()]).map(|script| (&raft::PROTOCOL, script));
     let written = scripts().into_iter().map(|(_, script)| (&gossip::PROTOCOL, script));
@@ -128,7 +128,7 @@ fn whatever_happens_to_a_message_names_it() {
 }
 
 #[test]
-fn a_wrong_number_is_found() {
+fn wrong_message_id_is_detected() {
     let trace = trace_in_memory(&raft::PROTOCOL, FAULTS);
     assert!(Messages::read(&trace).is_ok());
     for field in ["message", "first_sent", "copy", "unsent"] {

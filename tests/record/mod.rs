@@ -2,12 +2,12 @@
 //!
 //! All tests use the program `master`. The snapshots in `tests/record/snapshots/` document the formats.
 
-mod folder;
 mod formats;
 mod histories;
 mod host_data;
 mod messages;
-mod what_stays;
+mod retention;
+mod run_directory;
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -30,26 +30,26 @@ fn refused_use(arguments: &[&str], script: impl Into<Vec<u8>>) -> String {
     let output = master(arguments, script);
     assert_eq!(output.status.code(), Some(2), "{}", golden(&output));
     assert!(output.stdout.is_empty(), "{}", golden(&output));
-    let said = golden(&output);
-    assert!(!said.contains("repeat:"), "a run began:\n{said}");
-    said
+    let printed = golden(&output);
+    assert!(!printed.contains("repeat:"), "a run began:\n{printed}");
+    printed
 }
 
 /// A binary file is reported as one mistake, and not as one for each line.
 #[test]
-fn a_program_is_no_script() {
+fn program_as_script_is_rejected() {
     let program = std::fs::read(env!("CARGO_BIN_EXE_client")).expect("it is built");
-    let said = refused(program);
+    let output = refused(program);
     let sentence =
         "error: the file is binary or uses another encoding; a script must be UTF-8 text\n --> standard input:1:1\n";
-    assert!(said.contains(&format!("{sentence}\n1 error; {}\n", message("nothing-started", &[]))), "{said}");
+    assert!(output.contains(&format!("{sentence}\n1 error; {}\n", message("nothing-started", &[]))), "{output}");
 }
 
 #[test]
-fn what_a_run_has_left_is_no_script() {
-    let said = ["history", "trace"]
+fn run_output_as_script_is_rejected() {
+    let output = ["history", "trace"]
         .map(|format| refused(format!("{{\"format\":\"splitbrain {format}\",\"version\":1}}\n{{\"event\":1}}\n")));
-    assert_output!(said.join("\n"));
+    assert_output!(output.join("\n"));
 }
 
 /// Returns what `master` prints for a script that it has to execute without any message.
@@ -63,24 +63,24 @@ fn carried_out(script: impl Into<Vec<u8>>) -> String {
 // Commands.
 
 #[test]
-fn an_unknown_command_near_a_known_one() {
+fn misspelled_command_gets_a_suggestion() {
     assert_output!(refused("joinSrever 0\nprintstore 0\n"));
 }
 
 #[test]
-fn an_unknown_command_near_none() {
+fn unknown_command_without_a_near_match_is_rejected() {
     assert_output!(refused("SELECT * FROM store;\n"));
 }
 
 #[test]
-fn quotes_in_a_value() {
+fn extra_word_after_a_quoted_value_is_rejected() {
     assert_output!(refused(format!("{NODES}put 2 title \"two words\" more\n")));
 }
 
 // Several things at once, and things that wait.
 
 #[test]
-fn operations_that_cannot_be_begun() {
+fn invalid_async_is_rejected() {
     let lines = "async a put 2 x 1\nasync = put 2 x 1\nasync 1a = put 2 x 1\nasync a =\nasync\nasync b = wait 2s\n\
                  async c = kill 0\nasync d = async e = get 2 x\nasync(f = put 2 x 1)\nasync g = put 2 x\n\
                  async h = put(2, x, 1\nasync i = exit\n";
@@ -88,7 +88,7 @@ fn operations_that_cannot_be_begun() {
 }
 
 #[test]
-fn operations_that_cannot_be_awaited() {
+fn invalid_await_is_rejected() {
     let lines =
         "async first = get 2 x\nasync first = get 2 y\nawait frist\nawait second\nawait first\nawait first\nawait\n";
     assert_output!(refused(format!("{NODES}{lines}")));
@@ -96,14 +96,14 @@ fn operations_that_cannot_be_awaited() {
 }
 
 #[test]
-fn blocks_that_are_none() {
+fn invalid_block_is_rejected() {
     assert_output!(refused(format!("{NODES}end\npar\nput 2 x 1\nwait 1s\npar\nexit\nend\nend\n")));
     assert_output!("a_block_without_end", refused(format!("{NODES}par\nput 2 x 1\n")));
     assert_output!("an_end_behind_exit", refused(format!("{NODES}par\nput 2 x 1\nexit\nend\n")));
 }
 
 #[test]
-fn conditions_that_are_none() {
+fn invalid_condition_is_rejected() {
     let lines = "when 0 sends write to 1\nwhen 0 sends write to 1 cut 0 1\nwhen 0 sends write: cut 0 1\n\
                  when 0 says write to 1: cut 0 1\nwhen 9 sends write to 1: cut 0 1\nwhen 0 sends write to 9: cut 0 1\n\
                  when 0 sends write to 1: wait 1s\nwhen 0 sends write to 1: put 2 x 1\nwhen 0 sends write to 1: par\n\
@@ -115,13 +115,13 @@ fn conditions_that_are_none() {
 }
 
 #[test]
-fn conditions_within_conditions_without_end() {
+fn deeply_nested_condition_is_rejected() {
     let many = "when 0 sends write to 1: ".repeat(10_000);
     assert_output!(refused(format!("{NODES}{many}cut 0 1\n")));
 }
 
 #[test]
-fn snapshots_that_cannot_be_taken() {
+fn invalid_snapshot_is_rejected() {
     let long = "a".repeat(65);
     let lines = format!(
         "snapshot\nsnapshot Healed\nsnapshot a/b\nsnapshot ../a\nsnapshot transcript\nsnapshot {long}\nsnapshot a\n\
@@ -132,7 +132,7 @@ fn snapshots_that_cannot_be_taken() {
 }
 
 #[test]
-fn expectations_that_are_none() {
+fn invalid_expectation_is_rejected() {
     let lines = "expect\nexpect not\nexpect strores equal\nexpect not not alive 0\nexpect get\nexpect get 0 x == 1\n\
                  expect get 2\nexpect get 2 x\nexpect get 2 x==1\nexpect get 2 x ==1\nexpect get 2 x= 1\n\
                  expect get 2 x ==\nexpect get 2 x == 1 2\nexpect get 2 x == \"two words\"\nexpect leader\n\
@@ -151,14 +151,14 @@ fn expectations_that_are_none() {
 }
 
 #[test]
-fn commands_that_cannot_be_said_to_fail() {
+fn negation_of_an_infallible_command_is_rejected() {
     let lines = "!\n! expect alive 0\n! ! kill 0\n!frobnicate\n!(kill 0)\n! seed 7\n! exit\n! snapshot a\n! joinServer 7\n\
                  async a = ! put 2 x 1\nwhen 0 dies: ! kill 0\npar\n! kill 0\nend\n! par\nfail put 2 x 1\ns0: ! kill\n";
     assert_output!(refused(format!("{NODES}{lines}")));
 }
 
 #[test]
-fn crashes_at_messages_that_are_none() {
+fn invalid_crash_message_trigger_is_rejected() {
     let lines = "crash 0 when\ncrash 0 when sends\ncrash 0 when sends write\ncrash 0 when sends write to\n\
                  crash 0 when sends write to 9\ncrash 0 when sends write to 1 now\ncrash 0 when 1 sends write to 0\n\
                  crash 0 when sends write at 1\n";
@@ -166,14 +166,14 @@ fn crashes_at_messages_that_are_none() {
 }
 
 #[test]
-fn consoles_that_are_none() {
+fn invalid_console_is_rejected() {
     let lines = "s1:\ns0: put x 1\nc2: printStore\ns0: printStore 1\ns9: printStore\nc2: joinServer 7\nc2: stabilize\n\
                  s1: cut\nc2: cut 0\n";
     assert_output!(refused(format!("{NODES}{lines}")));
 }
 
 #[test]
-fn commands_that_a_console_does_not_have() {
+fn unknown_console_command_is_rejected() {
     let lines = "s1: prnt bc\ns1: print blokchain\ns1: print\nc1: Operation(gett, 'a')\ns1: Operation(get, 'a')\nc1: print bc\n\
                  c1: printKVStroe\ns1: frobnicate\ns1: failLink\ns1: failLink 9004\ns1: failLink(1, 2, 3)\nc7: failLink 1 2\n\
                  s7: failLink 1 2\nc1: reconnect c1\ns1: reconnect 2 9\ns1: e 2\nOperation(get, 'a')\nprint bc\n";
@@ -181,7 +181,7 @@ fn commands_that_a_console_does_not_have() {
 }
 
 #[test]
-fn literals_that_are_none() {
+fn invalid_literal_is_rejected() {
     let lines = [
         "put 'a' hello world",
         "put it's 1",
@@ -233,27 +233,27 @@ fn literals_that_are_none() {
 }
 
 #[test]
-fn two_commands_on_one_line() {
+fn second_command_on_a_line_is_rejected() {
     let lines = "joinServer 0; joinServer 1; joinClient 2 0\nput 2 a 1; get 2 a\nget 2 a && heal\n2: put a 1;2: get a\n\
                  put 2 a; # get 2 a; get 2 a\nexpect stores equal 7 \"heal; heal\"\nget 2 a\n";
     assert_output!(refused(lines));
 }
 
 #[test]
-fn slips_of_the_first_day() {
+fn beginner_errors_are_explained() {
     let lines = "put a 1\nget a\nput c1, a, 1\nput c1: a 1\nkill server 1\ncrash server1\nget client1 a\nclient1: put x 1\n\
                  c1. put x 1\njoin server 0\nkil server 1\ns1: printbc\n";
     assert_output!(refused(format!("cluster servers=3 clients=1\n{lines}")));
 }
 
 #[test]
-fn claims_that_are_near_others() {
+fn misspelled_expectation_gets_a_suggestion() {
     let lines = "expect chain equal\nexpect store equal\nexpect chains 0 prefix-of 1\nexpect stores are equal\n";
     assert_output!(refused(format!("{NODES}{lines}")));
 }
 
 #[test]
-fn literals_beyond_the_limits() {
+fn oversized_literal_is_rejected() {
     let cluster = "cluster servers=3 clients=1\n";
     let deep = "[".repeat(limits::LITERAL_DEPTH + 1);
     let lines = [
@@ -270,7 +270,7 @@ fn literals_beyond_the_limits() {
 }
 
 #[test]
-fn messages_of_types_that_nobody_sends() {
+fn unknown_message_type_is_rejected() {
     let paxos = "cluster servers=2 clients=1 protocol=multi-paxos\n";
     let lines = "drop promse s1 s2\nwhen s1 sends stabilize to *: kill s1\ncrash s1 when sends frob to s2\n";
     assert_output!(refused(format!("{paxos}{lines}hold next 2 Accepted s1 s2\n")));
@@ -279,19 +279,19 @@ fn messages_of_types_that_nobody_sends() {
 
 /// The message types of a user's program are not known, and a fault may precede the command that names the program.
 #[test]
-fn messages_of_types_that_a_program_of_ones_own_may_send() {
+fn custom_message_type_is_accepted_with_a_user_program() {
     let output = master(&[], "joinServer 0\ndrop frob 0 *\nrun \"true\"\n");
     assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
 }
 
 #[test]
-fn commands_about_a_leader_where_nobody_leads() {
+fn leader_command_under_a_leaderless_protocol_is_rejected() {
     assert_output!(refused(format!("{NODES}printLeader\nprintRole 0\nnominate 0\nwhen 0 dies: nominate 1\n")));
 }
 
 /// A script for several protocols has to be valid under each of them, whichever is run.
 #[test]
-fn what_has_no_meaning_under_one_of_several_protocols() {
+fn command_unsupported_by_one_listed_protocol_is_rejected() {
     let both = "protocol multi-paxos gossip\ncluster servers=3 clients=1\n";
     assert_output!(refused(format!("{both}crash leader\nnominate 1\ndrop promise s1 s2\nhold write s1 s2\n")));
     let output = master(&["--protocol", "multi-paxos"], format!("{both}wait 1s\nnominate 1\n"));
@@ -302,8 +302,8 @@ fn what_has_no_meaning_under_one_of_several_protocols() {
 fn the_first_of_several_protocols_runs() {
     // The trace hash shows which protocol was run.
     let hash = |arguments: &[&str]| {
-        let said = golden(&master(arguments, "cluster servers=3 protocol=multi-paxos,gossip\nwait 1s\n"));
-        said.lines().find(|line| line.starts_with("trace hash: ")).expect("it was asked for").to_owned()
+        let output = golden(&master(arguments, "cluster servers=3 protocol=multi-paxos,gossip\nwait 1s\n"));
+        output.lines().find(|line| line.starts_with("trace hash: ")).expect("it was asked for").to_owned()
     };
     let [first, same, other] = [&[][..], &["--protocol", "multi-paxos"], &["--protocol", "gossip"]]
         .map(|chosen| hash(&[&["--trace-hash"], chosen].concat()));
@@ -312,14 +312,14 @@ fn the_first_of_several_protocols_runs() {
 }
 
 #[test]
-fn protocols_in_a_list_that_is_not_right() {
+fn invalid_protocol_list_is_rejected() {
     assert_output!(
         refused("protocol multi-paxos gosip multi-paxos\n") + &refused("cluster servers=2 protocol=gossip,,gossip\n")
     );
 }
 
 #[test]
-fn parts_that_nobody_plays() {
+fn unavailable_role_is_rejected() {
     let lines = "crash leader\npause followers\nwhen 0 sends write to 1: kill leader\npartition leader | majority\n\
                  cut leader -> *\n";
     assert_output!(refused(format!("{NODES}{lines}")));
@@ -330,39 +330,39 @@ fn parts_that_nobody_plays() {
 // A cluster.
 
 #[test]
-fn a_cluster_with_keys_that_are_not_right() {
+fn invalid_cluster_key_is_rejected() {
     assert_output!(refused(
         "cluster servrs=5 clients=two clients=1 protocol= 7 seed =7 =3 size=3\nput 2 a 1\nkill s8\n"
     ));
 }
 
 #[test]
-fn a_cluster_without_servers() {
+fn cluster_without_servers_is_rejected() {
     assert_output!(refused("cluster clients=2\nprintStore 1\n"));
 }
 
 #[test]
-fn a_cluster_that_is_too_large_or_empty() {
+fn oversized_or_empty_cluster_is_rejected() {
     assert_output!(refused("cluster servers=101 clients=0101\n") + &refused("cluster(servers=0, clients=-1)\n"));
 }
 
 #[test]
-fn a_cluster_that_comes_too_late_and_twice() {
+fn late_or_repeated_cluster_is_rejected() {
     assert_output!(refused("joinServer 1\ncluster servers=2\ncluster servers=3\nput c1 a 1\n"));
 }
 
 #[test]
-fn a_setting_in_a_cluster_and_on_a_line_of_its_own() {
+fn setting_both_inside_and_outside_cluster_is_rejected() {
     assert_output!(refused("seed 1\ncluster servers=2 seed=7 protocol=gossip\nprotocol gossip\n"));
 }
 
 #[test]
-fn a_setting_in_a_cluster_after_the_first_step() {
+fn setting_in_a_cluster_after_the_first_step_is_rejected() {
     assert_output!(refused("run \"python3 server.py\"\ncluster servers=2 protocol=gossip\n"));
 }
 
 #[test]
-fn ids_in_a_cluster_that_are_not_there() {
+fn id_outside_the_cluster_is_rejected() {
     assert_output!(refused(
         "cluster servers=2 clients=3\nput 4 a 1\nprintStore c1\nprintStore 3\ncut 1 3\ncut s1 c4\njoinServer 4\nput c4 a 1\n"
     ));
@@ -371,83 +371,83 @@ fn ids_in_a_cluster_that_are_not_there() {
 // Nodes.
 
 #[test]
-fn an_unknown_id() {
+fn unknown_id_is_rejected() {
     assert_output!(refused(format!("{NODES}killServer 7\n")));
 }
 
 #[test]
-fn a_client_name_for_a_server() {
+fn client_name_for_a_server_is_rejected() {
     assert_output!(refused(format!("{NODES}put c1 a 1\n")));
 }
 
 #[test]
-fn an_id_that_is_no_number() {
+fn non_numeric_id_is_rejected() {
     assert_output!(refused("joinServer one\njoinServer -1\njoinServer 01\njoinServer s4294967296\n"));
 }
 
 #[test]
-fn a_link_between_clients() {
+fn link_between_clients_is_rejected() {
     assert_output!(refused(format!("{NODES}createConnection 2 3\n")));
 }
 
 #[test]
-fn a_link_with_itself() {
+fn self_link_is_rejected() {
     assert_output!(refused(format!("{NODES}breakConnection 1 s1\n")));
 }
 
 #[test]
-fn a_put_through_a_server() {
+fn put_through_a_server_is_rejected() {
     assert_output!(refused(format!("{NODES}put 0 a 1\n")));
 }
 
 #[test]
-fn a_store_of_a_client() {
+fn store_of_a_client_is_rejected() {
     assert_output!(refused(format!("{NODES}printStore 2\n")));
 }
 
 // Crashes and disks.
 
 #[test]
-fn crashes_that_do_not_say_when() {
+fn incomplete_crash_trigger_is_rejected() {
     let ends = ["after", "after x outputs", "after 3", "after 3 messages", "after -1 outputs", "after 1.5 outputs"];
     assert_output!(refused(lines_of("crash 1", &ends)));
 }
 
 #[test]
-fn crashes_with_words_too_many() {
+fn crash_with_extra_arguments_is_rejected() {
     let ends = ["3 outputs", "before 3 outputs", "after 3 outputs now", "after 3 outputs after 4 outputs", "now"];
     assert_output!(refused(lines_of("crash 1", &ends)));
 }
 
 #[test]
-fn a_count_that_is_too_great() {
+fn oversized_count_is_rejected() {
     assert_output!(refused(lines_of("crash 1", &["after 18446744073709551616 outputs"])));
 }
 
 #[test]
-fn faults_of_a_disk_that_are_none() {
+fn invalid_disk_fault_is_rejected() {
     let ends = ["", "slwo 50ms", "corrupt", "Lie", "slow", "slow fast", "slow 50", "flip", "flip -1", "flip 0x10"];
     assert_output!(refused(lines_of("disk 1", &ends)));
 }
 
 #[test]
-fn faults_of_a_disk_with_words_too_many() {
+fn disk_fault_with_extra_arguments_is_rejected() {
     let ends = ["lie lie", "lie 50ms", "flip 1 2", "slow 50ms 60ms", "heal lie"];
     assert_output!(refused(lines_of("disk 1", &ends)));
 }
 
 #[test]
-fn clients_crash_not_and_have_no_disk() {
+fn crash_or_disk_fault_on_a_client_is_rejected() {
     assert_output!(refused(format!("{NODES}crash 2\ncrash c3 after 1 output\nrestart 2\ndisk 3 full\n")));
 }
 
 #[test]
-fn crashes_and_disks_of_nobody() {
+fn crash_or_disk_fault_on_an_unknown_node_is_rejected() {
     assert_output!(refused(format!("{NODES}crash\ncrash 7\nrestart\ndisk\ndisk 7 lie\ndisk lie 1\n")));
 }
 
 #[test]
-fn crashes_and_disks_in_parentheses() {
+fn invalid_crash_or_disk_fault_in_parentheses_is_rejected() {
     let script = "crash(1, after, 3, outputs, now)\ncrash(1, after 3 outputs)\ndisk(1, slow)\ndisk(1, flip, x)\n";
     assert_output!(refused(format!("{NODES}{script}")));
 }
@@ -455,7 +455,7 @@ fn crashes_and_disks_in_parentheses() {
 // Pauses.
 
 #[test]
-fn pauses_of_nobody_and_of_clients() {
+fn pause_of_an_unknown_node_or_client_is_rejected() {
     let script = "pause\npause 7\npause 2\npause 0 1\npause 0 5s\nresume\nresume c3\nresume(0, 1)\npuase 0\nresmue 0\n";
     assert_output!(refused(format!("{NODES}{script}")));
 }
@@ -463,32 +463,32 @@ fn pauses_of_nobody_and_of_clients() {
 // Clocks.
 
 #[test]
-fn changes_of_a_clock_that_are_none() {
+fn invalid_clock_change_is_rejected() {
     let ends =
         ["", "1.5", "+5s", "rat 2", "stop", "rate", "jump", "rate jump", "rate 1.5 2", "jump +5s 1s", "rate +5s"];
     assert_output!(refused(lines_of("clock 1", &ends)));
 }
 
 #[test]
-fn rates_of_a_clock_that_are_none() {
+fn invalid_clock_rate_is_rejected() {
     let rates = ["-1", "+2", "2x", "150%", "1,5", ".5", "1.0000001", "0", "0.0009", "1000.1", "99999999999999999999"];
     assert_output!(refused(lines_of("clock 1 rate", &rates)));
 }
 
 #[test]
-fn jumps_of_a_clock_that_are_none() {
+fn invalid_clock_jump_is_rejected() {
     let offsets = ["5s", "5", "+5", "- 5s", "+-5s", "-0.5us", "+1000001s", "back"];
     assert_output!(refused(lines_of("clock 1 jump", &offsets)));
 }
 
 #[test]
-fn invalid_dates() {
+fn invalid_date_is_rejected() {
     let dates = ["today", "31.01.2030", "2030-01-31T12:00", "2030-02-30", "1969-01-01", "2030-01-31 12:00:00"];
     assert_output!(dates.map(|date| refused(format!("date {date}\n"))).concat());
 }
 
 #[test]
-fn clocks_of_nobody() {
+fn clock_of_an_unknown_node_is_rejected() {
     let script = "clock\nclock 7 rate 2\nclock c1 jump +5s\nclock rate 2\nclock(1, rate)\nclok 1 rate 2\n";
     assert_output!(refused(format!("{NODES}{script}")));
 }
@@ -502,14 +502,14 @@ fn lines_of(beginning: &str, ends: &[&str]) -> String {
 // Durations, seeds, protocols, settings, programs.
 
 #[test]
-fn durations_that_are_none() {
+fn invalid_duration_is_rejected() {
     let durations = ["5", "-5ms", "5 ms", "5sec", "1e3ms", "0.5us", "99999999999999999999s"];
     let lines: String = durations.iter().map(|duration| format!("wait {duration}\n")).collect();
     assert_output!(refused(lines));
 }
 
 #[test]
-fn links_that_are_none() {
+fn invalid_link_is_rejected() {
     let lines = [
         "cut 0",
         "cut 0 ->",
@@ -526,7 +526,7 @@ fn links_that_are_none() {
 }
 
 #[test]
-fn losses_and_partitions_that_are_none() {
+fn invalid_loss_or_partition_is_rejected() {
     let lines = [
         "loss 0 1",
         "loss 0 1 5",
@@ -546,44 +546,44 @@ fn losses_and_partitions_that_are_none() {
 }
 
 #[test]
-fn a_jitter_without_its_time() {
+fn jitter_without_a_duration_is_rejected() {
     assert_output!(refused(format!("{NODES}delay 0 1 5ms jitter\n")));
 }
 
 #[test]
-fn a_seed_that_is_negative() {
+fn negative_seed_is_rejected() {
     assert_output!(refused("seed -1\n"));
 }
 
 #[test]
-fn an_unknown_protocol() {
+fn unknown_protocol_is_rejected() {
     assert_output!(refused("protocol gosip\n"));
 }
 
 #[test]
-fn a_setting_after_a_step() {
+fn setting_after_a_step_is_rejected() {
     assert_output!(refused("joinServer 0\nseed 7\n"));
 }
 
 #[test]
-fn a_setting_twice() {
+fn duplicate_setting_is_rejected() {
     assert_output!(refused("seed 7\nprotocol gossip\nseed 8\n"));
 }
 
 #[test]
-fn a_program_without_quotes() {
+fn unquoted_program_is_rejected() {
     assert_output!(refused("run python3 server.py\njoinServer 0\n"));
 }
 
 #[test]
-fn programs_that_cannot_be_split() {
+fn malformed_program_command_line_is_rejected() {
     assert_output!(refused("run \"python3 'server.py\"\nrun \"\"\nrun \"python3\n"));
 }
 
 // What is no text.
 
 #[test]
-fn a_nul_byte() {
+fn nul_byte_is_rejected() {
     assert_output!(refused("joinServer 0\njoinServer 1\0\n"));
 }
 
@@ -591,13 +591,13 @@ fn a_nul_byte() {
 #[test]
 fn a_negative_number_is_refused_as_a_value() {
     for arguments in [["--seed", "-1"], ["--step-limit", "-1"], ["test", "--jobs=-1"]] {
-        let said = refused_use(&arguments, "");
-        assert!(said.contains("error: invalid value '-1' for '--") && !said.contains("tip:"), "{said}");
+        let output = refused_use(&arguments, "");
+        assert!(output.contains("error: invalid value '-1' for '--") && !output.contains("tip:"), "{output}");
     }
 }
 
 #[test]
-fn a_script_in_utf_16() {
+fn script_in_utf_16_is_rejected() {
     let encoded = |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>();
     assert!(refused(encoded("\u{feff}joinServer 0\r\nheel\r\n")).contains(&message("suggestion", &["`heal`"])));
     assert!(refused(encoded("joinServer 0\r\n")).contains("uses another encoding"), "without a mark it is UTF-8");
@@ -606,14 +606,14 @@ fn a_script_in_utf_16() {
 // What is too long.
 
 #[test]
-fn a_line_over_the_limit() {
+fn line_over_the_limit_is_rejected() {
     let value = "x".repeat(limits::SCRIPT_LINE_BYTES);
     assert_output!(refused(format!("{NODES}put 2 a {value}\nget 2\n")));
 }
 
 #[test]
 #[ignore = "slow"]
-fn a_script_over_the_limit() {
+fn script_over_the_limit_is_rejected() {
     let mut script = b"joinServer 0\n".to_vec();
     script.extend(b"wait 1us # and-once-more-for-as-long-as-it-takes-to-fill-a-whole-script\n".repeat(1_100_000));
     assert!(script.len() > limits::SCRIPT_BYTES);
@@ -623,23 +623,23 @@ fn a_script_over_the_limit() {
 // Several at once.
 
 #[test]
-fn several_mistakes_in_the_order_of_the_script() {
+fn errors_are_reported_in_script_order() {
     let script = "seed x\njoinServer 0\njoinClient 1 2\nput 1 a\nfoo\nget(1 a)\nstabilise\n";
     assert_output!(refused(script));
 }
 
 #[test]
-fn more_mistakes_than_are_shown() {
-    let said = refused("frobnicate 1\n".repeat(limits::MISTAKES_SHOWN + 3));
-    assert_eq!(said.matches("error: ").count(), limits::MISTAKES_SHOWN);
-    let end = said.rmatch_indices('\n').nth(9).expect("many lines").0;
-    assert_output!(&said[end..]);
+fn long_error_list_is_truncated() {
+    let output = refused("frobnicate 1\n".repeat(limits::MISTAKES_SHOWN + 3));
+    assert_eq!(output.matches("error: ").count(), limits::MISTAKES_SHOWN);
+    let end = output.rmatch_indices('\n').nth(9).expect("many lines").0;
+    assert_output!(&output[end..]);
 }
 
 // Files.
 
 #[test]
-fn a_script_that_is_a_directory() {
+fn directory_as_script_is_rejected() {
     assert_output!(golden(&Run::start_in(env!("CARGO_MANIFEST_DIR").as_ref(), &["."], "").end()));
     for words in [&["show", "scripts"][..], &["fmt", "scripts"], &["explore", "--script", "scripts"]] {
         assert!(refused_use(words, "").contains("scripts` is a directory, not a script"), "{words:?}");
@@ -647,17 +647,17 @@ fn a_script_that_is_a_directory() {
 }
 
 #[test]
-fn a_script_that_is_missing() {
+fn missing_script_is_reported() {
     assert_output!(refused_use(&["no such/script.txt"], ""));
 }
 
 #[test]
-fn a_subcommand_that_is_misspelt() {
+fn misspelled_subcommand_is_rejected() {
     assert_output!(refused_use(&["tset"], ""));
 }
 
 #[test]
-fn a_mistake_in_a_file_names_the_file() {
+fn an_error_in_a_file_names_the_file() {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("my script.txt"), "joinServer\n").unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_master"));
@@ -695,18 +695,18 @@ enum Closed {
 }
 
 #[test]
-fn a_closed_standard_output() {
+fn closed_stdout_is_handled() {
     let script = format!("{NODES}put 2 a 1\nget 2 a\nget 2 b\nstabilize\n");
     assert_output!(golden(&with_closed(Closed::Output, &[], &script)));
 }
 
 #[test]
-fn a_closed_standard_output_of_a_transcript() {
+fn closed_stdout_is_handled_for_a_transcript() {
     assert_output!(golden(&with_closed(Closed::Output, &["--transcript"], "joinServer 0\n")));
 }
 
 #[test]
-fn a_closed_standard_output_of_help() {
+fn closed_stdout_is_handled_for_help() {
     let mut command = Command::new(env!("CARGO_BIN_EXE_master"));
     let (reader, writer) = pipe().unwrap();
     drop(reader);
@@ -716,59 +716,59 @@ fn a_closed_standard_output_of_help() {
 
 /// The run continues, because its results are on standard output.
 #[test]
-fn a_closed_standard_error() {
+fn closed_stderr_is_handled() {
     assert_output!(golden(&with_closed(Closed::Error, &[], &format!("{NODES}put 2 a 1\nget 2 a\n"))));
 }
 
 #[test]
-fn a_closed_standard_error_and_a_mistake() {
+fn closed_stderr_is_handled_for_a_script_error() {
     assert_output!(golden(&with_closed(Closed::Error, &[], "joinSever 0\n")));
 }
 
 // Options.
 
 #[test]
-fn a_seed_option_that_is_no_seed() {
+fn invalid_seed_option_is_rejected() {
     assert_output!(refused_use(&["--seed", "x"], "joinServer 0\n"));
 }
 
 #[test]
-fn a_protocol_option_that_is_none() {
+fn invalid_protocol_option_is_rejected() {
     assert_output!(refused_use(&["--protocol", "zab"], "joinServer 0\n"));
 }
 
 #[test]
-fn a_step_limit_of_nothing() {
+fn zero_step_limit_is_rejected() {
     assert_output!(refused_use(&["--step-limit", "0"], "joinServer 0\n"));
 }
 
 #[test]
-fn an_unknown_option() {
+fn unknown_option_is_rejected() {
     assert_output!(refused_use(&["--transcipt"], "joinServer 0\n"));
 }
 
 #[test]
-fn a_program_in_process() {
+fn user_program_with_in_process_is_rejected() {
     assert_output!(refused_use(&["--in-process"], "joinServer 0\nrun \"python3 server.py\"\njoinServer 1\n"));
 }
 
 #[test]
-fn two_scripts() {
+fn second_script_argument_is_rejected() {
     assert_output!(["b.txt", "merge", "test"].map(|second| refused_use(&["a.txt", second], "")).join("\n"));
 }
 
 #[test]
-fn help_on_an_unknown_command() {
+fn help_on_an_unknown_command_is_rejected() {
     assert_output!(refused_use(&["help", "commands", "printStorage"], ""));
 }
 
 #[test]
-fn help_on_an_unknown_topic() {
+fn help_on_an_unknown_topic_is_rejected() {
     assert_output!(refused_use(&["help", "protocols"], ""));
 }
 
 #[test]
-fn help_on_a_command_without_saying_so() {
+fn help_accepts_a_bare_command_name() {
     let short = master(&["help", "printStore"], "");
     assert_eq!(short.status.code(), Some(0));
     assert_eq!(short.stdout, master(&["help", "commands", "printStore"], "").stdout);
@@ -791,37 +791,37 @@ fn a_script_of_comments_is_a_warning() {
 }
 
 #[test]
-fn line_ends_of_other_systems() {
+fn foreign_line_endings_are_accepted() {
     assert_eq!(carried_out("joinServer 0\r\njoinClient 1 0\r\nput 1 a 1\r\nget 1 a\r\n"), "a:1\n");
 }
 
 #[test]
-fn a_byte_order_mark() {
+fn byte_order_mark_is_accepted() {
     assert_eq!(carried_out("\u{feff}joinServer 0\njoinClient 1 0\nput 1 a 1\nget 1 a\n"), "a:1\n");
 }
 
 #[test]
-fn a_missing_last_line_end() {
+fn missing_final_newline_is_accepted() {
     assert_eq!(carried_out("joinServer 0\njoinClient 1 0\nput 1 a 1\nget 1 a"), "a:1\n");
 }
 
 #[test]
-fn blanks_around_words() {
+fn extra_whitespace_is_accepted() {
     assert_eq!(carried_out("  joinServer 0 \njoinClient\t1   0\t \nput 1 a 1   # here\nget 1 a  \n \n"), "a:1\n");
 }
 
 #[test]
-fn words_in_parentheses() {
+fn parenthesized_arguments_are_accepted() {
     assert_eq!(carried_out("joinServer(0)\njoinClient(1, 0)\nput(1,a,1)\nget( 1 , a )\nstabilize()\n"), "a:1\n");
 }
 
 #[test]
-fn what_follows_exit_is_not_read() {
+fn text_after_exit_is_not_parsed() {
     assert_eq!(carried_out("joinServer 0\njoinClient 1 0\nget 1 a\nexit\nnonsense\n"), "a:ERR_KEY\n");
 }
 
 #[test]
-fn crashes_and_faults_as_they_may_be_written() {
+fn valid_crash_and_fault_syntax_is_accepted() {
     let script = "joinServer 0\njoinClient 1 0\nput(1, a, 1)\ncrash(0, after, 1, output)\nput 1 b 2\nrestart(s0)\n\
                   disk(0, slow, 5ms)\nprintStore 0\njoinClient 1 0\nput 1 c 3\ndisk s0 heal\ncrash 0\nrestart 0\n\
                   printStore 0\n";

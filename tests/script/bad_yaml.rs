@@ -19,9 +19,9 @@ fn refused(document: impl Into<Vec<u8>>) -> String {
     let output = Run::start(&["--format", "yaml"], document).end();
     assert_eq!(output.status.code(), Some(2), "{}", golden(&output));
     assert!(output.stdout.is_empty(), "{}", golden(&output));
-    let said = golden(&output);
-    assert!(!said.contains("repeat:"), "a run began:\n{said}");
-    said
+    let printed = golden(&output);
+    assert!(!printed.contains("repeat:"), "a run began:\n{printed}");
+    printed
 }
 
 /// Returns what `master` prints for steps that it has to refuse, in a document with a cluster.
@@ -31,11 +31,11 @@ fn refused_steps(steps: &str) -> String {
 
 /// Defines a test with a snapshot for each case.
 macro_rules! cases {
-    ($($name:ident: $said:expr;)*) => {
+    ($($name:ident: $output:expr;)*) => {
         $(
             #[test]
             fn $name() {
-                assert_output!($said);
+                assert_output!($output);
             }
         )*
     };
@@ -43,79 +43,79 @@ macro_rules! cases {
 
 // The document.
 cases! {
-    a_list_instead_of_a_mapping: refused("- heal\n");
-    a_text_instead_of_a_mapping: refused("--- heal\n");
-    an_unknown_key_at_the_top: refused("cluster: {servers: 1}\nstep:\n  - heal\n");
-    a_command_at_the_top: refused("---\nprotocol: raft\nsteps: []\n");
-    steps_that_are_no_list: refused(format!("{CLUSTER}steps: heal\n"));
-    steps_with_nothing_behind: refused("steps:\n");
-    a_step_that_is_not_about_the_network: refused(format!("{CLUSTER}network:\n  - delay: [s1, s2, 5ms]\n  - stabilize\n"));
-    two_documents: refused("---\nsteps: [stabilize]\n---\nsteps: [heal]\n");
-    a_key_twice: refused("steps: [stabilize]\ncluster: {servers: 1}\nsteps: []\n");
-    a_directive: refused("%YAML 1.1\n---\nsteps: []\n");
-    a_document_that_is_too_long: refused(format!("steps:\n{}", "  - stabilize\n".repeat(5_000_000 / 14)));
+    top_level_list_is_rejected: refused("- heal\n");
+    top_level_string_is_rejected: refused("--- heal\n");
+    unknown_top_level_key_is_rejected: refused("cluster: {servers: 1}\nstep:\n  - heal\n");
+    top_level_command_is_rejected: refused("---\nprotocol: raft\nsteps: []\n");
+    non_list_steps_value_is_rejected: refused(format!("{CLUSTER}steps: heal\n"));
+    empty_steps_value_is_rejected: refused("steps:\n");
+    non_network_step_under_network_is_rejected: refused(format!("{CLUSTER}network:\n  - delay: [s1, s2, 5ms]\n  - stabilize\n"));
+    second_document_is_rejected: refused("---\nsteps: [stabilize]\n---\nsteps: [heal]\n");
+    duplicate_key_is_rejected: refused("steps: [stabilize]\ncluster: {servers: 1}\nsteps: []\n");
+    yaml_directive_is_rejected: refused("%YAML 1.1\n---\nsteps: []\n");
+    oversized_document_is_rejected: refused(format!("steps:\n{}", "  - stabilize\n".repeat(5_000_000 / 14)));
 }
 
 // Features of YAML that scripts do not support.
 cases! {
-    an_anchor_and_its_alias: refused_steps("  - put: &write [c1, x, 1]\n  - put: *write\n");
-    an_alias_of_nothing: refused_steps("  - get: *other\n");
-    many_aliases: {
+    anchor_with_alias_is_rejected: refused_steps("  - put: &write [c1, x, 1]\n  - put: *write\n");
+    undefined_alias_is_rejected: refused_steps("  - get: *other\n");
+    alias_bomb_is_rejected: {
         let level = |level: u32| format!("a{level}: &a{level} [{}]\n", format!("*a{}, ", level - 1).repeat(9));
         let bomb: String = (1..9).map(level).collect();
         refused(format!("a0: &a0 [x]\n{bomb}steps: []\n"))
     };
-    a_merge_key: refused_steps("  - put: {<<: {client: c1}, key: a, value: 1}\n");
-    a_tag: refused_steps("  - put: [c1, x, !!int 1]\n");
-    a_key_that_is_a_list: refused_steps("  - [put, get]: [c1, x]\n");
-    null_in_place_of_a_word: refused_steps("  - put: [c1, x, null]\n  - put: [c1, ~, 1]\n  - get: {client: c1, key: }\n");
+    merge_key_is_rejected: refused_steps("  - put: {<<: {client: c1}, key: a, value: 1}\n");
+    tag_is_rejected: refused_steps("  - put: [c1, x, !!int 1]\n");
+    list_as_key_is_rejected: refused_steps("  - [put, get]: [c1, x]\n");
+    null_argument_is_rejected: refused_steps("  - put: [c1, x, null]\n  - put: [c1, ~, 1]\n  - get: {client: c1, key: }\n");
 }
 
 // Invalid YAML.
 cases! {
-    a_tab_as_indentation: refused_steps("\t- heal\n");
-    a_tab_between: refused_steps("  - put:\n\t- c1\n");
-    a_list_that_is_not_closed: refused_steps("  - put: [c1, x, 1\n  - heal\n");
-    a_mapping_that_is_not_closed: refused_steps("  - put: {client: c1, key: x\n");
-    a_bracket_of_another_kind: refused_steps("  - put: [c1, x}\n");
-    a_quote_that_is_not_closed: refused_steps("  - put: [c1, \"x, 1]\n");
-    an_escape_that_is_not_known: refused_steps("  - put: [c1, \"\\q\", 1]\n");
-    a_line_that_is_indented_otherwise: refused_steps("  - heal\n - stabilize\n");
-    a_colon_within_a_text: refused_steps("  - when: s1 sends write to s2: cut s1 s2\n");
-    nested_too_deep: refused(format!("steps: {}\n", "[".repeat(limits::YAML_DEPTH + 1)));
-    bytes_that_are_no_text: refused(b"steps:\n  - put: [c1, \xff, 1]\n".to_vec());
+    tab_indentation_is_rejected: refused_steps("\t- heal\n");
+    nested_tab_indentation_is_rejected: refused_steps("  - put:\n\t- c1\n");
+    unclosed_list_is_rejected: refused_steps("  - put: [c1, x, 1\n  - heal\n");
+    unclosed_mapping_is_rejected: refused_steps("  - put: {client: c1, key: x\n");
+    mismatched_bracket_is_rejected: refused_steps("  - put: [c1, x}\n");
+    unclosed_quote_is_rejected: refused_steps("  - put: [c1, \"x, 1]\n");
+    unknown_escape_is_rejected: refused_steps("  - put: [c1, \"\\q\", 1]\n");
+    inconsistent_indentation_is_rejected: refused_steps("  - heal\n - stabilize\n");
+    colon_in_a_plain_scalar_is_rejected: refused_steps("  - when: s1 sends write to s2: cut s1 s2\n");
+    excessive_nesting_is_rejected: refused(format!("steps: {}\n", "[".repeat(limits::YAML_DEPTH + 1)));
+    invalid_utf8_is_rejected: refused(b"steps:\n  - put: [c1, \xff, 1]\n".to_vec());
 }
 
 // Steps.
 cases! {
-    a_key_that_is_no_parameter: refused_steps("  - put: {client: c1, kye: color, value: blue}\n");
-    a_parameter_that_is_left_out: refused_steps("  - put: {client: c1, value: blue}\n");
-    a_line_in_place_of_a_step: refused_steps("  - put c1 x 1\n  - put(c1, x, 1)\n");
-    a_line_of_a_console_in_place_of_a_step: refused_steps("  - s1: [printBlockchain]\n");
-    nothing_behind_a_name: refused_steps("  - heal:\n  - put:\n");
-    a_list_in_place_of_a_step: refused_steps("  - [heal]\n");
-    two_commands_in_a_step: refused_steps("  - put: [c1, x, 1]\n    get: [c1, x]\n");
-    an_unknown_command: refused_steps("  - prnitStore: s1\n");
-    a_word_with_a_blank: refused_steps("  - snapshot: {name: a, of: [\"s1 s2\"]}\n");
-    a_mapping_in_place_of_a_word: refused_steps("  - put: [c1, {key: x}, 1]\n");
-    words_of_a_wrong_kind: refused_steps("  - wait: 5\n  - put: [s1, x, 1]\n  - cut: [s1, s1]\n");
-    a_node_that_never_joins: refused_steps("  - cut: [s1, s9]\n");
-    an_end_without_a_list: refused_steps("  - par\n  - put: [c1, x, 1]\n  - end\n");
-    a_console_without_its_line: refused_steps("  - at: {console: s1, lines: printBlockchain}\n");
-    what_is_typed_at_a_console: refused_steps("  - at: {console: c1, line: \"put 'a\"}\n  - at: {console: s1, line: printblockchain}\n");
-    a_command_that_cannot_be_held: refused_steps("  - async: {name: a, do: {stabilize: }}\n  - async: {name: b, do: stabilize}\n");
-    a_type_of_message_that_nobody_sends: refused_steps("  - drop: {messages: wirte s1 -> s2}\n");
+    unknown_parameter_is_rejected: refused_steps("  - put: {client: c1, kye: color, value: blue}\n");
+    missing_parameter_is_rejected: refused_steps("  - put: {client: c1, value: blue}\n");
+    line_syntax_as_step_is_rejected: refused_steps("  - put c1 x 1\n  - put(c1, x, 1)\n");
+    console_line_as_step_is_rejected: refused_steps("  - s1: [printBlockchain]\n");
+    command_with_null_value_is_rejected: refused_steps("  - heal:\n  - put:\n");
+    list_as_step_is_rejected: refused_steps("  - [heal]\n");
+    second_command_in_a_step_is_rejected: refused_steps("  - put: [c1, x, 1]\n    get: [c1, x]\n");
+    unknown_command_is_rejected: refused_steps("  - prnitStore: s1\n");
+    argument_with_a_space_is_rejected: refused_steps("  - snapshot: {name: a, of: [\"s1 s2\"]}\n");
+    mapping_as_argument_is_rejected: refused_steps("  - put: [c1, {key: x}, 1]\n");
+    wrong_argument_type_is_rejected: refused_steps("  - wait: 5\n  - put: [s1, x, 1]\n  - cut: [s1, s1]\n");
+    unknown_node_is_rejected: refused_steps("  - cut: [s1, s9]\n");
+    block_without_a_list_is_rejected: refused_steps("  - par\n  - put: [c1, x, 1]\n  - end\n");
+    console_step_without_a_line_is_rejected: refused_steps("  - at: {console: s1, lines: printBlockchain}\n");
+    invalid_console_input_is_rejected: refused_steps("  - at: {console: c1, line: \"put 'a\"}\n  - at: {console: s1, line: printblockchain}\n");
+    unsupported_async_command_is_rejected: refused_steps("  - async: {name: a, do: {stabilize: }}\n  - async: {name: b, do: stabilize}\n");
+    unknown_message_type_is_rejected: refused_steps("  - drop: {messages: wirte s1 -> s2}\n");
 }
 
 // Several mistakes at once.
 cases! {
-    a_misspelled_cluster_does_not_cause_twenty_mistakes:
+    misspelled_cluster_causes_no_cascading_errors:
         refused("cluster: {servers: 3, clints: 2}\nsteps:\n  - put: [c1, x, 1]\n  - get: [c2, x]\n  - printStore: s4\n");
-    mistakes_stand_in_the_order_of_the_document:
+    errors_are_reported_in_document_order:
         refused("steps:\n  - put: [c1, x]\n  - bogus\n  - wait: 5\nnetwork:\n  - stabilize\ncluster: {servers: none}\n");
-    mistakes_of_one_line_each_have_their_place:
+    errors_on_one_line_each_have_their_column:
         refused("{\"cluster\": {\"servers\": 2}, \"steps\": [{\"cut\": [\"s1\", \"s7\"]}, \"heel\", {\"wait\": 1}]}");
-    mistakes_before_the_end_of_the_yaml_are_said_with_it: refused_steps("  - put: &a [c1, x, 1]\n  - cut: [s1, s2\n");
+    earlier_errors_are_reported_with_a_syntax_error: refused_steps("  - put: &a [c1, x, 1]\n  - cut: [s1, s2\n");
 }
 
 /// Hostile documents are refused or parsed, and the message about them stays short. `cargo bench --bench growth` checks
@@ -145,7 +145,7 @@ fn hostile_documents_are_refused_or_read() {
     for document in documents {
         let mut source = Source::from_bytes("a", document.into_bytes()).unwrap();
         source.notation = Notation::Yaml;
-        let said = script::parse(&TABLE, &source).map_or_else(|mistakes| mistakes.to_string(), |_| String::new());
-        assert!(said.len() < 100_000, "{} bytes of mistakes: {said:.1000}", said.len());
+        let output = script::parse(&TABLE, &source).map_or_else(|mistakes| mistakes.to_string(), |_| String::new());
+        assert!(output.len() < 100_000, "{} bytes of mistakes: {output:.1000}", output.len());
     }
 }

@@ -5,7 +5,7 @@ use std::fs;
 use splitbrain_commands::TABLE;
 use splitbrain_script::{Notation, Source, format_source, parse, schema};
 
-use crate::golden::folder::{Folder, Said};
+use crate::golden::folder::{Folder, RunOutput};
 use crate::support::binary::master_in;
 
 const CLUSTER: &str = "cluster servers=2 clients=1\n";
@@ -18,8 +18,8 @@ fn expanded(text: &str) -> String {
     parse(&TABLE, &source(text)).unwrap_or_else(|errors| panic!("{errors}")).canonical()
 }
 
-fn master(folder: &Folder, line: &str) -> Said {
-    folder.said(&master_in(&folder.path().join("scripts")).args(line.split(' ')).output().unwrap())
+fn master(folder: &Folder, line: &str) -> RunOutput {
+    folder.output_of(&master_in(&folder.path().join("scripts")).args(line.split(' ')).output().unwrap())
 }
 
 #[test]
@@ -90,8 +90,8 @@ fn a_failure_names_the_included_line_and_can_be_repeated() {
         assert!(failed.code == 1 && failed.err.contains(part), "{failed:?}");
     }
     for command in ["run", "compare", "show", "crashes", "explore --script"] {
-        let said = master(&folder, &format!("{command} a.txt --set kye=1"));
-        assert!(said.code == 2 && said.err.contains("did you mean `key`?"), "{said:?}");
+        let output = master(&folder, &format!("{command} a.txt --set kye=1"));
+        assert!(output.code == 2 && output.err.contains("did you mean `key`?"), "{output:?}");
     }
     // This error is found after parsing: gossip has no leader.
     folder.write("scripts/parts/c.txt", "\n\ncrash leader\n");
@@ -106,9 +106,9 @@ fn a_late_warning_names_the_included_line_and_is_logged_once() {
         ("a", "cluster servers=3\ninclude b\nwait 1s\n"),
         ("b", "drop write s1 -> s2\nrepeat 2\nloss s1 s3 5%\nend\n"),
     ]);
-    let said = master(&folder, "a");
+    let output = master(&folder, "a");
     for note in ["is at b:1, included at a:2", "ran 2 times, last at b:3, round 2 of 2"] {
-        assert!(said.err.contains(note), "{said:?}");
+        assert!(output.err.contains(note), "{output:?}");
     }
     let path = folder.path().join("log");
     let log = fs::File::create(&path).unwrap();
@@ -141,8 +141,8 @@ fn yaml_knows_the_names_from_other_files() {
         ("db", "run \"serve\" network=ip\ncluster service=db servers=2\n"),
         ("b", "steps: [include: db, db2: hello, crash: [db1, db2]]"),
     ]);
-    let said = master(&folder, "a");
-    assert_eq!((said.code, said.out.matches("a:1").count()), (0, 2), "{said:?}");
+    let output = master(&folder, "a");
+    assert_eq!((output.code, output.out.matches("a:1").count()), (0, 2), "{output:?}");
     assert_eq!(master(&folder, "early").code, 2);
     assert_eq!(master(&folder, "fmt --to lines b").out, "include db\ndb2: hello\ncrash db1,db2\n");
 }
@@ -185,8 +185,8 @@ fn several_files_are_checked_or_rewritten() {
         ("c", "wait  1s\n"),
         ("d", "heel\n"),
     ]);
-    let said = master(&folder, "fmt --check a b c");
-    assert_eq!((said.code, said.out.as_str()), (1, "not formatted: c\n"));
+    let output = master(&folder, "fmt --check a b c");
+    assert_eq!((output.code, output.out.as_str()), (1, "not formatted: c\n"));
     for (line, code) in [("a c", 2), ("--check d c", 2), ("--check c", 1), ("--write a b c", 0), ("--check a b c", 0)] {
         assert_eq!(master(&folder, &format!("fmt {line}")).code, code, "{line}");
     }

@@ -9,7 +9,7 @@ use splitbrain_core::base::limits;
 use splitbrain_script as script;
 use splitbrain_script::{Notation, Source};
 
-use crate::golden::folder::{Folder, Said};
+use crate::golden::folder::{Folder, RunOutput};
 use crate::support::binary::{Run, golden, master_in};
 use crate::support::files::scripts;
 use crate::support::manual::Page;
@@ -31,7 +31,7 @@ fn formatted(arguments: &[&str], script: &str) -> String {
 }
 
 #[test]
-fn every_script_is_written_in_both_forms_and_read_again() {
+fn every_script_round_trips_in_both_notations() {
     for (path, text) in scripts() {
         let name = path.display().to_string();
         let script = read(&name, &text);
@@ -63,7 +63,7 @@ fn yaml_becomes_lines() {
 }
 
 #[test]
-fn without_a_form_a_script_keeps_its_own() {
+fn notation_is_kept_by_default() {
     assert_eq!(formatted(&["fmt"], "cluster(servers=2)\nkill  s1\n"), "cluster(servers=2)\nkill s1\n");
     for arguments in [&["fmt"][..], &["fmt", "--to", "yaml"]] {
         assert_eq!(formatted(arguments, "steps:  [joinServer: 0]\n"), "steps: [joinServer: 0]\n");
@@ -72,7 +72,7 @@ fn without_a_form_a_script_keeps_its_own() {
 }
 
 #[test]
-fn a_script_with_mistakes_is_not_written() {
+fn a_script_with_errors_is_not_written() {
     let output = Run::start(&["fmt", "--to", "yaml"], "joinServer 0\nput 1 x\n").end();
     assert_eq!((output.status.code(), output.stdout.as_slice()), (Some(2), b"".as_slice()), "{}", golden(&output));
 }
@@ -95,12 +95,12 @@ fn a_script_is_written_in_place() {
     let mut command = master_in(folder.path());
     let output = command.args(["fmt", "a.txt"]).stdout(fs::File::create(&path).unwrap()).output().unwrap();
     assert_eq!(output.status.code(), Some(2));
-    let said = golden(&output);
-    assert!(said.contains("use `master fmt --write a.txt` to format a file in place"), "{said}");
+    let printed = golden(&output);
+    assert!(printed.contains("use `master fmt --write a.txt` to format a file in place"), "{printed}");
 }
 
-fn fmt(folder: &Folder, line: &str) -> Said {
-    folder.said(&Run::begin(master_in(folder.path()).arg("fmt").args(line.split(' ')), "").end())
+fn fmt(folder: &Folder, line: &str) -> RunOutput {
+    folder.output_of(&Run::begin(master_in(folder.path()).arg("fmt").args(line.split(' ')), "").end())
 }
 
 #[test]
@@ -122,8 +122,11 @@ fn a_directory_stands_for_its_scripts() {
     let folder =
         Folder::with(&[("a.txt", untidy), ("b/c.yaml", "steps:  [heal]"), ("d.py", untidy), (".e.txt", untidy)]);
     folder.write("snapshots/a/transcript.txt", "0.000000 wait 1s\n");
-    let said = fmt(&folder, "--check scripts");
-    assert_eq!((said.code, said.out.as_str()), (1, "not formatted: scripts/a.txt\nnot formatted: scripts/b/c.yaml\n"));
+    let output = fmt(&folder, "--check scripts");
+    assert_eq!(
+        (output.code, output.out.as_str()),
+        (1, "not formatted: scripts/a.txt\nnot formatted: scripts/b/c.yaml\n")
+    );
     for (line, code) in [("scripts", 2), ("--check .", 1), ("--write scripts", 0), ("--check .", 0)] {
         assert_eq!(fmt(&folder, line).code, code, "{line}");
     }
@@ -134,8 +137,8 @@ fn a_directory_stands_for_its_scripts() {
 fn a_check_of_nothing_does_not_pass() {
     let folder = Folder::with(&[("notes.md", "")]);
     for (line, error) in [("--check", "is empty"), ("--check -", "is empty"), ("--check scripts", "no scripts found")] {
-        let said = fmt(&folder, line);
-        assert!(said.code == 2 && said.err.contains(error), "{line}: {said:?}");
+        let output = fmt(&folder, line);
+        assert!(output.code == 2 && output.err.contains(error), "{line}: {output:?}");
     }
     assert_eq!(formatted(&["fmt", "--check"], "wait 1s\n"), "");
 }
@@ -144,11 +147,11 @@ fn a_check_of_nothing_does_not_pass() {
 fn an_included_file_is_formatted_with_its_script() {
     let script = "param v = 3\ncluster servers=1 clients=1\ninclude part.txt\n";
     let folder = Folder::with(&[("a.txt", script), ("part.txt", "  c1: put k $v\nget  c1 k\n")]);
-    let said = fmt(&folder, "--write scripts/part.txt");
-    assert!(said.code == 2 && said.err.contains("name the including script too"), "{said:?}");
+    let output = fmt(&folder, "--write scripts/part.txt");
+    assert!(output.code == 2 && output.err.contains("name the including script too"), "{output:?}");
     // Earlier releases passed this command.
-    let said = fmt(&folder, "--check scripts/a.txt scripts/part.txt");
-    assert!(said.code == 0 && said.err.contains("part.txt is not formatted"), "{said:?}");
+    let output = fmt(&folder, "--check scripts/a.txt scripts/part.txt");
+    assert!(output.code == 0 && output.err.contains("part.txt is not formatted"), "{output:?}");
     assert_eq!(["--check scripts", "--write scripts"].map(|line| fmt(&folder, line).code), [1, 0]);
     assert_eq!(folder.read("scripts/part.txt"), "c1: put k $v\nget c1 k\n");
 }
@@ -159,12 +162,12 @@ fn a_result_with_another_meaning_is_not_written() {
     let long = format!("repeat 2\nheal #{}\nend\n", "x".repeat(limits::SCRIPT_LINE_BYTES - "heal #".len()));
     let included = format!("kill s1\n{long}");
     let folder = Folder::with(&[("a.txt", &long), ("b.txt", "joinServer 1\ninclude c.txt\n"), ("c.txt", &included)]);
-    let said = fmt(&folder, "--write scripts");
-    assert_eq!(said.code, 2);
+    let output = fmt(&folder, "--write scripts");
+    assert_eq!(output.code, 2);
     for (file, script) in [("a", "a"), ("c", "b")] {
         let error =
             format!("{file}.txt is left as it is, because the result would change the meaning of scripts/{script}");
-        assert!(said.err.contains(&error), "{}", said.err);
+        assert!(output.err.contains(&error), "{}", output.err);
     }
     assert!(folder.read("scripts/a.txt") == long && folder.read("scripts/c.txt") == included);
 }
@@ -179,8 +182,8 @@ fn a_conversion_that_would_lose_something_is_refused() {
         ("a.txt", "cluster: {servers: 1, clients: 1}\nsteps:\n- c1: put k $v\n", "lines", "what `$` means"),
     ] {
         let folder = Folder::with(&[(name, text)]);
-        let said = fmt(&folder, &format!("--write --to {to} scripts/{name}"));
-        assert!(said.code == 2 && said.err.contains(error), "{text}: {said:?}");
+        let output = fmt(&folder, &format!("--write --to {to} scripts/{name}"));
+        assert!(output.code == 2 && output.err.contains(error), "{text}: {output:?}");
         assert_eq!(folder.read(&format!("scripts/{name}")), text);
     }
 }
@@ -195,13 +198,13 @@ fn a_conversion_keeps_the_text_of_comments() {
 }
 
 #[test]
-fn what_a_script_is_written_in_can_be_said() {
+fn input_notation_can_be_specified() {
     // `--format` has priority over the form that the text seems to have. As lines, this document is a mistake.
-    let said = |arguments: &[&str]| golden(&Run::start(arguments, "steps: [stabilize]\n").end());
-    assert!(said(&["--format", "lines"]).contains(&message("unknown-command", &["`steps:`"])));
-    assert!(said(&["--format", "yaml"]).contains("exit code: 0"), "{}", said(&["--format", "yaml"]));
-    let said = said(&["-v", "--format", "yaml"]);
-    assert!(said.contains("repeat: master --transcript --format yaml"), "{said}");
+    let output_for = |arguments: &[&str]| golden(&Run::start(arguments, "steps: [stabilize]\n").end());
+    assert!(output_for(&["--format", "lines"]).contains(&message("unknown-command", &["`steps:`"])));
+    assert!(output_for(&["--format", "yaml"]).contains("exit code: 0"), "{}", output_for(&["--format", "yaml"]));
+    let output_for = output_for(&["-v", "--format", "yaml"]);
+    assert!(output_for.contains("repeat: master --transcript --format yaml"), "{output_for}");
 }
 
 /// The transcript of a script does not depend on whether it is written as lines or as YAML.

@@ -130,8 +130,8 @@ fn ambiguous_and_wrong_forms_are_refused() {
         ("- delay: {from: s1, to: s2}", "is missing a duration"),
         ("- breakConnection: {from: s1}", "is missing a second node"),
     ] {
-        let said = parsed(typed).expect_err(typed);
-        assert!(said.contains(error), "{typed}: {said}");
+        let output = parsed(typed).expect_err(typed);
+        assert!(output.contains(error), "{typed}: {output}");
     }
 }
 
@@ -139,8 +139,8 @@ fn ambiguous_and_wrong_forms_are_refused() {
 fn a_part_of_the_name_of_a_protocol_gets_a_suggestion() {
     for (typed, meant) in [("paxos", "multi-paxos"), ("Paxos", "multi-paxos"), ("RAFT", "raft")] {
         for script in ["cluster servers=1 protocol=_", "protocol _", "cluster: {servers: 1, protocol: _}"] {
-            let said = last_command(&script.replace('_', typed)).unwrap_err();
-            assert!(said.contains(&message("suggestion", &[&format!("`{meant}`")])), "{said}");
+            let printed = last_command(&script.replace('_', typed)).unwrap_err();
+            assert!(printed.contains(&message("suggestion", &[&format!("`{meant}`")])), "{printed}");
         }
         for program in [env!("CARGO_BIN_EXE_master"), env!("CARGO_BIN_EXE_server"), env!("CARGO_BIN_EXE_client")] {
             let output = Command::new(program).args(["--protocol", typed]).output().unwrap();

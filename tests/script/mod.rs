@@ -3,11 +3,11 @@
 mod bad_scripts;
 mod bad_yaml;
 mod directives;
+mod expansion;
 mod fmt;
-mod guesses;
 mod inputs;
 mod layout;
 mod notes;
 mod piped_scripts;
+mod suggestions;
 mod unreplaced_names;
-mod written_out;

@@ -3,34 +3,34 @@
 use std::fs::File;
 use std::io::Read as _;
 
-use crate::golden::folder::{Folder, Said};
+use crate::golden::folder::{Folder, RunOutput};
 use crate::support::binary::{Run, golden, master_in};
 
 const CLUSTER: &str = "cluster servers=2 clients=1\n";
 
 /// Runs `master` in memory. `input` names the file that is its standard input.
-fn master(folder: &Folder, arguments: &[&str], input: Option<&str>) -> Said {
+fn master(folder: &Folder, arguments: &[&str], input: Option<&str>) -> RunOutput {
     let mut master = master_in(folder.path());
     master.current_dir(folder.path()).env("TMPDIR", folder.path()).arg("--in-process").args(arguments);
     if let Some(input) = input {
         master.stdin(File::open(folder.path().join(input)).unwrap());
     }
-    folder.said(&master.output().unwrap())
+    folder.output_of(&master.output().unwrap())
 }
 
 #[test]
 fn equal_messages_of_a_loop_are_printed_once_and_counted() {
     let script = format!("{CLUSTER}put c1 a 1\nrepeat 50\nexpect get c1 a == 2\nrestart s1\nend\n");
-    let said = master(&Folder::with(&[("a", &script)]), &["scripts/a"], None);
-    assert_eq!(said.code, 1);
-    insta::assert_snapshot!(said.err.split("repeat: ").next().unwrap());
+    let output = master(&Folder::with(&[("a", &script)]), &["scripts/a"], None);
+    assert_eq!(output.code, 1);
+    insta::assert_snapshot!(output.err.split("repeat: ").next().unwrap());
 }
 
 #[test]
 fn different_messages_of_a_loop_are_all_printed() {
     let script = format!("{CLUSTER}repeat 3 as i\nput c1 a $i\nexpect get c1 a == 0\nend\n");
-    let said = master(&Folder::with(&[("a", &script)]), &["scripts/a"], None);
-    assert_eq!((said.err.matches("failed: scripts/a:4").count(), said.err.matches("occurred").count()), (3, 0));
+    let output = master(&Folder::with(&[("a", &script)]), &["scripts/a"], None);
+    assert_eq!((output.err.matches("failed: scripts/a:4").count(), output.err.matches("occurred").count()), (3, 0));
 }
 
 #[test]
@@ -49,9 +49,9 @@ fn a_single_run_says_which_of_several_values_it_takes() {
     let script = "param n = 1 | 2\nparam v = a | b\ncluster servers=$n clients=1 protocol=raft,gossip\nput c1 x $v\n";
     let folder = Folder::with(&[("a", script)]);
     let notes = |options: &[&str]| {
-        let said = master(&folder, &[options, &["--deny-warnings", "scripts/a"]].concat(), None);
-        assert_eq!(said.code, 0, "{said:?}");
-        said.err
+        let output = master(&folder, &[options, &["--deny-warnings", "scripts/a"]].concat(), None);
+        assert_eq!(output.code, 0, "{output:?}");
+        output.err
     };
     insta::assert_snapshot!(notes(&[]));
     assert!(notes(&["--set", "n=2"]).contains("only with v=a;"));
@@ -85,14 +85,14 @@ fn similar_failures_are_folded_only_within_one_line() {
     let round = "async w$i = put c1 a 1\nexpect not answered w$i for 1s";
     let script = format!("cluster servers=1 clients=1\ninclude b\nrepeat 30 as i\n{round}\nend\n");
     let folder = Folder::with(&[("a", &script), ("b", "expect not alive s1\nexpect not alive s1\n")]);
-    let said = golden(&Run::start_in(folder.path(), &["scripts/a"], "").end());
-    assert_eq!(said.matches("failed: scripts/a:2:").count(), 2, "{said}");
-    assert_eq!(said.matches("failed: scripts/a:5:").count(), 3, "{said}");
-    assert!(said.contains("27 more like this failure"), "{said}");
+    let output = golden(&Run::start_in(folder.path(), &["scripts/a"], "").end());
+    assert_eq!(output.matches("failed: scripts/a:2:").count(), 2, "{output}");
+    assert_eq!(output.matches("failed: scripts/a:5:").count(), 3, "{output}");
+    assert!(output.contains("27 more like this failure"), "{output}");
 }
 
 #[test]
 fn an_empty_log_names_the_command_for_the_replicated_log() {
-    let said = golden(&Run::start(&[], "cluster servers=3 protocol=raft\nlog s1\n").end());
-    assert!(said.contains("`printLog`"), "{said}");
+    let output = golden(&Run::start(&[], "cluster servers=3 protocol=raft\nlog s1\n").end());
+    assert!(output.contains("`printLog`"), "{output}");
 }

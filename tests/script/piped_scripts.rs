@@ -26,7 +26,7 @@ fn exit_ends_a_script_before_the_pipe_is_closed() {
 
 /// A word or comment that only looks like `exit` does not end the script.
 #[test]
-fn a_script_is_read_on_behind_what_is_no_exit() {
+fn exit_as_data_does_not_end_a_script() {
     let lines = "# exit\ncluster servers=1 clients=1\nput c1 exit 1\nc1: exit\nprintStore s1\n";
     let yaml = "steps:\n  - cluster: {servers: 1, clients: 1}\n  - put:\n    - c1\n    -\n      exit\n    - 1\n  - printStore: s1\n";
     for script in [lines, yaml] {

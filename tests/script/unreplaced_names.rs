@@ -52,7 +52,7 @@ fn a_parameter_that_the_script_lacks_is_reported() {
 }
 
 #[test]
-fn a_dollar_that_is_meant_is_not_reported() {
+fn intentional_dollar_is_not_reported() {
     for (setup, line) in [
         (BUILT_IN, "put c1 price $5"),
         (BUILT_IN, "put c1 Outer$Inner $2a$10$abc"),

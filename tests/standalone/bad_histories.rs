@@ -71,7 +71,7 @@ impl Case {
 }
 
 #[test]
-fn a_right_history_is_right() {
+fn valid_history_passes() {
     assert_eq!(Case::right().found(), [""; 0]);
 }
 
@@ -99,7 +99,7 @@ fn chains_that_differ_are_found() {
 }
 
 #[test]
-fn a_block_that_points_elsewhere_is_found() {
+fn broken_hash_link_is_detected() {
     let mut case = Case::right();
     for chain in case.chains.values_mut() {
         chain[1].previous = "h9".to_owned();
@@ -108,7 +108,7 @@ fn a_block_that_points_elsewhere_is_found() {
 }
 
 #[test]
-fn a_block_that_nobody_asked_is_found() {
+fn unrequested_block_is_detected() {
     let lines = [RIGHT.as_slice(), &["put a =3 client=c9 request=1"]].concat();
     assert_eq!(Case::with_chain(&lines).found(), ["nobody asked for block 4: put a =3"]);
 }
@@ -121,7 +121,7 @@ fn an_operation_that_was_altered_is_found() {
 }
 
 #[test]
-fn a_request_that_was_carried_out_twice_is_found() {
+fn a_request_that_was_executed_twice_is_found() {
     let lines = [RIGHT.as_slice(), &[RIGHT[0]]].concat();
     assert_eq!(Case::with_chain(&lines).found(), ["block 4 holds a request that stands in block 1: put a =1"]);
 }
@@ -145,7 +145,7 @@ fn a_wrong_answer_is_found() {
 }
 
 #[test]
-fn a_comparison_is_carried_out_where_it_stands() {
+fn cas_is_evaluated_at_its_chain_position() {
     let cas = |from, to| Operation::Cas { key: "a".into(), from: Value::Integer(from), to: Value::Integer(to) };
     let history = vec![
         asked(1, 1, cas(1, 2), (0, Some((1, "KEY_DOES_NOT_EXIST")))),
@@ -177,7 +177,7 @@ fn an_order_against_real_time_is_found() {
 }
 
 #[test]
-fn operations_at_the_same_time_may_stand_in_any_order() {
+fn concurrent_operations_may_appear_in_any_order() {
     let history =
         vec![asked(1, 1, put("a", 1), (0, Some((3, "success")))), asked(2, 1, put("b", 1), (2, Some((4, "success"))))];
     let lines = ["put b =1 client=c2 request=1", "put a =1 client=c1 request=1"];
@@ -185,7 +185,7 @@ fn operations_at_the_same_time_may_stand_in_any_order() {
 }
 
 #[test]
-fn blocks_are_read_from_their_end() {
+fn block_fields_are_parsed_from_the_right() {
     let line = r#"7 put k "a client=c2 hash=3" client=c1 request=4 nonce=9 previous=p hash=h"#;
     let [block] = &read_chain(&[line.to_owned()])[..] else { panic!("one line is one block") };
     assert_eq!(block.operation, r#"put k "a client=c2 hash=3""#);

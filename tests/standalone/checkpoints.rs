@@ -72,9 +72,13 @@ fn a_damaged_old_block_ends_the_printed_chain_with_an_error() {
         let (cluster, chain) = single_server(protocol);
         damage(&cluster, 1);
         let output = ended(cluster.server_command(&["1"]), "printBlockchain\n");
-        let (printed, said) = (String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap());
-        assert_eq!(output.status.code(), Some(4), "{said}");
-        assert!(said.contains("error: data/server-1/log: block") && said.contains("damaged: the frame at"), "{said}");
+        let (printed, output_text) =
+            (String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap());
+        assert_eq!(output.status.code(), Some(4), "{output_text}");
+        assert!(
+            output_text.contains("error: data/server-1/log: block") && output_text.contains("damaged: the frame at"),
+            "{output_text}"
+        );
         let lines: Vec<_> = printed.lines().map(str::to_owned).collect();
         assert!(lines.len() < 5 && chain.starts_with(&lines), "{printed}");
     }

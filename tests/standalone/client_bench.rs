@@ -47,7 +47,7 @@ fn assert_load(cluster: &mut Cluster, operations: u64, clients: u64, others: &[&
 }
 
 #[test]
-fn every_operation_of_a_load_is_counted_and_stands_in_the_chain_once() {
+fn each_benchmark_operation_is_counted_and_committed_once() {
     let mut cluster = Cluster::of_three(PAXOS);
     assert_load(&mut cluster, 500, 8, &[]);
     assert_load(&mut cluster, 100, 3, &["--reads", "100"]);
@@ -89,7 +89,7 @@ fn interrupted(mut command: Command, is_time: impl FnOnce(&Console)) -> Value {
 }
 
 #[test]
-fn an_interrupted_load_prints_what_there_was() {
+fn interrupted_benchmark_prints_partial_results() {
     let mut cluster = Cluster::of_three(PAXOS);
     let before = cluster.depth(1);
     let command = cluster.client_command(&["bench", "--duration", "100s", "--clients", "4", "--format", "json"]);
@@ -105,7 +105,7 @@ fn an_interrupted_load_prints_what_there_was() {
 }
 
 #[test]
-fn the_page_of_a_load_shows_the_lost_leader_and_the_next() {
+fn benchmark_report_shows_a_leader_change() {
     let mut cluster = Cluster::of_three("raft");
     let (before, file) = (cluster.equal_depth(), cluster.path("load.html"));
     let arguments = ["bench", "--duration", "100s", "--clients", "4", "--format", "json", "--html"];
@@ -135,7 +135,7 @@ fn the_page_of_a_load_shows_the_lost_leader_and_the_next() {
 }
 
 #[test]
-fn a_page_that_has_no_place_is_refused_before_the_load() {
+fn unwritable_report_is_rejected_before_the_benchmark() {
     let cluster = Cluster::planned(Plan::by_port(PAXOS));
     let notes = cluster.path("notes.html");
     fs::write(&notes, "my notes on splitbrain").unwrap();
@@ -152,7 +152,7 @@ fn a_page_that_has_no_place_is_refused_before_the_load() {
 }
 
 #[test]
-fn a_load_that_cannot_be_is_a_mistake() {
+fn invalid_benchmark_is_rejected() {
     let cluster = Cluster::planned(Plan::by_port(PAXOS));
     for arguments in [
         &["--value-size", "524289"][..],

@@ -16,17 +16,17 @@ fn help(program: &str, arguments: &[&str]) -> String {
 }
 
 #[test]
-fn the_options_of_a_server() {
+fn server_help_lists_its_options() {
     assert_output!(help(env!("CARGO_BIN_EXE_server"), &["--help"]));
 }
 
 #[test]
-fn the_options_of_a_client() {
+fn client_help_lists_its_options() {
     assert_output!(help(env!("CARGO_BIN_EXE_client"), &["--help"]));
 }
 
 #[test]
-fn the_options_of_a_load() {
+fn bench_help_lists_its_options() {
     assert_output!(help(env!("CARGO_BIN_EXE_client"), &["bench", "--help"]));
 }
 
@@ -41,16 +41,16 @@ fn the_examples_of_a_client_fit_80_columns() {
 
 /// How a command ended, and its output, with placeholders for ports and the folder.
 fn shown(cluster: &Cluster, what: &str, output: &Output) -> String {
-    let mut said = format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    let mut printed = format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     for number in 0..=3 {
-        said = said.replace(&cluster.port(number).to_string(), &format!("[port + {number}]"));
+        printed = printed.replace(&cluster.port(number).to_string(), &format!("[port + {number}]"));
     }
-    let said = said.replace(&cluster.path("").display().to_string(), "[folder]/");
-    format!("{what}\nexit code: {:?}\n{said}", output.status.code())
+    let printed = printed.replace(&cluster.path("").display().to_string(), "[folder]/");
+    format!("{what}\nexit code: {:?}\n{printed}", output.status.code())
 }
 
 #[test]
-fn command_lines_that_will_not_do() {
+fn invalid_command_line_is_rejected() {
     let cluster = Cluster::planned(Plan::by_port("raft"));
     fs::write(cluster.path("lab.txt"), "server 1 127.0.0.1:1\nserver two\n").expect("a file");
     let run = |program: &str, arguments: &str| {
@@ -89,7 +89,7 @@ fn command_lines_that_will_not_do() {
 }
 
 #[test]
-fn folders_and_ports_that_others_use() {
+fn directories_and_ports_in_use_are_reported() {
     let mut cluster = Cluster::planned(Plan::by_port("raft"));
     cluster.start_with(1, &["--data", "mine"]);
     let run = |what: &str, arguments: &[&str]| {
@@ -111,18 +111,18 @@ fn folders_and_ports_that_others_use() {
 }
 
 #[test]
-fn another_program_at_a_servers_port_is_told_of() {
+fn port_used_by_another_program_is_reported() {
     let cluster = Cluster::planned(Plan::by_port("raft"));
     let _other = TcpListener::bind(("127.0.0.1", cluster.port(1))).expect("it is free");
     let output = ended(cluster.server_command(&["1"]), "");
-    let said = shown(&cluster, "", &output);
-    assert!(said.contains("could not listen on 127.0.0.1:[port + 1] (is server 1 already running"), "{said}");
+    let printed = shown(&cluster, "", &output);
+    assert!(printed.contains("could not listen on 127.0.0.1:[port + 1] (is server 1 already running"), "{printed}");
     assert_eq!(output.status.code(), Some(4));
 }
 
 /// Where a machine knows itself by another address than the others do, as in a container, a server is told where to listen.
 #[test]
-fn a_server_listens_where_it_is_told_to() {
+fn server_listens_on_the_given_address() {
     let cluster = Cluster::planned(Plan { servers: 1, ..Plan::of("raft") });
     let (port, other) = (cluster.port(1), cluster.port(0));
     let start = |listen: &str, place: String| {
@@ -144,7 +144,7 @@ fn a_server_listens_where_it_is_told_to() {
 
 /// A machine that is not there yet may have no name yet.
 #[test]
-fn a_machine_that_nobody_knows_yet_keeps_no_other_from_working() {
+fn unresolvable_host_does_not_block_other_servers() {
     let mut cluster = Cluster::planned(Plan::of("raft"));
     // No part of a name is that long: no other machine is asked for it.
     let unknown = "x".repeat(64);
@@ -163,14 +163,14 @@ fn a_machine_that_nobody_knows_yet_keeps_no_other_from_working() {
 
 /// Two clients with one id: the later one stays.
 #[test]
-fn of_two_clients_with_one_id_the_earlier_is_sent_away() {
+fn duplicate_client_id_disconnects_the_earlier_client() {
     let cluster = Cluster::of_three("multi-paxos");
     let mut first = cluster.client(1);
     assert_eq!(first.ask("put 'a' 1"), "success");
     assert_eq!(cluster.answers(1, "get 'a'\n"), ["1"]);
     // Its input has not ended.
     assert_eq!(first.console.wait_until_it_leaves().1, Some(3));
-    let said = first.console.remarks().join("\n");
+    let output = first.console.remarks().join("\n");
     let expected = "another process has connected as client 1; each running client needs a unique id";
-    assert!(said.contains("rejected this client") && said.contains(expected), "{said}");
+    assert!(output.contains("rejected this client") && output.contains(expected), "{output}");
 }

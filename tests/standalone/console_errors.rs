@@ -114,7 +114,7 @@ fn on_a_pipe_there_is_no_prompt_and_no_echo() {
 }
 
 #[test]
-fn on_a_pipe_what_cannot_be_read_is_explained_and_the_rest_is_carried_out() {
+fn invalid_piped_line_is_explained_and_the_rest_runs() {
     let long = "a".repeat(2 * 1024 * 1024);
     let input = [b"print \xff\nprint kv\n".as_slice(), long.as_bytes(), b"\nputt\nprint bc"].concat();
     let (out, err, code) = typed_on_a_pipe(&input);
@@ -150,7 +150,7 @@ fn on_a_terminal_lines_are_edited_completed_and_repeated() {
 
 /// An answer that arrives while a line is typed is printed above the line, which stays as it was.
 #[test]
-fn on_a_terminal_what_comes_late_stands_above_the_prompt() {
+fn late_output_appears_above_the_prompt() {
     let mut seen = seen_at("xterm");
     seen.press("printQueue\r");
     seen.wait_for("server 1> ");
@@ -168,7 +168,7 @@ fn on_a_terminal_what_comes_late_stands_above_the_prompt() {
 }
 
 #[test]
-fn on_a_terminal_the_end_of_input_and_an_interruption_are_told_apart() {
+fn terminal_distinguishes_eof_from_interrupt() {
     for (key, code) in [("\u{4}", 10), ("\u{3}", 11)] {
         let mut seen = seen_at("xterm");
         seen.press(key);
@@ -198,18 +198,18 @@ fn a_terminal_without_a_line_editor_has_a_prompt_all_the_same() {
 }
 
 /// Returns the answers to lines at the console of a node.
-fn said(node: NodeName, lines: &[&str]) -> String {
+fn output_of(node: NodeName, lines: &[&str]) -> String {
     let servers = [1, 2, 3].map(NodeName::server);
-    let said = |line: &&str| match ConsoleReader::new(node, &servers).read(3, line) {
+    let output_for = |line: &&str| match ConsoleReader::new(node, &servers).read(3, line) {
         Ok(Some(ConsoleCommand::Help(text))) | Err(text) => format!("{node}> {line}\n{text}\n"),
         Ok(order) => panic!("{line} is {order:?}"),
     };
-    lines.iter().map(said).collect::<Vec<_>>().join("\n")
+    lines.iter().map(output_for).collect::<Vec<_>>().join("\n")
 }
 
 #[test]
-fn mistakes_at_the_console_of_a_client() {
-    assert_output!(said(
+fn client_console_errors_are_explained() {
+    assert_output!(output_of(
         NodeName::client(1),
         &[
             "get [a]",
@@ -230,8 +230,8 @@ fn mistakes_at_the_console_of_a_client() {
 }
 
 #[test]
-fn mistakes_at_the_console_of_a_server() {
-    assert_output!(said(
+fn server_console_errors_are_explained() {
+    assert_output!(output_of(
         NodeName::server(1),
         &[
             "put 'a' 1",
@@ -252,8 +252,8 @@ fn mistakes_at_the_console_of_a_server() {
 }
 
 #[test]
-fn help_at_a_console() {
-    let server = said(NodeName::server(1), &["help", "help failLink", " help nominate"]);
-    let client = said(NodeName::client(1), &["help", "help Operation", "help e"]);
+fn console_prints_help() {
+    let server = output_of(NodeName::server(1), &["help", "help failLink", " help nominate"]);
+    let client = output_of(NodeName::client(1), &["help", "help Operation", "help e"]);
     assert_output!(format!("{server}\n{client}"));
 }

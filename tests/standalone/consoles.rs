@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::harness::{Cluster, Plan, ended, under_both};
 
 #[test]
-fn what_a_server_holds_is_shown_under_all_its_names() {
+fn server_state_is_shown_by_every_command_alias() {
     under_both(|protocol| {
         let mut cluster = Cluster::running(&Plan::of(protocol));
         assert!(cluster.ask(1, "print bc").is_empty());
@@ -38,7 +38,7 @@ fn what_a_server_holds_is_shown_under_all_its_names() {
 }
 
 #[test]
-fn links_are_cut_and_mended_in_every_form() {
+fn links_are_cut_and_restored_in_every_form() {
     let mut cluster = Cluster::running(&Plan::of("multi-paxos"));
     cluster.leader();
     let broken = ["s1 s2"];
@@ -70,7 +70,7 @@ fn links_are_cut_and_mended_in_every_form() {
 }
 
 #[test]
-fn a_mistake_at_a_console_is_explained_and_the_next_line_is_carried_out() {
+fn an_error_at_a_console_is_explained_and_the_next_line_is_executed() {
     let mut cluster = Cluster::running(&Plan::of("raft"));
     let mut client = cluster.client(1);
     for (line, sentence) in [
@@ -90,7 +90,7 @@ fn a_mistake_at_a_console_is_explained_and_the_next_line_is_carried_out() {
 
 /// A script that pipes lines sees only the exit code.
 #[test]
-fn a_mistake_in_piped_lines_shows_in_the_exit_code() {
+fn an_error_in_piped_lines_shows_in_the_exit_code() {
     let cluster = Cluster::running(&Plan { servers: 1, ..Plan::of("raft") });
     for (lines, out, code) in [
         ("put a 1\nget a\n", "success\n1\n", 0),
@@ -99,8 +99,8 @@ fn a_mistake_in_piped_lines_shows_in_the_exit_code() {
         ("get nothing\n", "KEY_DOES_NOT_EXIST\n", 0),
     ] {
         let output = ended(cluster.client_command(&["1"]), lines);
-        let said = (String::from_utf8(output.stdout).expect("text"), output.status.code());
-        assert_eq!(said, (out.to_owned(), Some(code)), "{lines}");
+        let printed = (String::from_utf8(output.stdout).expect("text"), output.status.code());
+        assert_eq!(printed, (out.to_owned(), Some(code)), "{lines}");
     }
     let other = Cluster::planned(Plan { servers: 1, ..Plan::of("raft") });
     for (lines, code) in [("print kv\n", 0), ("print vk\n", 2), ("print vk\nprint kv\ne\n", 2)] {

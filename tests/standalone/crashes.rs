@@ -3,7 +3,7 @@
 use super::harness::{Cluster, Load, Plan, check, under_both};
 
 #[test]
-fn fail_process_is_a_crash_and_the_server_comes_back_with_what_it_had() {
+fn fail_process_crashes_and_the_server_recovers_its_state() {
     under_both(|protocol| {
         let mut cluster = Cluster::running(&Plan::of(protocol));
         let mut client = cluster.client(1);
@@ -21,7 +21,7 @@ fn fail_process_is_a_crash_and_the_server_comes_back_with_what_it_had() {
 }
 
 #[test]
-fn the_leader_is_killed_under_load() {
+fn cluster_survives_a_leader_kill_under_load() {
     under_both(|protocol| {
         let mut cluster = Cluster::running(&Plan::of(protocol));
         let load = Load::begin(&cluster, 1..=3, 4);
@@ -41,7 +41,7 @@ fn the_leader_is_killed_under_load() {
 
 #[test]
 #[ignore = "slow"]
-fn all_are_killed_under_load_and_nothing_that_was_answered_is_lost() {
+fn killing_all_servers_under_load_loses_no_acknowledged_write() {
     under_both(|protocol| {
         for servers in [3, 5] {
             let mut cluster = Cluster::running(&Plan { servers, ..Plan::of(protocol) });
@@ -62,7 +62,7 @@ fn all_are_killed_under_load_and_nothing_that_was_answered_is_lost() {
 
 /// A server that was away for long catches up.
 #[test]
-fn who_comes_back_late_catches_up() {
+fn late_restarted_server_catches_up() {
     under_both(|protocol| {
         let mut cluster = Cluster::running(&Plan::of(protocol));
         let load = Load::begin(&cluster, 1..=2, 6);

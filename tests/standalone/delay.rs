@@ -8,7 +8,7 @@ const DELAY: Duration = Duration::from_millis(200);
 
 #[test]
 #[ignore = "slow"]
-fn with_a_delay_a_leader_is_elected_and_a_put_takes_four_of_them() {
+fn leader_is_elected_and_a_put_takes_four_message_delays() {
     under_both(|protocol| {
         let plan = Plan { arguments: &["--delay", "200ms"], ..Plan::of(protocol) };
         let mut cluster = Cluster::running(&plan);

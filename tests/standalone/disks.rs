@@ -11,7 +11,7 @@ const ONLY_LEARNS: &str = "is a non-voting learner";
 
 /// This loss is unavoidable; the test shows that the checker reports it.
 #[test]
-fn when_all_disks_are_lost_so_is_what_was_answered_and_the_checker_says_so() {
+fn checker_detects_lost_writes_after_all_disks_are_wiped() {
     let mut cluster = Cluster::running(&Plan::of("raft"));
     let mut client = cluster.client(1);
     assert_eq!(client.ask("put 'a' 1"), "success");
@@ -30,7 +30,7 @@ fn when_all_disks_are_lost_so_is_what_was_answered_and_the_checker_says_so() {
 
 #[test]
 #[ignore = "slow"]
-fn who_lost_its_disk_learns_for_good_and_when_two_have_nothing_is_decided_any_more() {
+fn wiped_server_stays_a_learner_and_two_wipes_stop_progress() {
     under_both(|protocol| {
         let mut cluster = Cluster::running(&Plan::of(protocol));
         let load = Load::begin(&cluster, 1..=2, 7);
@@ -95,7 +95,7 @@ fn a_learner_leaves_no_majority_where_another_server_is_down() {
 /// As in a small virtual machine, with the data in a folder of its host.
 #[needs(cc)]
 #[test]
-fn a_server_needs_little_room_and_says_where_a_folder_cannot_be_synced() {
+fn a_server_needs_little_room_and_says_where_a_directory_cannot_be_synced() {
     let mut cluster = Cluster::planned(Plan { servers: 1, ..Plan::of("raft") });
     let library = cluster.path("poor_disk.so");
     let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/standalone/poor_disk.c");
@@ -118,7 +118,7 @@ fn a_server_needs_little_room_and_says_where_a_folder_cannot_be_synced() {
 /// the puts that it acknowledged with server 1 could be lost.
 #[test]
 #[ignore = "slow"]
-fn a_server_whose_log_was_cut_short_does_not_begin() {
+fn server_with_a_truncated_log_does_not_start() {
     under_both(|protocol| {
         let mut cluster = Cluster::running(&Plan::of(protocol));
         let mut client = cluster.client(1);
@@ -134,9 +134,9 @@ fn a_server_whose_log_was_cut_short_does_not_begin() {
         let used = whole.iter().rposition(|byte| *byte != 0).expect("it is not empty");
         fs::write(&log, &whole[..used / 2]).expect("nobody has it");
         let refused = ended(cluster.server_command(&["2"]), "");
-        let said = String::from_utf8_lossy(&refused.stderr);
-        assert_eq!(refused.status.code(), Some(4), "{said}");
-        assert!(said.contains("its end has been truncated or damaged. Nothing was changed"), "{said}");
+        let output = String::from_utf8_lossy(&refused.stderr);
+        assert_eq!(refused.status.code(), Some(4), "{output}");
+        assert!(output.contains("its end has been truncated or damaged. Nothing was changed"), "{output}");
         assert!(fs::read(&log).expect("it is there") == whole[..used / 2]);
         // With a good copy it is a member as before.
         fs::write(&log, &whole).expect("nobody has it");
@@ -150,7 +150,7 @@ fn a_server_whose_log_was_cut_short_does_not_begin() {
 
 /// The folders in `folders_of_format_1` were written by release 08d5ad4, after `put 'a' 1`, `put 'b' {'x': 2}` and `get 'a'`.
 #[test]
-fn a_folder_of_format_1_is_opened_whole() {
+fn a_directory_of_format_1_is_opened_whole() {
     under_both(|protocol| {
         let mut cluster = Cluster::planned(Plan { servers: 1, ..Plan::of(protocol) });
         let old = format!("{}/tests/standalone/folders_of_format_1/{protocol}", env!("CARGO_MANIFEST_DIR"));

@@ -115,7 +115,7 @@ fn a_forgotten_option_never_advises_replacing_the_cluster_of_five() {
 }
 
 #[test]
-fn the_wording_of_the_remedies() {
+fn remedy_messages_match_their_snapshot() {
     let mut cluster = bootstrapped(Plan::by_port("multi-paxos"));
     cluster.leave(1);
     let errors = [

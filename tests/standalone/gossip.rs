@@ -22,7 +22,7 @@ fn assert_equal_soon(cluster: &mut Cluster, expected: &[&str]) {
 /// A client waits for a server that it has chosen before the connection is open. An operation under way is answered by the
 /// server that was asked, even if the user chooses another one meanwhile.
 #[test]
-fn who_chooses_another_server_loses_no_answer() {
+fn switching_servers_loses_no_response() {
     let mut cluster = start();
     for number in 0..10_u32 {
         let (server, other) = (number % 3 + 1, (number + 1) % 3 + 1);
@@ -63,7 +63,7 @@ fn a_put_at_one_server_is_seen_at_the_others() {
 }
 
 #[test]
-fn stores_that_grew_apart_are_equal_when_the_link_is_mended() {
+fn diverged_stores_converge_after_the_link_heals() {
     let mut cluster = start();
     assert_equal_soon(&mut cluster, &["first:1"]);
     cluster.ask(1, "failLink 3");

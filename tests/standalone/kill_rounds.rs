@@ -11,12 +11,12 @@ const DEAD_MS: u64 = 500;
 
 #[test]
 #[ignore = "slow"]
-fn kill_rounds_of_multi_paxos() {
+fn multi_paxos_survives_repeated_kills() {
     kill_rounds(PROTOCOLS[0]);
 }
 
 #[test]
-fn kill_rounds_of_raft() {
+fn raft_survives_repeated_kills() {
     kill_rounds(PROTOCOLS[1]);
 }
 

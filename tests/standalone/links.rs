@@ -5,7 +5,7 @@ use crate::support::waiting::wait_until;
 
 /// The leader is cut off, so that the others have to elect one of them.
 #[test]
-fn a_majority_goes_on_without_a_leader_that_is_cut_off_which_catches_up_afterwards() {
+fn majority_continues_and_the_partitioned_leader_catches_up() {
     under_both(|protocol| {
         let mut cluster = Cluster::running(&Plan::of(protocol));
         let load = Load::begin(&cluster, 1..=2, 2);
@@ -53,7 +53,7 @@ fn a_link_stays_cut_when_one_end_is_started_again() {
 
 /// Of five servers two are cut off: they decide nothing, and the three others do.
 #[test]
-fn of_five_servers_the_three_that_are_connected_go_on() {
+fn of_five_servers_the_three_that_are_connected_continue() {
     under_both(|protocol| {
         let mut cluster = Cluster::running(&Plan { servers: 5, ..Plan::of(protocol) });
         let load = Load::begin(&cluster, 1..=2, 3);

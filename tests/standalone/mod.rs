@@ -5,6 +5,7 @@
 //! crashes: `SPLITBRAIN_KILL_ROUNDS=50 cargo test --test suite kill_rounds`; `SPLITBRAIN_KILL_SEED` repeats one.
 
 mod bad_histories;
+mod bootstrap;
 mod checkpoints;
 mod client_bench;
 mod command_line;
@@ -14,20 +15,19 @@ mod crashes;
 mod delay;
 mod disks;
 mod five_terminals;
-mod founding;
 mod gossip;
 pub mod harness;
 mod kill_rounds;
-mod leaving;
 mod links;
+mod log_recovery;
 mod open_port;
 mod operations;
-mod own_log;
 mod recording;
 mod refusals;
 mod rejected_clients;
 mod secrets;
 mod sessions;
-mod silence;
+mod shutdown;
+mod silent_connections;
 mod terminal;
 mod tour;

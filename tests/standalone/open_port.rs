@@ -110,7 +110,7 @@ fn is_answered(stream: &mut TcpStream, sequence: u64) -> bool {
 
 #[test]
 #[ignore = "slow"]
-fn who_does_not_begin_with_an_introduction_is_closed() {
+fn connection_without_a_handshake_is_closed() {
     let mut cluster = Cluster::of_three(PAXOS);
     let half_a_frame = [length(100).as_slice(), &[0; 50]].concat();
     let mut silent: Vec<_> = (1..=3).map(|server| connect(cluster.port(server))).collect();
@@ -144,7 +144,7 @@ fn who_does_not_begin_with_an_introduction_is_closed() {
 }
 
 #[test]
-fn introductions_that_do_not_fit_are_refused_with_the_reason() {
+fn mismatched_handshake_is_rejected_with_the_reason() {
     let mut cluster = Cluster::of_three(PAXOS);
     let client = Introduction::of_client(PAXOS, 5);
     let standing = DiskStanding { disk: DiskNumber(1), founding: None };
@@ -193,7 +193,7 @@ fn introductions_that_do_not_fit_are_refused_with_the_reason() {
 }
 
 #[test]
-fn a_client_that_says_what_clients_do_not_say_is_closed() {
+fn client_sending_an_invalid_message_is_disconnected() {
     let mut cluster = Cluster::of_three(PAXOS);
     let stamp =
         Stamp { clock: u64::MAX, server: NodeName::server(9), incarnation: splitbrain_core::base::Incarnation(9) };
@@ -239,7 +239,7 @@ fn a_client_that_says_what_clients_do_not_say_is_closed() {
 /// The limit of an introduction does not apply to a request that arrives together with it.
 #[test]
 #[ignore = "slow"]
-fn the_longest_request_is_answered_also_right_behind_the_introduction() {
+fn largest_request_is_served_directly_after_the_handshake() {
     let mut cluster = Cluster::of_three(PAXOS);
     let leader = port_of(&mut cluster, PAXOS);
     let long = "v".repeat(bounds::REQUEST_FRAME_BYTES - 100);
@@ -296,18 +296,18 @@ fn assert_bounded_for_who_takes_nothing(protocol: &'static str) {
 }
 
 #[test]
-fn who_takes_none_of_his_answers_costs_no_more_than_a_bound_under_gossip() {
+fn unread_responses_are_bounded_under_gossip() {
     assert_bounded_for_who_takes_nothing("gossip");
 }
 
 #[test]
-fn who_takes_none_of_his_answers_costs_no_more_than_a_bound_under_consensus() {
+fn unread_responses_are_bounded_under_consensus() {
     assert_bounded_for_who_takes_nothing(PAXOS);
 }
 
 #[test]
 #[ignore = "slow"]
-fn connections_of_any_number_leave_room_for_others() {
+fn connection_flood_does_not_lock_out_others() {
     let mut cluster = Cluster::of_three(PAXOS);
     for number in 0..5000 {
         drop(connect(cluster.port(number % 3 + 1)));
@@ -349,7 +349,7 @@ fn impostor(cluster: &Cluster, protocol: &str, at: u32, founding: Option<Foundin
 
 #[test]
 #[ignore = "slow"]
-fn who_says_that_he_is_a_server_is_closed_for_garbage_and_for_numbers_that_none_can_follow() {
+fn peer_sending_garbage_or_extreme_numbers_is_disconnected() {
     for (protocol, far) in [
         (PAXOS, bytes_of(&prepare(u64::MAX))),
         (PAXOS, bytes_of(&prepare(limits::GREATEST_TERM + 1))),
@@ -390,7 +390,7 @@ fn who_says_that_he_is_a_server_is_closed_for_garbage_and_for_numbers_that_none_
 
 /// The stranger follows the leader until it knows where the log ends, and then claims to lead.
 #[test]
-fn who_claims_to_lead_and_sends_what_makes_no_log_ends_no_server() {
+fn invalid_log_from_a_fake_leader_crashes_no_server() {
     let mut cluster = Cluster::of_three("raft");
     cluster.kill(3);
     let leader = port_of(&mut cluster, "raft");
@@ -418,7 +418,7 @@ fn who_claims_to_lead_and_sends_what_makes_no_log_ends_no_server() {
 /// A few bytes ask for as much of the log as fits into a message.
 #[test]
 #[ignore = "slow"]
-fn who_pulls_without_end_and_takes_nothing_costs_no_more_than_a_bound() {
+fn endless_unread_pulls_have_bounded_cost() {
     let mut cluster = Cluster::of_three("raft");
     let puts: String = (0..300).map(|count| format!("put {count} 'a value'\n")).collect();
     assert_eq!(cluster.answers(50, &puts).len(), 300);
@@ -432,7 +432,7 @@ fn who_pulls_without_end_and_takes_nothing_costs_no_more_than_a_bound() {
 }
 
 #[test]
-fn a_founding_record_from_outside_changes_nothing_of_one_that_is_there() {
+fn foreign_bootstrap_record_does_not_replace_the_existing_one() {
     let mut cluster = Cluster::of_three(PAXOS);
     cluster.kill(3);
     let record = |cluster: &Cluster| {
@@ -468,7 +468,7 @@ fn a_founding_record_from_outside_changes_nothing_of_one_that_is_there() {
 
 /// Two clients each write with the greatest clock that there is: under gossip a write is stamped with one above it.
 #[test]
-fn a_client_that_names_the_greatest_clock_ends_no_server_of_gossip() {
+fn maximum_client_clock_crashes_no_gossip_server() {
     let mut cluster = Cluster::of_three("gossip");
     for server in 1..=3 {
         for clock in [limits::GREATEST_CLOCK - 1, limits::GREATEST_CLOCK, u64::MAX] {
@@ -497,7 +497,7 @@ fn a_client_that_names_the_greatest_clock_ends_no_server_of_gossip() {
 
 /// A heartbeat is answered on the connection on which it came.
 #[test]
-fn an_impostors_heartbeat_is_a_heartbeat() {
+fn impostor_heartbeat_is_handled_like_any_other() {
     let mut cluster = Cluster::of_three(PAXOS);
     cluster.kill(3);
     let mut stream = impostor(&cluster, PAXOS, 1, None);

@@ -5,7 +5,7 @@ use splitbrain_core::store::{Operation, Value};
 use super::harness::{Cluster, Load, Plan, check, under_both};
 
 #[test]
-fn what_is_put_is_got_and_stands_in_every_chain() {
+fn put_is_readable_and_appears_in_every_chain() {
     under_both(|protocol| {
         let mut cluster = Cluster::running(&Plan::of(protocol));
         let mut client = cluster.client(1);
@@ -27,7 +27,7 @@ fn what_is_put_is_got_and_stands_in_every_chain() {
 }
 
 #[test]
-fn two_clients_at_once_and_five_servers() {
+fn five_servers_serve_two_concurrent_clients() {
     under_both(|protocol| {
         let mut cluster = Cluster::running(&Plan { servers: 5, ..Plan::of(protocol) });
         let load = Load::begin(&cluster, 1..=2, 1);

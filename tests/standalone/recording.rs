@@ -64,11 +64,11 @@ fn assert_replayed(protocol: &'static str) {
     for name in ["server-1", "server-2", "server-3", "again", "client-1", "client-2"] {
         let file = cluster.path(&format!("{name}.jsonl"));
         let output = replay(&file);
-        let said = String::from_utf8_lossy(&output.stdout).into_owned();
+        let printed = String::from_utf8_lossy(&output.stdout).into_owned();
         assert_eq!((output.status.code(), output.stderr.as_slice()), (Some(0), [].as_slice()), "{output:?}");
-        assert!(said.contains(" identically"), "{said}");
+        assert!(printed.contains(" identically"), "{printed}");
         let was_killed = name == format!("server-{killed}");
-        assert!(was_killed || !said.contains("was killed"), "{name} left when it was told to: {said}");
+        assert!(was_killed || !printed.contains("was killed"), "{name} left when it was told to: {printed}");
         assert_cut_off(&file);
         assert_changed(&file);
     }
@@ -101,22 +101,22 @@ fn assert_changed(file: &Path) {
 }
 
 #[test]
-fn a_session_of_multi_paxos_comes_out_the_same() {
+fn multi_paxos_session_replays_identically() {
     assert_replayed("multi-paxos");
 }
 
 #[test]
-fn a_session_of_raft_comes_out_the_same() {
+fn raft_session_replays_identically() {
     assert_replayed("raft");
 }
 
 #[test]
-fn a_session_of_gossip_comes_out_the_same() {
+fn gossip_session_replays_identically() {
     assert_replayed("gossip");
 }
 
 #[test]
-fn what_replay_says() {
+fn replay_reports_each_outcome() {
     let (cluster, killed) = recorded("gossip");
     let file = cluster.path(&format!("server-{}.jsonl", killed % 3 + 1));
     let text = fs::read_to_string(&file).expect("a recording");
@@ -134,7 +134,7 @@ fn what_replay_says() {
 
 /// A recording never replaces another file.
 #[test]
-fn a_recording_is_a_new_file() {
+fn recording_requires_a_new_file() {
     let cluster = Cluster::planned(Plan::by_port("gossip"));
     fs::write(cluster.path("notes"), "mine").expect("a file");
     for command in
@@ -142,8 +142,8 @@ fn a_recording_is_a_new_file() {
     {
         let output = ended(command, "e\n");
         assert_eq!(output.status.code(), Some(4), "{output:?}");
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert!(said.contains("could not create the recording notes (the file must not exist yet)"), "{said}");
+        let printed = String::from_utf8_lossy(&output.stderr);
+        assert!(printed.contains("could not create the recording notes (the file must not exist yet)"), "{printed}");
     }
     assert_eq!(fs::read_to_string(cluster.path("notes")).expect("a file"), "mine");
 }

@@ -40,7 +40,7 @@ fn foreign() -> [Otherwise; 3] {
 }
 
 #[test]
-fn a_server_that_was_started_otherwise_is_refused() {
+fn server_with_mismatched_options_is_rejected() {
     for otherwise in foreign().into_iter().chain([delayed()]) {
         let mut cluster = Cluster::planned(Plan::of("raft"));
         cluster.start(1);
@@ -57,7 +57,7 @@ fn a_server_that_was_started_otherwise_is_refused() {
 }
 
 #[test]
-fn the_folder_and_the_port_of_another_server_are_refused() {
+fn the_directory_and_the_port_of_another_server_are_refused() {
     under_both(|protocol| {
         let mut cluster = Cluster::planned(Plan::of(protocol));
         cluster.start(1);

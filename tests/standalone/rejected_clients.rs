@@ -29,10 +29,10 @@ fn mismatches() -> [(Plan, Plan, &'static str); 7] {
 #[track_caller]
 fn assert_rejected(cluster: &Cluster, plan: &Plan, why: &str) {
     let output = ended(cluster.client_command_of(plan, &["1"]), "nominate 1\nget a\n");
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert_eq!((output.status.code(), &output.stdout[..]), (Some(3), &[][..]), "{why}: {said}");
-    let error = said.lines().find(|line| line.starts_with("error: no server accepts this client: "));
-    assert!(error.is_some_and(|error| error.contains(why)), "{why}: {said}");
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert_eq!((output.status.code(), &output.stdout[..]), (Some(3), &[][..]), "{why}: {printed}");
+    let error = printed.lines().find(|line| line.starts_with("error: no server accepts this client: "));
+    assert!(error.is_some_and(|error| error.contains(why)), "{why}: {printed}");
     let mut seen = Seen::start("xterm", &cluster.client_command_of(plan, &["1"]));
     seen.wait_for("no server accepts this client");
     seen.assert_left(3);

@@ -11,7 +11,7 @@ use super::harness::{Cluster, Plan, check, ended, under_both};
 use crate::support::waiting::wait_until;
 
 #[test]
-fn a_client_asks_the_server_to_which_it_is_reconnected_and_goes_on_without_it() {
+fn a_client_asks_the_server_to_which_it_is_reconnected_and_continues_without_it() {
     under_both(|protocol| {
         let mut cluster = Cluster::running(&Plan::of(protocol));
         let mut client = cluster.client_with(1, &["--debug"]);
@@ -34,7 +34,7 @@ fn a_client_asks_the_server_to_which_it_is_reconnected_and_goes_on_without_it() 
 
 /// A server that introduces itself, and then sends nothing: a client that has chosen it goes on with the others.
 #[test]
-fn a_chosen_server_that_says_nothing_counts_as_absent_after_a_while() {
+fn silent_preferred_server_times_out() {
     let cluster = Cluster::planned(Plan::by_port("multi-paxos"));
     let listener = TcpListener::bind(("127.0.0.1", cluster.port(1))).expect("the port was free");
     let standing = DiskStanding { disk: DiskNumber(1), founding: None };
@@ -53,7 +53,7 @@ fn a_chosen_server_that_says_nothing_counts_as_absent_after_a_while() {
 }
 
 #[test]
-fn who_is_nominated_leads() {
+fn nominated_server_becomes_leader() {
     under_both(|protocol| {
         let mut cluster = Cluster::running(&Plan::of(protocol));
         let mut client = cluster.client(1);
@@ -108,7 +108,7 @@ fn a_client_may_be_started_again_and_of_two_at_once_the_later_one_stays() {
 
 /// Servers ignore requests of a session before the latest one, so such a client would wait forever.
 #[test]
-fn a_client_whose_clock_is_behind_that_of_its_predecessor_is_told_so() {
+fn client_clock_behind_its_predecessor_is_reported() {
     for protocol in ["multi-paxos", "raft", "gossip"] {
         let mut cluster = Cluster::of_three(protocol);
         let (session, depth) = (u64::MAX, cluster.depth(1));
@@ -124,7 +124,10 @@ fn a_client_whose_clock_is_behind_that_of_its_predecessor_is_told_so() {
         cluster.kill(1);
         cluster.start(1);
         let output = ended(cluster.client_command(&["1"]), "reconnect 1\nput a 2\n");
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.code() == Some(3) && said.contains("use another id, or correct the clock"), "{said}");
+        let printed = String::from_utf8_lossy(&output.stderr);
+        assert!(
+            output.status.code() == Some(3) && printed.contains("use another id, or correct the clock"),
+            "{printed}"
+        );
     }
 }

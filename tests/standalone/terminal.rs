@@ -44,7 +44,7 @@ fn with_server(arguments: &[&str]) -> (Cluster, Seen) {
 }
 
 #[test]
-fn a_server_has_a_prompt_that_completes_and_shows_what_it_holds() {
+fn server_prompt_completes_commands_and_shows_state() {
     let (_cluster, mut seen) = with_server(&[]);
     // The remark came while the prompt was shown, and stands above it.
     seen.wait_for("connected to server 2");
@@ -77,7 +77,7 @@ fn messages_are_shown_above_the_line_that_is_typed() {
 }
 
 #[test]
-fn a_server_leaves_at_the_end_of_input_and_at_an_interruption() {
+fn server_exits_on_eof_and_interrupt() {
     for (keys, code) in [(CTRL_C, 130), (CTRL_D, 0), ("exit\r", 0), ("quit\r", 0)] {
         let cluster = Cluster::planned(Plan::by_port("multi-paxos"));
         let mut seen = server(&cluster, &[]);
@@ -105,7 +105,7 @@ fn an_interruption_drops_the_line_that_is_typed_and_says_how_to_leave() {
 }
 
 #[test]
-fn the_terminal_is_ordinary_after_a_crash() {
+fn terminal_mode_is_restored_after_a_crash() {
     let (mut cluster, mut seen) = with_server(&[]);
     seen.press("failProcess\r");
     assert_eq!(seen.end().signal(), Some(9), "{}", seen.text);
@@ -115,7 +115,7 @@ fn the_terminal_is_ordinary_after_a_crash() {
 }
 
 #[test]
-fn an_answer_that_comes_late_stands_above_the_prompt() {
+fn late_response_appears_above_the_prompt() {
     let mut cluster = Cluster::planned(Plan::by_port("multi-paxos"));
     let mut seen = client(&cluster);
     seen.press(&format!("get 'late'{TAB}\r"));
@@ -161,7 +161,7 @@ fn an_operation_that_waits_can_be_interrupted() {
 }
 
 #[test]
-fn a_client_leaves_when_it_is_told_to() {
+fn client_exits_on_request() {
     let cluster = Cluster::planned(Plan::by_port("multi-paxos"));
     for (keys, code) in [("e\r", 0), ("exit\r", 0), ("quit\r", 0), (CTRL_C, 130), (CTRL_D, 0)] {
         let mut seen = client(&cluster);

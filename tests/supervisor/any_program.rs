@@ -30,7 +30,7 @@ fn folder() -> TempDir {
 #[needs(python3, namespaces)]
 #[test]
 #[ignore = "slow"]
-fn the_page_shows_what_a_server_with_sockets_does() {
+fn documented_socket_server_matches_its_output() {
     let folder = folder();
     fs::write(folder.path().join("kv.txt"), PAGE.block("text", "replicas agree")).expect("it can be written");
     let output = Run::start_in(folder.path(), &["--connections", "kv.txt"], "").end();
@@ -76,8 +76,8 @@ fn meets_every_fault(folder: &Path, service: &Service<'_>) {
     );
     let output = Run::start_in(folder, &[], script.replace("\n        ", "\n")).end();
     // Only standard output is compared: warnings name the faults that met no packet.
-    let said = golden(&output);
-    assert!(said.starts_with(&format!("exit code: 0\nstdout:\n{answer}\nstderr:\n")), "{said}");
+    let printed = golden(&output);
+    assert!(printed.starts_with(&format!("exit code: 0\nstdout:\n{answer}\nstderr:\n")), "{printed}");
 }
 
 #[needs(python3, namespaces)]
@@ -117,7 +117,7 @@ fn every_fault_reaches_etcd() {
 #[needs(python3, namespaces)]
 #[test]
 #[ignore = "slow"]
-fn a_golden_holds_what_such_a_script_prints() {
+fn golden_file_captures_socket_program_output() {
     let folder = folder();
     fs::create_dir(folder.path().join("scripts")).expect("a folder of our own");
     let script = "run \"python3 kv.py s1 s1\" network=ip port=80\ncluster servers=1 clients=1\nexec c1 \"python3 kv.py ask s1 copy x here\"\n";
@@ -177,7 +177,7 @@ fn packets_are_written_for_wireshark() {
 #[needs(python3, namespaces)]
 #[test]
 #[ignore = "slow"]
-fn connections_are_counted_with_what_became_of_them() {
+fn connections_are_counted_by_outcome() {
     let folder = folder();
     let serve = "import socket, sys
 server = socket.create_server(('', 80))
@@ -287,16 +287,16 @@ fn the_answers_of_etcd_are_linearizable_in_a_partition() {
 #[needs(python3, namespaces, ptrace)]
 #[test]
 #[ignore = "slow"]
-fn the_answers_of_a_store_that_copies_once_are_not() {
+fn store_that_replicates_once_is_not_linearizable() {
     let output = Run::start_in(folder().path(), &[], PAGE.block("text", " read=")).end();
-    let said = golden(&output);
-    assert!(said.starts_with("exit code: 1\nstdout:\nlin-kv: not valid\n"), "{said}");
-    assert!(said.contains(&message("not-linearizable", &["0"])), "{said}");
+    let printed = golden(&output);
+    assert!(printed.starts_with("exit code: 1\nstdout:\nlin-kv: not valid\n"), "{printed}");
+    assert!(printed.contains(&message("not-linearizable", &["0"])), "{printed}");
 }
 
 #[needs("redis-server", "redis-cli", ptrace)]
 #[test]
-fn a_command_finds_out_who_leads() {
+fn command_identifies_the_leader() {
     let script = "run \"redis-server --protected-mode no --save '' --dir {data}\" network=ip port=6379
 role \"sh -c 'redis-cli -h {name} role | grep -q master'\"
 cluster servers=2 clients=1
@@ -343,7 +343,7 @@ expect exec c1 "date" match Mon
 
 #[needs(ptrace)]
 #[test]
-fn a_server_begins_as_the_script_says() {
+fn server_starts_with_the_given_run_options() {
     let script = r#"run "sh -c 'echo in $(basename $PWD); echo $GREETING $X; sleep 0.2; echo Ready to go; exec sleep 60'" network=ip ready="Ready to go" folder={data} env="GREETING='hello from {name},' X=1"
 cluster servers=2
 log s2
@@ -353,7 +353,7 @@ log s2
 
 #[needs(ptrace)]
 #[test]
-fn a_script_says_how_long_servers_may_take_to_begin() {
+fn startup_timeout_is_configurable() {
     let script = r#"run "sh -c 'sleep 0.{id}; test -e {data}/slow && sleep 25; touch {data}/slow; echo up; exec sleep 60'" network=ip ready=up
 cluster servers=2 within 150ms
 kill s1
@@ -368,7 +368,7 @@ joinServer 3 within 200ms
 /// Messages of earlier incarnations do not make a server ready. After the finding, later commands do not wait for it.
 #[needs(ptrace)]
 #[test]
-fn servers_that_are_not_ready_again_are_findings() {
+fn server_not_ready_after_restart_fails_the_run() {
     let script = r#"run "sh -c 'echo begins; [ -e again ] || { touch again; echo Ready; }; exec sleep 60'" network=ip ready=Ready folder={data}
 cluster servers=2
 kill s1,s2
@@ -422,9 +422,9 @@ exec s1 {look}
     );
     let folder = folder();
     for time in ["wall", "virtual"] {
-        let said = golden(&Run::start_in(folder.path(), &["--time", time], script.as_str()).end());
-        let said = said.replace(&std::process::id().to_string(), "ID");
-        assert_output!("sockets_and_shared_memory_of_a_node_are_its_own", said);
+        let output = golden(&Run::start_in(folder.path(), &["--time", time], script.as_str()).end());
+        let output = output.replace(&std::process::id().to_string(), "ID");
+        assert_output!("sockets_and_shared_memory_of_a_node_are_its_own", output);
     }
     let left: Vec<_> = places.split(' ').filter(|place| Path::new(place).exists()).collect();
     assert!(left.is_empty(), "{left:?}");
@@ -475,14 +475,14 @@ exec s1 {known}
 log c1
 "
     );
-    let said = golden(&Run::start(&[], script.as_str()).end());
-    let said = said.replace(&port.to_string(), "PORT").replace(&closed.to_string(), "CLOSED");
-    assert_output!(said);
+    let output = golden(&Run::start(&[], script.as_str()).end());
+    let output = output.replace(&port.to_string(), "PORT").replace(&closed.to_string(), "CLOSED");
+    assert_output!(output);
 }
 
 #[needs(linux)]
 #[test]
-fn a_server_that_cannot_begin_so_is_explained() {
+fn invalid_startup_options_are_explained() {
     let without_network = "run \"./server\" env=A=1\ncluster servers=1\n";
     let mistakes = r#"run "./server" network=ip env="A=1 B 2"
 run "./server" network=ip ready="" folder=
@@ -494,12 +494,12 @@ run "./server" network=ip ready="is ready
 "#;
     let taken = "run \"./server\" port=80 outside=\"web=localhost:80\"\n";
     let no_folder = "run \"./server\" network=ip folder=work/{name}\ncluster servers=1\n";
-    let said = [without_network, mistakes, taken, no_folder].map(|script| golden(&Run::start(&[], script).end()));
-    assert_output!(said.join("\n"));
+    let output = [without_network, mistakes, taken, no_folder].map(|script| golden(&Run::start(&[], script).end()));
+    assert_output!(output.join("\n"));
 }
 
 #[test]
-fn a_misspelt_placeholder_is_found_before_anything_runs() {
+fn a_misspelled_placeholder_is_found_before_anything_runs() {
     let script = r#"run "./server --name {nam} {servers:NAME}" network=ip
 run "./server --peers {server:NAME}" port=80
 run "./server" network=ip folder={dat}/{name}
@@ -511,7 +511,7 @@ role "curl http://{adress}/leader"
 
 #[needs(namespaces, tun)]
 #[test]
-fn options_that_such_programs_cannot_follow_are_refused() {
+fn options_unsupported_by_socket_programs_are_rejected() {
     let script = "run \"sleep 60\" network=ip\ncluster servers=1\n";
     assert_output!(golden(&Run::start(&["--protocol", "raft"], script).end()));
     let output = Run::start(&["--time", "wall"], script).end();
@@ -519,18 +519,18 @@ fn options_that_such_programs_cannot_follow_are_refused() {
 }
 
 #[test]
-fn what_has_no_network_of_its_own_runs_no_commands() {
+fn exec_requires_a_node_with_its_own_network() {
     let output = Run::start(&[], "cluster servers=1\nexec s1 \"true\"\n").end();
     assert_output!(golden(&output));
 }
 
 #[test]
-fn nobody_but_its_own_clients_can_ask_a_program_with_sockets() {
+fn socket_program_accepts_requests_only_from_its_own_clients() {
     let asked = "run \"./server\" network=ip port=80\ncluster servers=1 clients=1\nput c1 x 1\nworkload echo\nexpect get c1 x == 1\n\
                  verify all\n";
     let named = "run \"./server\" network=ip port=0\nrun \"./server\" network=udp\n";
-    let said = [asked, named].map(|script| golden(&Run::start(&[], script).end()));
-    assert_output!(said.join("\n"));
+    let output = [asked, named].map(|script| golden(&Run::start(&[], script).end()));
+    assert_output!(output.join("\n"));
 }
 
 /// What a program finds out about sockets, compared with what the same program finds on this machine.
@@ -541,8 +541,13 @@ fn sockets_behave_as_on_linux() {
         let plain = Command::new(python_interpreter()).arg(program).output().expect("it runs");
         let script =
             format!("run \"sleep 600\" network=ip\ncluster servers=1\nexec s1 \"python3 {program}\" within 60s\n");
-        let said = Run::start(&["--time", "virtual"], script).end();
-        assert_eq!(String::from_utf8_lossy(&said.stdout), String::from_utf8_lossy(&plain.stdout), "{}", golden(&said));
+        let output = Run::start(&["--time", "virtual"], script).end();
+        assert_eq!(
+            String::from_utf8_lossy(&output.stdout),
+            String::from_utf8_lossy(&plain.stdout),
+            "{}",
+            golden(&output)
+        );
     }
 }
 
@@ -552,8 +557,8 @@ fn sockets_behave_as_on_linux() {
 fn a_busy_program_opens_connections_without_delay() {
     let script = "run \"sleep 60\" network=ip\ncluster servers=1 clients=1\n\
                   exec c1 \"python3 tests/sockets/while_busy.py s1\"\n";
-    let said = Run::start(&["--time", "virtual"], script).end();
-    assert_eq!(String::from_utf8_lossy(&said.stdout), "answered after 0.002 s\n", "{}", golden(&said));
+    let output = Run::start(&["--time", "virtual"], script).end();
+    assert_eq!(String::from_utf8_lossy(&output.stdout), "answered after 0.002 s\n", "{}", golden(&output));
 }
 
 /// Each fault shows in the answers that a client gets, and in how often it has to ask. They are the same in each run.
@@ -582,9 +587,9 @@ cut s1 -> c1
 heal
 exec c1 \"python3 tests/sockets/question.py s1\" within 9s
 ";
-    let [said, again] = [0; 2].map(|_| Run::start(&["--time", "virtual", "--trace-hash"], script).end());
-    assert_eq!(golden(&said), golden(&again));
-    assert_output!(String::from_utf8_lossy(&said.stdout));
+    let [output, again] = [0; 2].map(|_| Run::start(&["--time", "virtual", "--trace-hash"], script).end());
+    assert_eq!(golden(&output), golden(&again));
+    assert_output!(String::from_utf8_lossy(&output.stdout));
 }
 
 /// Servers that work under a user of their own still find the others by their names.

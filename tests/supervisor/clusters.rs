@@ -45,27 +45,27 @@ fn assert_repeats(name: &str) {
 #[needs(serf, ptrace)]
 #[test]
 #[ignore = "slow"]
-fn serf_repeats() {
+fn serf_is_deterministic() {
     assert_repeats("serf");
 }
 
 #[needs("dqlite-demo", curl, ptrace)]
 #[test]
 #[ignore = "slow"]
-fn dqlite_repeats() {
+fn dqlite_is_deterministic() {
     assert_repeats("dqlite");
 }
 
 #[needs("redis-server", "redis-sentinel", "redis-cli", ptrace)]
 #[test]
 #[ignore = "slow"]
-fn redis_sentinel_repeats() {
+fn redis_sentinel_is_deterministic() {
     assert_repeats("redis-sentinel");
 }
 
 #[needs("/usr/sbin/slapd", ldapadd, ptrace)]
 #[test]
 #[ignore = "slow"]
-fn openldap_repeats() {
+fn openldap_is_deterministic() {
     assert_repeats("openldap");
 }

@@ -36,10 +36,10 @@ fn every_way_to_wait_takes_virtual_time() {
     let ways = source.lines().filter_map(|line| line.trim().strip_prefix("WAY(\"")?.split('"').next());
     let calls: String = ways.map(|way| format!("call n0 {{\"type\":\"wait\",\"how\":\"{way}\"}}\n")).collect();
     let run = || run(&format!("{program} {}", lock.display()), &format!("nodes 1\n{calls}"));
-    let said = run();
-    let (answers, _) = said.split_once("trace hash").expect("it ends with that");
+    let output = run();
+    let (answers, _) = output.split_once("trace hash").expect("it ends with that");
     assert_output!(answers);
-    assert_eq!(run(), said);
+    assert_eq!(run(), output);
 }
 
 /// Signals, processes and files, each compared with what the same program finds when nobody supervises it.
@@ -57,7 +57,7 @@ fn a_program_finds_what_it_finds_on_linux() {
     let plain = assert_cmd::Command::new(&program).write_stdin(lines).output().unwrap();
     let calls: String =
         cases.iter().map(|case| format!("call n0 {{\"type\":\"look\",\"what\":\"{case}\"}}\n")).collect();
-    let said = run(&program, &format!("nodes 1\n{calls}"));
+    let output = run(&program, &format!("nodes 1\n{calls}"));
     let found = |text: &str| -> Vec<String> {
         let found =
             text.lines().filter_map(|line| line.split_once("\"found\":\"")?.1.split('"').next().map(str::to_owned));
@@ -65,8 +65,8 @@ fn a_program_finds_what_it_finds_on_linux() {
     };
     let plain = found(&String::from_utf8(plain.stdout).unwrap());
     assert_eq!(plain.len(), cases.len());
-    assert_eq!(found(&said), plain, "{said}");
-    assert_eq!(run(&program, &format!("nodes 1\n{calls}")), said);
+    assert_eq!(found(&output), plain, "{output}");
+    assert_eq!(run(&program, &format!("nodes 1\n{calls}")), output);
 }
 
 /// The errno of each emulated syscall with each kind of bad pointer, compared with a native run.
@@ -105,8 +105,8 @@ fn a_timer_ends_when_its_file_is_closed() {
     let program = build(folder.path(), &["cc", "-pthread", "tests/maelstrom/waits.c"]);
     let record = folder.path().join("record");
     let script = format!("run \"{program}\"\nnodes 1\ncall n0 {{\"type\":\"wait\",\"how\":\"closed timerfd\"}}\n");
-    let said = golden(&Run::start(&["--time", "virtual", "--out", record.to_str().expect("UTF-8")], script).end());
-    assert!(said.contains("\"closed timerfd\":250"), "{said}");
+    let output = golden(&Run::start(&["--time", "virtual", "--out", record.to_str().expect("UTF-8")], script).end());
+    assert!(output.contains("\"closed timerfd\":250"), "{output}");
     let steps = fs::read_to_string(record.join("trace.jsonl")).unwrap().matches("\"kind\":\"step\"").count();
     assert!(steps < 10, "{steps}");
 }
@@ -117,8 +117,11 @@ fn a_timer_ends_when_its_file_is_closed() {
 fn a_loop_that_waits_for_a_variable_ends() {
     let folder = tempfile::tempdir().unwrap();
     let program = build(folder.path(), &["cc", "-pthread", "tests/maelstrom/waits.c"]);
-    let said = run(&program, "nodes 1\ncall n0 {\"type\":\"wait\",\"how\":\"variable\"}\n");
-    assert!(said.starts_with("exit code: 0\n") && said.contains("\"variable\":0}\nstderr:\ntrace hash"), "{said}");
+    let output = run(&program, "nodes 1\ncall n0 {\"type\":\"wait\",\"how\":\"variable\"}\n");
+    assert!(
+        output.starts_with("exit code: 0\n") && output.contains("\"variable\":0}\nstderr:\ntrace hash"),
+        "{output}"
+    );
 }
 
 /// The ids and the order of the answers depend on chance and on threads. Both are equal in each run with a seed, and
@@ -135,21 +138,21 @@ fn gives_unique_ids_that_repeat(program: &str) {
 
 #[needs(rustc, ptrace)]
 #[test]
-fn a_program_in_rust_repeats() {
+fn rust_program_is_deterministic() {
     let folder = tempfile::tempdir().unwrap();
     gives_unique_ids_that_repeat(&build(folder.path(), &["rustc", "tests/maelstrom/ids.rs"]));
 }
 
 #[needs("g++", ptrace)]
 #[test]
-fn a_program_in_cpp_repeats() {
+fn cpp_program_is_deterministic() {
     let folder = tempfile::tempdir().unwrap();
     gives_unique_ids_that_repeat(&build(folder.path(), &["g++", "tests/maelstrom/ids.cpp"]));
 }
 
 #[needs(go, ptrace)]
 #[test]
-fn a_program_in_go_repeats() {
+fn go_program_is_deterministic() {
     let folder = tempfile::tempdir().unwrap();
     gives_unique_ids_that_repeat(&build(folder.path(), &["go", "build", "tests/maelstrom/ids.go"]));
 }
@@ -157,7 +160,7 @@ fn a_program_in_go_repeats() {
 #[needs(javac, ptrace)]
 #[test]
 #[ignore = "slow"]
-fn a_program_in_java_repeats() {
+fn java_program_is_deterministic() {
     let folder = tempfile::tempdir().unwrap();
     let status = Command::new("javac").arg("-d").arg(folder.path()).arg("tests/maelstrom/Ids.java").status();
     assert!(status.unwrap().success());
@@ -177,18 +180,18 @@ fn a_bug_in_go_is_found_by_exploring_and_shows_in_every_run() {
     let script = fs::read_dir(&out).unwrap().next().expect("a script was saved").unwrap().path();
     let script = fs::read_to_string(script).unwrap();
     let run = || golden(&Run::start(&["--trace-hash"], script.as_str()).end());
-    let said = run();
-    assert!(said.starts_with("exit code: 1\n") && said.contains("broadcast is not valid"), "{said}");
-    assert_eq!(run(), said);
+    let output = run();
+    assert!(output.starts_with("exit code: 1\n") && output.contains("broadcast is not valid"), "{output}");
+    assert_eq!(run(), output);
 }
 
 /// Signals, child processes, the order of sets, dates and databases.
 #[needs(python3, ptrace, fixed_addresses)]
 #[test]
-fn a_program_in_python_finds_what_it_finds_elsewhere() {
+fn python_program_sees_a_normal_environment() {
     let look = || run("python3 tests/maelstrom/interpreter.py", "nodes 1\ncall n0 {\"type\":\"look\"}\n");
-    let said = look();
-    assert!(said.starts_with("exit code: 0\n"), "{said}");
+    let output = look();
+    assert!(output.starts_with("exit code: 0\n"), "{output}");
     for found in [
         r#""signals":["alarm"]"#,
         r#""date":"2000-01-01 00:00:00""#,
@@ -197,9 +200,9 @@ fn a_program_in_python_finds_what_it_finds_elsewhere() {
         r#""shell":"946684801""#,
         r#""sqlite":"2000-01-01 00:00:01""#,
     ] {
-        assert!(said.contains(found), "{found}: {said}");
+        assert!(output.contains(found), "{found}: {output}");
     }
-    assert_eq!(look(), said);
+    assert_eq!(look(), output);
 }
 
 #[needs(python3)]
@@ -222,9 +225,9 @@ fn a_record_of_a_program_with_a_shim_is_replayed() {
 
 #[needs(node, ptrace)]
 #[test]
-fn a_program_in_javascript_goes_on_after_an_exception() {
+fn a_program_in_javascript_continues_after_an_exception() {
     let ask = || run("node tests/maelstrom/interpreter.js", "nodes 1\ncall n0 {\"type\":\"look\"}\n");
-    let said = ask();
-    assert!(said.contains(r#""caught":["a mistake"],"id":10000,"now":"2000-01-01T00:00:00."#), "{said}");
-    assert_eq!(ask(), said);
+    let output = ask();
+    assert!(output.contains(r#""caught":["a mistake"],"id":10000,"now":"2000-01-01T00:00:00."#), "{output}");
+    assert_eq!(ask(), output);
 }

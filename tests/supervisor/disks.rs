@@ -135,7 +135,7 @@ fn unsynced_data_outlives_kill_and_stop_but_not_a_later_crash() {
 
 #[needs(ptrace)]
 #[test]
-fn lie_failed_sync_flip_and_wipe() {
+fn lying_disk_failed_sync_flip_and_wipe_take_effect() {
     let script = [
         IDLE,
         &shell("mkdir d; echo old > d/a; sync"),
@@ -243,7 +243,7 @@ fn a_program_for_maelstrom_loses_power_and_is_replayed() {
 
 #[needs(ptrace)]
 #[test]
-fn what_cannot_work_is_refused() {
+fn unsupported_disk_usage_is_rejected() {
     let supervised = "crash s1 after 1 output\ncrash s1 when sends tcp to *\ndisk s1 flip 0\n";
     let built_in = "cluster servers=1\ndisk s1 fail reads\ncrash s1 after 1 call\ncrash s1 at call 1\n";
     let mistakes = [

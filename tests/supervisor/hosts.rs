@@ -101,8 +101,8 @@ fn random_addresses_are_a_gap_until_the_user_accepts_them() {
 fn a_switch_of_the_user_that_root_cannot_follow_is_blamed_on_the_host() {
     let mut master = master_after("exec setpriv --bounding-set -sys_ptrace \"$RESTRICT\" docker", Path::new(PROGRAMS));
     let script = "run \"setpriv --reuid 4321 sleep 9\" network=ip\ncluster servers=1\n";
-    let said = golden(&Run::begin(master.env("RESTRICT", &*RESTRICT), script).end());
-    assert!(said.starts_with("exit code: 4") && said.contains("--cap-add SYS_PTRACE"), "{said}");
+    let output = golden(&Run::begin(master.env("RESTRICT", &*RESTRICT), script).end());
+    assert!(output.starts_with("exit code: 4") && output.contains("--cap-add SYS_PTRACE"), "{output}");
 }
 
 #[needs(cc, ipcmk, ptrace)]
@@ -156,15 +156,17 @@ fn an_ordinary_user_can_grade_on_an_older_kernel() {
     let commands = "cp \"$0\" master && chown -R 65534 . && TMPDIR=$PWD exec setpriv --reuid 65534 --regid 65534 \
                     --clear-groups ./master grade --scripts scripts --out out ada";
     let mut shell = launcher_in(&*RESTRICT, directory.path());
-    let said = golden(&shell.args(["linux-6.3", "sh", "-c", commands, env!("CARGO_BIN_EXE_master")]).output().unwrap());
-    assert!(said.starts_with("exit code: 0\nstdout:\nada  1 "), "{said}");
+    let output =
+        golden(&shell.args(["linux-6.3", "sh", "-c", commands, env!("CARGO_BIN_EXE_master")]).output().unwrap());
+    assert!(output.starts_with("exit code: 0\nstdout:\nada  1 "), "{output}");
 }
 
 #[needs(cc, ptrace)]
 #[test]
 fn without_ptrace_a_submission_gets_no_grade_instead_of_zero_points() {
-    let said = golden(&subcommand_on("no-ptrace", course().path(), "grade --box off --scripts scripts --out out ada"));
-    assert!(said.starts_with("exit code: 4") && said.contains("the kernel refused ptrace"), "{said}");
+    let output =
+        golden(&subcommand_on("no-ptrace", course().path(), "grade --box off --scripts scripts --out out ada"));
+    assert!(output.starts_with("exit code: 4") && output.contains("the kernel refused ptrace"), "{output}");
 }
 
 #[needs(namespaces, ptrace)]
@@ -176,6 +178,6 @@ fn a_temporary_directory_with_noexec_is_not_blamed_on_the_program() {
         r#"exec unshare -rm sh -c 'mount -t tmpfs -o noexec none "$TMPDIR" && SPLITBRAIN_KEEP_MB=0 exec "$@"' sh"#;
     let mut master = master_after(launch, project.path());
     let script = "run \"./server 99\" network=localhost\ncluster servers=1\n";
-    let said = golden(&Run::begin(&mut master, script).end());
-    assert!(said.starts_with("exit code: 4") && said.contains("`noexec`"), "{said}");
+    let output = golden(&Run::begin(&mut master, script).end());
+    assert!(output.starts_with("exit code: 4") && output.contains("`noexec`"), "{output}");
 }

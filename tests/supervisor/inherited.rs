@@ -6,7 +6,7 @@ use crate::supervisor::setup::{directory_with, output_of};
 
 #[needs(cc, ptrace)]
 #[test]
-fn a_program_and_a_command_inherit_the_same() {
+fn program_and_command_inherit_the_same_process_state() {
     let directory = directory_with(&["cc"], "inherited.c");
     let script = r#"run "./program /tmp/inherited" network=ip env=A=1
 cluster servers=1

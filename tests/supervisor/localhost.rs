@@ -132,7 +132,7 @@ fn peers_see_a_server_end_as_a_process_does_and_its_port_is_free_again() {
         ("data that is not sent yet", "1 flood read", "drop tcp s1 -> c1\nwait 1s\nkill s1\nheal"),
         ("kill in a pause", "1 one read", "pause s1\nwait 1s\nkill s1"),
     ];
-    let said = cases.map(|(name, steps, end)| {
+    let output = cases.map(|(name, steps, end)| {
         let expected = if end.is_empty() { "when s1 dies: restart s1\n" } else { "" };
         let restart = if end.contains("restart") || end.is_empty() { "" } else { "exec c1 \"NODE ask 7001\"\nrestart s1\n" };
         let script = format!(
@@ -142,7 +142,7 @@ fn peers_see_a_server_end_as_a_process_does_and_its_port_is_free_again() {
         );
         format!("# {name}\n{}", run(&[], &script))
     });
-    assert_output!(said.join("\n"));
+    assert_output!(output.join("\n"));
 }
 
 #[needs(python3, ptrace)]
@@ -154,7 +154,7 @@ fn of_nodes_that_want_a_port_at_the_same_instant_the_first_gets_it() {
 
 #[needs(python3, ptrace)]
 #[test]
-fn each_write_arrives_whole_and_by_itself() {
+fn each_write_arrives_whole_and_separately() {
     let script = "run \"NODE reads {id}\" network=localhost\ncluster servers=2\nwait 1s\n";
     assert_eq!(printed(script), "s1: 1 2 3 20000\n");
 }
@@ -197,14 +197,14 @@ fn a_search_partitions_and_kills_the_servers() {
 #[needs(python3, ptrace)]
 #[test]
 #[ignore = "slow"]
-fn what_cannot_work_is_refused() {
+fn unsupported_localhost_usage_is_rejected() {
     let start = |options: &str| format!("run \"NODE echo 7000 {{id}}\" {options}\ncluster servers=2\n");
-    let said = [
+    let output = [
         run(&["--time", "wall"], &start("network=localhost")),
         run(&[], "run \"sleep 100\" network=localhost outside=db:5432\n"),
         run(&[], &start("network=localhost port=7001")),
         run(&[], "run \"sleep 100\" network=localhost port={id+65534}\njoinServer 2\n"),
         run(&[], &(start("network=localhost") + "run \"sleep 100\" network=ip\njoinServer 3\n")),
     ];
-    assert_output!(said.join("\n"));
+    assert_output!(output.join("\n"));
 }

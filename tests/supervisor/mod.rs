@@ -13,6 +13,8 @@ mod batches;
 #[cfg(has_supervisor)]
 mod bug_examples;
 #[cfg(has_supervisor)]
+mod buggy_programs;
+#[cfg(has_supervisor)]
 mod captured_output;
 #[cfg(has_supervisor)]
 mod clocks;
@@ -48,7 +50,7 @@ mod missed_checks;
 mod named_services;
 mod names;
 mod node_commands;
-mod program_ends;
+mod program_exits;
 #[cfg(has_supervisor)]
 mod progress;
 #[cfg(has_supervisor)]
@@ -80,5 +82,3 @@ mod syscall_loops;
 mod variables;
 #[cfg(has_supervisor)]
 mod waits;
-#[cfg(has_supervisor)]
-mod wrong_programs;

@@ -55,7 +55,7 @@ exec c1 "python3 -c 'import socket; print(socket.create_connection((\"s1\", 80))
 #[test]
 #[ignore = "slow"]
 fn nodes_reach_each_other_over_both_versions_of_ip() {
-    let said = ["::", "0.0.0.0", "fd00::{address}"].map(|address| {
+    let output = ["::", "0.0.0.0", "fd00::{address}"].map(|address| {
         let ask =
             |node: &str, question: &str| format!("exec {node} \"python3 tests/sockets/peers.py ask {question}\"\n");
         let questions = [("c1", "s1 any"), ("c1", "s1 6"), ("s1", "s1 6"), ("s1", "::1 6"), ("s1", "127.0.0.1 4")];
@@ -64,7 +64,7 @@ fn nodes_reach_each_other_over_both_versions_of_ip() {
             format!("run \"python3 tests/sockets/peers.py serve {address}\" port=80\ncluster servers=1 clients=1\n");
         format!("{address}\n{}", in_both_times(&(run + &questions)))
     });
-    assert_output!(said.join("\n"));
+    assert_output!(output.join("\n"));
 }
 
 /// IPv4 comes first, because more servers listen there.
@@ -86,8 +86,8 @@ fn servers_have_names_of_the_users_choice() {
                   run \"sleep 60\" network=ip names=web\njoinServer 3\n\
                   exec s3 \"getent ahostsv4 db\"\nexec s1 \"getent hosts web\"\n";
     let wrong = "run \"sleep 60\" network=ip names=\"web s1\"\n";
-    let said = [script, wrong].map(|script| golden(&Run::start(&[], script).end()));
-    assert_output!(said.join("\n"));
+    let output = [script, wrong].map(|script| golden(&Run::start(&[], script).end()));
+    assert_output!(output.join("\n"));
 }
 
 #[needs(getent, ptrace)]

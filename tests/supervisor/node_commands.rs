@@ -38,7 +38,7 @@ expect exec all "true" == ""
 }
 
 #[test]
-fn a_misspelt_placeholder_of_a_command_is_found_before_anything_runs() {
+fn a_misspelled_placeholder_of_a_command_is_found_before_anything_runs() {
     let script = r#"run "./server" network=ip port=80
 cluster servers=1 clients=1
 exec s1 "redis-cli -s {dat}/sock ping"
@@ -49,7 +49,7 @@ expect exec s1 "ping {adress}" contains ok
 
 #[needs(ptrace)]
 #[test]
-fn commands_run_while_the_script_goes_on() {
+fn commands_run_while_the_script_continues() {
     let script = r#"run "sleep 60" network=ip
 cluster servers=1 clients=2
 async slow = exec c1 "sh -c 'sleep 0.5; echo slow'"
@@ -90,7 +90,7 @@ log all
 
 #[needs(namespaces, tun)]
 #[test]
-fn what_goes_on_in_the_background_writes_to_the_log() {
+fn background_process_output_is_logged() {
     let script = r#"run "sleep 60" network=ip
 cluster servers=1 clients=1
 exec c1 "sh -c '(sleep 0.1; echo a write is lost; echo it was mine >&2; exit 1) & echo begun'"

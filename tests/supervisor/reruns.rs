@@ -48,15 +48,15 @@ impl Project {
     fn logged(&self, arguments: &str) -> String {
         let mut master = master_in(self.0.path());
         master.args(arguments.split(' ')).env("SPLITBRAIN_LOG", "master::script=info");
-        let said = golden(&Run::begin(&mut master, "").end());
-        assert!(said.starts_with("exit code: 0\n") && !said.contains("may not repeat"), "{said}");
-        said
+        let output = golden(&Run::begin(&mut master, "").end());
+        assert!(output.starts_with("exit code: 0\n") && !output.contains("may not repeat"), "{output}");
+        output
     }
 }
 
-fn assert_once(said: &str, parts: &[&str]) {
+fn assert_once(output: &str, parts: &[&str]) {
     for part in parts {
-        assert_eq!(said.matches(part).count(), 1, "{part}: {said}");
+        assert_eq!(output.matches(part).count(), 1, "{part}: {output}");
     }
 }
 
@@ -69,9 +69,9 @@ fn everything_before_the_loop_happens_once_and_records_are_equal() {
          crash s1\nrestart s1\n{SPIN}kill s2\nrestart s2\nexec s2 \"./counter\"\n"
     ));
     for record in ["a", "b"] {
-        let said = project.master(&format!("--out {record} s.txt"));
-        assert_once(&said, &["exit code: 1\n", "created\n", "failed: "]);
-        assert!(!said.contains("may not repeat"), "{said}");
+        let output = project.master(&format!("--out {record} s.txt"));
+        assert_once(&output, &["exit code: 1\n", "created\n", "failed: "]);
+        assert!(!output.contains("may not repeat"), "{output}");
     }
     assert_eq!(project.shell("diff -r a b; cat a/nodes/s1/log"), "up\nup\n");
     assert_once(&project.shell("cat a/nodes/spin-loops.json"), &["finder"]);
@@ -119,10 +119,10 @@ fn a_file_that_another_program_has_changed_is_left_alone() {
 #[needs(cc, namespaces, ptrace)]
 #[test]
 fn an_attempt_that_differs_is_reported() {
-    let said = Project::spinning_after("./counter counter.c").master("s.txt");
-    assert_once(&said, &["exit code: 0\n", "the nodes wrote other bytes"]);
-    let said = Project::spinning_after("sleep $(./counter counter.c)").master("s.txt");
-    assert_once(&said, &["exit code: 4\n", "the nodes behaved differently the second time"]);
+    let output = Project::spinning_after("./counter counter.c").master("s.txt");
+    assert_once(&output, &["exit code: 0\n", "the nodes wrote other bytes"]);
+    let output = Project::spinning_after("sleep $(./counter counter.c)").master("s.txt");
+    assert_once(&output, &["exit code: 4\n", "the nodes behaved differently the second time"]);
 }
 
 #[needs(cc, namespaces, ptrace)]
@@ -162,8 +162,8 @@ fn replay_and_debug_reuse_the_loops_of_a_record() {
 #[ignore = "slow"]
 fn each_schedule_of_a_search_finds_the_loop_itself() {
     let project = Project::new(ECHO);
-    let said = project.logged("explore --script s.txt --seeds 1..2 --jobs 1");
-    assert!(said.matches(RERUN).count() >= 2, "{said}");
+    let output = project.logged("explore --script s.txt --seeds 1..2 --jobs 1");
+    assert!(output.matches(RERUN).count() >= 2, "{output}");
 }
 
 #[needs(cc, namespaces, ptrace)]
@@ -174,7 +174,7 @@ fn syscall_logs_and_sandboxes_start_empty() {
     project.shell(
         "echo 'expect exec s2 \"ls\" contains made' >> s.txt; mkdir scripts ada; cp s.txt scripts; cp counter ada",
     );
-    let said = project.logged("grade --scripts scripts --seeds 1..1 --out grades ada");
-    assert_once(&Vec::from_iter(said.split_whitespace()).join(" "), &[RERUN, "ada 1 of 1"]);
+    let output = project.logged("grade --scripts scripts --seeds 1..1 --out grades ada");
+    assert_once(&Vec::from_iter(output.split_whitespace()).join(" "), &[RERUN, "ada 1 of 1"]);
     assert_once(&project.logged("show --syscalls s.txt"), &[RERUN, "mkdir(\"made\""]);
 }

@@ -50,9 +50,9 @@ fn a_binary_for_another_host_does_not_run_in_the_shell() {
         ("plain", "wall", "run \"./program\"\ncluster servers=1\n"),
         ("plain", "virtual", "run \"sleep 9\" network=ip\ncluster servers=1\nexec s1 \"./program\"\n"),
     ] {
-        let said = golden(&Run::begin(master_on(host, directory.path()).args(["--time", time]), script).end());
-        assert!(!said.starts_with("exit code: 0"), "{said}");
-        assert!(said.contains("/program`: it is not a program for this host (linux on "), "{said}");
+        let output = golden(&Run::begin(master_on(host, directory.path()).args(["--time", time]), script).end());
+        assert!(!output.starts_with("exit code: 0"), "{output}");
+        assert!(output.contains("/program`: it is not a program for this host (linux on "), "{output}");
     }
 }
 

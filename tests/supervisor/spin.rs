@@ -212,9 +212,9 @@ fn long_computations_take_no_time_and_are_not_taken_for_waits() {
         (program, "bound unsigned nested quotient search recursion limit"),
         (python_counting(), "bound masked counted mining"),
     ] {
-        let said = run(&["--deny-warnings"], &each(&program, kinds));
-        assert!(said.starts_with("exit code: 0"), "{said}");
-        assert_eq!(said.matches(": 0.000, ").count(), kinds.split(' ').count(), "{said}");
+        let output = run(&["--deny-warnings"], &each(&program, kinds));
+        assert!(output.starts_with("exit code: 0"), "{output}");
+        assert_eq!(output.matches(": 0.000, ").count(), kinds.split(' ').count(), "{output}");
     }
 }
 
@@ -242,7 +242,7 @@ fn loops_that_time_growing_work_or_round_their_timeouts_down_are_brief() {
 #[needs(cc, ptrace)]
 #[test]
 #[ignore = "slow"]
-fn cycles_are_told_from_computations_in_a_process_of_any_size() {
+fn cycles_are_distinguished_from_computations_in_a_process_of_any_size() {
     let (_directory, program) = build("cc -O2 -pthread -o", "brief.c");
     assert_eq!(repeated(&each(&program, "large")), "large: 0.000\n");
 }
@@ -251,8 +251,8 @@ fn cycles_are_told_from_computations_in_a_process_of_any_size() {
 #[test]
 #[ignore = "slow"]
 fn a_loop_that_may_be_a_search_is_preempted_with_one_warning() {
-    let said = run(&["--step-limit", "10"], &each(&python_counting(), "endless_search"));
-    let (printed, warnings) = said.split_once("stderr:\n").unwrap();
+    let output = run(&["--step-limit", "10"], &each(&python_counting(), "endless_search"));
+    let (printed, warnings) = output.split_once("stderr:\n").unwrap();
     assert_eq!(whole_seconds(printed), ["exit code: 0", "stdout:", "endless_search: 1"]);
     let line = include_str!("spin/counting.py").lines().position(|line| line.contains("48_271")).unwrap() + 1;
     let expected = format!(
@@ -268,9 +268,9 @@ fn a_loop_that_may_be_a_search_is_preempted_with_one_warning() {
 fn a_command_that_never_leaves_its_loop_times_out() {
     let (_directory, program) = build_c();
     for (kind, is_preempted) in [("flag", false), ("counter", false), ("search", true)] {
-        let said = run(&["--step-limit", "6"], &format!("{ONE_NODE}exec s1 \"{program} {kind}\" within 2s\n"));
-        assert!(said.starts_with("exit code: 1\n") && said.contains("within 2"), "{said}");
-        assert_eq!(said.contains("never blocks, in search_until_done of loops;"), is_preempted, "{said}");
+        let output = run(&["--step-limit", "6"], &format!("{ONE_NODE}exec s1 \"{program} {kind}\" within 2s\n"));
+        assert!(output.starts_with("exit code: 1\n") && output.contains("within 2"), "{output}");
+        assert_eq!(output.contains("never blocks, in search_until_done of loops;"), is_preempted, "{output}");
     }
 }
 

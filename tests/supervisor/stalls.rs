@@ -103,7 +103,7 @@ fn stalls_need_no_fault_period_but_other_faults_do() {
 
 #[needs(ptrace, cc)]
 #[test]
-fn a_stripped_program_has_places_too() {
+fn stripped_program_has_stall_locations() {
     let transcript = transcript_of_finding(&built("cc -s -pthread -o bank \"$0\"", "examples/races/bank.c"));
     assert!(transcript.contains(" in bank:0x"), "{transcript}");
 }

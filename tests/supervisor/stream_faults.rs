@@ -86,7 +86,7 @@ fn a_message_arrives_in_parts_over_a_slow_link(time: &str) {
 #[needs(python3, namespaces, ptrace)]
 #[test]
 #[ignore = "slow"]
-fn resets_in_virtual_time() {
+fn connections_are_reset_in_virtual_time() {
     both_ends_are_reset_under_every_fault("virtual");
     a_handshake_fails_and_the_next_connection_works("virtual");
 }
@@ -94,7 +94,7 @@ fn resets_in_virtual_time() {
 #[needs(python3, namespaces)]
 #[test]
 #[ignore = "slow"]
-fn resets_in_real_time() {
+fn connections_are_reset_in_real_time() {
     both_ends_are_reset_under_every_fault("wall");
     a_handshake_fails_and_the_next_connection_works("wall");
 }
@@ -102,14 +102,14 @@ fn resets_in_real_time() {
 #[needs(python3, namespaces, ptrace)]
 #[test]
 #[ignore = "slow"]
-fn segments_in_virtual_time() {
+fn messages_are_segmented_in_virtual_time() {
     a_message_arrives_in_parts_over_a_slow_link("virtual");
 }
 
 #[needs(python3, namespaces)]
 #[test]
 #[ignore = "slow"]
-fn segments_in_real_time() {
+fn messages_are_segmented_in_real_time() {
     a_message_arrives_in_parts_over_a_slow_link("wall");
 }
 

@@ -188,7 +188,7 @@ fn filters_select_lines_and_logs_can_be_added() {
 
 #[needs(ptrace)]
 #[test]
-fn what_cannot_work_is_refused_with_a_command_that_does() {
+fn unsupported_usage_is_rejected_with_a_working_command() {
     let (directory, mut text) = (tempfile::tempdir().unwrap(), String::new());
     fs::write(directory.path().join("trace.jsonl"), "").unwrap();
     let lockstep = format!(

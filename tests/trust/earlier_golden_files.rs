@@ -34,15 +34,15 @@ fn master(folder: &Folder, arguments: &[&str], script: &str) -> (i32, String) {
 }
 
 #[test]
-fn they_pass_with_one_notice_each() {
+fn earlier_golden_files_pass_with_one_notice_each() {
     insta::assert_snapshot!(released().test(&[]).golden());
 }
 
 #[test]
 fn a_role_that_did_not_wait_for_the_first_election_passes_only_under_earlier_rules() {
     let (folder, script) = (released(), "scripts/afcab8d1/no-leader-yet.txt");
-    let said = folder.test(&[script]);
-    assert!(said.code == 0 && said.out.contains("roles did not wait for a leader"), "{said:?}");
+    let output = folder.test(&[script]);
+    assert!(output.code == 0 && output.out.contains("roles did not wait for a leader"), "{output:?}");
     assert_eq!(folder.test(&[script, "--no-earlier-rules"]).code, 1);
 }
 
@@ -65,8 +65,8 @@ fn assert_added_crash_fails(setup: &str, checks: &str) {
         let folder = Folder::with(&[("a.txt", &script(""))]);
         assert_eq!(folder.test(&["--accept", "--golden", kind]).code, 0);
         folder.write("scripts/a.txt", script("crash leader\n"));
-        let said = folder.test(&[]);
-        assert!(said.code == 1 && !said.out.contains(NOTICE), "{kind}: {said:?}");
+        let output = folder.test(&[]);
+        assert!(output.code == 1 && !output.out.contains(NOTICE), "{kind}: {output:?}");
         let (code, error) = master(&folder, &["--snapshots", "snapshots/a", "scripts/a.txt"], "");
         assert!(code == 1 && !error.contains(NOTICE), "{kind}: {error}");
     }
@@ -76,8 +76,8 @@ fn assert_added_crash_fails(setup: &str, checks: &str) {
 fn every_report_has_the_notice() {
     let folder = released();
     let reports = ["--format", "github", "--junit", "junit.xml", "--html", "report", "--summary", "summary.md"];
-    let said = folder.test(&[&[LEADER], &reports[..]].concat());
-    assert!(said.out.contains(&format!("{LEADER}::{NOTICE}")) && said.out.contains("::notice "), "{said:?}");
+    let output = folder.test(&[&[LEADER], &reports[..]].concat());
+    assert!(output.out.contains(&format!("{LEADER}::{NOTICE}")) && output.out.contains("::notice "), "{output:?}");
     for file in ["junit.xml", "report/index.html", "summary.md"] {
         assert_eq!(folder.read(file).matches(NOTICE).count(), 1, "{file}");
     }
@@ -93,8 +93,8 @@ fn accept_writes_what_a_new_golden_file_would_hold() {
     let new = Folder::accepted(&[("e520f5e6/leader.txt", &folder.read(LEADER))]);
     let transcript = "snapshots/e520f5e6/leader/transcript.txt";
     assert_eq!(folder.read(transcript), new.read(transcript));
-    let said = folder.test(&[LEADER]);
-    assert!(said.code == 0 && !said.out.contains("notice"), "{said:?}");
+    let output = folder.test(&[LEADER]);
+    assert!(output.code == 0 && !output.out.contains("notice"), "{output:?}");
     assert_eq!(folder.test(&[EXPECTATION, "--accept"]).code, 1);
 }
 
@@ -102,9 +102,13 @@ fn accept_writes_what_a_new_golden_file_would_hold() {
 fn a_regression_fails_with_the_difference_under_the_current_rules() {
     let folder = released();
     folder.write(LEADER, folder.read(LEADER).replace("put c1 a 1", "put c1 a 2"));
-    let said = folder.test(&[LEADER]);
-    assert!(said.code == 1 && !said.out.contains("notice"), "{said:?}");
-    assert!(said.out.contains("+0.000000 put c1 a 2") && said.out.contains("-         = s3 leads\n"), "{}", said.out);
+    let output = folder.test(&[LEADER]);
+    assert!(output.code == 1 && !output.out.contains("notice"), "{output:?}");
+    assert!(
+        output.out.contains("+0.000000 put c1 a 2") && output.out.contains("-         = s3 leads\n"),
+        "{}",
+        output.out
+    );
 }
 
 #[test]
@@ -124,10 +128,10 @@ fn both_commands_follow_one_rule_for_a_failed_expectation() {
     let script = folder.read(SNAPSHOT);
     let both = |addition: &str, more: &[&str]| {
         folder.write(SNAPSHOT, format!("{script}{addition}\n"));
-        let said = folder.test(&[&[SNAPSHOT], more].concat());
+        let output = folder.test(&[&[SNAPSHOT], more].concat());
         let (code, error) = master(&folder, &[&["--snapshots", SNAPSHOT_DIRECTORY, SNAPSHOT], more].concat(), "");
         let notice = format!("the expectation on line {} no longer holds: edit the script", script.lines().count() + 1);
-        assert_eq!((said.code, said.out.contains(&notice)), (code, error.contains(&notice)), "{said:?} {error}");
+        assert_eq!((output.code, output.out.contains(&notice)), (code, error.contains(&notice)), "{output:?} {error}");
         (code, error.contains(&notice))
     };
     assert_eq!(both("expect leader == s2", &[]), (0, true));
@@ -233,8 +237,8 @@ fn a_program_that_must_start_and_a_command_that_must_succeed_are_checks() {
 fn printed_lines_check_nothing_if_the_script_prints_and_expects_nothing() {
     let folder = Folder::with(&[("a.txt", "cluster servers=1\n")]);
     let checks_nothing = |arguments: &[&str]| {
-        let said = folder.test(arguments);
-        said.code == 1 && said.out.contains("`# printed lines only` checks nothing here")
+        let output = folder.test(arguments);
+        output.code == 1 && output.out.contains("`# printed lines only` checks nothing here")
     };
     assert!(checks_nothing(&["--accept", "--golden", "printed"]) && !folder.has("snapshots/a"));
     folder.write("snapshots/a/transcript.txt", "# printed lines only\n");

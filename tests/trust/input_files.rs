@@ -58,7 +58,7 @@ fn a_read_finds_a_write_exactly_if_their_values_are_equal() {
 }
 
 #[test]
-fn histories_that_an_earlier_release_judged_correctly_keep_their_verdict() {
+fn histories_that_an_earlier_release_checked_correctly_keep_their_verdict() {
     for (written, other) in [("10.0.0.1", "10.0.0.2"), ("550e8400-e29b", "550e8400-e29c"), ("3-1", "3-2")] {
         assert_eq!([written, other].map(|read| check(write_and_read(written, read)).0), [0, 1], "{written}");
     }

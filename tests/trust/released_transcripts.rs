@@ -14,7 +14,7 @@ use crate::support::files::files_below;
 
 #[needs(cc, ptrace)]
 #[test]
-fn they_match() {
+fn released_transcripts_still_match() {
     let (folder, source) = (Folder::with(&[]), Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/supervised"));
     for path in files_below(&source) {
         folder.write(path.to_str().unwrap(), fs::read(source.join(&path)).unwrap());
@@ -23,6 +23,6 @@ fn they_match() {
     assert!(compiled.unwrap().success());
     let scripts = files_below(&source.join("scripts")).len();
     assert_eq!(files_below(&source.join("snapshots")).len(), scripts, "each script needs its transcript");
-    let said = folder.test(&[]);
-    assert!(said.code == 0 && said.out.contains(&format!("{scripts} passed")), "{}", said.golden());
+    let output = folder.test(&[]);
+    assert!(output.code == 0 && output.out.contains(&format!("{scripts} passed")), "{}", output.golden());
 }

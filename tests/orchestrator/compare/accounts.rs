@@ -29,7 +29,7 @@ impl Observer for LastAccount {
 
 #[test]
 #[ignore = "slow"]
-fn what_is_sent_is_what_the_account_counts() {
+fn sent_message_metrics_match_the_run_totals() {
     let mut compared = 0;
     for (path, text) in scripts() {
         let name = path.display().to_string();

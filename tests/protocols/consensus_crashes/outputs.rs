@@ -21,7 +21,7 @@ impl Steps {
     }
 
     /// How often a message of a kind was said.
-    pub fn said(&self, kind: &str) -> usize {
+    pub fn count_sent(&self, kind: &str) -> usize {
         self.0.iter().flatten().filter(|output| *output == kind).count()
     }
 }

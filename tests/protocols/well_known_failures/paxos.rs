@@ -19,7 +19,7 @@ pub const fn protocol(server: &'static MakeServer) -> Protocol {
 }
 
 /// What a server says to another one, if this is that.
-pub fn said(payload: &Payload) -> Option<&PaxosMessage> {
+pub fn paxos_message(payload: &Payload) -> Option<&PaxosMessage> {
     let Payload::Peer(message) = payload else { return None };
     let any: &dyn Any = &**message;
     any.downcast_ref()
@@ -28,7 +28,7 @@ pub fn said(payload: &Payload) -> Option<&PaxosMessage> {
 /// What a server is told by another one, if this is that, and by whom.
 pub fn told<'a>(input: &AnyInput<'a>) -> Option<(NodeName, &'a PaxosMessage)> {
     match *input {
-        AnyInput::Message { from, payload } => said(payload).map(|message| (from, message)),
+        AnyInput::Message { from, payload } => paxos_message(payload).map(|message| (from, message)),
         AnyInput::Start { .. } | AnyInput::Timer { .. } | AnyInput::Control(_) => None,
     }
 }
@@ -36,7 +36,9 @@ pub fn told<'a>(input: &AnyInput<'a>) -> Option<(NodeName, &'a PaxosMessage)> {
 /// What a server says to another one in an output, if it is that, and to whom.
 pub fn sent(output: &Output) -> Option<(NodeName, &PaxosMessage)> {
     match output {
-        Output::Send { to, payload } | Output::SendEarly { to, payload } => said(payload).map(|message| (*to, message)),
+        Output::Send { to, payload } | Output::SendEarly { to, payload } => {
+            paxos_message(payload).map(|message| (*to, message))
+        }
         Output::Persist(_)
         | Output::Sync
         | Output::SetTimer { .. }

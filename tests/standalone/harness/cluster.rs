@@ -105,8 +105,8 @@ impl Cluster {
     #[track_caller]
     pub fn answers(&self, number: u32, lines: &str) -> Vec<String> {
         let output = ended(self.client_command(&[&number.to_string()]), lines);
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert_eq!(output.status.code(), Some(0), "{said}");
+        let printed = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(0), "{printed}");
         String::from_utf8(output.stdout).expect("text").lines().map(str::to_owned).collect()
     }
 

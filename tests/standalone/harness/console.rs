@@ -31,12 +31,12 @@ pub struct Console {
 /// The standard error of a process, as it comes.
 #[derive(Default)]
 struct Remarks {
-    said: Mutex<Said>,
+    output: Mutex<CapturedLines>,
     more: Condvar,
 }
 
 #[derive(Default)]
-struct Said {
+struct CapturedLines {
     lines: Vec<String>,
     is_over: bool,
 }
@@ -52,11 +52,11 @@ impl Console {
         let heard = Arc::clone(&remarks);
         thread::spawn(move || {
             each_line(err, |line| {
-                heard.said.lock().unwrap().lines.push(line);
+                heard.output.lock().unwrap().lines.push(line);
                 heard.more.notify_all();
                 true
             });
-            heard.said.lock().unwrap().is_over = true;
+            heard.output.lock().unwrap().is_over = true;
             heard.more.notify_all();
         });
         let input = child.stdin.take();
@@ -112,17 +112,18 @@ impl Console {
 
     /// Its standard error so far.
     pub fn remarks(&self) -> Vec<String> {
-        self.remarks.said.lock().unwrap().lines.clone()
+        self.remarks.output.lock().unwrap().lines.clone()
     }
 
     /// Waits for one of these texts on standard error, and returns it; nothing if the process ends without one.
     pub fn wait_for_one_of(&self, texts: &[&str]) -> Option<usize> {
-        let found = |said: &Said| texts.iter().position(|text| said.lines.iter().any(|line| line.contains(text)));
-        let said = self.remarks.said.lock().unwrap();
-        let wait = |said: &mut Said| found(said).is_none() && !said.is_over;
-        let (said, waited) = self.remarks.more.wait_timeout_while(said, TIMEOUT, wait).unwrap();
-        let found = found(&said);
-        drop(said);
+        let found =
+            |output: &CapturedLines| texts.iter().position(|text| output.lines.iter().any(|line| line.contains(text)));
+        let output = self.remarks.output.lock().unwrap();
+        let wait = |output: &mut CapturedLines| found(output).is_none() && !output.is_over;
+        let (output, waited) = self.remarks.more.wait_timeout_while(output, TIMEOUT, wait).unwrap();
+        let found = found(&output);
+        drop(output);
         assert!(!waited.timed_out(), "{} does not say {texts:?}", self.name);
         found
     }
@@ -175,10 +176,10 @@ impl Console {
 
     /// Waits for the end of its standard error, and returns all of it.
     fn wait_for_last_words(&self) -> Vec<String> {
-        let said = self.remarks.said.lock().unwrap_or_else(PoisonError::into_inner);
-        let said = self.remarks.more.wait_timeout_while(said, TIMEOUT, |said| !said.is_over);
-        let (said, _) = said.unwrap_or_else(PoisonError::into_inner);
-        said.lines.clone()
+        let output = self.remarks.output.lock().unwrap_or_else(PoisonError::into_inner);
+        let output = self.remarks.more.wait_timeout_while(output, TIMEOUT, |output| !output.is_over);
+        let (output, _) = output.unwrap_or_else(PoisonError::into_inner);
+        output.lines.clone()
     }
 }
 

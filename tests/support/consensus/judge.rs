@@ -36,38 +36,38 @@ fn objections(answers: &[Answer], chains: &[&[&str]]) -> Vec<Objection> {
 }
 
 #[test]
-fn nothing_is_wrong_with_a_good_history() {
+fn valid_history_passes() {
     assert_eq!(objections(&[put(), get("1")], &[&[PUT, GET], &[PUT, GET]]), []);
     assert_eq!(objections(&[put()], &[&[PUT, GET]]), [], "what was not answered may stand there");
 }
 
 #[test]
-fn what_was_acknowledged_must_be_in_every_chain() {
+fn acknowledged_operations_must_be_in_every_chain() {
     let lost = |server: &str| Objection::Lost { operation: "get a".to_owned(), server: server.to_owned() };
     assert_eq!(objections(&[put(), get("1")], &[&[PUT], &[PUT]]), [lost("s1"), lost("s2")]);
 }
 
 #[test]
-fn chains_must_be_beginnings_of_each_other() {
+fn chains_must_be_prefixes_of_each_other() {
     let other = "2 get a client=c2 request=1 nonce=0 previous=0b hash=cd";
     let forked = Objection::Forked("s1".to_owned(), "s2".to_owned());
     assert_eq!(objections(&[put()], &[&[PUT, GET], &[PUT, other]]), [forked]);
 }
 
 #[test]
-fn no_request_may_stand_twice_in_a_chain() {
+fn request_must_not_appear_twice_in_a_chain() {
     let again = "2 put a 1 client=c1 request=1 nonce=1 previous=0b hash=ef";
     assert_eq!(objections(&[put()], &[&[PUT, again]]), [Objection::Twice("request 1 of c1".to_owned())]);
 }
 
 #[test]
-fn an_answer_must_be_what_the_operation_comes_to_at_its_place() {
+fn response_must_match_the_result_at_its_chain_position() {
     let wrong = Objection::Wrong { operation: "get a".to_owned(), told: "2".to_owned(), right: "1".to_owned() };
     assert_eq!(objections(&[put(), get("2")], &[&[PUT, GET]]), [wrong]);
 }
 
 #[test]
-fn nobody_may_be_behind_in_the_end() {
+fn no_server_may_lag_at_the_end() {
     assert_eq!(objections(&[put()], &[&[PUT, GET], &[PUT]]), [Objection::Behind("s2".to_owned())]);
 }
 

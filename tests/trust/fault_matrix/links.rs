@@ -170,7 +170,7 @@ fn assert_hosts_obey(run: &str, options: &[&str], transports: &[Transport]) {
 }
 
 #[test]
-fn built_in_and_node_protocol_servers() {
+fn link_faults_apply_to_built_in_and_node_protocol_servers() {
     for (run, options) in [("", &[][..]), ("", &["--in-process"]), (NODE_PROTOCOL, &[])] {
         for (from, to) in [("s1", "s2"), ("c1", "s1")] {
             Link { run, options, transport: Transport::Put, from, to }.assert_obeys_every_fault(&Bench::new(run));
@@ -180,7 +180,7 @@ fn built_in_and_node_protocol_servers() {
 
 #[needs(cc, ptrace)]
 #[test]
-fn maelstrom_programs() {
+fn link_faults_apply_to_maelstrom_programs() {
     let bench = Bench::new(MAELSTROM);
     for (transport, from, to) in [(Transport::Json, "s1", "s2"), (Transport::Put, "c1", "s1")] {
         Link { run: MAELSTROM, options: &[], transport, from, to }.assert_obeys_every_fault(&bench);
@@ -189,13 +189,13 @@ fn maelstrom_programs() {
 
 #[needs(cc, ptrace)]
 #[test]
-fn hosts_with_ipv4_and_clients_that_only_run_commands() {
+fn link_faults_apply_to_hosts_with_ipv4_and_clients_that_only_run_commands() {
     assert_hosts_obey(&hosts("network=ip"), &[], &[Transport::Udp, Transport::Tcp]);
 }
 
 #[needs(cc, ptrace)]
 #[test]
-fn hosts_with_ipv6_and_client_programs() {
+fn link_faults_apply_to_hosts_with_ipv6_and_client_programs() {
     assert_hosts_obey(
         &hosts(&format!("network=dual console=log {CLIENT_PROGRAM}")),
         &[],
@@ -205,14 +205,14 @@ fn hosts_with_ipv6_and_client_programs() {
 
 #[needs(cc, ptrace)]
 #[test]
-fn localhost_with_client_programs() {
+fn link_faults_apply_to_localhost_with_client_programs() {
     assert_hosts_obey(&hosts(&format!("network=localhost {CLIENT_PROGRAM}")), &[], &[Transport::Udp, Transport::Tcp]);
 }
 
 #[needs(cc, namespaces, tun)]
 #[test]
 #[ignore = "slow"]
-fn hosts_in_real_time() {
+fn link_faults_apply_to_hosts_in_real_time() {
     assert_hosts_obey(&hosts("network=ip"), REAL_TIME, &[Transport::Udp]);
 }
 

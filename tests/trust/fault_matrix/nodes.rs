@@ -145,55 +145,55 @@ impl Kind {
 }
 
 #[test]
-fn built_in_servers() {
+fn faults_apply_or_are_rejected_for_built_in_servers() {
     Kind::Machine.assert_takes_or_refuses_every_fault("", &[]);
 }
 
 /// The library runs its machines in the same way.
 #[test]
-fn servers_in_memory() {
+fn faults_apply_or_are_rejected_for_servers_in_memory() {
     Kind::Machine.assert_takes_or_refuses_every_fault("", &["--in-process"]);
 }
 
 #[test]
-fn servers_with_the_node_protocol() {
+fn faults_apply_or_are_rejected_for_servers_with_the_node_protocol() {
     Kind::Machine.assert_takes_or_refuses_every_fault(NODE_PROTOCOL, &[]);
 }
 
 #[needs(cc, ptrace)]
 #[test]
-fn maelstrom_programs() {
+fn faults_apply_or_are_rejected_for_maelstrom_programs() {
     Kind::Maelstrom.assert_takes_or_refuses_every_fault(MAELSTROM, &[]);
 }
 
 #[needs(cc, ptrace)]
 #[test]
-fn hosts_with_their_own_addresses() {
+fn faults_apply_or_are_rejected_for_hosts_with_their_own_addresses() {
     Kind::Host.assert_takes_or_refuses_every_fault(&hosts("network=ip"), &[]);
 }
 
 #[needs(cc, ptrace)]
 #[test]
-fn servers_on_localhost() {
+fn faults_apply_or_are_rejected_for_servers_on_localhost() {
     Kind::Host.assert_takes_or_refuses_every_fault(&hosts("network=localhost"), &[]);
 }
 
 #[needs(cc, ptrace)]
 #[test]
-fn client_programs() {
+fn faults_apply_or_are_rejected_for_client_programs() {
     Kind::ClientProgram
         .assert_takes_or_refuses_every_fault(&hosts(&format!("network=localhost {CLIENT_PROGRAM}")), &[]);
 }
 
 #[needs(cc)]
 #[test]
-fn maelstrom_programs_in_real_time() {
+fn faults_apply_or_are_rejected_for_maelstrom_programs_in_real_time() {
     Kind::MaelstromInRealTime.assert_takes_or_refuses_every_fault(MAELSTROM, REAL_TIME);
 }
 
 #[needs(cc, namespaces, tun)]
 #[test]
 #[ignore = "slow"]
-fn hosts_in_real_time() {
+fn faults_apply_or_are_rejected_for_hosts_in_real_time() {
     Kind::HostInRealTime.assert_takes_or_refuses_every_fault(&hosts("network=ip"), REAL_TIME);
 }

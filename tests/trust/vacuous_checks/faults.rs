@@ -76,7 +76,7 @@ fn nodes_with_the_node_protocol_take_every_fault_in_both_kinds_of_time() {
 #[needs(python3, ptrace)]
 #[test]
 #[ignore = "slow"]
-fn a_program_for_maelstrom_in_virtual_time() {
+fn faults_on_maelstrom_programs_are_not_ignored_in_virtual_time() {
     assert_wipes_maelstrom_program("virtual");
     let output = run(&format!("{MAELSTROM}clock s1 jump +60s\nclock s1 rate 2\nwait 61s\n{PROBE}"), "virtual");
     // The probe reads the monotonic clock, which follows only the rate.
@@ -85,7 +85,7 @@ fn a_program_for_maelstrom_in_virtual_time() {
 
 #[needs(python3)]
 #[test]
-fn a_program_for_maelstrom_in_real_time() {
+fn faults_on_maelstrom_programs_are_not_ignored_in_real_time() {
     assert_refuses_what_needs_reports(MAELSTROM, "wall");
     assert_wipes_maelstrom_program("wall");
     assert_refuses_clock_faults(MAELSTROM);
@@ -93,7 +93,7 @@ fn a_program_for_maelstrom_in_real_time() {
 
 #[needs(ptrace)]
 #[test]
-fn a_program_with_sockets_in_virtual_time() {
+fn faults_on_socket_programs_are_not_ignored_in_virtual_time() {
     assert_wipes_socket_program("virtual");
     let date = "exec s1 \"date +%s\"\n";
     let output = run(&format!("{SOCKETS}{date}clock s1 jump +60s\nclock s1 rate 2\nwait 60s\n{date}"), "virtual");
@@ -103,7 +103,7 @@ fn a_program_with_sockets_in_virtual_time() {
 
 #[needs(namespaces, tun)]
 #[test]
-fn a_program_with_sockets_in_real_time() {
+fn faults_on_socket_programs_are_not_ignored_in_real_time() {
     assert_refuses_what_needs_reports(SOCKETS, "wall");
     assert_wipes_socket_program("wall");
     assert_refuses_clock_faults(SOCKETS);

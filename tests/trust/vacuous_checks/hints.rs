@@ -24,7 +24,7 @@ fn a_workload_warns_of_the_options_that_it_does_not_use() {
 }
 
 #[test]
-fn a_wiped_disk_is_no_fault_that_can_be_lifted() {
+fn a_wiped_disk_is_no_fault_that_can_be_cleared() {
     let script = "cluster servers=1\nworkload lin-kv rate=20 time=1s\nwait 2s\nkill s1\ndisk s1 wipe\nrestart s1\n";
     let output = Directory::with_script(script).master("s.txt");
     assert_says(&output, 1, "the script destroyed data on the disk of s1");

@@ -14,7 +14,7 @@ fn count_warnings(lines: &str) -> usize {
 }
 
 #[test]
-fn a_role_that_is_drawn_anew_is_a_gap() {
+fn role_that_is_chosen_again_is_a_gap() {
     for lines in [
         "isolate follower\nexpect store follower a == 1",
         "isolate random\nexpect store random a == 1",
@@ -35,7 +35,7 @@ fn a_role_that_is_drawn_anew_is_a_gap() {
 }
 
 #[test]
-fn independent_draws_are_no_gap() {
+fn independent_random_choices_are_no_gap() {
     for lines in [
         "let victim = follower\nisolate victim\nexpect store victim a == 1",
         "isolate follower\nexpect store followers a == 1",

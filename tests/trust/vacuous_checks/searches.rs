@@ -11,7 +11,7 @@ use super::{Directory, assert_says};
 use crate::support::binary::Run;
 
 #[test]
-fn shards_that_have_judged_nothing_merge_to_undecided() {
+fn shards_that_have_checked_nothing_merge_to_undecided() {
     let directory = Directory::with_script("cluster servers=2 clients=1\nput c1 x 1\nverify linearizable\n");
     for shard in ["1/2", "2/2"] {
         let arguments = ["explore", "--script", "s.txt", "--seeds", "1..2", "--format", "json", "--shard", shard];
@@ -25,7 +25,7 @@ fn shards_that_have_judged_nothing_merge_to_undecided() {
 }
 
 #[test]
-fn a_workload_that_succeeds_during_the_faults_is_judged() {
+fn a_workload_that_succeeds_during_the_faults_is_checked() {
     let directory = Directory::with_script("cluster servers=1 protocol=raft\nworkload lin-kv rate=20 time=2s\n");
     let json = directory.master("explore --script s.txt --seeds 1 --faults network --format json");
     assert!(json.starts_with("exit code: 0\n") && !json.contains("judged"), "{json}");
@@ -33,7 +33,7 @@ fn a_workload_that_succeeds_during_the_faults_is_judged() {
 
 #[test]
 #[ignore = "slow"]
-fn every_check_after_the_faults_is_a_judgment() {
+fn every_check_after_the_faults_counts_as_evidence() {
     for (protocol, line, code) in [
         ("gossip", "expect get c1 x == 1 within 10s", 0),
         ("gossip", "must get c1 x", 0),
@@ -53,7 +53,7 @@ fn every_check_after_the_faults_is_a_judgment() {
 
 #[needs(ptrace)]
 #[test]
-fn a_command_that_ends_after_the_faults_is_a_judgment() {
+fn command_that_ends_after_the_faults_counts_as_evidence() {
     let script = "run \"sh -c 'echo ready; exec sleep 1000'\" network=ip ready=\"ready\"\ncluster servers=1\n\
                   async a = exec s1 \"sleep 1\"\n";
     let output = Directory::with_script(script).master("explore --script s.txt --seeds 1 --faults network");
@@ -85,7 +85,7 @@ fn an_empty_range_of_seeds_is_no_pass() {
 }
 
 #[test]
-fn a_scope_in_which_nothing_is_judged_is_undecided_unless_the_checks_are_off() {
+fn a_scope_in_which_nothing_is_checked_is_undecided_unless_the_checks_are_off() {
     let (cluster, scope) = (Cluster::new(|_| Silent), Scope { servers: 1, operations: 1, faults: 0 });
     let outcome = cluster.explore_scope(scope);
     assert_eq!(outcome.verdict(), Verdict::Undecided);

@@ -151,13 +151,13 @@ fn runs_python(row: &&Row) -> bool {
 }
 
 #[test]
-fn checks_of_built_in_servers_and_of_files() {
+fn checks_of_built_in_servers_and_files_do_not_pass_vacuously() {
     run(ROWS.iter().filter(|row| !runs_python(row)));
 }
 
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
-fn checks_of_a_program_that_does_nothing() {
+fn checks_of_an_idle_program_do_not_pass_vacuously() {
     run(ROWS.iter().filter(runs_python));
 }

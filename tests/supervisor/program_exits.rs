@@ -1,0 +1,147 @@
+//! Ends of programs that talk TCP, on machines that live on: by `stop`, by a command of the script, and by themselves.
+
+use std::fs;
+
+use tempfile::TempDir;
+use test_needs::needs;
+
+use crate::support::binary::{Run, golden};
+use crate::support::messages::assert_output;
+
+/// Needs a moment to end after SIGTERM, ends with 3 when it is told to, and keeps a connection open when it is told to.
+const SERVER: &str = r#"
+import signal, socket, sys, time
+def leave(*_):
+    print("saves", flush=True)
+    time.sleep(0.2)
+    print("saved", flush=True)
+    sys.exit(0)
+signal.signal(signal.SIGTERM, signal.SIG_IGN if "deaf" in sys.argv else leave)
+server, kept = socket.create_server(("", 80)), []
+def note(what): open("keeps", "w").write(what)
+note("nothing")
+print("listens", flush=True)
+while True:
+    connection, _ = server.accept()
+    word = connection.recv(100)
+    if word == b"end": sys.exit(3)
+    connection.sendall(b"hello")
+    if word == b"stay":
+        kept.append(connection)
+        note("one")
+    if word == b"greet": connection.close()
+"#;
+
+/// Prints what becomes of a connection after the greeting: nothing is sent then.
+const CLIENT: &str = r#"
+import socket, sys
+try:
+    connection = socket.create_connection((sys.argv[1], 80), 3)
+    connection.sendall(sys.argv[2].encode())
+    print(connection.recv(100).decode() or "closed at once")
+    if sys.argv[2] == "stay": print(connection.recv(100).decode() or "closed")
+except ConnectionError as error: print("refused or reset")
+except TimeoutError: print("silence")
+"#;
+
+/// Does what `pkill -f serve.py` does.
+const KILL: &str = r#"
+import os, signal
+for process in filter(str.isdigit, os.listdir("/proc")):
+    os.stat(f"/proc/{process}")
+    if b"\0serve.py" in open(f"/proc/{process}/cmdline", "rb").read(): os.kill(int(process), signal.SIGTERM)
+"#;
+
+fn folder() -> TempDir {
+    let folder = tempfile::tempdir().expect("a folder");
+    for (name, text) in [("serve.py", SERVER), ("ask.py", CLIENT), ("kill.py", KILL)] {
+        fs::write(folder.path().join(name), text).expect("a folder of our own");
+    }
+    folder
+}
+
+/// Returns what a script prints, in virtual time if this machine has that, and checks that it prints the same in real time.
+fn output_in_both_times(script: &str) -> String {
+    output_in_both_times_after(script, |output| output)
+}
+
+/// Like [`output_in_both_times`], but `normalize` first removes from each output what may differ in real time.
+fn output_in_both_times_after(script: &str, normalize: fn(String) -> String) -> String {
+    let folder = folder();
+    let output_for = |time| normalize(golden(&Run::start_in(folder.path(), &["--time", time], script).end()));
+    let (first, in_real_time) = (output_for("auto"), output_for("wall"));
+    assert_eq!(first.replace(" --time auto", ""), in_real_time.replace(" --time wall", ""));
+    first
+}
+
+#[needs(python3, namespaces)]
+#[test]
+#[ignore = "slow"]
+fn stopped_host_refuses_connections_and_killed_host_is_silent() {
+    let script = r#"run "python3 serve.py" network=ip port=80
+cluster servers=1 clients=2
+async kept = exec c2 "python3 ask.py s1 stay" within 20s
+expect exec c1 "cat keeps" == one within 10s
+stop s1
+log s1
+await kept
+expect not alive s1
+exec c1 "python3 ask.py s1 greet"
+! stop s1
+restart s1
+exec c1 "python3 ask.py s1 greet"
+stop s1 signal=KILL
+exec c1 "python3 ask.py s1 greet"
+kill s1
+exec c1 "python3 ask.py s1 greet"
+"#;
+    assert_output!(output_in_both_times(script));
+}
+
+#[needs(python3, namespaces)]
+#[test]
+#[ignore = "slow"]
+fn program_that_ignores_stop_fails_the_run() {
+    let script = r#"run "python3 serve.py deaf" network=ip port=80
+cluster servers=2 clients=1
+! stop s2 within 500ms
+stop s1 within 1s
+exec c1 "python3 ask.py s1 greet"
+restart all
+pause s1
+exec c1 "python3 ask.py s1 greet"
+stop s1
+"#;
+    assert_output!(output_in_both_times(script));
+}
+
+#[needs(python3, namespaces)]
+#[test]
+#[ignore = "slow"]
+fn unexpected_exit_fails_the_run() {
+    let script = r#"run "python3 serve.py" network=ip port=80
+cluster servers=3 clients=1
+when s1 dies: cut s2 s3
+exec c1 "python3 ask.py s1 end"
+expect not alive s1 within 10s
+! cut s2 s3
+restart s1
+exec s2 "python3 kill.py"
+expect not alive s2 within 10s
+restart s2
+exec c1 "python3 ask.py s3 end"
+expect not alive s3 within 10s
+exec c1 "python3 ask.py s3 greet"
+restart s3
+exec c1 "python3 ask.py s3 greet"
+"#;
+    // In real time the command of line 11 may exit before the server does.
+    let normalize = |output: String| output.replace("standard input:12: s3 exited", "standard input:11: s3 exited");
+    assert_output!(output_in_both_times_after(script, normalize));
+}
+
+#[test]
+fn only_programs_with_a_network_of_their_own_can_be_stopped() {
+    let script = "cluster servers=1\nstop s1\n";
+    assert_output!(golden(&Run::start(&[], script).end()));
+}
