@@ -223,7 +223,7 @@ fn pass_reports_its_evidence_and_older_reports_still_merge() {
 fn only_an_expectation_about_data_reads_it_back() {
     for (claim, words) in [
         ("messages >= 1", Some(NOT_READ)),
-        ("term all >= 0", Some(NOT_READ)),
+        ("term all >= 1", Some(NOT_READ)),
         ("leader count == 1 within 5s", Some(NOT_READ)),
         ("get c1 a == 1", None),
     ] {

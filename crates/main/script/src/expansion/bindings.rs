@@ -103,6 +103,9 @@ impl Bindings {
                 self.kept.entry(name).or_insert(place);
                 return Ok(());
             }
+            Outcome::Undeclared if known.refused_variables.contains(&name) => {
+                unknown_name(&written, &name, place).help("a script cannot keep a result; write the value itself")
+            }
             Outcome::Undeclared if known.servers.contains_key(&name) => unknown_name(&written, &name, place)
                 .help(format!("`{name}` names servers: write it without `$`, or declare a value with `param`")),
             Outcome::Undeclared => {

@@ -30,7 +30,8 @@ impl<A> LineParser<A> {
         }
         let words = words_of(line.text);
         // The error at the `let` explains the uses of its name too.
-        let is_refused = |word: &&str| self.known.refused_variables.iter().any(|name| name == word);
+        let is_refused =
+            |word: &&str| self.known.refused_variables.iter().any(|name| name == word.trim_start_matches('$'));
         if before > 0 && words.first() == Some(&"expect") && words.iter().any(is_refused) {
             return self.diagnostics.keep_first(before);
         }

@@ -1,5 +1,7 @@
 //! Maps the words of courses, shells and Jepsen to our commands, and names a substitute for what has no command.
 
+use splitbrain_core::base::NodeName;
+
 use crate::names::names_nodes;
 
 /// Other words for a command, and the lines that they may mean. `@` stands for the arguments.
@@ -53,11 +55,20 @@ const SUBSTITUTES: &[(&[&str], &str, &str)] = &[
         "remove this word, and run `master -v SCRIPT` to see times; to limit the time of a read, write",
         "expect get c1 x == 1 within 50ms",
     ),
-    (&["stats", "metrics"], "to print the number of messages so far, write", "verify messages"),
+    (
+        &["stats", "metrics", "printStats", "printMetrics"],
+        "to print the number of messages so far, write",
+        "verify messages",
+    ),
     (
         &["echo", "say", "printf", "history", "trace"],
         "`master -v SCRIPT` prints each command with its result; to label a step, write a comment, or capture the state with",
         "snapshot after-crash",
+    ),
+    (
+        &["printMessages", "printTrace", "printHistory"],
+        "`master show SCRIPT` draws all messages; to print those in flight, write",
+        "printNetwork",
     ),
     (&["scan", "keys", "list", "show", "dump"], "to print all keys of a server, write", "printStore s1"),
     (&["skew", "drift", "bump", "strobe"], "to change a clock, write a line such as", "clock s1 jump +5s"),
@@ -134,6 +145,11 @@ fn condition(words: &[&str]) -> Option<String> {
         ["no", "leader"] => "leader count == 0".to_owned(),
         ["one" | "single", "leader"] | ["leader", "exists" | "elected"] => "leader count == 1".to_owned(),
         ["logs", "equal" | "match"] => "chains equal".to_owned(),
+        ["log" | "chain", one, "==", "log" | "chain", other] => format!("chains equal {one},{other}"),
+        ["store", one, "==", "store", other] => format!("stores equal {one},{other}"),
+        ["log", servers, "length", comparison, count] => format!("chain {servers} length {comparison} {count}"),
+        ["role", server, "==", "leader"] => format!("leader == {server}"),
+        ["role", server, "==", "follower"] | ["role", server, "!=", "leader"] => format!("leader != {server}"),
         ["get", client, key, "is" | "equals", value] => format!("get {client} {key} == {value}"),
         ["get", key, "==", value] if !names_nodes(key) => format!("get c1 {key} == {value}"),
         // A longer word may be a misspelled condition.
@@ -151,6 +167,13 @@ pub(super) fn example_for(words: &[&str]) -> Option<(&'static str, &'static str)
         )),
         ["let", _, "=", "get", _, ..] => {
             Some(("`let` names only servers; remove it, and compare the value directly, as in", "expect get c1 x == 1"))
+        }
+        ["put" | "cas", .., "within", _] | ["expect" | "must", "put" | "cas", .., "within", _] => Some((
+            "to limit the time of a write, start it with `async w = put …`, and then write",
+            "expect answered w within 1s",
+        )),
+        ["crash", client] if client.parse::<NodeName>().is_ok_and(|node| node.is_client()) => {
+            Some(("clients do not crash; to cut one off from all servers, write a line such as", "isolate c1"))
         }
         ["crash" | "kill", _, "after" | "in", time] if time.ends_with('s') => example_for(&["after"]),
         [name, ..] => {
