@@ -7,8 +7,8 @@
 //! | host | node |
 //! |---|---|
 //! | `process_host.rs` | a process that works in steps of virtual time, with or without its own network |
-//! | `real_time/maelstrom_host.rs` | a Maelstrom program in real time |
-//! | `real_time/device_host.rs` | a program with its own network, in real time |
+//! | `real_time_hosts/maelstrom_host.rs` | a Maelstrom program in real time |
+//! | `real_time_hosts/device_host.rs` | a program with its own network, in real time |
 //!
 //! - `launcher.rs` starts a process. `starting.rs` decides how a user program runs, and `context.rs` remembers the
 //!   decision. `shims.rs` runs Python and Node.js in virtual time without ptrace. `hash_seed.rs` seeds Python's
@@ -45,7 +45,7 @@ mod private_directories;
 mod process;
 mod process_host;
 mod project_copy;
-mod real_time;
+mod real_time_hosts;
 mod removal;
 mod reruns;
 mod shims;

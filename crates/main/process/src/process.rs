@@ -35,7 +35,7 @@ use crate::launcher::Confinement;
 use crate::log_tail::LogTail;
 use crate::pipes::NodePipes;
 use crate::private_directories::EmulatedDirectories;
-use crate::real_time::StartedNode;
+use crate::real_time_hosts::StartedNode;
 use crate::shims::ShimFiles;
 use crate::stacks::StackCollector;
 use crate::syscall_logs::SyscallLogs;

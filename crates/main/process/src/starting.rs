@@ -30,7 +30,7 @@ use crate::cpus::unpin;
 use crate::launcher::Launcher;
 use crate::pipes::NodePipes;
 use crate::process_host::ProcessHost;
-use crate::real_time::MaelstromHost;
+use crate::real_time_hosts::MaelstromHost;
 
 /// Returns the ways in which a program may run, the most likely one first.
 fn candidate_runtimes(launcher: &Launcher) -> Vec<Runtime> {

@@ -147,7 +147,8 @@ impl Pages {
         part
     }
 
-    /// Takes over a range from another copy. Pieces of `self` must begin at page boundaries.
+    /// Overwrites `range` with the bytes of `other`. This keeps the copy of a mapped file current after a `write`, so
+    /// that a later comparison finds only the stores through the mapping. Pieces of `self` must begin at page boundaries.
     pub fn update(&mut self, range: Range<u64>, other: &Self) {
         for piece in split(range, PAGE_BYTES) {
             let page = piece.start - piece.start % PAGE_BYTES;

@@ -14,8 +14,8 @@ use crate::node_spec::{NodeSpec, ServerProgram};
 use crate::run_error::RunError;
 use crate::runtime::{Capabilities, Runtime};
 use crate::simulation::node::SimulatedNode;
+use crate::simulation::real_time::WallClockRun;
 use crate::simulation::state::SimulatedCluster;
-use crate::simulation::wall_clock_run::WallClockRun;
 
 /// What `init` tells a node about its cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -24,8 +24,7 @@
 //! - `reruns.rs` abandons a run that must start again for a spin loop, and `attempts.rs` has what outlasts that.
 //! - `inspection.rs` reads the state of a node, `recovery.rs` what would be left of it after a crash, and
 //!   `leadership.rs` finds the leader.
-//! - `wall_clock_run.rs` has the clock of a real-time run, and reads its programs. `wall_programs.rs` executes
-//!   their outputs.
+//! - `real_time` has the clock and the events of a run in real time.
 //!
 //! Invariants:
 //! 1. For messages between nodes, sent + duplicated = delivered + lost + held + in flight. Messages that wait for a
@@ -64,6 +63,7 @@ mod operations;
 mod pauses;
 mod program_disks;
 mod program_ends;
+mod real_time;
 mod recovery;
 mod reruns;
 mod sanitizers;
@@ -75,8 +75,6 @@ mod steps;
 mod tcp;
 mod timers;
 mod topology;
-mod wall_clock_run;
-mod wall_programs;
 mod watches;
 
 pub use assertions::{Assertions, KnownAssertion};

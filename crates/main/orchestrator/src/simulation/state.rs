@@ -25,9 +25,9 @@ use crate::simulation::held::HeldMessages;
 use crate::simulation::link_usage::LinkUsage;
 use crate::simulation::node::{NodeExit, SimulatedNode};
 use crate::simulation::operations::Operations;
+use crate::simulation::real_time::WallClockRun;
 use crate::simulation::sent_messages::SentMessages;
 use crate::simulation::stall_log::StallLog;
-use crate::simulation::wall_clock_run::WallClockRun;
 use crate::simulation::watches::Watches;
 
 /// How late events may be in real time, so that operations that begin one after the other reach their clients

@@ -14,7 +14,7 @@ use crate::launcher::{fix_environment, open_log};
 use crate::node_process::NodeProcess;
 use crate::pipes::NodePipes;
 use crate::process::{Processes, check_working_directory, create_directory};
-use crate::real_time::{DeviceHost, StartedNode};
+use crate::real_time_hosts::{DeviceHost, StartedNode};
 
 impl Processes {
     pub(super) fn spawn_with_device(

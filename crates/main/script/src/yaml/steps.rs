@@ -300,6 +300,7 @@ impl<A> StepWriter<'_, A> {
             None => "expected a colon and a space after the command name",
         };
         self.refuse(name.place, format!("{} is not the name of a command", in_backquotes(&name.text)), label, help);
+        // A refused `let old = leader` must still define `old`, or each use of it would be another error.
         if name_given_by(&name.text).is_some() {
             self.line.push(&name.text, name.place);
         }

@@ -15,7 +15,7 @@ use crate::simulation::node::SimulatedNode;
 const READS_PER_SCAN: usize = 100;
 
 /// The clock of a real-time run, and the programs to read next.
-pub(super) struct WallClockRun {
+pub(crate) struct WallClockRun {
     clock: WallClock,
     /// The programs that may have written something, in the order in which they are read. Each is read once, and then
     /// waits for its next turn.

@@ -15,7 +15,7 @@ impl SimulatedCluster {
     /// Waits for an output of a program that runs in real time, and executes it. Meanwhile it probes whether started
     /// programs are ready. Returns false if there was no output until the next event of the queue is due, or until
     /// `until`. In virtual time there is none.
-    pub(super) fn run_programs(&mut self, until: Time) -> Result<bool, RunError> {
+    pub(crate) fn run_programs(&mut self, until: Time) -> Result<bool, RunError> {
         let until = self.queue.next_time().map_or(until, |due| due.min(until));
         // Events that are due already come first. Otherwise programs that write lines without end would keep a
         // command from ending.

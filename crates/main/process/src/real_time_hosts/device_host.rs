@@ -25,8 +25,8 @@ use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput};
 
 use crate::launcher::output_pipe;
 use crate::pipes::NodePipes;
-use crate::real_time::device::NodeNetwork;
-use crate::real_time::offload::{VIRTIO_NET_HDR_LEN, segment_packet};
+use crate::real_time_hosts::device::NodeNetwork;
+use crate::real_time_hosts::offload::{VIRTIO_NET_HDR_LEN, segment_packet};
 
 /// The most bytes that the device returns at once: a packet with its virtio header.
 const PACKET_BYTES: usize = 65_536 + VIRTIO_NET_HDR_LEN;
