@@ -294,3 +294,24 @@ exec s1 "sh -ec 'test ! -s checkpoint/wal; grep one db/relative; grep one .seed/
     assert!(output.status.success(), "{}", golden(&output));
     assert_eq!(shell_in(project.path(), "cat .out/r .seed/a/top"), "result\none\n");
 }
+
+#[needs(cc, ptrace)]
+#[test]
+fn no_change_reaches_a_shared_entry_after_a_hidden_removal() {
+    let project = tempfile::tempdir().unwrap();
+    shell_in(project.path(), "mkdir -p .db/a .db/b; cd .db; echo one | tee a/old b/1 b/2 b/3 b/4 b/5; ln -s b/5 link");
+    let describe = "find .db -printf '%p %m %s\\n' | sort";
+    let original = shell_in(project.path(), describe);
+    let script = r#"run "sleep 1000" network=ip folder={copy}
+cluster servers=1
+exec s1 "sh -ec 'rm .db/a/old; cd .db/b; echo new > new; echo two >> 1; mv 2 ../a; chmod 600 3; echo two >> ../link'"
+kill s1
+restart s1
+exec s1 "sh -ec 'cd .db/b; echo two >> 4; cat new 1 ../a/2 4 5 | xargs; stat -c %a 3'"
+"#;
+    for mut master in [master_in(project.path()), master_on("docker", project.path())] {
+        let output = Run::begin(&mut master, script).end();
+        assert_eq!(output.stdout, b"new one two one one two one two\n600\n", "{}", golden(&output));
+        assert_eq!(shell_in(project.path(), describe), original);
+    }
+}

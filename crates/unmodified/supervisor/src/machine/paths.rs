@@ -14,9 +14,11 @@ use nix::libc;
 use rustix::io::Errno;
 
 use crate::abi::{Address, NULL};
+use crate::action::errno_of;
 use crate::arch;
 use crate::descriptors::{FileKind, fd_link};
 use crate::ids::{Fd, Tid};
+use crate::machine::host_entries::unfolding::copy_on_write;
 use crate::machine::process_files::process_entry;
 use crate::machine::system_files::{has_virtual_files, system_entry};
 use crate::machine::virtual_files::{Content, VirtualEntry, VirtualFile};
@@ -103,15 +105,7 @@ impl Supervisor {
         arg: PathArg,
         last_link: LastLink,
     ) -> Result<PathTarget, Errno> {
-        let memory = self.memory(tid);
-        let given = match syscall.decode_at::<Address>(arg.path) {
-            NULL if arg.dirfd.is_some() => Vec::new(),
-            address => match memory.read_string(address, SHORT_PATH_BYTES)? {
-                short if short.len() < SHORT_PATH_BYTES => short,
-                _ => memory.read_string(address, libc::PATH_MAX as usize)?,
-            },
-        };
-        let dirfd = arg.dirfd.map_or(Fd::CWD, |index| syscall.decode_at(index));
+        let (dirfd, given) = self.read_path(tid, syscall, arg)?;
         self.host_entries.note_lookup(&given, syscall.number(), last_link);
         let mut target = self.locate_path(tid, dirfd, given, last_link)?;
         if let (LastLink::Keep, PathTarget::Host(path)) = (last_link, &mut target) {
@@ -131,6 +125,36 @@ impl Supervisor {
             namespaces.path_arguments.push(PathArgument { index: arg.path, given: path.given.clone(), resolved });
         }
         Ok(target)
+    }
+
+    /// Like [`Self::locate`], for a file whose content or attributes the syscall changes.
+    pub fn locate_for_writing(
+        &mut self,
+        tid: Tid,
+        syscall: &Registers,
+        arg: PathArg,
+        last_link: LastLink,
+    ) -> Result<PathTarget, Errno> {
+        let (dirfd, given) = self.read_path(tid, syscall, arg)?;
+        // `locate` reports any error of the lookup.
+        if let Ok(PathTarget::Host(entry)) = self.locate_path(tid, dirfd, given, LastLink::Entry) {
+            copy_on_write(self, &entry.for_supervisor, last_link).map_err(errno_of)?;
+        }
+        self.locate(tid, syscall, arg, last_link)
+    }
+
+    /// Returns the directory fd and the text of a path argument.
+    fn read_path(&self, tid: Tid, syscall: &Registers, arg: PathArg) -> Result<(Fd, Vec<u8>), Errno> {
+        let memory = self.memory(tid);
+        let given = match syscall.decode_at::<Address>(arg.path) {
+            NULL if arg.dirfd.is_some() => Vec::new(),
+            address => match memory.read_string(address, SHORT_PATH_BYTES)? {
+                short if short.len() < SHORT_PATH_BYTES => short,
+                _ => memory.read_string(address, libc::PATH_MAX as usize)?,
+            },
+        };
+        let dirfd = arg.dirfd.map_or(Fd::CWD, |index| syscall.decode_at(index));
+        Ok((dirfd, given))
     }
 
     pub fn locate_path(

@@ -161,16 +161,18 @@ fn link_or_rename(
     };
     let old = locate_for_change(supervisor, call, old_arg, last_link)?;
     let new = locate_for_change(supervisor, call, new_arg, LastLink::Entry)?;
+    if !is_link {
+        supervisor.prepare_rename(&old.for_supervisor)?;
+    }
+    if is_exchange {
+        supervisor.prepare_rename(&new.for_supervisor)?;
+    }
     // Either may be missing.
     let file = old.metadata().ok();
     let replaced = new.metadata().ok();
     let parents = [if is_link { None } else { old.parent_metadata() }, new.parent_metadata()];
     let from = &old.for_supervisor;
     let to = &new.for_supervisor;
-    if !is_link && (supervisor.has_host_entries(from) || is_exchange && supervisor.has_host_entries(to)) {
-        // Writes below the new name would change the user's files. After this error, `mv` makes a copy.
-        return Err(Errno::XDEV);
-    }
     let change = supervisor.begin_name_change(match naming {
         Naming::Link(_) => FileChange::Link(to),
         Naming::Exchange => FileChange::Exchange(from, to),

@@ -54,7 +54,13 @@ fn open_path(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg, flags: u
     let tid = call.tid;
     let flags = OFlags::from_bits_retain(flags);
     let keeps_link = flags.contains(OFlags::NOFOLLOW) || flags.contains(OFlags::CREATE | OFlags::EXCL);
-    match supervisor.locate(tid, call, arg, if keeps_link { LastLink::Keep } else { LastLink::Follow })? {
+    let last_link = if keeps_link { LastLink::Keep } else { LastLink::Follow };
+    let target = if is_for_writing(flags) || flags.contains(OFlags::TRUNC) {
+        supervisor.locate_for_writing(tid, call, arg, last_link)?
+    } else {
+        supervisor.locate(tid, call, arg, last_link)?
+    };
+    match target {
         PathTarget::Virtual(file) => {
             check_virtual_open(&file, flags)?;
             open_substitute(supervisor, tid, call, file, flags.bits().cast_signed())

@@ -3,16 +3,13 @@
 //!
 //! A program that finds a directory there may descend into it and remove everything, as `rm -r` does. That must not
 //! destroy the user's files. So once a node has *inspected* a directory, by a lookup that does not follow links, it
-//! removes files below it only from its own view: each link on the way is *unfolded* into a private directory of links,
-//! and the last link is removed. Any other removal reaches the host, as every write does.
-//!
-//! Deliberately missing: private copies of the host's files.
+//! removes files below it only from its own view: the link is *unfolded* into a private tree (`unfolding.rs`), and the
+//! file is removed from that. Until then, writes and other removals reach the host.
 
 pub mod state;
+pub mod unfolding;
 
-use std::fs::{self, Metadata, Permissions};
-use std::io;
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown, symlink};
+use std::fs::{self, Metadata};
 use std::path::{Path, PathBuf};
 
 use rustix::io::Errno;
@@ -22,6 +19,7 @@ use splitbrain_disk::{FileChange, HostInode};
 
 use crate::action::errno_of;
 use crate::machine::host_entries::state::{HostEntry, in_real_directory};
+use crate::machine::host_entries::unfolding::{copy_on_write, unfold};
 use crate::namespaces::path_map::LastLink;
 use crate::state::Supervisor;
 
@@ -36,9 +34,19 @@ impl Supervisor {
         Some(HostEntry { in_node, on_host, metadata })
     }
 
-    /// Returns whether an entry of the host is at or below a path.
-    pub fn has_host_entries(&self, path: &Path) -> bool {
-        self.network.is_some() && !host_links_in(path.components().as_path()).is_empty()
+    /// Makes sure that no write below the new name of an entry can change the user's files. Fails with `EXDEV` if the
+    /// entry contains one that is still shared with the host. After that error, `mv` makes a copy.
+    pub fn prepare_rename(&mut self, path: &Path) -> Result<(), Errno> {
+        if self.network.is_none() {
+            return Ok(());
+        }
+        for link in host_links_in(path.components().as_path()) {
+            copy_on_write(self, &link, LastLink::Keep).map_err(errno_of)?;
+            if link.is_symlink() {
+                return Err(Errno::XDEV);
+            }
+        }
+        Ok(())
     }
 
     /// Removes an entry of the host from the node's view. Returns `None` if the kernel has to execute the removal.
@@ -68,8 +76,8 @@ impl Supervisor {
         }
         entries.has_warned = true;
         let message = "a node has removed some of your files from a directory in /tmp, /dev/shm or its copy of the \
-                       project, and then added others; \
-                       all these changes are private to the node, so empty the directory before the run";
+                       project, and then added others; since that removal, its changes to the directory are private \
+                       to the node, and end with the run; let it work in a copy that it makes with `cp -r`";
         entries.unreported_gap = Some(Gap::warning(GapKind::Other, message));
     }
 }
@@ -130,28 +138,6 @@ fn unfold_down_to(supervisor: &mut Supervisor, link: PathBuf, below: &Path) -> R
         private.push(name);
     }
     Ok(private)
-}
-
-fn unfold(supervisor: &mut Supervisor, link: &Path, original: &HostEntry) -> io::Result<()> {
-    let entries = fs::read_dir(&original.on_host)?;
-    fs::remove_file(link)?;
-    fs::create_dir(link)?;
-    for entry in entries {
-        let name = entry?.file_name();
-        symlink(original.in_node.join(&name), link.join(&name))?;
-        // The disk may know the inode as that of a deleted file.
-        supervisor.note_unnamed_file(&link.join(name).symlink_metadata()?);
-    }
-    fs::set_permissions(link, Permissions::from_mode(original.metadata.mode() | 0o700))?;
-    // Only root can keep another owner.
-    let _ = chown(link, Some(original.metadata.uid()), Some(original.metadata.gid()));
-    let directory = link.symlink_metadata()?;
-    let parent = link.parent().and_then(|parent| parent.metadata().ok());
-    supervisor.note_unnamed_file(&directory);
-    supervisor.note_created(HostInode::of(&directory));
-    supervisor.inodes.inherit_mount(&directory, parent.as_ref());
-    supervisor.host_entries.unfolded.insert(HostInode::of(&directory));
-    Ok(())
 }
 
 /// Removes an entry of a private directory. For a link to the host, it fails as it would for the original.
