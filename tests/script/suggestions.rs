@@ -62,6 +62,7 @@ fn foreign_syntax_in_lines_gets_a_suggestion() {
             ("expect put c1 x 2 within 1s", "`expect answered w within 1s`"),
             ("printStats", "`verify messages`"),
             ("crash c1", "`isolate c1`"),
+            ("async b = get c1 x\n! expect answered b within 5s", "`expect not answered b for 5s`"),
             ("parallel", "put c2 x 2\n"),
             ("unpause s1", "`resume s1`"),
             ("latency 50ms", "`delay * * 50ms`"),

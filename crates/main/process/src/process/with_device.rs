@@ -1,4 +1,4 @@
-//! Starts a TCP or UDP program in real time, with a TUN device. Its host is in `../real_time`.
+//! Starts a TCP or UDP program in real time, with a TUN device. Its host is in `../real_time_hosts`.
 
 use std::os::unix::process::CommandExt as _;
 

@@ -31,6 +31,13 @@ pub(super) fn evaluate(
     if is_always_true(&command.that) {
         experiment.report_gap(Gap::warning(GapKind::NoEvidence, format!("{ALWAYS_TRUE}; {COMPARE_OTHERWISE}")))?;
     }
+    let forbids_response =
+        command.that.sense == ClaimSense::HoldsNot && matches!(command.that.claim, Claim::Answered(_));
+    if forbids_response && command.time.is_some_and(|time| time > Span::ZERO) {
+        // This reads as "for that long", but an operation that has just begun passes at once.
+        let text = "`not answered` with `within` checks only this instant; write `for` in place of `within`";
+        experiment.report_gap(Gap::warning(GapKind::NoEvidence, text))?;
+    }
     // A wait for the first election counts toward `within`.
     let began = experiment.election_wait.began.unwrap_or(experiment.cluster.now());
     let evaluation = Evaluation {

@@ -131,6 +131,7 @@ fn command(words: &[&str]) -> Option<String> {
         ["kill" | "crash" | "pause" | "isolate", _] => replaced(&["primary", "master"], "leader")?,
         ["get", client, key, "==", value] => format!("expect get {client} {key} == {value}"),
         ["cas", client, key, from, "->", to] => format!("cas {client} {key} {from} {to}"),
+        ["!", "expect", condition @ .., "within", time] => format!("expect not {} for {time}", condition.join(" ")),
         ["when", ..] => replaced(&["crashes:", "fails:", "exits:"], "dies:")?,
         _ => return None,
     })
@@ -172,7 +173,7 @@ pub(super) fn example_for(words: &[&str]) -> Option<(&'static str, &'static str)
             "to limit the time of a write, start it with `async w = put …`, and then write",
             "expect answered w within 1s",
         )),
-        ["crash", client] if client.parse::<NodeName>().is_ok_and(|node| node.is_client()) => {
+        ["crash", client] if client.parse::<NodeName>().is_ok_and(|node| !node.is_server()) => {
             Some(("clients do not crash; to cut one off from all servers, write a line such as", "isolate c1"))
         }
         ["crash" | "kill", _, "after" | "in", time] if time.ends_with('s') => example_for(&["after"]),
