@@ -400,7 +400,12 @@ fn locate_for_change(
 ) -> Result<HostPath, Errno> {
     const MAY_CREATE: [i64; 5] =
         [arch::SYS_link, libc::SYS_linkat, arch::SYS_rename, libc::SYS_renameat, libc::SYS_renameat2];
-    let PathTarget::Host(path) = supervisor.locate(call.tid, call, arg, link)? else { return Err(Errno::PERM) };
+    let target = match link {
+        // Only the name changes.
+        LastLink::Entry => supervisor.locate(call.tid, call, arg, link)?,
+        LastLink::Keep | LastLink::Follow => supervisor.locate_for_writing(call.tid, call, arg, link)?,
+    };
+    let PathTarget::Host(path) = target else { return Err(Errno::PERM) };
     let entry = path.for_supervisor.symlink_metadata().ok();
     let is_output = entry.as_ref().is_some_and(|entry| supervisor.captured_output.contains(HostInode::of(entry)));
     if is_output && link == LastLink::Entry {

@@ -33,7 +33,7 @@ pub(super) fn evaluate(
     }
     let forbids_response =
         command.that.sense == ClaimSense::HoldsNot && matches!(command.that.claim, Claim::Answered(_));
-    if forbids_response && command.time.is_some_and(|time| time > Span::ZERO) {
+    if forbids_response && command.time.is_some_and(|time| time > Span::milliseconds(0)) {
         // This reads as "for that long", but an operation that has just begun passes at once.
         let text = "`not answered` with `within` checks only this instant; write `for` in place of `within`";
         experiment.report_gap(Gap::warning(GapKind::NoEvidence, text))?;

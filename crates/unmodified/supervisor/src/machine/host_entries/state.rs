@@ -78,6 +78,7 @@ impl HostEntries {
     /// Notes that an inode now belongs to a new file.
     pub fn note_created(&mut self, file: HostInode) {
         self.replacements.remove(&file);
+        self.unfolded.remove(&file);
     }
 
     pub(super) fn is_unfolded(&self, path: &Path) -> bool {
