@@ -39,8 +39,8 @@ pub fn grade(arguments: &GradeArguments) -> Result<Verdict, ToolError> {
                 let mut parts = vec![format!("{done} of {}", counted(all, "run"))];
                 // Resumed runs take no time, so they do not count for the estimate.
                 let executed = done - resumed;
-                if executed > 0 {
-                    parts.push(time_left(elapsed.as_secs() * (all - done) / executed));
+                if let Some(seconds) = (elapsed.as_secs() * (all - done)).checked_div(executed) {
+                    parts.push(time_left(seconds));
                 }
                 parts
             });
