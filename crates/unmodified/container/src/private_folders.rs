@@ -16,7 +16,7 @@ use std::ffi::OsStr;
 use std::fs::{DirBuilder, DirEntry, Metadata, Permissions};
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{DirBuilderExt as _, FileTypeExt as _, MetadataExt as _, PermissionsExt as _, chown, symlink};
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use crate::config::RawPath;
@@ -123,15 +123,6 @@ impl LinkStyle {
             }
         }
     }
-}
-
-/// Returns the entry of the host for which a link with this target stands in real time. A program that copies the link
-/// may have made its target absolute.
-pub(super) fn original_of_relative_link(target: &Path) -> Option<PathBuf> {
-    let names = target.components().skip_while(|part| !matches!(part, Component::Normal(_)));
-    let absolute: PathBuf = [Component::RootDir].into_iter().chain(names).collect();
-    let directory = absolute.parent()?;
-    (directory.parent()? == Path::new(MACHINE_ALIAS)).then_some(absolute)
 }
 
 /// Returns the target for a symbolic link in whose place a supervisor shows the original, which has an absolute path.

@@ -17,7 +17,7 @@ use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::ffi::OsStringExt as _;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _, lchown};
 use std::os::unix::net::{SocketAddr, UnixListener, UnixStream};
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 use std::time::SystemTime;
 use std::{io, thread};
 
@@ -32,7 +32,7 @@ use crate::descriptors::{receive_descriptors, send_descriptors};
 use crate::linux::bpf::{ABI, ARM, I386, NUMBER, allow, if_equal, instruction, load};
 use crate::linux::capabilities::{SERVER_CAPABILITIES, keep_capabilities};
 use crate::linux::tree_copy::copy_tree;
-use crate::private_folders::{MACHINE_ALIAS, host_directory_of, original_of_relative_link};
+use crate::private_folders::{MACHINE_ALIAS, host_directory_of};
 
 /// The abstract Unix socket of the first process, in the node's network namespace.
 const SOCKET_NAME: &str = "splitbrain-links";
@@ -161,6 +161,15 @@ fn decide_removal(entry: &Path) -> Option<SyscallReply> {
         original.display()
     );
     Some(SyscallReply::Fail(libc::EPERM))
+}
+
+/// Returns the entry of the host for which a link with this target stands in real time. A program that copies the link
+/// may have made its target absolute.
+fn original_of_relative_link(target: &Path) -> Option<PathBuf> {
+    let names = target.components().skip_while(|part| !matches!(part, Component::Normal(_)));
+    let absolute: PathBuf = [Component::RootDir].into_iter().chain(names).collect();
+    let directory = absolute.parent()?;
+    (directory.parent()? == Path::new(MACHINE_ALIAS)).then_some(absolute)
 }
 
 /// Returns when the node's `/tmp` was created, which survives a restart. If that is unknown, this start counts.
