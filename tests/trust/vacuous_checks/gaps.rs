@@ -188,8 +188,11 @@ fn a_sound_script_passes_each_subcommand_with_denied_warnings() {
 fn the_table_has_every_kind_and_every_subcommand() {
     let source = include_str!("../../../crates/shared/core/src/gap.rs");
     let body = source.split_once("pub enum GapKind {").unwrap().1.split_once("\n}").unwrap().0;
-    let kinds: Vec<_> =
-        body.lines().filter(|it| !it.contains("//")).filter_map(|it| it.trim().strip_suffix(',')).collect();
+    let kinds: Vec<_> = body
+        .lines()
+        .filter(|it| !it.contains("//"))
+        .filter_map(|it| it.trim().strip_suffix(',')?.split(' ').next())
+        .collect();
     assert_eq!(kinds, ROWS.map(|row| format!("{:?}", row.kind)));
     for row in ROWS {
         assert!(include_str!("../../../docs/reference/verdicts.md").contains(&format!("\n| `{}` |", row.name())));

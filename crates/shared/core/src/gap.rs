@@ -81,10 +81,11 @@ pub enum GapKind {
     /// The host lacks a feature, so the run used a weaker substitute.
     HostFallback,
     /// A random role stood for other servers than a reader of the script would expect.
-    MisleadingRole,
+    // `Other` must be the last variant for serde, and keeps the number that it was released with.
+    MisleadingRole = 11,
     /// Any other warning, such as one about a failed write or an exception in a log.
     #[serde(other)]
-    Other,
+    Other = 10,
 }
 
 /// What a gap means for the verdict.

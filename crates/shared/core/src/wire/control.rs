@@ -50,7 +50,7 @@ pub struct ProtocolOptions {
 
 /// The rules of the protocols that come with splitbrain. Replays and golden files expect the recorded outputs, so the
 /// rules of earlier releases stay in the code. Later revisions compare greater, and any release may add one.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Revision {
     /// The rules of the first release. In addition to those of `First`, every repeated `prepare` of Multi-Paxos is a
@@ -62,10 +62,6 @@ pub enum Revision {
     /// they depose a leader after a round without answers.
     #[serde(rename = "1")]
     First,
-    /// The rules up to release 0.1.1. Servers follow those of `Latest`, but the roles of a script do not wait for the
-    /// first election.
-    #[serde(rename = "2-no-wait")]
-    Second,
     /// The rules of every new run.
     #[default]
     #[serde(rename = "2")]
@@ -75,6 +71,30 @@ pub enum Revision {
     #[doc(hidden)]
     #[serde(rename = "2-standalone")]
     Standalone,
+    /// The rules up to release 0.1.1. Servers follow those of `Latest`, but the roles of a script do not wait for the
+    /// first election.
+    #[serde(rename = "2-no-wait")]
+    Second,
+}
+
+// New variants go to the end, because users may have cast the released ones to numbers. So the order is not derived.
+impl Ord for Revision {
+    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
+        let rank = |revision: &Self| match revision {
+            Self::Initial => 0,
+            Self::First => 1,
+            Self::Second => 2,
+            Self::Latest => 3,
+            Self::Standalone => 4,
+        };
+        rank(self).cmp(&rank(other))
+    }
+}
+
+impl PartialOrd for Revision {
+    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
+        Some(self.cmp(other))
+    }
 }
 
 impl Revision {
