@@ -120,6 +120,7 @@ fn a_crash_at_a_call_excuses_no_command_that_had_failed_before() {
 #[ignore = "slow"]
 fn commands_that_miss_the_faults_are_a_warning() {
     let sleep = |seconds: u32| format!("exec c1 \"sleep {seconds}\"");
+    let silent = "exec c1 \"sh -c 'sleep 4; echo done'\"";
     let send =
         |count: u32| format!("exec c1 \"bash -c 'for i in $(seq {count}); do echo > /dev/udp/s1/9; sleep 0.4; done'\"");
     for (lines, words) in [
@@ -131,6 +132,8 @@ fn commands_that_miss_the_faults_are_a_warning() {
         (format!("async a = {}\nasync b = {}\nnemesis for 3s\nawait a\nawait b", send(1), sleep(4)), Some(IDLE)),
         ("nemesis begin\nasync a = exec s1 \"sleep 4\"\nwait 3s\nnemesis end".to_owned(), Some(IDLE)),
         (format!("async a = {}\nwait 1s\nnemesis for 3s\nawait a", send(8)), None),
+        (format!("async a = {silent}\nnemesis for 3s\nawait a"), None),
+        (format!("async a = {}\nasync b = {silent}\nnemesis for 3s\nawait a\nawait b", send(1)), Some(IDLE)),
         (format!("async a = {}\nawait a\nnemesis for 3s", sleep(1)), Some(NOT_READ)),
         (format!("{}\nnemesis for 3s\nexec c1 \"true\"", sleep(1)), Some(NOT_READ)),
         (format!("{}\nnemesis for 3s\n{}", sleep(1), send(1)), None),

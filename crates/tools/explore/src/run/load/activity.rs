@@ -1,10 +1,12 @@
-//! Measures how much of each fault window the load has really worked, which a command that merely runs has not.
+//! Measures how much of each fault window the load has really worked.
 //!
 //! A request works when it begins, and a workload from its first request to its last. A command works when its
 //! client sends something to a server, or when its server makes a disk call.
 //!
 //! Deliberately missing: which process of a node has done so, and traffic within a node. So if all load of a window runs
-//! at servers, any step of their nodes counts as work, unless the command [only sleeps](only_sleeps).
+//! at servers, any step of their nodes counts as work, unless the command [only sleeps](only_sleeps). Load can also
+//! reach a server unseen, through a shared file or Unix socket. So if a run has no traffic of its load at all, a
+//! successful command counts as work for as long as it has run.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,6 +27,14 @@ pub(super) enum WorkSign {
     DiskCall,
     /// A step of the server at which a command runs.
     ServerStep,
+    /// A command runs, and succeeds in the end.
+    Running,
+}
+
+impl WorkSign {
+    fn is_traffic(self) -> bool {
+        matches!(self, Self::Traffic | Self::WorkloadRequest)
+    }
 }
 
 /// The work of the load in one run.
@@ -78,6 +88,11 @@ impl LoadActivity {
         }
     }
 
+    /// Notes how long a successful command of this line has run.
+    pub fn note_running(&mut self, line: usize, begin: Time, end: Time) {
+        self.work.entry((line, WorkSign::Running)).or_default().push(Interval { begin, end });
+    }
+
     /// Returns the line that has worked last in an idle window, or else the first that has run in it.
     fn line_if_idle(&self, window: &ObservedWindow) -> Option<usize> {
         let first = *window.programs.first()?;
@@ -95,8 +110,11 @@ impl LoadActivity {
             let overlapping = intervals.iter().filter(|it| it.begin <= window.end && it.end >= window.begin);
             work.extend(overlapping.map(|interval| (*interval, line, sign)));
         }
-        if work.iter().any(|(_, _, sign)| matches!(sign, WorkSign::Traffic | WorkSign::WorkloadRequest)) {
+        if work.iter().any(|(_, _, sign)| sign.is_traffic()) {
             work.retain(|(_, _, sign)| *sign != WorkSign::ServerStep);
+        }
+        if self.work.keys().any(|(_, sign)| sign.is_traffic()) {
+            work.retain(|(_, _, sign)| *sign != WorkSign::Running);
         }
         work.sort();
         work.into_iter().map(|(interval, line, _)| (interval, line)).collect()

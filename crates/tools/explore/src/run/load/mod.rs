@@ -150,6 +150,7 @@ struct PendingOperation {
     line: usize,
     /// The `msg_id` of a request.
     id: Option<u64>,
+    begun: Time,
     has_met_fault: bool,
 }
 
@@ -272,8 +273,7 @@ impl Observer for LoadObserver {
             Event::Script(event) => notes.note_script_event(header.at, &event),
             Event::Node(node, NodeEvent::CommandStarted { number, text }) => notes.note_command(node, number, text),
             Event::Node(_, NodeEvent::CommandEnded { number, code, .. }) => {
-                notes.command_nodes.remove(&number);
-                notes.end(OperationKey::Command(number), code == Some(0));
+                notes.end_command(number, code == Some(0));
             }
             Event::Node(node, NodeEvent::DiskCall(_)) => notes.note_work_at(node, WorkSign::DiskCall, header.at),
             Event::Node(node, NodeEvent::Step { .. }) if node.is_server() => {
@@ -358,7 +358,7 @@ impl LoadNotes {
     fn begin(&mut self, key: OperationKey, line: usize, id: Option<u64>) {
         // A client sends its next request when it has given up the last one.
         self.end(key, false);
-        self.pending.insert(key, PendingOperation { line, id, has_met_fault: self.is_faulty });
+        self.pending.insert(key, PendingOperation { line, id, begun: self.now, has_met_fault: self.is_faulty });
         let counts = &mut self.lines[line].counts;
         counts.operations += 1;
         counts.during_faults += u64::from(self.is_faulty);
@@ -461,6 +461,18 @@ impl LoadNotes {
         if is_load && let Some(line) = self.line_of(LoadKind::Exec) {
             self.begin(OperationKey::Command(number), line, None);
         }
+    }
+
+    fn end_command(&mut self, number: u64, has_succeeded: bool) {
+        let key = OperationKey::Command(number);
+        let may_have_worked = self.command_nodes.remove(&number).is_some();
+        if may_have_worked
+            && has_succeeded
+            && let Some(operation) = self.pending.get(&key)
+        {
+            self.activity.note_running(operation.line, operation.begun, self.now);
+        }
+        self.end(key, has_succeeded);
     }
 
     fn note_operation(&mut self, client: NodeName) {
