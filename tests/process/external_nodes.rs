@@ -150,6 +150,8 @@ fn why_it_differs(script: &str) -> Option<&'static str> {
         Some("its servers tell no part that they play")
     } else if commands.contains("snapshot ") {
         Some("its servers have no chain to show")
+    } else if has_line("verify all") {
+        Some("`verify all` reports on chains, which its servers do not have")
     } else if commands.contains("flip") {
         Some("an offset is another place in its log, whose records are of other lengths")
     } else {
