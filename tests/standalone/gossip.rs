@@ -32,6 +32,9 @@ fn switching_servers_loses_no_response() {
         // Its write may not have arrived there yet: then it gets an error, and never an older value.
         let elsewhere = [number.to_string(), "DEPENDENCIES_NOT_SATISFIED".to_owned()];
         assert!(answers.len() == 3 && elsewhere.contains(&answers[2]), "{answers:?}");
+        // The next write is another client's. If its server lacked this one, the two would be concurrent, and either
+        // could win.
+        assert_equal_soon(&mut cluster, &["first:1", &format!("k:{number}")]);
     }
     cluster.assert_all_run();
 }
