@@ -30,7 +30,7 @@ mod workload;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-pub use checks::{CheckOutcome, CheckViolation, UndecidedCause};
+pub use checks::{CheckOutcome, CheckViolation, RenderedViolation, UndecidedCause};
 pub use client_links::ClientLinks;
 pub use evidence::Evidence;
 pub use gaps::GapLog;

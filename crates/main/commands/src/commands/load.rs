@@ -13,7 +13,9 @@ use splitbrain_script::{
 use crate::command::{Command, Statement};
 use crate::execution::advance_or_idle;
 use crate::roles::resolve_option;
-use crate::state::{CheckOutcome, CheckViolation, EachServes, Experiment, MissingService, Pace, ServiceGoal};
+use crate::state::{
+    CheckOutcome, CheckViolation, EachServes, Experiment, MissingService, Pace, RenderedViolation, ServiceGoal,
+};
 use splitbrain_orchestrator::RunError;
 
 /// The limit of `probe`, unless the script sets another.
@@ -244,5 +246,5 @@ fn describe_outage(
     }
     let problems = vec![Problem::of(events, text.clone())];
     let frozen = format!("no service: {missing} within {limit}");
-    CheckViolation::Property { kind: FailureKind::Command, text: text + &evidence, frozen, problems }
+    CheckViolation::Property(RenderedViolation { kind: FailureKind::Command, text: text + &evidence, frozen, problems })
 }

@@ -20,7 +20,7 @@ use splitbrain_protocols::Consistency;
 use splitbrain_script::{Choice, Choices, CommandInfo, Phase, arguments};
 
 use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
-use crate::state::{CheckOutcome, CheckViolation, Evidence, Experiment, Settings, UndecidedCause};
+use crate::state::{CheckOutcome, CheckViolation, Evidence, Experiment, RenderedViolation, Settings, UndecidedCause};
 use splitbrain_orchestrator::{RunError, ServerProgram};
 
 /// A property that a run must have.
@@ -332,7 +332,12 @@ fn conclude(experiment: &mut Experiment, name: &str, outcome: PropertyOutcome) -
         PropertyOutcome::Violated(PropertyViolation { text, problems, kind, .. }) => {
             let kind = kind.unwrap_or_else(|| FailureKind::Violation { reason: first_line(&text) });
             let text = describe_violation(name, &text, &problems);
-            CheckOutcome::Violated(CheckViolation::Property { kind, text, frozen: name.to_owned(), problems })
+            CheckOutcome::Violated(CheckViolation::Property(RenderedViolation {
+                kind,
+                text,
+                frozen: name.to_owned(),
+                problems,
+            }))
         }
         PropertyOutcome::Undecided(cause) => CheckOutcome::Undecided(cause_in_transcript(name, &cause)),
         PropertyOutcome::NotApplicable(reason) => CheckOutcome::NotApplicable(reason),

@@ -84,13 +84,19 @@ impl Examined {
 pub enum CheckViolation {
     Command(CommandFailure),
     Problem(Box<Problem>),
-    /// A violated property of the whole run. The fields are those of `FailureReport`.
-    Property {
-        kind: FailureKind,
-        text: String,
-        frozen: String,
-        problems: Vec<Problem>,
-    },
+    /// A violated property of the whole run.
+    Property(RenderedViolation),
+}
+
+/// A violation in words. Each [`CheckViolation`] takes this form before it is reported.
+pub struct RenderedViolation {
+    pub kind: FailureKind,
+    /// The message for people: one line, followed by indented evidence.
+    pub text: String,
+    /// The text that never changes. It gives the identifier, and after `!` it goes into the transcript.
+    pub frozen: String,
+    /// The problems that the message describes.
+    pub problems: Vec<Problem>,
 }
 
 /// Why a check is undecided.

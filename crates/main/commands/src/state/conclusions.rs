@@ -6,7 +6,6 @@ use splitbrain_core::wording::RunWarning;
 
 use crate::state::Experiment;
 use crate::state::checks::{CheckOutcome, CheckViolation, UndecidedCause, Visibility};
-use crate::state::reports::FailureReport;
 use splitbrain_orchestrator::RunError;
 
 impl Experiment {
@@ -45,9 +44,7 @@ impl Experiment {
         match violation {
             CheckViolation::Command(failure) => self.report_finding(&failure),
             CheckViolation::Problem(problem) => self.report_problem(*problem),
-            CheckViolation::Property { kind, text, frozen, problems } => {
-                self.report(FailureReport { check, kind, text, frozen, problems: &problems }, None)
-            }
+            CheckViolation::Property(violation) => self.report(check, violation, None),
         }
     }
 

@@ -15,7 +15,7 @@ use splitbrain_core::wire::{Completion, printed};
 use splitbrain_core::wording::{CommandFailure, RunWarning, identifier_of};
 use splitbrain_script::Phase;
 
-use crate::state::checks::CheckLog;
+use crate::state::checks::{CheckLog, RenderedViolation};
 use crate::state::{Experiment, OperationCommand, OperationTicket, StartedCommands};
 use splitbrain_orchestrator::RunError;
 use splitbrain_proxy::FaultId;
@@ -115,19 +115,6 @@ pub enum ProgramFailure {
     Exited,
     /// It has not become ready.
     NotReady,
-}
-
-/// A failure that is about to be reported.
-pub struct FailureReport<'r> {
-    /// The name of the check: one of `verify`, a workload, or a command.
-    pub check: &'r str,
-    pub kind: FailureKind,
-    /// The [rendered](Experiment::render) message for people: one line, followed by indented evidence.
-    pub text: String,
-    /// The text that never changes. It gives the identifier, and after `!` it goes into the transcript.
-    pub frozen: String,
-    /// The problems that the message describes.
-    pub problems: &'r [Problem],
 }
 
 /// Writes the finding as on standard error, where each line of evidence begins with two spaces.
@@ -306,7 +293,7 @@ impl Experiment {
             CommandFailure::NotReady(..) => Some(ProgramFailure::NotReady),
             _ => None,
         };
-        self.report(FailureReport { check: &self.current_name(), kind, text, frozen, problems: &[] }, program)
+        self.report(&self.current_name(), RenderedViolation { kind, text, frozen, problems: Vec::new() }, program)
     }
 
     /// Returns whether a server is down after a crash at a call, and that can cause this failure.
@@ -334,7 +321,11 @@ impl Experiment {
         let check = &self.current_name();
         let text = problem.text.clone();
         let frozen = problem.frozen.clone().unwrap_or_else(|| text.clone());
-        self.report(FailureReport { check, kind: FailureKind::Command, text, frozen, problems: &[problem] }, None)
+        self.report(
+            check,
+            RenderedViolation { kind: FailureKind::Command, text, frozen, problems: vec![problem] },
+            None,
+        )
     }
 
     /// Returns the name of the current command.
@@ -342,9 +333,15 @@ impl Experiment {
         self.current().and_then(|(_, text)| text.split(' ').next()).unwrap_or_default().to_owned()
     }
 
-    /// [Reports](Self::report_finding) a finding of any kind.
-    pub fn report(&mut self, report: FailureReport<'_>, program: Option<ProgramFailure>) -> Result<(), RunError> {
-        let FailureReport { check, kind, text, frozen, problems } = report;
+    /// [Reports](Self::report_finding) a finding of any kind. `check` names a check of `verify`, a workload, or a
+    /// command.
+    pub fn report(
+        &mut self,
+        check: &str,
+        violation: RenderedViolation,
+        program: Option<ProgramFailure>,
+    ) -> Result<(), RunError> {
+        let RenderedViolation { kind, text, frozen, problems } = violation;
         let certificate_error = self.node_commands.certificate_error.take();
         if self.expects_failure() {
             return self.fail_as_expected(|| frozen);

@@ -15,7 +15,10 @@ use splitbrain_core::wording::RunWarning;
 
 use crate::commands::workloads::access::has_lost_access;
 use crate::excuses::{CheckScope, Excuse, FailedAttempts, LinkFilter, adapter_excuse, damaged_disk, find_excuse};
-use crate::state::{CheckOutcome, CheckViolation, Evidence, Experiment, FinishedWorkload, UndecidedCause, WorkloadRun};
+use crate::state::{
+    CheckOutcome, CheckViolation, Evidence, Experiment, FinishedWorkload, RenderedViolation, UndecidedCause,
+    WorkloadRun,
+};
 use splitbrain_orchestrator::RunError;
 
 /// What to do about a workload that had too little to check.
@@ -297,7 +300,12 @@ fn describe_problems(name: &str, problems: Vec<Problem>) -> CheckOutcome {
     // Frozen: the identifier of the finding is derived from these words.
     let frozen = format!("{name} is not valid:\n{}", problems[0].frozen.as_ref().unwrap_or(&problems[0].text));
     let text = in_lines(name, &problems);
-    CheckOutcome::Violated(CheckViolation::Property { kind: FailureKind::InvalidWorkload, text, frozen, problems })
+    CheckOutcome::Violated(CheckViolation::Property(RenderedViolation {
+        kind: FailureKind::InvalidWorkload,
+        text,
+        frozen,
+        problems,
+    }))
 }
 
 /// Returns the text of the finding for these problems, of which only the first are shown.
