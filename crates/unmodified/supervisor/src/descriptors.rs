@@ -17,9 +17,9 @@ use splitbrain_disk::HostInode;
 use splitbrain_tcpip::SocketId;
 
 use crate::disk::descriptor_state::DescriptorOnDisk;
-use crate::epolls::EpollId;
 use crate::ids::{Fd, Tid};
 use crate::machine::virtual_files::Substitute;
+use crate::network::EpollId;
 use crate::poller::{DescriptorId, Registration};
 use crate::process::fdinfo_field;
 use crate::timers::EventfdId;

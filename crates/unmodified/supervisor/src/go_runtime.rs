@@ -39,8 +39,7 @@ impl Supervisor {
     /// lets such polls pass. So while sockets have events, that thread has to stop at every syscall. So do other
     /// programs that have inherited the filter.
     pub fn must_see_netpoll(&self, tid: Tid) -> bool {
-        self.may_need_netpoll(tid)
-            && self.network.as_ref().is_some_and(|network| network.epolls().is_any_ready(network.stack()))
+        self.may_need_netpoll(tid) && self.network.as_ref().is_some_and(|network| network.is_any_epoll_ready())
     }
 
     /// Returns whether [`Self::must_see_netpoll`] depends on the sockets.

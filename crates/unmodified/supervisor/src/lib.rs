@@ -23,7 +23,7 @@
 //! | `stops.rs`, `running.rs`, `resumption.rs`, `action.rs` | resume a thread, dispatch its ptrace stops, and apply a handler's decision |
 //! | `syscalls/`, `arguments.rs`, `seccomp.rs` | the syscall table, its handlers, their typed arguments, and the filter |
 //! | `syscall_buffer/` | answers reads and writes on TCP sockets without a stop |
-//! | `wait.rs`, `poller.rs`, `readiness.rs`, `epolls.rs`, `kernel_signals.rs` | why a thread is blocked, and what wakes it |
+//! | `wait.rs`, `poller.rs`, `readiness.rs`, `kernel_signals.rs` | why a thread is blocked, and what wakes it |
 //! | `descriptors.rs`, `lookup.rs`, `fd_passing.rs` | what each fd refers to, and its duplicate |
 //! | `clock.rs`, `time.rs`, `timers.rs`, `cpu_time.rs` | virtual time, the throttle for busy-waiting, timers and CPU time |
 //! | `machine/` | what a node sees in place of the host: limits, mounts, inodes, `/proc` and `/sys` |
@@ -42,7 +42,7 @@
 //! | `captured_output/` | lets the log and the output of commands only grow |
 //! | `user_files/` | tells `splitbrain-files` what programs do to the user's files |
 //! | `assertions.rs`, `line_buffering.rs`, `growing_file.rs` | the assertions that programs report, and lines from a file that grows |
-//! | `network/` | the link to the IP stack (`splitbrain-tcpip`), interfaces, netlink, and the commands and adapters that run alongside the program |
+//! | `network/` | the IP stack (`splitbrain-tcpip`) and its syscalls, epoll, interfaces, netlink, and the commands and adapters that run alongside the program |
 //! | `spin/`, `watchdog.rs` | find a thread that never stops, park it, and say where it is |
 //! | `breakpoints.rs` | recognizes and hides the breakpoints of `spin/` and `stalls/` |
 //! | `code/`, `stacks/` | read functions, lines and frames; save the stacks of a failed run |
@@ -66,7 +66,6 @@ mod debugger;
 mod descriptors;
 mod diagnostics;
 mod disk;
-mod epolls;
 mod exec;
 mod fd_passing;
 mod go_runtime;

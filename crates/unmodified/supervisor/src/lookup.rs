@@ -84,8 +84,7 @@ impl Supervisor {
             kind if kind.is_fifo() => FileKind::Pipe,
             kind if kind.is_socket() => {
                 let cookie = dup.and_then(|dup| socket_cookie(dup).ok());
-                let socket =
-                    self.network.as_ref().zip(cookie).and_then(|(it, cookie)| it.tokens().socket_with_cookie(cookie));
+                let socket = self.network.as_ref().zip(cookie).and_then(|(it, cookie)| it.socket_with_cookie(cookie));
                 socket.map_or(FileKind::Socket { cookie }, FileKind::IpSocket)
             }
             kind if kind.is_char_device() && libc::major(file.rdev()) == MEMORY_DEVICES => FileKind::MemoryDevice,

@@ -16,8 +16,8 @@ use crate::action::SyscallAction::{PassThrough, Unsupported};
 use crate::action::{Handled, execute, rewrite};
 use crate::arch;
 use crate::descriptors::{Descriptor, FileKind};
-use crate::epolls::{EpollId, marked_id};
 use crate::ids::{Fd, Tid};
+use crate::network::{EpollId, marked_id};
 use crate::poller::ZERO_TIMEOUT;
 use crate::process::{VDSO_DATA_OFFSET, fdinfo_field};
 use crate::registers::Registers;
@@ -57,7 +57,7 @@ impl Supervisor {
         let mut closed = Vec::new();
         self.poller.collect(|id| {
             self.tasks.waiters.notify(&Channel::File(id));
-            closed.extend(self.network.as_mut().and_then(|network| network.tokens_mut().take_closed(id)));
+            closed.extend(self.network.as_mut().and_then(|network| network.take_closed_socket(id)));
         });
         self.has_closed_fds = false;
         // The order in which an exiting process closes its files depends on the kernel.
@@ -161,10 +161,8 @@ impl Supervisor {
     /// Returns the events of an IP socket, or those that an epoll instance has because of such sockets.
     fn socket_events(&mut self, file: &Descriptor, wanted: PollFlags) -> PollFlags {
         match (&file.kind, self.epoll_id(file)) {
-            (FileKind::IpSocket(socket), _) => self.stack().poll(*socket) & (wanted | PollFlags::ERR | PollFlags::HUP),
-            (_, Some(id)) if self.network().epolls().is_ready(id, self.network().stack()) => {
-                wanted & (PollFlags::IN | PollFlags::RDNORM)
-            }
+            (FileKind::IpSocket(socket), _) => self.poll_socket(*socket) & (wanted | PollFlags::ERR | PollFlags::HUP),
+            (_, Some(id)) if self.network().is_epoll_ready(id) => wanted & (PollFlags::IN | PollFlags::RDNORM),
             _ => PollFlags::empty(),
         }
     }
@@ -243,8 +241,8 @@ impl Supervisor {
     /// Returns the id of an epoll instance; `None` for another file, and on a node without a network.
     pub fn epoll_id(&mut self, file: &Descriptor) -> Option<EpollId> {
         let FileKind::Epoll = file.kind else { return None };
-        let epolls = self.network.as_mut()?.epolls_mut();
-        *file.epoll_id.get_or_init(|| epolls.identify(file.dup.as_ref()?))
+        let network = self.network.as_mut()?;
+        *file.epoll_id.get_or_init(|| network.identify_epoll(file.dup.as_ref()?))
     }
 }
 

@@ -112,7 +112,7 @@ impl Supervisor {
                     _ if self.send_packets() => {}
                     next => {
                         self.run_queue.mark_idle();
-                        let network = self.network.as_ref().and_then(|network| network.stack().next_deadline());
+                        let network = self.network.as_ref().and_then(|network| network.next_deadline());
                         let network = network.map(|deadline| deadline.next_multiple_of(MICROSECOND));
                         return Ok(next.map(|(deadline, _)| deadline).into_iter().chain(network).min());
                     }

@@ -11,8 +11,8 @@ use splitbrain_tcpip::SocketId;
 
 use crate::abi::Address;
 use crate::descriptors::Descriptor;
-use crate::epolls::EpollId;
 use crate::ids::{Pid, Tid};
+use crate::network::EpollId;
 use crate::poller::DescriptorId;
 use crate::registers::Registers;
 use crate::run_queue::Ticket;

@@ -14,7 +14,6 @@ use crate::arguments::{BindArgs, MmsgArgs};
 use crate::descriptors::FileKind;
 use crate::ids::Tid;
 use crate::namespaces::staging::KernelCall;
-use crate::network::Network;
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
 use crate::syscalls::unix_sockets::{AddressBuffer, FAMILY};
@@ -30,8 +29,8 @@ pub fn translate_autobound(
     syscall: &Registers,
     action: SyscallAction,
 ) -> SyscallAction {
-    let Some(names) = supervisor.network.as_ref().map(Network::autobound) else { return action };
-    if names.is_empty() && !names.has_used_passcred() && syscall.number() != libc::SYS_bind {
+    let Some(network) = &supervisor.network else { return action };
+    if !network.has_autobound_names() && !network.has_used_passcred() && syscall.number() != libc::SYS_bind {
         return action;
     }
     let Some(mut call) = KernelCall::of(tid, syscall, &action) else { return action };
@@ -52,7 +51,7 @@ fn note_new_name(supervisor: &Supervisor, call: &mut KernelCall) {
         | libc::SYS_writev
         | libc::SYS_sendto
         | libc::SYS_sendmsg
-        | libc::SYS_sendmmsg => supervisor.network().autobound().has_used_passcred(),
+        | libc::SYS_sendmmsg => supervisor.network().has_used_passcred(),
         _ => false,
     };
     if !may_bind {
@@ -73,14 +72,14 @@ fn note_new_name(supervisor: &Supervisor, call: &mut KernelCall) {
                 && let Ok(address) = SocketAddrUnix::try_from(address)
                 && let Some(name) = address.abstract_name()
             {
-                supervisor.network_mut().autobound_mut().add(name);
+                supervisor.network_mut().add_autobound_name(name);
             }
         });
     }
 }
 
 fn show_aliases(supervisor: &Supervisor, call: &mut KernelCall) {
-    if supervisor.network().autobound().is_empty() {
+    if !supervisor.network().has_autobound_names() {
         return;
     }
     let tid = call.tid;
@@ -97,10 +96,10 @@ fn show_aliases(supervisor: &Supervisor, call: &mut KernelCall) {
     call.at_exit(move |supervisor, result| {
         let Ok(count) = usize::try_from(result) else { return };
         let memory = supervisor.memory(tid);
-        let names = supervisor.network().autobound();
+        let network = supervisor.network();
         for buffer in buffers.iter().take(if is_batch { count } else { 1 }).flatten() {
             if let Ok((address, ADDRESS_BYTES)) = buffer.read(memory)
-                && let Some(alias) = address.strip_prefix(&ABSTRACT).and_then(|real| names.alias_of(real))
+                && let Some(alias) = address.strip_prefix(&ABSTRACT).and_then(|real| network.autobound_alias(real))
             {
                 // The kernel has just written there.
                 let _ = buffer.overwrite(memory, &[&ABSTRACT, alias].concat());
@@ -144,7 +143,7 @@ fn real_address(supervisor: &Supervisor, tid: Tid, address: Address, length: u32
         return None;
     }
     let given = supervisor.memory(tid).read_bytes(address, ADDRESS_BYTES).ok()?;
-    Some([&ABSTRACT, supervisor.network().autobound().real_name_of(given.strip_prefix(&ABSTRACT)?)?].concat())
+    Some([&ABSTRACT, supervisor.network().real_autobound_name(given.strip_prefix(&ABSTRACT)?)?].concat())
 }
 
 /// Returns where each `msghdr` of a `sendmsg`, `sendmmsg` or `recvmmsg` is.

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::network::Network;
+
 /// A name has five hex digits, which also bounds the tables.
 const NAME_COUNT: u32 = 1 << 20;
 /// It is far from the names that a program would choose itself.
@@ -9,7 +11,7 @@ const FIRST_ALIAS: u32 = 0xa_7c00;
 
 /// The names are without their leading NUL.
 #[derive(Default)]
-pub struct AutoboundNames {
+pub(super) struct AutoboundNames {
     /// Whether a program has set `SO_PASSCRED`, with which connecting or sending binds a socket.
     has_used_passcred: bool,
     count: u32,
@@ -17,37 +19,37 @@ pub struct AutoboundNames {
     real_names: BTreeMap<Vec<u8>, Vec<u8>>,
 }
 
-impl AutoboundNames {
+impl Network {
     pub fn has_used_passcred(&self) -> bool {
-        self.has_used_passcred
+        self.autobound.has_used_passcred
     }
 
     pub fn note_passcred(&mut self) {
-        self.has_used_passcred = true;
+        self.autobound.has_used_passcred = true;
     }
 
     /// Gives the next alias to a name that the kernel has chosen.
-    pub fn add(&mut self, real: &[u8]) {
-        let alias = format!("{:05x}", (FIRST_ALIAS + self.count) % NAME_COUNT).into_bytes();
-        self.count = (self.count + 1) % NAME_COUNT;
+    pub fn add_autobound_name(&mut self, real: &[u8]) {
+        let alias = format!("{:05x}", (FIRST_ALIAS + self.autobound.count) % NAME_COUNT).into_bytes();
+        self.autobound.count = (self.autobound.count + 1) % NAME_COUNT;
         // The kernel may reuse the name of a closed socket.
-        if let Some(stale) = self.aliases.insert(real.to_vec(), alias.clone())
-            && self.real_name_of(&stale) == Some(real)
+        if let Some(stale) = self.autobound.aliases.insert(real.to_vec(), alias.clone())
+            && self.real_autobound_name(&stale) == Some(real)
         {
-            self.real_names.remove(&stale);
+            self.autobound.real_names.remove(&stale);
         }
-        self.real_names.insert(alias, real.to_vec());
+        self.autobound.real_names.insert(alias, real.to_vec());
     }
 
-    pub fn is_empty(&self) -> bool {
-        self.aliases.is_empty()
+    pub fn has_autobound_names(&self) -> bool {
+        !self.autobound.aliases.is_empty()
     }
 
-    pub fn alias_of(&self, real: &[u8]) -> Option<&[u8]> {
-        self.aliases.get(real).map(Vec::as_slice)
+    pub fn autobound_alias(&self, real: &[u8]) -> Option<&[u8]> {
+        self.autobound.aliases.get(real).map(Vec::as_slice)
     }
 
-    pub fn real_name_of(&self, alias: &[u8]) -> Option<&[u8]> {
-        self.real_names.get(alias).map(Vec::as_slice)
+    pub fn real_autobound_name(&self, alias: &[u8]) -> Option<&[u8]> {
+        self.autobound.real_names.get(alias).map(Vec::as_slice)
     }
 }

@@ -6,6 +6,7 @@ use std::io;
 use std::os::fd::OwnedFd;
 
 use nix::sys::signal::{Signal::SIGKILL, kill};
+use rustix::event::PollFlags;
 use rustix::net::getsockname;
 use splitbrain_core::trace::packet_body;
 use splitbrain_core::wire::Request;
@@ -40,8 +41,13 @@ impl Supervisor {
     }
 
     /// Returns the IP stack, at the current time.
-    pub fn stack(&mut self) -> &mut Stack {
+    pub(super) fn stack(&mut self) -> &mut Stack {
         self.network.as_mut().expect(HAS_NETWORK).stack_at(&self.clock)
+    }
+
+    /// Returns the events that an IP socket has at the current time.
+    pub fn poll_socket(&mut self, socket: SocketId) -> PollFlags {
+        self.stack().poll(socket)
     }
 
     /// Handles the packets that have arrived, and the timers that are due. Returns whether that has woken a socket.
@@ -206,7 +212,7 @@ impl Supervisor {
     }
 
     /// Returns a datagram for each reply to the requests that the netlink socket with this port id has sent.
-    pub fn answer_netlink(&mut self, protocol: i32, port_id: u32, requests: &[u8]) -> Vec<Vec<u8>> {
+    pub(super) fn answer_netlink(&mut self, protocol: i32, port_id: u32, requests: &[u8]) -> Vec<Vec<u8>> {
         self.socket_lister().answer_netlink(protocol, port_id, requests)
     }
 

@@ -5,32 +5,40 @@
 //! routes packets like any message. `interfaces.rs`, `socket_table.rs` and `netlink.rs` describe all
 //! this to the program.
 //!
-//! The supervisor calls [`Network`] through `hooks.rs`:
+//! No code outside this directory gets the stack, the tokens or the epoll instances. The supervisor calls the hooks in
+//! `hooks.rs`, the handlers in `syscalls/`, and the operations of [`Network`]:
 //!
 //! | event | hooks | logic |
 //! |---|---|---|
 //! | a message from the master | `on_control_message`, `Network::on_port_order` | `control.rs`, `localhost.rs` |
 //! | a command exits | `on_command_exit` | `commands.rs`, `requests.rs`, `adapters.rs` |
 //! | the scheduler runs the stack | `receive_packets`, `send_packets`, `pass_on_wakeups` | `wakeups.rs` |
-//! | a syscall on a socket | `stack`, `close_socket`, `answer_netlink` | `splitbrain-tcpip`, `netlink.rs` |
+//! | a syscall on a socket or an epoll instance | the handlers in `syscalls/` | `splitbrain-tcpip`, `netlink.rs`, `epolls.rs` |
+//! | an fd is examined, polled or closed | `Network::socket_with_cookie`, `poll_socket`, `close_socket` | `sockets.rs` |
+//! | a thread uses its syscall buffer | `Network::forecast`, `Network::replay_read`, `Network::replay_write` | `buffered_calls.rs` |
+//! | the kernel names a Unix socket | `Network::add_autobound_name`, `Network::autobound_alias` | `autobound.rs` |
 //! | a program lists interfaces or sockets | `interface_ioctl`, `network_file` | `interfaces.rs`, `socket_table.rs` |
 //! | a step ends | `Output::send_packets`, `Output::report_events` | this file |
 
 mod adapters;
-pub mod autobound;
+mod autobound;
+mod buffered_calls;
 mod commands;
 mod control;
+mod epolls;
 mod gateway;
 mod hooks;
 pub mod interfaces;
 mod localhost;
-pub mod netlink;
+mod netlink;
 mod netlink_messages;
 mod requests;
 mod socket_table;
+mod sockets;
+pub mod syscalls;
 #[cfg(test)]
 mod tests;
-pub mod tokens;
+mod tokens;
 mod wakeups;
 
 use std::borrow::Cow;
@@ -46,13 +54,15 @@ use splitbrain_core::wire::supervisor::SupervisorEvent;
 use splitbrain_tcpip::{Hop, OutgoingPacket, Stack};
 
 use crate::clock::Clock;
-use crate::epolls::Epolls;
 use crate::ids::Pid;
 use crate::network::adapters::Adapters;
+use crate::network::epolls::Epolls;
+pub use crate::network::epolls::{EpollId, marked_id};
 use crate::network::requests::Requests;
 pub use crate::network::requests::is_script_command;
+pub use crate::network::sockets::SocketDescription;
 use crate::network::tokens::Tokens;
-use crate::time::ClockId;
+use crate::time::{ClockId, Nanoseconds};
 
 /// The network of a node.
 pub struct Network {
@@ -118,61 +128,15 @@ impl Network {
         &self.node
     }
 
-    pub fn stack(&self) -> &Stack {
-        &self.stack
-    }
-
-    /// Returns the IP stack without advancing its time.
-    pub fn stack_mut(&mut self) -> &mut Stack {
-        &mut self.stack
-    }
-
     /// Returns the IP stack, advanced to the current time.
     fn stack_at(&mut self, clock: &Clock) -> &mut Stack {
         self.stack.advance(clock.now(), clock.read(ClockId::REALTIME));
         &mut self.stack
     }
 
-    pub fn tokens(&self) -> &Tokens {
-        &self.tokens
-    }
-
-    pub fn tokens_mut(&mut self) -> &mut Tokens {
-        &mut self.tokens
-    }
-
-    pub fn epolls(&self) -> &Epolls {
-        &self.epolls
-    }
-
-    pub fn epolls_mut(&mut self) -> &mut Epolls {
-        &mut self.epolls
-    }
-
-    /// Returns the epoll instances, with the stack that tells them which sockets are ready.
-    pub fn epolls_with_stack(&mut self) -> (&mut Epolls, &Stack) {
-        (&mut self.epolls, &self.stack)
-    }
-
-    pub fn netlink_mut(&mut self) -> &mut netlink::NetlinkSockets {
-        &mut self.netlink
-    }
-
-    pub fn autobound(&self) -> &autobound::AutoboundNames {
-        &self.autobound
-    }
-
-    pub fn autobound_mut(&mut self) -> &mut autobound::AutoboundNames {
-        &mut self.autobound
-    }
-
-    /// Returns whether any program has set `SO_LINGER`, so that `close` may have to wait.
-    pub fn has_used_linger(&self) -> bool {
-        self.has_used_linger
-    }
-
-    pub fn note_linger(&mut self) {
-        self.has_used_linger = true;
+    /// Returns when the next timer of the stack fires.
+    pub fn next_deadline(&self) -> Option<Nanoseconds> {
+        self.stack.next_deadline()
     }
 
     /// Queues an event for the master.

@@ -79,7 +79,7 @@ fn command_ends_with_its_first_process() {
 #[test]
 fn new_listener_is_reported_once() {
     with_network(None, |network| {
-        let stack = network.stack_mut();
+        let stack = &mut network.stack;
         let socket = stack.open(SocketProtocol::Tcp, Family::V4);
         stack.bind(socket, &sockaddr_of((Ipv4Addr::UNSPECIFIED, 8080).into())).unwrap();
         stack.listen(socket, 1).unwrap();

@@ -6,9 +6,9 @@ use splitbrain_container::answer_packet;
 use splitbrain_tcpip::{SocketId, Wakeup};
 
 use crate::clock::Clock;
-use crate::epolls::EpollMember;
 use crate::ids::{Pid, Tid};
 use crate::network::Network;
+use crate::network::epolls::EpollMember;
 use crate::tasks::Tasks;
 use crate::wait::Channel;
 

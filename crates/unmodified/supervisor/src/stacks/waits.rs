@@ -8,12 +8,13 @@ use std::net::IpAddr;
 use nix::libc;
 use splitbrain_container::Suspicion;
 use splitbrain_core::addresses::node_at;
-use splitbrain_tcpip::{SocketId, SocketProtocol};
+use splitbrain_tcpip::SocketId;
 
 use crate::action::Resume;
 use crate::arguments::FutexArgs;
 use crate::descriptors::{Descriptor, FileKind};
 use crate::ids::{Tid, VirtualPid};
+use crate::network::SocketDescription;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::syscalls::name_of;
@@ -170,17 +171,15 @@ impl Supervisor {
     fn describe_ends(&self, socket: SocketId) -> Option<String> {
         let network = self.network.as_ref()?;
         // Another thread may have closed the socket during the wait.
-        network.tokens().get(socket)?;
-        let name = if network.stack().transport(socket) == SocketProtocol::Tcp { "TCP" } else { "UDP" };
-        let (local, peer) = network.stack().ends(socket);
-        let Some(peer) = peer else { return Some(format!("{name} port {}", local.port())) };
+        let SocketDescription { protocol, local, peer, .. } = network.describe_socket(socket)?;
+        let Some(peer) = peer else { return Some(format!("{protocol} port {}", local.port())) };
         let node = match peer.ip().to_canonical() {
             IpAddr::V4(address) if !network.config().is_on_localhost() => node_at(address),
             IpAddr::V4(_) | IpAddr::V6(_) => None,
         };
         Some(match node {
-            Some(node) => format!("{name} to {}:{}", network.config().services.name_of(node), peer.port()),
-            None => format!("{name} to {peer}"),
+            Some(node) => format!("{protocol} to {}:{}", network.config().services.name_of(node), peer.port()),
+            None => format!("{protocol} to {peer}"),
         })
     }
 }

@@ -6,7 +6,6 @@ use rustix::io::Errno;
 use splitbrain_container::NO_PATCHING;
 use splitbrain_core::base::log_target::SCHEDULER;
 use splitbrain_sys::syscall_hook::MAX_CALLS;
-use splitbrain_tcpip::SocketProtocol;
 
 use crate::abi::Address;
 use crate::action::SyscallAction::Return;
@@ -43,7 +42,7 @@ impl Supervisor {
             }
         };
         let network = self.network.as_mut().expect("node has a network");
-        self.buffering.begin_run(&mut buffer.borrow_mut(), pid, &self.tasks[pid].descriptors, network.stack_mut());
+        self.buffering.begin_run(&mut buffer.borrow_mut(), pid, &self.tasks[pid].descriptors, network);
         let event = self.await_event(tid, resumption, Some(trigger));
         let calls = buffer.borrow().turn_off();
         let event = self.buffering.end_run(&buffer.borrow(), tid, event?, calls)?;
@@ -67,7 +66,7 @@ impl Supervisor {
         }
         let Some(file) = self.tasks.process_of(tid).descriptors.get(syscall.fd()) else { return };
         let Some(socket) = file.ip_socket() else { return };
-        if self.network().stack().transport(socket) != SocketProtocol::Tcp {
+        if !self.network().is_tcp(socket) {
             return;
         }
         let site = syscall.syscall_address();
@@ -77,7 +76,7 @@ impl Supervisor {
             log::debug!(target: SCHEDULER, "the syscall of thread {} at {site:#x} {outcome}", self.tasks.log_id(tid));
         }
         let network = self.network.as_mut().expect("node has a network");
-        self.buffering.add_socket(&self.tasks, tid, &file, socket, result, network.stack_mut());
+        self.buffering.add_socket(&self.tasks, tid, &file, socket, result, network);
     }
 
     /// Returns whether the stops of the next reads and writes would do nothing that the thread could notice.
@@ -87,9 +86,8 @@ impl Supervisor {
             self.run_queue.cost + calls * STOP_COST < MAX_COST_PER_TURN && self.clock.has_free_polls(calls);
         let is_counted = self.spin.has_known_loops() || self.tasks.process_of(tid).spin.has_stopped_sampling();
         // The next stop would close sockets, fire timers, or continue a syscall.
-        let has_work_due = self.has_closed_fds
-            || self.network().stack().has_timer_due(self.clock.now())
-            || self.tasks[tid].interrupted.is_some();
+        let has_work_due =
+            self.has_closed_fds || self.network().has_timer_due(&self.clock) || self.tasks[tid].interrupted.is_some();
         is_within_limits
             && !(is_counted || has_work_due || self.kernel_signals.are_expected() || self.may_need_netpoll(tid))
     }
@@ -97,7 +95,8 @@ impl Supervisor {
     /// Does what the stop of a logged call would have done. Returns whether the program has got the same result.
     fn replay(&mut self, tid: Tid, buffer: &SyscallBuffer, index: usize) -> bool {
         let Some(call) = buffer.call(index) else { return false };
-        let transferred = call.replay(buffer, self.stack());
+        let network = self.network.as_mut().expect("node has a network");
+        let transferred = call.replay(buffer, network, &self.clock);
         self.note_syscall(tid, call.number, call.site);
         if transferred == Err(Errno::AGAIN) {
             self.clock.count_empty_polls(1);

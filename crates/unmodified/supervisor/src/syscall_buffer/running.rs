@@ -7,11 +7,13 @@ use std::rc::Rc;
 use nix::libc;
 use rustix::fs::OFlags;
 use rustix::io::Errno;
-use splitbrain_tcpip::{ReadRequest, SocketId, Stack, WriteRequest};
+use splitbrain_tcpip::SocketId;
 
 use crate::abi::PR_SET_SYSCALL_USER_DISPATCH;
+use crate::clock::Clock;
 use crate::descriptors::{Descriptor, DescriptorTable};
 use crate::ids::{Pid, Tid};
+use crate::network::Network;
 use crate::process::Process;
 use crate::registers::{Registers, failure};
 use crate::syscall_buffer::state::{BUFFERED_SYSCALLS, LoggedCall, NodeBuffering, SyscallBuffer};
@@ -30,11 +32,11 @@ impl NodeBuffering {
         buffer: &mut SyscallBuffer,
         pid: Pid,
         table: &DescriptorTable,
-        stack: &mut Stack,
+        network: &mut Network,
     ) {
         let has_switched = self.last_process != Some(pid);
         self.last_process = Some(pid);
-        buffer.publish(table, self.flag_changes, has_switched, stack);
+        buffer.publish(table, self.flag_changes, has_switched, network);
         buffer.turn_on();
     }
 
@@ -78,13 +80,13 @@ impl NodeBuffering {
         file: &Descriptor,
         socket: SocketId,
         result: i64,
-        stack: &mut Stack,
+        network: &mut Network,
     ) {
         let Some(buffer) = &tasks.process_of(tid).patches.buffer else { return };
         // A relative that shares the buffer must not use this slot.
         self.last_process.take_if(|last| *last != tasks[tid].pid);
         let is_nonblocking = result == failure(Errno::AGAIN) && file.flags(tid).contains(OFlags::NONBLOCK);
-        buffer.borrow_mut().add_socket(file, socket, is_nonblocking, stack);
+        buffer.borrow_mut().add_socket(file, socket, is_nonblocking, network);
     }
 
     /// Notes a seccomp stop that may clear `O_NONBLOCK`, or install a filter. Returns whether it occurs only for the
@@ -108,14 +110,11 @@ impl NodeBuffering {
 
 impl LoggedCall {
     /// Makes the read or write on the IP stack. Returns how many bytes it has transferred.
-    pub fn replay(&self, buffer: &SyscallBuffer, stack: &mut Stack) -> Result<usize, Errno> {
+    pub fn replay(&self, buffer: &SyscallBuffer, network: &mut Network, clock: &Clock) -> Result<usize, Errno> {
         if matches!(self.number, libc::SYS_read | libc::SYS_recvfrom) {
-            let request = ReadRequest { room: self.length, flags: 0, copied: 0, control_room: 0, may_block: false };
-            // The hook has already copied the bytes to the program.
-            stack.read(self.socket, &request, |_| Ok(())).map(|result| result.length)
+            network.replay_read(self.socket, self.length, clock)
         } else {
-            let request = WriteRequest { length: self.length, flags: 0, name: None, control: &[], is_continued: false };
-            stack.write(self.socket, &request, |length| Ok(buffer.written_bytes(self.index, length)))
+            network.replay_write(self.socket, self.length, clock, |length| buffer.written_bytes(self.index, length))
         }
     }
 

@@ -12,12 +12,13 @@ use splitbrain_sys::syscall_hook::{
     BOX_BYTES, CODE_BYTES, COUNT, ENTRY_BYTES, INBOXES, IS_COMPLETE, IS_NONBLOCKING, LIMIT, LOG, MAX_CALLS, OUTBOXES,
     SAVED, SLOT_TABLE, SLOTS, WRITTEN,
 };
-use splitbrain_tcpip::{SocketId, Stack};
+use splitbrain_tcpip::SocketId;
 
 use crate::abi::{Address, Plain};
 use crate::arch::{hook_code, leave_hook};
 use crate::descriptors::{Descriptor, DescriptorTable};
 use crate::ids::{Fd, Pid};
+use crate::network::Network;
 use crate::poller::DescriptorId;
 use crate::registers::Registers;
 
@@ -106,40 +107,40 @@ impl SyscallBuffer {
     }
 
     /// Gives the fd of a socket a slot, or notes in its slot that it is nonblocking.
-    pub fn add_socket(&mut self, file: &Descriptor, socket: SocketId, is_nonblocking: bool, stack: &mut Stack) {
+    pub fn add_socket(&mut self, file: &Descriptor, socket: SocketId, is_nonblocking: bool, network: &mut Network) {
         let index = file.fd.0 as usize % SLOTS;
         if self.slots[index].is_some_and(|slot| slot.descriptor == file.id && (slot.is_nonblocking || !is_nonblocking))
         {
             return;
         }
         if let Some(duplicate) = self.index_of(socket) {
-            self.set_slot(duplicate, None, stack);
+            self.set_slot(duplicate, None, network);
         }
-        self.set_slot(index, Some(Slot { fd: file.fd, descriptor: file.id, socket, is_nonblocking }), stack);
+        self.set_slot(index, Some(Slot { fd: file.fd, descriptor: file.id, socket, is_nonblocking }), network);
     }
 
     /// Brings all slots up to date. After another process has run, this one has missed the stack's reports.
-    pub fn publish(&mut self, table: &DescriptorTable, flag_changes: u64, has_switched: bool, stack: &mut Stack) {
+    pub fn publish(&mut self, table: &DescriptorTable, flag_changes: u64, has_switched: bool, network: &mut Network) {
         let has_same_flags = flag_changes == self.flag_changes;
         if has_switched || table.closures() != self.closures || !has_same_flags {
-            self.revalidate(table, has_same_flags, stack);
+            self.revalidate(table, has_same_flags, network);
             self.closures = table.closures();
             self.flag_changes = flag_changes;
         }
-        while let Some(socket) = stack.pop_outdated() {
+        while let Some(socket) = network.pop_outdated_forecast() {
             if let Some(index) = self.index_of(socket) {
-                self.set_slot(index, self.slots[index], stack);
+                self.set_slot(index, self.slots[index], network);
             }
         }
     }
 
     /// Frees the slots whose fds have been closed, and rewrites the others.
-    fn revalidate(&mut self, table: &DescriptorTable, has_same_flags: bool, stack: &mut Stack) {
+    fn revalidate(&mut self, table: &DescriptorTable, has_same_flags: bool, network: &mut Network) {
         for index in 0..SLOTS {
             let Some(slot) = self.slots[index] else { continue };
             let is_open = table.get(slot.fd).is_some_and(|file| file.id == slot.descriptor);
             let is_nonblocking = slot.is_nonblocking && has_same_flags;
-            self.set_slot(index, is_open.then_some(Slot { is_nonblocking, ..slot }), stack);
+            self.set_slot(index, is_open.then_some(Slot { is_nonblocking, ..slot }), network);
         }
     }
 
@@ -148,11 +149,11 @@ impl SyscallBuffer {
     }
 
     /// Fills or frees a slot, and tells the hook what its socket has to read and how much it can send.
-    fn set_slot(&mut self, index: usize, slot: Option<Slot>, stack: &mut Stack) {
+    fn set_slot(&mut self, index: usize, slot: Option<Slot>, network: &mut Network) {
         self.slots[index] = slot;
         let mut fields = [0_u32; 7];
         if let Some(slot) = slot
-            && let Some(forecast) = stack.forecast(slot.socket)
+            && let Some(forecast) = network.forecast(slot.socket)
         {
             let inbox = &forecast.unread[..forecast.unread.len().min(BOX_BYTES)];
             self.memory.write(INBOXES + index * BOX_BYTES, inbox);

@@ -11,10 +11,10 @@ use nix::libc;
 use splitbrain_core::addresses::{ipv6_of, node_at};
 use splitbrain_core::base::NodeName;
 use splitbrain_disk::HostInode;
-use splitbrain_tcpip::SocketProtocol;
 
 use crate::descriptors::fd_link;
 use crate::ids::{Fd, Pid, Tid};
+use crate::network::SocketDescription;
 use crate::state::Supervisor;
 use crate::syscall_log::constants::FAMILY;
 use crate::syscall_log::state::SyscallLog;
@@ -64,13 +64,13 @@ impl Supervisor {
 
     fn shown_ip_socket(&self, log: &SyscallLog, inode: HostInode) -> Option<String> {
         let network = self.network.as_ref()?;
-        let socket = network.tokens().socket_with_inode(inode)?;
-        let protocol = if network.stack().transport(socket) == SocketProtocol::Tcp { "TCP" } else { "UDP" };
-        Some(match network.stack().ends(socket) {
-            (local, None) if local.port() == 0 => protocol.to_owned(),
-            (local, None) => format!("{protocol}:[{}]", log.shown_address(local, None)),
-            (local, Some(peer)) => {
-                let peer = log.shown_address(peer, network.stack().peer_on_localhost(socket));
+        let socket = network.socket_with_inode(inode)?;
+        let SocketDescription { protocol, local, peer, peer_on_localhost } = network.describe_socket(socket)?;
+        Some(match peer {
+            None if local.port() == 0 => protocol.to_owned(),
+            None => format!("{protocol}:[{}]", log.shown_address(local, None)),
+            Some(peer) => {
+                let peer = log.shown_address(peer, peer_on_localhost);
                 format!("{protocol}:[{}->{peer}]", log.shown_address(local, None))
             }
         })

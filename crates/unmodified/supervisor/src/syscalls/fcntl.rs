@@ -4,6 +4,7 @@ use std::ops::RangeInclusive;
 
 use nix::libc;
 use rustix::io::Errno;
+use splitbrain_tcpip::SocketId;
 
 use crate::abi::{Address, Flock, Plain as _, field_address};
 use crate::action::SyscallAction::{PassThrough, Return};
@@ -13,11 +14,10 @@ use crate::descriptors::FileKind;
 use crate::ids::{Fd, Pid, Tid, VirtualPid};
 use crate::machine::file_locks::would_deadlock;
 use crate::network::Network;
-use crate::network::tokens::Token;
+use crate::network::syscalls::ip_sockets::{self, SIOCATMARK, SocketCall};
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::syscalls::blocking::attempt;
-use crate::syscalls::ip_sockets::{self, SIOCATMARK, SocketCall};
 use crate::terminal::TERMINAL_REQUESTS;
 use crate::wait::Channel;
 
@@ -34,8 +34,7 @@ const SIOCGPGRP: libc::Ioctl = 0x8904;
 pub fn close(supervisor: &mut Supervisor, call: &Syscall, number: u32) -> Handled {
     let fd = saturating_fd(number);
     let may_linger = supervisor.network.as_ref().is_some_and(Network::has_used_linger);
-    let socket =
-        if may_linger { supervisor.descriptor(call.tid, fd).ok().and_then(|file| file.ip_socket()) } else { None };
+    let socket = if may_linger { ip_socket_of(supervisor, call.tid, fd) } else { None };
     note_closed(supervisor, call.tid, fd..=fd);
     socket.and_then(|socket| ip_sockets::lingering_close(supervisor, call, socket)).unwrap_or(Ok(PassThrough))
 }
@@ -173,20 +172,19 @@ pub fn translate_id_at(supervisor: &Supervisor, tid: Tid, address: Address) -> R
 fn real_owner(supervisor: &mut Supervisor, tid: Tid, fd: Fd, owner: VirtualPid) -> Result<Pid, Errno> {
     supervisor.kernel_signals.expect();
     let real = if owner.0 == 0 { None } else { Some(supervisor.tasks.real_pid_or_group(owner).ok_or(Errno::SRCH)?) };
-    if let Some(token) = token_of(supervisor, tid, fd) {
-        token.owner = real;
+    if let Some(socket) = ip_socket_of(supervisor, tid, fd) {
+        supervisor.network_mut().set_socket_owner(socket, real);
     }
     Ok(real.unwrap_or(Pid::from_raw(0)))
 }
 
 fn expect_sigio(supervisor: &mut Supervisor, tid: Tid, fd: Fd) {
     supervisor.kernel_signals.expect();
-    if let Some(token) = token_of(supervisor, tid, fd) {
-        token.is_async = true;
+    if let Some(socket) = ip_socket_of(supervisor, tid, fd) {
+        supervisor.network_mut().enable_sigio(socket);
     }
 }
 
-fn token_of(supervisor: &mut Supervisor, tid: Tid, fd: Fd) -> Option<&mut Token> {
-    let socket = supervisor.descriptor(tid, fd).ok()?.ip_socket()?;
-    supervisor.network_mut().tokens_mut().get_mut(socket)
+fn ip_socket_of(supervisor: &Supervisor, tid: Tid, fd: Fd) -> Option<SocketId> {
+    supervisor.descriptor(tid, fd).ok()?.ip_socket()
 }

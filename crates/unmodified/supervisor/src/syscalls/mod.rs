@@ -1,5 +1,6 @@
 //! The syscall handlers. `table.rs` classifies every syscall, and yields both the seccomp filter and
-//! the dispatch. So a new syscall needs only a row there, and a handler if it is emulated.
+//! the dispatch. So a new syscall needs only a row there, and a handler if it is emulated. The handlers for IP
+//! sockets, netlink and epoll are in `network/syscalls/`.
 //!
 //! A handler accesses the program's pointers through `Supervisor::memory`, in the order in which
 //! Linux does, so that a bad one fails with `EFAULT`.
@@ -8,22 +9,17 @@ mod aio;
 mod blocking;
 pub mod date;
 pub mod directories;
-mod epoll;
 mod fcntl;
 mod file_changes;
 mod file_syncs;
 pub mod futex;
-mod ip_sockets;
-mod ip_splice;
-mod ip_transfer;
 mod ipc;
-mod netlink;
 mod open;
 mod pids;
 mod poll;
 mod random;
 mod read;
-mod signals;
+pub mod signals;
 mod socket_buffers;
 mod sockets;
 mod stat;

@@ -10,10 +10,11 @@ use crate::action::SyscallAction::PassThrough;
 use crate::arguments::{Syscall, TypedHandler as _};
 use crate::descriptors::Descriptor;
 use crate::ids::{Fd, Tid};
+use crate::network::syscalls::ip_sockets::SocketCall;
+use crate::network::syscalls::{ip_sockets, netlink};
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::syscalls::ip_sockets::SocketCall;
-use crate::syscalls::{ip_sockets, netlink, socket_buffers, unix_sockets};
+use crate::syscalls::{socket_buffers, unix_sockets};
 
 pub fn socket(supervisor: &mut Supervisor, call: &Syscall, family: i32, kind_and_flags: i32, protocol: i32) -> Handled {
     match family {

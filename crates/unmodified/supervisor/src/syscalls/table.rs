@@ -12,12 +12,13 @@ use crate::arch::{
 use crate::arguments::TypedHandler as _;
 use crate::go_runtime::NETPOLL_EVENTS;
 use crate::namespaces;
+use crate::network::syscalls::epoll;
 use crate::registers::{MARKED_POLL_ARG, TRAP_MARK};
 use crate::run_queue::{FILE_STOP_COST, STOP_COST};
 use crate::syscalls::Class::{self, Deny, Namespaced, Observed, Pass, Refuse, Skip};
 use crate::syscalls::{
-    DiskStops, Handler, Test, Trap, aio, blocking, date, directories, epoll, fcntl, file_changes, file_syncs, futex,
-    ipc, open, pids, poll, random, read, signals, sockets, stat, system, time, timers, write,
+    DiskStops, Handler, Test, Trap, aio, blocking, date, directories, fcntl, file_changes, file_syncs, futex, ipc,
+    open, pids, poll, random, read, signals, sockets, stat, system, time, timers, write,
 };
 use crate::wait::WaitReason;
 

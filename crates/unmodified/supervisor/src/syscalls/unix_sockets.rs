@@ -52,7 +52,7 @@ fn setsockopt(supervisor: &mut Supervisor, args: SockoptArgs) -> Handled {
         && args.name == libc::SO_PASSCRED
         && let Some(network) = &mut supervisor.network
     {
-        network.autobound_mut().note_passcred();
+        network.note_passcred();
     }
     Ok(PassThrough)
 }
@@ -173,7 +173,7 @@ pub fn listed_name(supervisor: &Supervisor, real: SocketAddrAny) -> Option<Strin
     let real = as_named(real)?;
     let name = match real.abstract_name() {
         Some(name) => {
-            let alias = supervisor.network.as_ref().and_then(|network| network.autobound().alias_of(name));
+            let alias = supervisor.network.as_ref().and_then(|network| network.autobound_alias(name));
             [&[0], name.strip_prefix(&private_prefix()).or(alias).unwrap_or(name)].concat()
         }
         None => real.path_bytes()?.to_vec(),

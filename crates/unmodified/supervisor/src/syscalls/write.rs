@@ -16,13 +16,12 @@ use crate::descriptors::{Descriptor, FileKind};
 use crate::disk::writes::RequestedWrite;
 use crate::ids::{Fd, Tid};
 use crate::machine::virtual_files::Content;
+use crate::network::syscalls::ip_sockets::SocketCall;
+use crate::network::syscalls::{ip_splice, ip_transfer, netlink};
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::syscalls::ip_sockets::SocketCall;
-use crate::syscalls::netlink;
 use crate::syscalls::transfer::{attempt_transfer, buffers_of, message_flags, rest_of, socket_deadline};
 use crate::syscalls::unix_sockets::send_credentials;
-use crate::syscalls::{ip_splice, ip_transfer};
 use crate::wait::{Channel, WaitReason};
 
 /// `write`, `pwrite64`, their vectored forms, `sendto`, `sendmsg` and `sendmmsg`.

@@ -1,4 +1,4 @@
-//! `epoll_ctl` and `epoll_wait`. They combine the kernel's entries with those in `epolls.rs`.
+//! `epoll_ctl` and `epoll_wait`. They combine the kernel's entries with those in `network/epolls.rs`.
 
 use std::mem::MaybeUninit;
 use std::rc::Rc;
@@ -13,10 +13,10 @@ use crate::action::SyscallAction::{Block, PassThrough, Return};
 use crate::action::{Handled, execute, on_success};
 use crate::arguments::{EpollWaitArgs, Syscall};
 use crate::descriptors::{Descriptor, FileKind};
-use crate::epolls::{EntryKey, EpollEvent, EpollId, EpollMember, marked_id};
 use crate::go_runtime::is_netpoll;
 use crate::ids::{Fd, Tid};
 use crate::memory::{UserMemory, access_ok};
+use crate::network::epolls::{EntryKey, EpollEvent, EpollId, EpollMember, marked_id};
 use crate::poller::ZERO_TIMEOUT;
 use crate::process::fdinfo;
 use crate::state::Supervisor;
@@ -93,7 +93,7 @@ pub fn epoll_wait(supervisor: &mut Supervisor, call: &Syscall, args: EpollWaitAr
     }
     let deadline = epoll_deadline(supervisor, call, args.timeout_ms);
     let id = supervisor.epoll_id(&file);
-    let is_kernels_turn = id.is_some_and(|id| supervisor.network_mut().epolls_mut().take_kernels_turn(id));
+    let is_kernels_turn = id.is_some_and(|id| supervisor.network_mut().epolls.take_kernels_turn(id));
     if let Some(id) = id
         && (!is_kernels_turn || supervisor.is_ready(tid, &file, PollFlags::IN) != Some(true))
         && let found @ [_, ..] = &take_socket_events(supervisor, tid, id, args)?[..]
@@ -142,18 +142,17 @@ fn change_entry(
         libc::EPOLL_CTL_ADD if is_exclusive && event.events.bits().cast_signed() & !EXCLUSIVE_BITS != 0 => {
             Err(Errno::INVAL)
         }
-        libc::EPOLL_CTL_ADD => network.epolls_mut().add(id, key, event),
-        libc::EPOLL_CTL_MOD => network.epolls_mut().modify(id, key, event),
-        libc::EPOLL_CTL_DEL => network.epolls_mut().delete(id, key),
+        libc::EPOLL_CTL_ADD => network.epolls.add(id, key, event),
+        libc::EPOLL_CTL_MOD => network.epolls.modify(id, key, event),
+        libc::EPOLL_CTL_DEL => network.epolls.delete(id, key),
         _ => Err(Errno::INVAL),
     }?;
-    let (epolls, stack) = network.epolls_with_stack();
-    for woken in epolls.wake_if_ready(id, key, stack) {
+    for woken in network.epolls.wake_if_ready(id, key, &network.stack) {
         supervisor.tasks.waiters.notify(&Channel::Epoll(woken));
     }
-    if supervisor.network().epolls().needs_sweep() {
+    if supervisor.network().epolls.needs_sweep() {
         let open = supervisor.tasks.all_fds().filter_map(|(tid, fd)| fdinfo(tid, fd).lines().find_map(marked_id));
-        supervisor.network_mut().epolls_mut().keep_only(&open.collect());
+        supervisor.network_mut().epolls.keep_only(&open.collect());
     }
     Ok(())
 }
@@ -166,8 +165,9 @@ fn take_socket_events(
 ) -> Result<Vec<EpollEvent>, Errno> {
     let memory = supervisor.tasks.process_of(tid).memory.as_user(tid);
     let network = supervisor.network.as_mut().expect("an instance has an id only on a node with a network");
-    let (epolls, stack) = network.epolls_with_stack();
-    epolls.take_events(id, stack, args.room as usize, |events| write_events(memory, args.events, events))
+    network
+        .epolls
+        .take_events(id, &network.stack, args.room as usize, |events| write_events(memory, args.events, events))
 }
 
 /// Appends the events of the kernel's entries to those that have been written.
@@ -196,7 +196,7 @@ fn add_kernel_events(
     if fetched.is_empty() {
         return Ok(Return(count));
     }
-    let nested = supervisor.network().epolls().nested_data(id);
+    let nested = supervisor.network().epolls.nested_data(id);
     let is_repeated = |event: &EpollEvent| nested.contains(&event.data) && found.iter().any(|it| it.data == event.data);
     let more: Vec<_> = fetched
         .iter()

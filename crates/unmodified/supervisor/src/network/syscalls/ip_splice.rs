@@ -17,10 +17,10 @@ use crate::action::{Handled, errno_of};
 use crate::arguments::CopyArgs;
 use crate::descriptors::{Descriptor, FileKind};
 use crate::ids::{Fd, Tid};
+use crate::network::syscalls::ip_sockets::{SocketCall, fail_empty_poll};
+use crate::network::syscalls::ip_transfer::{fail_or_wait, finish_write};
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::syscalls::ip_sockets::{SocketCall, fail_empty_poll};
-use crate::syscalls::ip_transfer::{fail_or_wait, finish_write};
 use crate::syscalls::transfer::Nonblocking;
 
 /// Returns `None` if neither file is an IP socket.

@@ -50,7 +50,7 @@ pub fn socket(call: &Syscall, kind_and_flags: i32, protocol: i32) -> Handled {
     on_success(call.with_args([libc::AF_UNIX as u64, datagram as u64, 0, 0, 0, 0]), move |supervisor, fd| {
         let file = supervisor.descriptor(tid, Fd(fd as i32))?;
         if let (FileKind::Socket { cookie: Some(cookie) }, Some(dup)) = (&file.kind, &file.dup) {
-            supervisor.network_mut().netlink_mut().add(dup, *cookie, kind, protocol)?;
+            supervisor.network_mut().netlink.add(dup, *cookie, kind, protocol)?;
         }
         Ok(fd)
     })
@@ -206,7 +206,7 @@ fn read_address(supervisor: &Supervisor, tid: Tid, address: Address, length: u32
 }
 
 fn socket_of(supervisor: &mut Supervisor, cookie: u64) -> &mut NetlinkSocket {
-    supervisor.network_mut().netlink_mut().get_mut(cookie)
+    supervisor.network_mut().netlink.get_mut(cookie)
 }
 
 /// Returns the pid that a thread sees, which is the default port id of its sockets.

@@ -11,9 +11,9 @@ use crate::action::{Handled, execute};
 use crate::arguments::{PositionedArgs, TransferArgs, TypedHandler as _};
 use crate::ids::Fd;
 use crate::memory::UserMemory;
+use crate::network::syscalls::ip_sockets::{SocketCall, accept, accept4, fail_empty_poll, wait_for_socket};
 use crate::registers::failure;
 use crate::state::Supervisor;
-use crate::syscalls::ip_sockets::{SocketCall, accept, accept4, fail_empty_poll, wait_for_socket};
 use crate::syscalls::transfer::message_flags;
 
 /// The length to which Linux cuts the buffers of one syscall.
@@ -261,7 +261,7 @@ fn read_message(
     let may_block = supervisor.stack().transport(call.socket) == SocketProtocol::Udp && call.may_block(flags);
     let request = ReadRequest { room: message.length().saturating_sub(copied), flags, copied, control_room, may_block };
     let memory = supervisor.tasks.process_of(call.tid).memory.as_user(call.tid);
-    let stack = supervisor.network.as_mut().expect("node has a network").stack_mut();
+    let stack = &mut supervisor.network.as_mut().expect("node has a network").stack;
     let result = stack.read(call.socket, &request, |data| {
         if memory.scatter(&message.slice(copied, data.len()), data) == data.len() { Ok(()) } else { Err(Errno::FAULT) }
     })?;
@@ -286,7 +286,7 @@ fn write_message(
     let control = memory.read_bytes(message.control, message.control_length as usize)?;
     let length = message.length().saturating_sub(before);
     let request = WriteRequest { length, flags, name: name.as_deref(), control: &control, is_continued: before > 0 };
-    let stack = supervisor.network.as_mut().expect("node has a network").stack_mut();
+    let stack = &mut supervisor.network.as_mut().expect("node has a network").stack;
     stack.write(call.socket, &request, |length| memory.gather(&message.slice(before, length)))
 }
 
@@ -341,14 +341,14 @@ fn raise_sigpipe(supervisor: &mut Supervisor, call: &SocketCall, flags: i32, res
     if flags & libc::MSG_NOSIGNAL != 0 || supervisor.stack().transport(call.socket) == SocketProtocol::Udp || !is_open {
         return Ok(Return(result));
     }
-    supervisor.network().tokens().get(call.socket).ok_or(Errno::PIPE)?.break_pipe()?;
+    supervisor.network().tokens.get(call.socket).ok_or(Errno::PIPE)?.break_pipe()?;
     let write = call.replaced_by(libc::SYS_sendto, [call.file.fd.0 as u64, NULL, 0, 0, NULL, 0]);
     execute(write, move |_, _| Ok(Return(result)))
 }
 
 /// Removes the bytes with which the supervisor has made a token raise `SIGIO`.
 fn clear_sigio(supervisor: &Supervisor, call: &SocketCall) {
-    let is_async = supervisor.network().tokens().get(call.socket).is_some_and(|token| token.is_async);
+    let is_async = supervisor.network().tokens.get(call.socket).is_some_and(|token| token.is_async);
     if let Some(dup) = &call.file.dup
         && is_async
     {

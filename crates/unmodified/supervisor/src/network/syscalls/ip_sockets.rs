@@ -89,7 +89,7 @@ fn with_token(
             return Err(Errno::PERM);
         };
         let socket = make(supervisor)?;
-        let tokens = supervisor.network.as_mut().expect("node has a network").tokens_mut();
+        let tokens = &mut supervisor.network.as_mut().expect("node has a network").tokens;
         if let Err(errno) = tokens.add(socket, dup, *cookie, file.inode, &supervisor.poller) {
             supervisor.close_socket(socket);
             return Err(errno);
@@ -196,7 +196,7 @@ pub fn accept4(
         checked => checked?,
     }
     let memory = supervisor.memory(tid);
-    let name_bytes = supervisor.network().stack().local_name(socket).len();
+    let name_bytes = supervisor.network().stack.local_name(socket).len();
     // Once the token exists, the syscall must not fail.
     let check_pointers = || {
         let room = memory.read_socklen(length_address)?;
@@ -233,7 +233,7 @@ fn setsockopt(
     let length = usize::try_from(length).map_err(|_| Errno::INVAL)?;
     let bytes = supervisor.memory(call.tid).read_prefix(value, length.min(OptionValue::MAX_BYTES));
     if level == libc::SOL_SOCKET && name == libc::SO_LINGER {
-        supervisor.network_mut().note_linger();
+        supervisor.network_mut().has_used_linger = true;
     }
     let value = OptionValue { length, bytes: &bytes, is_from_root: supervisor.is_root() };
     supervisor.stack().set_option(call.socket, (level, name), value)?;
