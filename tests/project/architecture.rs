@@ -98,7 +98,7 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
             "crates/unmodified/container/src/removal.rs",
             "crates/shared/os/src/platform/posix",
             "crates/main/process/src/listener.rs",
-            "crates/main/process/src/pipes.rs",
+            "crates/main/process/src/pipes/ending.rs",
             "crates/main/process/src/signals.rs",
             "crates/main/process/src/stacks/collector.rs",
             "crates/main/orchestrator/src/hosts/waits.rs",

@@ -1,26 +1,24 @@
-//! Finds all scripts, and selects the cases to run.
+//! Selects the cases to run among the files that `script_files.rs` finds.
 //!
 //! Every regular file with the extension of a script is a script, unless it is hidden or an ignore file lists it.
 //! A file with another extension that `master` runs (`A.TXT`, `b.json`) counts as a script only if it is named on the
 //! command line or has a golden file. Otherwise it is reported as left out. Cases are in the byte order of the scripts'
-//! paths. A link to a directory is followed, unless the link is somewhere in that directory.
+//! paths.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::os::unix::ffi::OsStrExt as _;
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
-use splitbrain_core::base::{Shard, SystemError, ToolError};
+use splitbrain_core::base::{Shard, ToolError};
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_protocols::Protocol;
 use splitbrain_script::Assignment;
 
-use crate::case::{Case, SCRIPTS, SNAPSHOTS, ScriptCases, is_script, may_be_script};
+use crate::case::{Case, ScriptCases, is_script};
 use crate::difference::visible;
-use crate::directory::entries;
-use crate::ignore_file::{IgnoredEntry, IgnoredPaths};
+use crate::ignore_file::IgnoredEntry;
 use crate::matrix::narrow;
-use crate::outside::{is_golden_directory, outside_case};
+use crate::named_paths::NamedPaths;
+use crate::script_files::{FoundFiles, all_scripts};
 use crate::skipping::SkipComment;
 
 /// Which scripts to run.
@@ -206,32 +204,6 @@ fn unmatched_filters(filters: &[String], selected: &[&ScriptCases]) -> Vec<Gap> 
     gaps
 }
 
-/// The paths on the command line.
-#[derive(Default)]
-struct NamedPaths {
-    /// The paths in the scripts directory, as typed.
-    inside: Vec<PathBuf>,
-    /// The paths of `inside`, relative to the scripts directory.
-    named: Vec<PathBuf>,
-    /// The other scripts by their absolute paths, so that one that is named twice runs once.
-    outside: BTreeMap<PathBuf, ScriptCases>,
-}
-
-impl NamedPaths {
-    fn of(paths: &[PathBuf], scripts: &Path, snapshots: &Path) -> Result<Self, ToolError> {
-        let mut sorted = Self::default();
-        for path in paths {
-            if let Some(relative) = relative_path(path, scripts)? {
-                sorted.inside.push(path.clone());
-                sorted.named.push(relative);
-            } else {
-                sorted.outside.insert(absolute(path), ScriptCases::of(outside_case(path, scripts, snapshots)?));
-            }
-        }
-        Ok(sorted)
-    }
-}
-
 /// Divides the files that were found into scripts, and files that are left out. A file is left out if it has an unusual
 /// extension, was not named, and has no golden file of its own. The second list contains only files that can be parsed
 /// as scripts.
@@ -263,34 +235,6 @@ fn with_usual_names(
 fn matches_filters(case: &Case, filters: &[String]) -> bool {
     let path = case.script.display().to_string();
     filters.is_empty() || filters.iter().any(|filter| path.contains(filter))
-}
-
-/// Returns a path relative to the directory of scripts, or `None` if it is outside. Links are resolved only if the path
-/// as typed is not below that directory.
-fn relative_path(path: &Path, scripts: &Path) -> Result<Option<PathBuf>, ToolError> {
-    if fs::symlink_metadata(path).is_err() {
-        return Err(ToolError::usage(format!(
-            "{}: no such file or directory; expected a script or directory under {}, or use --filter to select by name",
-            path.display(),
-            scripts.display()
-        )));
-    }
-    if let Ok(relative) = absolute(path).strip_prefix(absolute(scripts)) {
-        // With `..` in it, a path may lead out of the directory of scripts. Only resolving it tells.
-        let may_leave = relative.components().any(|part| part == Component::ParentDir);
-        if !may_leave {
-            return Ok(Some(relative.to_owned()));
-        }
-    }
-    // The directory of scripts need not exist, and then every path is outside it.
-    let Ok(scripts) = fs::canonicalize(scripts) else { return Ok(None) };
-    let Ok(path) = fs::canonicalize(path) else { return Ok(None) };
-    Ok(path.strip_prefix(scripts).ok().map(Path::to_owned))
-}
-
-/// Returns the absolute path without `.` in it, and without resolving links.
-fn absolute(path: &Path) -> PathBuf {
-    std::path::absolute(path).unwrap_or_else(|_| path.to_owned())
 }
 
 /// Fails if a selected script and another script would have their golden files in the same directory.
@@ -327,113 +271,4 @@ fn refuse_shared_goldens(selected: &[&ScriptCases], all: &[ScriptCases]) -> Resu
         }
     }
     Ok(())
-}
-
-/// Returns the files below a directory that have the extension of a script, without the golden files of any project.
-///
-/// # Errors
-/// A directory or an ignore file cannot be read.
-pub fn scripts_below(directory: &Path) -> Result<Vec<PathBuf>, ToolError> {
-    let has_golden_files = |path: &Path| path.ends_with(SNAPSHOTS) && path.with_file_name(SCRIPTS).is_dir();
-    let found = all_scripts(directory, Path::new(SNAPSHOTS))?;
-    let paths = found.scripts.into_iter().map(|script| directory.join(script));
-    Ok(paths.filter(|path| is_script(path) && !path.ancestors().any(has_golden_files)).collect())
-}
-
-/// Returns the files that `master test` would run, although they are not meant as scripts. The paths are relative to
-/// `scripts`.
-///
-/// # Errors
-/// A directory or an ignore file cannot be read.
-pub fn foreign_files(scripts: &Path, snapshots: &Path) -> Result<Vec<PathBuf>, ToolError> {
-    let mut files = Vec::new();
-    let mut included = BTreeSet::new();
-    for file in all_scripts(scripts, snapshots)?.scripts {
-        if !is_script(&file) {
-            continue;
-        }
-        let cases = ScriptCases::of(Case::new(scripts, snapshots, &file));
-        if !cases.is_meant_as_script() {
-            files.push(file);
-        }
-        included.extend(cases.included);
-    }
-    // An included file need not look like a script.
-    files.retain(|file| !fs::canonicalize(scripts.join(file)).is_ok_and(|path| included.contains(&path)));
-    Ok(files)
-}
-
-/// The result of searching a directory. Paths are relative to it.
-#[derive(Default)]
-struct FoundFiles {
-    scripts: Vec<PathBuf>,
-    ignored: Vec<IgnoredEntry>,
-}
-
-/// Returns all scripts below a directory in byte order. The directory of golden files is left out.
-fn all_scripts(directory: &Path, snapshots: &Path) -> Result<FoundFiles, ToolError> {
-    if !directory.exists() {
-        return Err(ToolError::usage(format!(
-            "{}: no such directory; set the scripts directory with --scripts",
-            directory.display()
-        )));
-    }
-    let mut found = FoundFiles::default();
-    // The directory of golden files does not exist before the first `--accept`.
-    let mut excluded: Vec<_> = fs::canonicalize(snapshots).into_iter().collect();
-    collect_scripts(directory, Path::new(""), &mut excluded, &mut found)?;
-    found.scripts.sort_by(|left, right| left.as_os_str().as_bytes().cmp(right.as_os_str().as_bytes()));
-    Ok(found)
-}
-
-/// Adds the scripts below `root/directory` to `found`. Directories in `excluded` are not entered; each directory is
-/// added to them while it is read, because a link may lead back to it.
-fn collect_scripts(
-    root: &Path,
-    directory: &Path,
-    excluded: &mut Vec<PathBuf>,
-    found: &mut FoundFiles,
-) -> Result<(), ToolError> {
-    let path = root.join(directory);
-    let attempt = || format!("read the directory {}", path.display());
-    let real = fs::canonicalize(&path).map_err(SystemError::while_trying(attempt))?;
-    if excluded.contains(&real) {
-        return Ok(());
-    }
-    let ignored = IgnoredPaths::in_directory(&real)?;
-    excluded.push(real);
-    for entry in entries(&path)? {
-        let name = entry.file_name().unwrap_or_default();
-        let relative = directory.join(name);
-        if name.as_bytes().starts_with(b".") || is_golden_directory(&entry) || is_special_file(&entry) {
-            continue;
-        }
-        if let Some(ignore_file) = ignored.file_that_lists(name) {
-            found.ignored.push(IgnoredEntry { path: relative, ignore_file: ignore_file.clone() });
-        } else if entry.is_dir() {
-            collect_scripts(root, &relative, excluded, found)?;
-        } else if is_script(&relative) || may_be_script(&relative) {
-            check_printable(&relative, &entry)?;
-            found.scripts.push(relative);
-        }
-    }
-    excluded.pop();
-    Ok(())
-}
-
-/// Refuses a script whose relative path reports cannot print. Control characters could forge lines of a report, or
-/// control the terminal.
-fn check_printable(relative: &Path, path: &Path) -> Result<(), ToolError> {
-    let problem = match relative.to_str() {
-        None => "is not valid UTF-8",
-        Some(name) if name.contains(char::is_control) => "contains a control character",
-        Some(_) => return Ok(()),
-    };
-    let path = path.display().to_string();
-    Err(ToolError::usage(format!("{}: this path {problem}; rename it", path.escape_debug())))
-}
-
-/// Returns whether a path is a FIFO, a socket or a device. Reading one could block forever.
-fn is_special_file(path: &Path) -> bool {
-    fs::metadata(path).is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir())
 }

@@ -43,6 +43,7 @@ mod listing;
 mod matrix;
 mod message_count;
 mod mode;
+mod named_paths;
 mod outcome;
 mod outside;
 mod recognition;
@@ -50,6 +51,7 @@ mod report;
 mod review;
 mod run;
 mod run_page;
+mod script_files;
 mod skipping;
 mod snapshots;
 mod suite;
@@ -60,7 +62,7 @@ mod wildcards;
 
 pub use basis::Basis;
 pub use case::{SCRIPTS, SNAPSHOTS, TRANSCRIPT, is_script};
-pub use discovery::{ScriptSelection, foreign_files, scripts_below};
+pub use discovery::ScriptSelection;
 pub use earlier_rules::{ComparedRun, EarlierRules};
 pub use evidence::RunEvidence;
 pub use exchange::{RunReporter, RunRequest};
@@ -75,6 +77,7 @@ pub use report::{
 };
 pub use review::Review;
 pub use run::Suite;
+pub use script_files::{foreign_files, scripts_below};
 pub use snapshots::{
     GoldenComparison, RunOutput, accept_snapshots, compare_run, compare_snapshots, compares_output,
     compares_transcript, unused_snapshots,

@@ -221,8 +221,8 @@ impl Launcher {
         let interruption = self.context.interruption.clone();
         let mut pipes = NodePipes::new(child, self.name, kind, self.log.clone(), watchdog, interruption)?;
         pipes.is_debugged = self.context.debugger.as_ref().is_some_and(|hook| hook.node == Some(self.name));
-        pipes.log_length = log_length;
-        pipes.log_tail = self.context.log_tail;
+        pipes.log.length = log_length;
+        pipes.log.tail = self.context.log_tail;
         Ok(pipes)
     }
 
@@ -338,7 +338,7 @@ impl Launcher {
         let (log_pipe, stderr) = output_pipe(open_log(&self.log)?).map_err(self.start_error())?;
         command.stderr(stderr);
         let mut pipes = self.spawn(command, NodeProcess::Guard, &encode_config(&GuardConfig::new(guarded)))?;
-        pipes.log_pipe = Some(log_pipe);
+        pipes.log.pipe = Some(log_pipe);
         Ok(pipes)
     }
 
@@ -423,7 +423,7 @@ pub(super) fn unusable_option(option: &str, reason: &str) -> SystemError {
     SystemError { attempt: format!("apply the `run` option `{option}`"), source: io::Error::other(reason.to_owned()) }
 }
 
-/// The variables of the user's environment that nodes keep. They hold the paths of programs, toolchains, libraries and
+/// The user's environment variables that nodes keep. They hold the paths of programs, toolchains, libraries and
 /// caches: without them `go run` has no cache, and `cargo` or `java` may not be found. They do not change what a
 /// program does.
 const INHERITED_VARIABLES: [&str; 25] = [

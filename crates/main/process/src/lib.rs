@@ -15,8 +15,8 @@
 //!   `hash()`. `private_directories.rs` prepares the directories of a program with a network, and `hosts_file.rs`
 //!   its `/etc/hosts`.
 //! - `pipes.rs` exchanges lines with a process, and `node_line.rs` parses them. The master trusts no line of a node.
-//!   `log_tail.rs` reads the end of its log. `syscall_logs.rs` says which nodes log their syscalls. `batch.rs`
-//!   sends a supervisor several lines at once.
+//!   `process_log.rs` follows its log, and `log_tail.rs` reads the end of that. `syscall_logs.rs` says which nodes log
+//!   their syscalls. `batch.rs` sends a supervisor several lines at once.
 //! - `idle.rs` keeps processes for the next run, and `cpus.rs` chooses their CPUs. `debugging.rs` serves `master debug`.
 //! - `watchdog.rs` stops a step that takes too long, `wall_limit.rs` a run that does, and `signals.rs` a run that gets
 //!   a signal. To explain a silent program, `activity.rs` detects whether it uses the CPU, `listener.rs` whether it
@@ -44,6 +44,7 @@ mod pipes;
 mod private_directories;
 mod process;
 mod process_host;
+mod process_log;
 mod project_copy;
 mod real_time_hosts;
 mod removal;

@@ -221,7 +221,7 @@ impl ProcessHost {
             Ok(()) | Err(_) => {}
         }
         self.batch.end_step();
-        self.pipes.flush_log();
+        self.pipes.log.flush();
         // A supervisor goes on only after a step that has logged nothing, so any news is from a later one.
         if self.wants_log && !self.batch.is_ahead {
             output.log_bytes = self.pipes.read_log(&mut output.log);
@@ -458,7 +458,7 @@ impl SteppedProcess for ProcessHost {
 
     fn offer(&mut self, header: StepHeader, input: StepInput<'_>) -> bool {
         // A debugger may stop the run at any event.
-        if self.batch.is_ahead || self.pipes.has_unread_log || self.has_debugger {
+        if self.batch.is_ahead || self.pipes.log.has_unread || self.has_debugger {
             return false;
         }
         let mut line = Vec::new();

@@ -19,7 +19,7 @@ use crate::activity::threads_below;
 pub(super) struct Stall(BTreeMap<PathBuf, Vec<String>>);
 
 impl Stall {
-    /// Returns `None` if a thread below `guard` may continue by itself.
+    /// Returns `None` if a thread below `guard` may continue without input.
     pub fn below(guard: Pid) -> Option<Self> {
         let mut threads = BTreeMap::new();
         for thread in threads_below(guard) {

@@ -37,7 +37,7 @@ impl Processes {
         let watchdog = self.watchdog()?;
         let interruption = self.context.interruption.clone();
         let mut pipes = NodePipes::new(child, name, NodeProcess::Guard, log, watchdog, interruption)?;
-        pipes.log_pipe = Some(log_pipe);
+        pipes.log.pipe = Some(log_pipe);
         let signs = ReadinessSigns::of(program, name)?;
         let hosts = self.hosts.path.clone();
         Ok(Box::new(DeviceHost::new(pipes, network, self.context.executable.clone(), signs, log_start, hosts)))

@@ -59,7 +59,7 @@ impl DeviceHost {
         log_start: u64,
         hosts: PathBuf,
     ) -> Self {
-        let readiness = ReadinessProbe::new(signs, Ports::OfProcess(network.first_pid), &pipes.stderr, log_start);
+        let readiness = ReadinessProbe::new(signs, Ports::OfProcess(network.first_pid), &pipes.log.path, log_start);
         let packet = vec![0; PACKET_BYTES].into();
         Self { pipes, network, executable, readiness, hosts, packet, has_sent: false, late_output: Vec::new() }
     }
@@ -67,7 +67,7 @@ impl DeviceHost {
 
 impl NetworkDevice for DeviceHost {
     fn readiness_probe(&mut self) -> &mut ReadinessProbe {
-        self.pipes.flush_log();
+        self.pipes.log.flush();
         &mut self.readiness
     }
 
@@ -136,7 +136,7 @@ impl NetworkDevice for DeviceHost {
             return;
         }
         // Errors are ignored: the log is only shown to people.
-        let Ok(mut log) = File::options().append(true).open(&self.pipes.stderr) else { return };
+        let Ok(mut log) = File::options().append(true).open(&self.pipes.log.path) else { return };
         for output in &mut self.late_output {
             let _ = output.move_to(&mut log);
         }

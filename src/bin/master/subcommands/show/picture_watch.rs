@@ -6,7 +6,8 @@ use std::io::{self, BufWriter, Read as _, Write};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use splitbrain_diagram::{View, is_far_too_high, read_diagram};
+use splitbrain_core::base::ToolError;
+use splitbrain_diagram::{MAX_PICTURE_HEIGHT, View, is_far_too_high, read_diagram};
 
 use crate::shared::input::open_trace;
 
@@ -97,4 +98,13 @@ impl<W: Write> Write for WatchedErrors<W> {
     fn flush(&mut self) -> io::Result<()> {
         self.stream.flush()
     }
+}
+
+/// Returns the error for an SVG diagram of this height in pixels.
+pub(super) fn too_high(height: impl std::fmt::Display) -> ToolError {
+    let hint =
+        "use --html FILE for the whole run, or select a part with --why, --around, --from, --to, --node or --type";
+    ToolError::usage(format!(
+        "the SVG diagram would be {height} pixels high, but the limit is {MAX_PICTURE_HEIGHT}; {hint}"
+    ))
 }

@@ -38,7 +38,8 @@ struct NodeLog {
 
 impl SyscallMerger<'_> {
     pub fn write(mut self, logs: &SyscallLogs) -> io::Result<()> {
-        let (mut open, mut starts) = (BTreeMap::<NodeName, NodeLog>::new(), BTreeMap::new());
+        let mut open = BTreeMap::<NodeName, NodeLog>::new();
+        let mut starts = BTreeMap::new();
         let ends = ends_of_incarnations(&self.diagram.steps);
         for &Step { moment, node, ref what, .. } in &self.diagram.steps {
             if self.interruption.happened() {
