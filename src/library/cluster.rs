@@ -218,7 +218,8 @@ impl Cluster {
         if seeds.is_empty() {
             return Err("the range of seeds is empty".to_owned());
         }
-        let (interruption, mut tally) = (Interruption::default(), Tally::default());
+        let interruption = Interruption::default();
+        let mut tally = Tally::default();
         let watch = |found: &FirstFailure| ServerInvariant::watch(&self.invariants, found);
         let (first, last) = seeds.into_inner();
         let options = Search {

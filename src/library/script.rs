@@ -48,7 +48,8 @@ pub struct Options {
 /// assert!(outcome.reported.contains("did you mean `heal`?"));
 /// ```
 pub fn run(script: &str, options: &Options) -> Outcome {
-    let (script, options) = (script.to_owned(), options.clone());
+    let script = script.to_owned();
+    let options = options.clone();
     ScriptRun { script, options, invariants: Vec::new(), switches: SearchSwitches::usual() }.outcome()
 }
 
@@ -80,7 +81,9 @@ impl ScriptRun {
 
     /// Executes the run. `broken` gets the first invariant that does not hold, of which the outcome says nothing.
     pub fn execute(&self, broken: &FirstFailure, observer: Option<Box<dyn Observer>>) -> Outcome {
-        let (printed, transcript, stderr) = (Memory::default(), Memory::default(), Memory::default());
+        let printed = Memory::default();
+        let transcript = Memory::default();
+        let stderr = Memory::default();
         let snapshots = TakenSnapshots::default();
         let mut observers: Vec<Box<dyn Observer>> = vec![
             Box::new(Transcript::new(Sink::new("the transcript", transcript.clone()), SnapshotOutput::Separate)),

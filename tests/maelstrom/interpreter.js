@@ -4,7 +4,7 @@ const request = new AsyncLocalStorage();
 const caught = [];
 
 process.on('uncaughtException', (error) => caught.push(error.message));
-setTimeout(() => { throw new Error('a mistake'); }, 10);
+setTimeout(() => { throw new Error('an error'); }, 10);
 
 require('readline').createInterface({ input: process.stdin }).on('line', (line) => request.run(JSON.parse(line), () => setTimeout(() => {
   const { src, dest, body } = request.getStore();

@@ -1,4 +1,4 @@
-//! Tests scripts in YAML with mistakes, with the program `master`: what it prints, which place it names, and that it
+//! Tests scripts in YAML with errors, with the program `master`: what it prints, which place it names, and that it
 //! starts nothing.
 //!
 //! Each case has a snapshot in `tests/script/snapshots/` with exit code, standard output and standard error.
@@ -107,7 +107,7 @@ cases! {
     unknown_message_type_is_rejected: refused_steps("  - drop: {messages: wirte s1 -> s2}\n");
 }
 
-// Several mistakes at once.
+// Several errors at once.
 cases! {
     misspelled_cluster_causes_no_cascading_errors:
         refused("cluster: {servers: 3, clints: 2}\nsteps:\n  - put: [c1, x, 1]\n  - get: [c2, x]\n  - printStore: s4\n");
@@ -145,7 +145,7 @@ fn hostile_documents_are_refused_or_read() {
     for document in documents {
         let mut source = Source::from_bytes("a", document.into_bytes()).unwrap();
         source.notation = Notation::Yaml;
-        let output = script::parse(&TABLE, &source).map_or_else(|mistakes| mistakes.to_string(), |_| String::new());
-        assert!(output.len() < 100_000, "{} bytes of mistakes: {output:.1000}", output.len());
+        let output = script::parse(&TABLE, &source).map_or_else(|errors| errors.to_string(), |_| String::new());
+        assert!(output.len() < 100_000, "{} bytes of errors: {output:.1000}", output.len());
     }
 }

@@ -484,7 +484,7 @@ log c1
 #[test]
 fn invalid_startup_options_are_explained() {
     let without_network = "run \"./server\" env=A=1\ncluster servers=1\n";
-    let mistakes = r#"run "./server" network=ip env="A=1 B 2"
+    let errors = r#"run "./server" network=ip env="A=1 B 2"
 run "./server" network=ip ready="" folder=
 run "./server" network=ip prot=80 redy="is ready"
 run "./server" network=ip outside="pypi.org"
@@ -494,7 +494,7 @@ run "./server" network=ip ready="is ready
 "#;
     let taken = "run \"./server\" port=80 outside=\"web=localhost:80\"\n";
     let no_folder = "run \"./server\" network=ip folder=work/{name}\ncluster servers=1\n";
-    let output = [without_network, mistakes, taken, no_folder].map(|script| golden(&Run::start(&[], script).end()));
+    let output = [without_network, errors, taken, no_folder].map(|script| golden(&Run::start(&[], script).end()));
     assert_output!(output.join("\n"));
 }
 

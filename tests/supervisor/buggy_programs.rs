@@ -1,4 +1,4 @@
-//! Tests what `master` tells the author of a program for Maelstrom that has a common mistake.
+//! Tests what `master` tells the author of a program for Maelstrom that has a common bug.
 //!
 //! Where Python or the right to trace processes is missing, the tests say so and pass.
 
@@ -13,15 +13,15 @@ use crate::support::binary::{Run, golden, master_in};
 const PROGRAM: &str = "tests/maelstrom/wrong.py";
 const WORKLOAD: &str = "nodes 2\nworkload echo time=2s\n";
 
-fn run(arguments: &[&str], mistake: &str, rest: &str) -> String {
-    golden(&Run::start(arguments, format!("run \"python3 {PROGRAM} {mistake}\"\n{rest}")).end())
+fn run(arguments: &[&str], bug: &str, rest: &str) -> String {
+    golden(&Run::start(arguments, format!("run \"python3 {PROGRAM} {bug}\"\n{rest}")).end())
 }
 
 #[needs(python3, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn each_common_bug_is_diagnosed() {
-    for (mistake, code, told) in [
+    for (bug, code, told) in [
         ("raises", 1, "\n  n0 logged an exception: KeyError: 'offsets' (wrong.py:24)\n"),
         ("no-id", 1, " without `in_reply_to`; `in_reply_to` must be the request's `msg_id`, 1: {"),
         ("same-id", 1, " with `in_reply_to` 1; `in_reply_to` must be the request's `msg_id`, 2: {"),
@@ -31,9 +31,9 @@ fn each_common_bug_is_diagnosed() {
         ("always-n0", 3, "error: n1 sent a message with `src` set to `n0`; `src` must be its own"),
         ("swaps", 3, " sent a message with `src` set to `c"),
     ] {
-        let output = run(&[], mistake, WORKLOAD);
-        assert!(output.starts_with(&format!("exit code: {code}\n")) && output.contains(told), "{mistake}: {output}");
-        assert_eq!(output.contains("flushed"), mistake == "never-flushes", "{output}");
+        let output = run(&[], bug, WORKLOAD);
+        assert!(output.starts_with(&format!("exit code: {code}\n")) && output.contains(told), "{bug}: {output}");
+        assert_eq!(output.contains("flushed"), bug == "never-flushes", "{output}");
     }
 }
 
@@ -48,11 +48,11 @@ fn duplicate_response_is_not_an_error() {
 #[test]
 #[ignore = "slow"]
 fn a_run_that_passes_has_hints_on_standard_error_only() {
-    for (mistake, told) in [
+    for (bug, told) in [
         ("raises", "warning: standard input: n0 logged an exception: KeyError: 'offsets' (wrong.py:24)\n"),
         ("storms", " sent 2000 `gossip` messages between 0.000000 s and 0.079000 s"),
     ] {
-        let output = run(&["--transcript"], mistake, "nodes 2\ncall n0 {\"type\":\"echo\"}\nwait 90ms\n");
+        let output = run(&["--transcript"], bug, "nodes 2\ncall n0 {\"type\":\"echo\"}\nwait 90ms\n");
         let (transcript, errors) = output.split_once("stderr:\n").expect("both streams");
         assert!(transcript.starts_with("exit code: 0\n") && !transcript.contains(" ! "), "{output}");
         assert!(errors.contains(told), "{output}");

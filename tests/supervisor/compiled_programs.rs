@@ -228,6 +228,6 @@ fn a_record_of_a_program_with_a_shim_is_replayed() {
 fn a_program_in_javascript_continues_after_an_exception() {
     let ask = || run("node tests/maelstrom/interpreter.js", "nodes 1\ncall n0 {\"type\":\"look\"}\n");
     let output = ask();
-    assert!(output.contains(r#""caught":["a mistake"],"id":10000,"now":"2000-01-01T00:00:00."#), "{output}");
+    assert!(output.contains(r#""caught":["an error"],"id":10000,"now":"2000-01-01T00:00:00."#), "{output}");
     assert_eq!(ask(), output);
 }

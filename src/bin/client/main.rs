@@ -42,7 +42,8 @@ fn main() -> ExitCode {
         (Some(ClientSubcommand::Bench(bench)), _) => console::exit(load::put_load(&bench)),
         (None, Some(id)) => {
             let options = arguments.cluster.options(NodeName::client(id));
-            let (shown_messages, recording) = (arguments.debug.shown, arguments.record);
+            let shown_messages = arguments.debug.shown;
+            let recording = arguments.record;
             let timeout = arguments.timeout.map(Span::seconds);
             let options = options.map(|options| StandaloneOptions { shown_messages, recording, timeout, ..options });
             console::exit(options.and_then(console::run_client))

@@ -16,7 +16,8 @@ const STYLE: &str = include_str!("load.css");
 pub fn load_page(figures: &LoadFigures, setting: &str) -> String {
     // A load that never began has no time to draw.
     let chart = if figures.timeline_end.0 == 0 { String::new() } else { figures.timeline.chart(figures.timeline_end) };
-    let (verdict, table) = (verdict(figures), table(figures));
+    let verdict = verdict(figures);
+    let table = table(figures);
     let body = format!(
         "<header>\n<h1>client bench</h1>\n<p class=\"faint\">{}</p>\n{verdict}\n{table}</header>\n{chart}",
         escaped(setting)

@@ -230,7 +230,7 @@ pub fn handle_node_exits(experiment: &mut Experiment) -> Result<(), RunError> {
 
 fn handle_exit(experiment: &mut Experiment, exit: NodeExit) -> Result<(), RunError> {
     let NodeExit { node, unused_faults, unreported_writes, disk_exit, surprise } = exit;
-    // Under consensus a client switches to another server by itself.
+    // Under consensus a client switches to another server automatically.
     if experiment.consistency() == Consistency::Eventual {
         let clients = experiment.client_links.remove_server(node);
         experiment.client_links.lost_servers.extend(clients.into_iter().map(|client| (client, node)));

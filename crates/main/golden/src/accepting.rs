@@ -55,7 +55,7 @@ fn write_file(
     }
 }
 
-/// Removes the golden file of a snapshot that the script no longer takes, unless it is another file of the user's.
+/// Removes the golden file of a snapshot that the script no longer takes, unless the user has put another file there.
 fn remove_stale_snapshot(path: &Path, name: &str) -> Result<DifferenceKind, SystemError> {
     let content = read(path)?.unwrap_or_default();
     if let Err(fault) = check_is_golden(name, &content) {

@@ -13,7 +13,7 @@ pub struct Partition {
     /// The links that the partition cuts.
     pub cuts: BTreeSet<LinkEnds>,
     /// The links that the partition restores.
-    pub mends: BTreeSet<LinkEnds>,
+    pub restores: BTreeSet<LinkEnds>,
     /// Who is on which side.
     pub sides: Sides,
 }
@@ -51,18 +51,18 @@ impl Partition {
         let singletons: Vec<_> = ungrouped_servers.map(|&server| vec![server]).collect();
         groups.extend(singletons);
         let mut cuts = BTreeSet::new();
-        let mut mends = BTreeSet::new();
+        let mut restores = BTreeSet::new();
         for (from, to) in links_among(all) {
             // The links of a client in no group stay as they are.
             let Some(from_group) = group_index(&groups, from) else { continue };
             let Some(to_group) = group_index(&groups, to) else { continue };
             if from_group == to_group {
-                mends.insert((from, to));
+                restores.insert((from, to));
             } else {
                 cuts.insert((from, to));
             }
         }
-        Self { cuts, mends, sides: Sides::Groups(groups) }
+        Self { cuts, restores, sides: Sides::Groups(groups) }
     }
 
     /// Returns the partition into two halves. If they cannot be equal, the first is the smaller one.
@@ -129,8 +129,8 @@ impl Partition {
     /// Returns the partition that cuts the links between two servers for which `passes` is false, and restores the
     /// others.
     fn by_direction(servers: &[NodeName], sides: Sides, passes: impl Fn(NodeName, NodeName) -> bool) -> Self {
-        let (mends, cuts) = links_among(servers).partition(|&(from, to)| passes(from, to));
-        Self { cuts, mends, sides }
+        let (restores, cuts) = links_among(servers).partition(|&(from, to)| passes(from, to));
+        Self { cuts, restores, sides }
     }
 }
 
@@ -177,8 +177,8 @@ mod tests {
     }
 
     fn assert_each_link_once(division: &Partition, count: usize) {
-        assert!(division.cuts.is_disjoint(&division.mends));
-        assert_eq!(division.cuts.len() + division.mends.len(), count * (count - 1));
+        assert!(division.cuts.is_disjoint(&division.restores));
+        assert_eq!(division.cuts.len() + division.restores.len(), count * (count - 1));
     }
 
     #[test]
@@ -199,7 +199,7 @@ mod tests {
             }
             // At most one link more than majorities need: with an odd number of servers, not all can have an odd number
             // of links.
-            assert!(ring.mends.len() <= servers.len() * (servers.len() / 2) + 1, "{count}");
+            assert!(ring.restores.len() <= servers.len() * (servers.len() / 2) + 1, "{count}");
         }
         let text = |count| Partition::majorities_ring(&servers(count)).sides.to_string();
         assert_eq!(text(3), "s1 hears s2, s2 hears s1 s3, s3 hears s2");
@@ -213,7 +213,7 @@ mod tests {
     fn halves_and_one_keep_server_order() {
         let halves = Partition::halves(&servers(5));
         assert_eq!(halves.sides.to_string(), "s1 s2 | s3 s4 s5");
-        assert_eq!((halves.cuts.len(), halves.mends.len()), (12, 8));
+        assert_eq!((halves.cuts.len(), halves.restores.len()), (12, 8));
         assert_eq!(Partition::halves(&servers(1)).sides.to_string(), "s1");
         let drawn: BTreeSet<_> =
             (0..50).map(|number| Partition::one(&servers(3), Draw::of(1).numbered(number)).sides.to_string()).collect();
@@ -239,9 +239,9 @@ mod tests {
         let groups = [vec![S(1), named], vec![S(2), S(3)]];
         let division = Partition::into_groups(&groups, &all);
         assert_eq!(division.sides.to_string(), "s1 c8 | s2 s3 | s4");
-        assert!(division.mends.contains(&(named, S(1))) && division.cuts.contains(&(S(2), named)));
-        assert!(division.cuts.contains(&(S(4), S(1))) && division.mends.contains(&(S(3), S(2))));
+        assert!(division.restores.contains(&(named, S(1))) && division.cuts.contains(&(S(2), named)));
+        assert!(division.cuts.contains(&(S(4), S(1))) && division.restores.contains(&(S(3), S(2))));
         let touches_unnamed = |&(from, to): &LinkEnds| from == unnamed || to == unnamed;
-        assert!(!division.cuts.iter().chain(&division.mends).any(touches_unnamed));
+        assert!(!division.cuts.iter().chain(&division.restores).any(touches_unnamed));
     }
 }

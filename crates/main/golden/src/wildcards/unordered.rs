@@ -266,7 +266,8 @@ struct Takeover {
 
 impl<'a> Matching<'a> {
     fn new(fits: &'a [Vec<usize>], unmatched: &'a [usize], steps_left: &'a mut usize) -> Self {
-        let (holders, full) = (vec![Vec::new(); unmatched.len()], vec![0; fits.len()]);
+        let holders = vec![Vec::new(); unmatched.len()];
+        let full = vec![0; fits.len()];
         Self { fits, unmatched, steps_left, holders, full, dead: BTreeSet::new() }
     }
 

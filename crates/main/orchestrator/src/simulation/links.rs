@@ -51,9 +51,9 @@ impl SimulatedCluster {
     ///
     /// # Errors
     /// If an observer fails.
-    pub fn partition(&mut self, Partition { cuts, mends, sides }: &Partition, id: FaultId) -> Result<(), RunError> {
+    pub fn partition(&mut self, Partition { cuts, restores, sides }: &Partition, id: FaultId) -> Result<(), RunError> {
         self.proxy.begin_partition(id, |link| cuts.contains(&link));
-        for &link in mends {
+        for &link in restores {
             self.proxy.mend(link);
         }
         self.cut_layer(&cuts.iter().copied().collect::<Vec<_>>(), CutLayer::Partition, id)?;

@@ -190,7 +190,7 @@ fn restoring_links_of_node_keeps_other_cuts_and_partition() {
     assert!(bench.proxy.cut(BA, order, CutLayer::Partition, 0), "it was open in this layer");
     bench.proxy.mend_links_of(A);
     assert!(!bench.proxy.is_cut_one_way(AB) && bench.proxy.is_cut_one_way(BA) && bench.proxy.is_cut_one_way((B, C)));
-    assert!(bench.proxy.mend(BA) && !bench.proxy.is_cut_one_way(BA), "a link is mended in both layers");
+    assert!(bench.proxy.mend(BA) && !bench.proxy.is_cut_one_way(BA), "a link is restored in both layers");
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Finds a loop that waits but has no cycle, and tells the master its location.
 //!
 //! Real time decides when a thread is examined. A loop that waits never ends, so it is found in every run. An
-//! examination of any other changes nothing, unless `waiting.rs` mistakes it for a wait.
+//! examination of any other changes nothing, unless `waiting.rs` misreads it as a wait.
 
 use std::time::Duration;
 

@@ -223,7 +223,7 @@ fn list_virtual_directory(supervisor: &mut Supervisor, tid: Tid, path: &str) -> 
     Some(entries.collect())
 }
 
-/// Returns whether Python's cache in this directory is hidden. The cache of the user's modules exists
+/// Returns whether Python's cache in this directory is hidden. The cache for the user's modules exists
 /// only where they have run before, and using it changes the addresses of objects.
 pub fn hides_cache(supervisor: &Supervisor, cache: &Path) -> bool {
     let Ok(cache) = fs::canonicalize(cache) else { return false };

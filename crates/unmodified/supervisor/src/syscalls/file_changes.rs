@@ -338,7 +338,7 @@ fn set_times(supervisor: &mut Supervisor, call: &Syscall, target: Target, wanted
     let wanted = wanted.unwrap_or([Timespec { tv_sec: 0, tv_nsec: libc::UTIME_NOW }; 2]);
     change(supervisor, call, target, move |supervisor, file, path| {
         // `mv` and `cp -p` pass on the times of the original. The copy gets its real ones, by which the master
-        // recognizes a file of the user's that has been moved.
+        // recognizes a user's file that has been moved.
         let modified = wanted[1].tv_sec.saturating_mul(SECOND.cast_signed()).saturating_add(wanted[1].tv_nsec);
         if let Some(real) = supervisor.inodes.hidden_times.get(&modified)
             && file.is_file()
