@@ -194,7 +194,8 @@ fn excused_failures_are_counted_and_load_that_always_fails_is_a_warning() {
     let lines = "nemesis begin\nasync a = exec s1,s2 \"sleep 5\"\nwait 5s\nnemesis end\nawait a\n";
     let script = format!("{HOSTS}exec s1 \"mkdir {{data}}/a\"\n{lines}{CHECK}");
     let (code, report) = Project::new(&script).search("--seeds 1 --faults power");
-    assert_eq!(report["tried"]["evidence"]["load"], json!({"operations": 3, "during_faults": 2, "failed": 2}));
+    let load = json!({"operations": 3, "during_faults": 2, "failed": 2, "no_traffic_seen": true});
+    assert_eq!(report["tried"]["evidence"]["load"], load);
     assert!(code == 0 && report["gaps"][1]["kind"] == "no-evidence", "{report}");
 }
 
@@ -241,4 +242,16 @@ fn the_timer_of_a_server_is_no_work_of_a_command_that_sleeps() {
     let hosts = HOSTS.replace("sleep infinity", "sh -c 'while :; do sleep 1; done'");
     let lines = "nemesis begin\nasync a = exec s2 \"sleep 8\"\nwait 7s\nnemesis end\n";
     assert_warning(&format!("{hosts}{lines}{CHECK}"), "all", Some(IDLE));
+}
+
+#[needs(bash, ptrace)]
+#[test]
+fn the_evidence_says_without_a_warning_that_the_load_had_no_traffic() {
+    for (load, is_silent) in [("sleep 4", true), ("for i in 1 2 3 4; do echo > /dev/udp/s1/9; sleep 1; done", false)] {
+        let lines = format!("async a = exec c1 \"bash -c '{load}'\"\nnemesis for 3s\nawait a\n");
+        let project = Project::new(&format!("{HOSTS}{lines}{CHECK}"));
+        let output = golden(&project.master("explore --script s.txt --seeds 1..3 --jobs 1 --deny-warnings"));
+        assert!(output.starts_with("exit code: 0\n"), "{output}");
+        assert_eq!(output.contains("during faults; no traffic of the load was seen\n"), is_silent, "{output}");
+    }
 }

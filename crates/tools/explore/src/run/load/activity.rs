@@ -6,7 +6,7 @@
 //! Deliberately missing: which process of a node has done so, and traffic within a node. So if all load of a window runs
 //! at servers, any step of their nodes counts as work, unless the command [only sleeps](only_sleeps). Load can also
 //! reach a server unseen, through a shared file or Unix socket. So if a run has no traffic of its load at all, a
-//! successful command counts as work for as long as it has run.
+//! successful command counts as work for as long as it has run, and the evidence says that no traffic was seen.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -63,6 +63,11 @@ impl LoadActivity {
         self.windows.iter().filter_map(|window| self.line_if_idle(window))
     }
 
+    /// Returns whether the load has sent anything to a server in this run.
+    pub fn has_traffic(&self) -> bool {
+        self.work.keys().any(|(_, sign)| sign.is_traffic())
+    }
+
     pub fn begin_window(&mut self, at: Time) {
         self.windows.push(ObservedWindow { time: Interval { begin: at, end: at }, programs: BTreeSet::new() });
     }
@@ -113,7 +118,7 @@ impl LoadActivity {
         if work.iter().any(|(_, _, sign)| sign.is_traffic()) {
             work.retain(|(_, _, sign)| *sign != WorkSign::ServerStep);
         }
-        if self.work.keys().any(|(_, sign)| sign.is_traffic()) {
+        if self.has_traffic() {
             work.retain(|(_, _, sign)| *sign != WorkSign::Running);
         }
         work.sort();

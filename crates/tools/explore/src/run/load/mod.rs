@@ -45,14 +45,23 @@ pub struct LoadCounts {
     /// Whether a run has had load before its fault windows and none in them, and has then examined the servers.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub tests_recovery: bool,
+    /// Whether there was load, but no run has seen it send anything to a server.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub no_traffic_seen: bool,
 }
 
 impl LoadCounts {
     pub(super) fn add(&mut self, other: Self) {
+        let has_traffic = self.has_traffic() || other.has_traffic();
         self.operations += other.operations;
         self.during_faults += other.during_faults;
         self.failed += other.failed;
         self.tests_recovery |= other.tests_recovery;
+        self.no_traffic_seen = self.operations > 0 && !has_traffic;
+    }
+
+    fn has_traffic(self) -> bool {
+        self.operations > 0 && !self.no_traffic_seen
     }
 }
 
@@ -68,6 +77,9 @@ impl Display for LoadCounts {
         }
         if self.tests_recovery && self.during_faults == 0 {
             f.write_str(", so only recovery was tested")?;
+        }
+        if self.no_traffic_seen {
+            f.write_str("; no traffic of the load was seen")?;
         }
         Ok(())
     }
@@ -196,6 +208,7 @@ impl LoadObserver {
         for line in &notes.lines {
             sum.add(line.counts);
         }
+        sum.no_traffic_seen = sum.operations > 0 && !notes.activity.has_traffic();
         sum
     }
 }
