@@ -1,10 +1,12 @@
 //! Reads scripts and traces from files or standard input, and explains a path that is no script.
 
 use std::fs;
-use std::io::{self, BufRead, BufReader, Read as _};
+use std::io::{self, BufRead as _, BufReader, Read as _};
+use std::os::fd::AsFd as _;
 use std::path::Path;
 
 use clap::CommandFactory as _;
+use rustix::io::ioctl_fionread;
 use splitbrain_commands::TABLE;
 use splitbrain_core::base::input_text::without_mark;
 use splitbrain_core::base::{ShellCommand, SystemError, ToolError, limits};
@@ -23,8 +25,8 @@ use crate::shared::waiting::announce;
 pub enum Extent {
     /// The whole script.
     Whole,
-    /// From a pipe, only the lines up to `exit`: a program may write these, keep the pipe open, and wait for the
-    /// output.
+    /// From a pipe, the lines up to `exit` and what has arrived with them: a program may write these, keep the pipe
+    /// open, and wait for the output.
     UpToExit,
 }
 
@@ -42,12 +44,13 @@ pub fn read_source(
         announce(&waits)?;
     }
     let _wait = waits.begin(|| format!("the end of the script from {name} (no time limit)"));
-    let result = match path.filter(|path| !is_standard_input(Some(path))) {
+    let file = match path.filter(|path| !is_standard_input(Some(path))) {
         Some(path) if !path.exists() => return Err(missing_script_error(&name)),
         Some(path) if path.is_dir() => return Err(directory_error(path)),
-        Some(path) => fs::File::open(path).and_then(|file| read_script(&mut BufReader::new(file), notation, extent)),
-        None => read_script(&mut io::stdin().lock(), notation, extent),
+        Some(path) => fs::File::open(path),
+        None => io::stdin().as_fd().try_clone_to_owned().map(fs::File::from),
     };
+    let result = file.and_then(|file| read_script(file, notation, extent));
     let bytes = result.map_err(SystemError::while_trying(|| format!("read the script {name}")))?;
     let mut source = Source::from_bytes(name, bytes.clone())?;
     if is_standard_input(path) {
@@ -84,9 +87,9 @@ fn note_diverted_includes(source: &Source) {
 }
 
 /// Reads a script, or its lines up to the one that ends a script in lines. In YAML such a line has no meaning.
-fn read_script(input: &mut dyn BufRead, mut notation: Option<Notation>, extent: Extent) -> io::Result<Vec<u8>> {
+fn read_script(file: fs::File, mut notation: Option<Notation>, extent: Extent) -> io::Result<Vec<u8>> {
     // One byte over the limit is enough to know that it is exceeded.
-    let mut input = input.take(limits::SCRIPT_BYTES as u64 + 1);
+    let mut input = BufReader::new(file).take(limits::SCRIPT_BYTES as u64 + 1);
     let mut bytes = Vec::new();
     if extent == Extent::Whole {
         input.read_to_end(&mut bytes)?;
@@ -103,9 +106,22 @@ fn read_script(input: &mut dyn BufRead, mut notation: Option<Notation>, extent: 
         }
         let detected = notation.get_or_insert_with(|| Notation::of(&String::from_utf8_lossy(&bytes)));
         if *detected == Notation::Lines {
+            // The parser warns of checks in this text.
+            let room = limits::SCRIPT_BYTES.saturating_sub(bytes.len());
+            bytes.extend(read_available_text(input.into_inner(), room)?.bytes());
             return Ok(bytes);
         }
     }
+}
+
+/// Reads what has already arrived, without waiting. Stops at binary data, which would make the script invalid.
+fn read_available_text(input: BufReader<fs::File>, max_bytes: usize) -> io::Result<String> {
+    // Some devices cannot tell how much they have.
+    let available = input.buffer().len() as u64 + ioctl_fionread(input.get_ref()).unwrap_or(0);
+    let mut bytes = Vec::new();
+    input.take(available.min(max_bytes as u64)).read_to_end(&mut bytes)?;
+    let text = bytes.utf8_chunks().next().map_or("", |chunk| chunk.valid());
+    Ok(text.chars().take_while(|it| !it.is_ascii_control() || it.is_ascii_whitespace()).collect())
 }
 
 /// Returns the error that a script does not exist, with the subcommand that the user may have meant.
