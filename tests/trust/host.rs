@@ -12,6 +12,7 @@ mod listeners;
 mod moved_files;
 mod read_only_directories;
 mod socket_families;
+mod unprotected_files;
 mod unreadable_submissions;
 
 use std::fs;

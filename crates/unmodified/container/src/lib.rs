@@ -8,6 +8,7 @@
 //!   `stack_files.rs` carries stacks back to the master.
 //! - `program_variables.rs` keeps the variables of `env=` from acting on helper processes.
 //! - `linux` has the namespaces and the sandbox. `node_namespaces.rs` and `private_folders.rs` describe those of a node.
+//! - `missing_protection.rs` tells the master when a node in real time could have harmed the user's files.
 //! - Where the host refuses namespaces, `emulated_mounts.rs` lets the supervisor stand in for them.
 //! - `node_user.rs` runs a program as the same user on every host.
 //! - `name_server.rs` answers DNS queries for the addresses of nodes.
@@ -22,6 +23,7 @@ mod emulated_mounts;
 mod guard;
 #[cfg(target_os = "linux")]
 mod linux;
+mod missing_protection;
 mod name_server;
 mod node_namespaces;
 mod node_user;
@@ -42,6 +44,7 @@ pub use emulated_mounts::EmulatedMounts;
 pub use guard::{END, GuardConfig, Guarded, JOIN_PROCESSOR, PAUSE, SAVE_STACKS, die_of, guard, not_started};
 #[cfg(target_os = "linux")]
 pub use linux::*;
+pub use missing_protection::MissingProtection;
 pub use name_server::{GAI_CONF, NSSWITCH_CONF, RESOLV_CONF, answer_packet};
 pub use node_namespaces::{DeviceConfig, NodeNamespaces, REFUSED, RelayRoute};
 pub use node_user::NodeUser;

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::SystemTime;
 
-use splitbrain_container::PRIVATE_DIRECTORIES;
+use splitbrain_container::{MissingProtection, PRIVATE_DIRECTORIES};
 use splitbrain_core::base::{NodeName, counted};
 use splitbrain_core::run_directory::OwnerAccess;
 use splitbrain_os::fixed_modes;
@@ -37,6 +37,8 @@ pub struct NodeDirectories {
     user_files: Rc<RefCell<UserFiles>>,
     saved: RefCell<BTreeSet<FileIdentity>>,
     has_had_moved_files: Cell<bool>,
+    /// What the private directories of the node's earlier starts have shown.
+    missing_protection: Option<MissingProtection>,
 }
 
 /// A directory: its path for this process, and its name for the user.
@@ -64,6 +66,7 @@ impl NodeDirectories {
             user_files,
             saved: RefCell::default(),
             has_had_moved_files: Cell::new(false),
+            missing_protection: None,
         }
     }
 
@@ -75,6 +78,7 @@ impl NodeDirectories {
     /// Takes the private directories of a node that has started. Only `/tmp` still has its earlier files.
     pub fn replace(&mut self, private: [OwnedFd; 3]) {
         self.save_moved_files(self.private_directories().skip(1));
+        self.missing_protection = self.missing_protection();
         self.private = Some(private);
     }
 
@@ -91,6 +95,12 @@ impl NodeDirectories {
     /// Returns whether a moved file has been found so far.
     pub fn has_had_moved_files(&self) -> bool {
         self.has_had_moved_files.get()
+    }
+
+    /// Returns the cause if the node has ever used the user's files without protection.
+    pub fn missing_protection(&self) -> Option<MissingProtection> {
+        let (run, _) = self.private_directories().find(|(_, name)| *name == "/run")?;
+        self.missing_protection.or_else(|| MissingProtection::find_in(&run))
     }
 
     fn private_directories(&self) -> impl Iterator<Item = Directory> {

@@ -127,6 +127,8 @@ impl Experiment {
 
     /// Reports all remaining gaps, at the end of the run.
     pub fn report_last_gaps(&mut self) -> Result<(), RunError> {
+        // Some fallbacks matter only because of what a node has done since its start.
+        self.report_gaps(self.cluster.spawner.fallbacks())?;
         self.report_sanitizer_gaps()?;
         self.report_cluster_gaps()?;
         self.report_checked_gaps()?;

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use splitbrain_core::base::{NodeKind, NodeName, SystemError};
 use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_files::NodeDirectories;
 use splitbrain_orchestrator::{
     Beginning, FailureMoment, Host, NodeFiles, NodeStart, OptionRequirement, RunLoops, ServerProgram, Spawner,
     Transport,
@@ -26,7 +27,10 @@ impl Spawner for Processes {
     }
 
     fn fallbacks(&self) -> Vec<Gap> {
-        self.context.fallbacks.borrow().iter().map(|message| Gap::warning(GapKind::HostFallback, message)).collect()
+        let mut messages = Vec::from_iter(self.context.fallbacks.borrow().iter().cloned());
+        let missing_protection = self.directories.values().find_map(NodeDirectories::missing_protection);
+        messages.extend(missing_protection.map(|cause| cause.to_string()));
+        messages.into_iter().map(|message| Gap::warning(GapKind::HostFallback, message)).collect()
     }
 
     fn missing_supervisor(&self) -> Option<String> {

@@ -14,7 +14,9 @@ pub struct StoppedSyscall {
     id: u64,
     /// The calling thread, in the PID namespace of the listener.
     pub tid: u32,
-    /// The syscall's number.
+    /// The `AUDIT_ARCH_*` value of the syscall's ABI.
+    pub abi: u32,
+    /// The syscall's number in that ABI.
     pub number: i64,
     /// Its arguments.
     pub args: [u64; 6],
@@ -64,7 +66,15 @@ impl SyscallListener {
         let mut request = libc::seccomp_notif { id: 0, pid: 0, flags: 0, data };
         // SAFETY: This request writes one `seccomp_notif`, whose size is a part of its number.
         Errno::result(unsafe { libc::ioctl(self.0.as_raw_fd(), libc::SECCOMP_IOCTL_NOTIF_RECV, &raw mut request) })?;
-        Ok(StoppedSyscall { id: request.id, tid: request.pid, number: request.data.nr.into(), args: request.data.args })
+        let data = request.data;
+        Ok(StoppedSyscall { id: request.id, tid: request.pid, abi: data.arch, number: data.nr.into(), args: data.args })
+    }
+
+    /// Returns whether a syscall still waits for its reply.
+    #[must_use]
+    pub fn is_waiting(&self, syscall: &StoppedSyscall) -> bool {
+        // SAFETY: This request reads one `u64`.
+        unsafe { libc::ioctl(self.0.as_raw_fd(), libc::SECCOMP_IOCTL_NOTIF_ID_VALID, &raw const syscall.id) == 0 }
     }
 
     /// Ends a syscall.

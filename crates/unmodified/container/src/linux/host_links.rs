@@ -6,8 +6,9 @@
 //!
 //! No supervisor sees the syscalls of such a node. So a seccomp filter stops these calls, and threads of the node's first
 //! process decide each. The program and each command have their own filter, and send its listener to that process.
+//! `io_uring` cannot bypass the filter, because `socket_filter.rs` refuses it.
 //!
-//! Deliberately missing: 32-bit programs, and hosts that allow no listener, because an outer container has one.
+//! Deliberately missing: protection in the cases of [`MissingProtection`], of which the master warns.
 
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -25,6 +26,7 @@ use nix::libc;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signal::{SigSet, SigmaskHow};
 use rustix::thread::CapabilitySet;
+use seccompiler::BpfProgram;
 use splitbrain_sys::arch;
 use splitbrain_sys::{StoppedSyscall, SyscallListener, SyscallReply};
 
@@ -32,21 +34,29 @@ use crate::descriptors::{receive_descriptors, send_descriptors};
 use crate::linux::bpf::{ABI, ARM, I386, NUMBER, allow, if_equal, instruction, load};
 use crate::linux::capabilities::{SERVER_CAPABILITIES, keep_capabilities};
 use crate::linux::tree_copy::copy_tree;
+use crate::missing_protection::MissingProtection;
 use crate::private_folders::{MACHINE_ALIAS, host_directory_of};
 
 /// The abstract Unix socket of the first process, in the node's network namespace.
 const SOCKET_NAME: &str = "splitbrain-links";
 
-const STOPPED_SYSCALLS: [i64; 8] = [
-    arch::SYS_symlink,
-    libc::SYS_symlinkat,
-    arch::SYS_unlink,
-    arch::SYS_rmdir,
-    libc::SYS_unlinkat,
-    arch::SYS_rename,
-    libc::SYS_renameat,
-    libc::SYS_renameat2,
+const STOPPED_SYSCALLS: [SyscallNumbers; 8] = [
+    SyscallNumbers { native: arch::SYS_symlink, i386: 83, arm: 83 },
+    SyscallNumbers { native: libc::SYS_symlinkat, i386: 304, arm: 331 },
+    SyscallNumbers { native: arch::SYS_unlink, i386: 10, arm: 10 },
+    SyscallNumbers { native: arch::SYS_rmdir, i386: 40, arm: 40 },
+    SyscallNumbers { native: libc::SYS_unlinkat, i386: 301, arm: 328 },
+    SyscallNumbers { native: arch::SYS_rename, i386: 38, arm: 38 },
+    SyscallNumbers { native: libc::SYS_renameat, i386: 302, arm: 329 },
+    SyscallNumbers { native: libc::SYS_renameat2, i386: 353, arm: 382 },
 ];
+
+/// The numbers of one syscall for 64-bit and 32-bit programs. Its arguments are the same for all.
+struct SyscallNumbers {
+    native: i64,
+    i386: i64,
+    arm: i64,
+}
 
 /// Starts the thread that accepts listeners. The caller must not have a filter yet, because the thread would inherit it.
 pub(super) fn serve_name_changes() -> io::Result<()> {
@@ -63,17 +73,25 @@ pub(super) fn forward_name_changes() -> io::Result<()> {
     let socket = UnixStream::connect_addr(&SocketAddr::from_abstract_name(SOCKET_NAME)?)?;
     match SyscallListener::install(&filter()) {
         Ok(listener) => send_descriptors(&socket, &[listener.as_fd()], b"-"),
-        // The node can run without the filter, and node-files.md says what it then lacks.
-        Err(error) if error.raw_os_error() == Some(libc::EBUSY) => Ok(()),
+        Err(error) if error.raw_os_error() == Some(libc::EBUSY) => MissingProtection::NoListener.record(),
         Err(error) => Err(error),
     }
 }
 
 fn filter() -> Vec<libc::sock_filter> {
+    let program = [
+        load(ABI),
+        if_equal(I386, &filter_of_abi(|it| it.i386)),
+        if_equal(ARM, &filter_of_abi(|it| it.arm)),
+        filter_of_abi(|it| it.native),
+    ];
+    program.iter().flatten().map(|it| libc::sock_filter { code: it.code, jt: it.jt, jf: it.jf, k: it.k }).collect()
+}
+
+fn filter_of_abi(number: fn(&SyscallNumbers) -> i64) -> BpfProgram {
     let stop = [instruction(libc::BPF_RET, libc::SECCOMP_RET_USER_NOTIF)];
-    let stops = STOPPED_SYSCALLS.map(|number| if_equal(number as u32, &stop)).concat();
-    let program = [load(ABI), if_equal(I386, &allow()), if_equal(ARM, &allow()), load(NUMBER), stops, allow()].concat();
-    program.iter().map(|it| libc::sock_filter { code: it.code, jt: it.jt, jf: it.jf, k: it.k }).collect()
+    let stops = STOPPED_SYSCALLS.map(|syscall| if_equal(number(&syscall) as u32, &stop));
+    [load(NUMBER), stops.concat(), allow()].concat()
 }
 
 fn accept_listeners(socket: &UnixListener) -> io::Result<()> {
@@ -102,21 +120,31 @@ fn serve(connection: &UnixStream) -> io::Result<()> {
         }
         // Both calls fail only if the syscall has been interrupted, and then nobody waits for its result.
         if let Ok(syscall) = listener.receive() {
-            let _ = listener.reply(&syscall, decide(&syscall).unwrap_or(SyscallReply::Execute));
+            let _ = listener.reply(&syscall, reply_to(&listener, &syscall));
         }
     }
 }
 
-/// Returns `None` if the syscall does not concern the host's entries.
-fn decide(syscall: &StoppedSyscall) -> Option<SyscallReply> {
+fn reply_to(listener: &SyscallListener, syscall: &StoppedSyscall) -> SyscallReply {
     let process = PathBuf::from(format!("/proc/{}", syscall.tid));
-    // If the caller or its paths cannot be examined, here or below, the kernel executes the syscall unchanged.
-    let memory = File::open(process.join("mem")).ok()?;
-    let caller = Caller { syscall, process, memory };
-    let is_exchange = syscall.number == libc::SYS_renameat2 && syscall.args[4] as u32 & libc::RENAME_EXCHANGE != 0;
-    match syscall.number {
-        arch::SYS_symlink => decide_link(&caller, &caller.path(None, 1)?),
-        libc::SYS_symlinkat => decide_link(&caller, &caller.path(Some(1), 2)?),
+    if let Ok(memory) = File::open(process.join("mem")) {
+        return decide(&Caller { syscall, process, memory }).unwrap_or(SyscallReply::Execute);
+    }
+    // The program must still be able to remove its own files, provided that the user can be told of the risk. A caller
+    // that was killed has no memory either, but is no risk.
+    if listener.is_waiting(syscall) && MissingProtection::UnreadableMemory.record().is_ok() {
+        return SyscallReply::Execute;
+    }
+    SyscallReply::Fail(libc::EPERM)
+}
+
+/// Returns `None` if the syscall does not concern the host's entries, or has an invalid path, which the kernel reports.
+fn decide(caller: &Caller<'_>) -> Option<SyscallReply> {
+    let number = caller.native_number()?;
+    let is_exchange = number == libc::SYS_renameat2 && caller.argument(4) as u32 & libc::RENAME_EXCHANGE != 0;
+    match number {
+        arch::SYS_symlink => decide_link(caller, &caller.path(None, 1)?),
+        libc::SYS_symlinkat => decide_link(caller, &caller.path(Some(1), 2)?),
         arch::SYS_unlink | arch::SYS_rmdir => decide_removal(&caller.path(None, 0)?),
         libc::SYS_unlinkat => decide_removal(&caller.path(Some(0), 1)?),
         arch::SYS_rename => decide_rename(&caller.path(None, 0)?),
@@ -190,9 +218,24 @@ struct Caller<'a> {
 }
 
 impl Caller<'_> {
+    fn native_number(&self) -> Option<i64> {
+        let number = |it: &SyscallNumbers| match self.syscall.abi {
+            I386 => it.i386,
+            ARM => it.arm,
+            _ => it.native,
+        };
+        STOPPED_SYSCALLS.iter().find(|it| number(it) == self.syscall.number).map(|it| it.native)
+    }
+
+    fn argument(&self, index: usize) -> u64 {
+        let register = self.syscall.args[index];
+        // A 32-bit syscall ignores the upper half of a register.
+        if matches!(self.syscall.abi, I386 | ARM) { u64::from(register as u32) } else { register }
+    }
+
     /// Returns this process's path for the arguments at these positions.
     fn path(&self, dirfd: Option<usize>, path: usize) -> Option<PathBuf> {
-        let directory = dirfd.map_or(libc::AT_FDCWD, |index| self.syscall.args[index] as i32);
+        let directory = dirfd.map_or(libc::AT_FDCWD, |index| self.argument(index) as i32);
         let path = self.text(path)?;
         Some(match path.strip_prefix("/") {
             Ok(relative) => self.process.join("root").join(relative),
@@ -204,7 +247,7 @@ impl Caller<'_> {
     fn text(&self, index: usize) -> Option<PathBuf> {
         let mut bytes = vec![0; libc::PATH_MAX as usize];
         // The read is short if the mapping ends.
-        let count = self.memory.read_at(&mut bytes, self.syscall.args[index]).ok()?;
+        let count = self.memory.read_at(&mut bytes, self.argument(index)).ok()?;
         let length = bytes[..count].iter().position(|byte| *byte == 0)?;
         bytes.truncate(length);
         Some(OsString::from_vec(bytes).into())

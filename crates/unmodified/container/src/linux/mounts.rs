@@ -7,7 +7,7 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
-use rustix::fs::CWD;
+use rustix::fs::{AtFlags, CWD, Timespec, Timestamps, UTIME_OMIT, utimensat};
 use rustix::mount::{MountFlags, MoveMountFlags, OpenTreeFlags, mount, move_mount, open_tree};
 
 use crate::config::RawPath;
@@ -51,8 +51,7 @@ pub(super) fn mount_private_folders(
     mount_in_memory(&memory.path, c"mode=1777")?;
     let directories = [kept, File::open(&memory.path)?.into(), File::open("/run")?.into()];
     if matches!(style, LinkStyle::Relative) {
-        fs::create_dir_all(MACHINE)?;
-        symlink(".", MACHINE_ALIAS)?;
+        create_alias()?;
     }
     // A link that the program has removed since its first start stays removed.
     temporary.uncover(shared, style, |entry| is_first_start && is_linked_in_tmp(entry))?;
@@ -69,6 +68,15 @@ pub(super) fn mount_private_folders(
     // relative paths lead to what is mounted now. A directory that cannot be entered was no working directory before.
     let _ = here.and_then(env::set_current_dir);
     Ok(directories)
+}
+
+/// Creates [`MACHINE_ALIAS`] with the access time 0, so that [its first use shows](crate::missing_protection).
+fn create_alias() -> io::Result<()> {
+    fs::create_dir_all(MACHINE)?;
+    symlink(".", MACHINE_ALIAS)?;
+    let last_access = Timespec { tv_sec: 0, tv_nsec: 0 };
+    let last_modification = Timespec { tv_sec: 0, tv_nsec: UTIME_OMIT };
+    Ok(utimensat(CWD, MACHINE_ALIAS, &Timestamps { last_access, last_modification }, AtFlags::SYMLINK_NOFOLLOW)?)
 }
 
 /// A directory of the host over which a private one is mounted.
