@@ -110,6 +110,7 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
     (
         "time::Duration",
         &[
+            "crates/unmodified/files/src/backups.rs",
             "crates/unmodified/container",
             "crates/tools/debug",
             "crates/shared/os/src/platform",

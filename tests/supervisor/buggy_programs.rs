@@ -68,6 +68,7 @@ fn a_loop_is_ended_by_cpu_time_and_its_line_is_named() {
     let config = SupervisorConfig {
         may_patch: true,
         debug_link: None,
+        backups: None,
         stacks: None,
         emulated_mounts: None,
         name: "n0".parse().unwrap(),

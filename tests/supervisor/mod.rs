@@ -8,6 +8,7 @@ mod any_program;
 mod assertions;
 #[cfg(has_supervisor)]
 mod autobind;
+mod backups;
 #[cfg(has_supervisor)]
 mod batches;
 #[cfg(has_supervisor)]

@@ -107,7 +107,7 @@ pub fn launcher_in(program: impl AsRef<Path>, folder: &Path) -> Command {
 }
 
 /// What a master that has ended has left in the folder for temporary files: nothing, unless the run failed; then its
-/// record, which the last line on standard error names.
+/// record, which the last line on standard error names. Saved files of the user's may stay too, if they are named.
 pub fn assert_left(temporary: &Path, output: &Output) {
     let within = |folder: &Path| -> Vec<_> {
         folder.read_dir().expect("our own folder").map(|entry| entry.expect("an entry").path()).collect()
@@ -117,7 +117,9 @@ pub fn assert_left(temporary: &Path, output: &Output) {
         // It was killed, and a process that outlives it does the rest.
         holds_within(BOUND, || left().is_empty());
     }
-    let left = left();
+    let mut left = left();
+    let errors = String::from_utf8_lossy(&output.stderr);
+    left.retain(|path| !errors.contains(&format!("; saved in {}\n", path.display())));
     match record_of(output) {
         Some(record) => {
             let kept = record.parent().expect("all records have a folder");

@@ -11,6 +11,7 @@ use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
+use std::time::Duration;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -33,6 +34,8 @@ pub struct RunRequest {
     pub parent: i32,
     /// The rules of the built-in servers.
     pub revision: Revision,
+    /// When the first run began, since 1970. With its own cutoff, each run would save the results of the one before.
+    pub backup_cutoff: Option<Duration>,
 }
 
 impl RunRequest {

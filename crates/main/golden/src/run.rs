@@ -18,6 +18,7 @@ use splitbrain_os::capture::Capture;
 use splitbrain_os::children::{ChildProcesses, end_in_words};
 use splitbrain_os::diagnostic_log;
 use splitbrain_os::temporary::TemporaryDirectory;
+use splitbrain_process::backup_cutoff;
 
 use crate::case::Case;
 use crate::discovery::ScriptSelection;
@@ -85,7 +86,8 @@ impl RunStarter<'_> {
     ) -> Result<RunResult, SystemError> {
         let attempt = || format!("create a directory for a run in {}", temporary.display());
         let record = TemporaryDirectory::new_in(temporary).map_err(SystemError::while_trying(attempt))?;
-        RunRequest { parent: std::process::id().cast_signed(), revision }.write(record.path())?;
+        let parent = std::process::id().cast_signed();
+        RunRequest { parent, revision, backup_cutoff: Some(backup_cutoff()) }.write(record.path())?;
         let start = now();
         let name = format!("the run of {}", case.shown());
         let (end, _, stderr) = self.processes.run_to_end(self.command(case, seed, record.path()), &name)?;

@@ -12,8 +12,8 @@ use std::rc::{Rc, Weak};
 
 use nix::unistd::Pid;
 use splitbrain_container::{
-    DiskConfig, GuardConfig, Guarded, NO_PATCHING, NetworkConfig, NodeNamespaces, NodeUser, RawPath, SMALL_ALLOCATOR,
-    SUPERVISOR_COMMAND, StackFiles, SupervisorConfig, SyscallLogConfig, encode_config, node_command,
+    BackupConfig, DiskConfig, GuardConfig, Guarded, NO_PATCHING, NetworkConfig, NodeNamespaces, NodeUser, RawPath,
+    SMALL_ALLOCATOR, SUPERVISOR_COMMAND, StackFiles, SupervisorConfig, SyscallLogConfig, encode_config, node_command,
     receive_descriptors, send_configs, send_descriptors,
 };
 use splitbrain_core::base::log_target::PROCESSES;
@@ -21,7 +21,7 @@ use splitbrain_core::base::placeholders::fill_in_with_sums;
 use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_core::wire::program_disk::DiskSetup;
-use splitbrain_files::NodeDirectories;
+use splitbrain_files::{NodeDirectories, backup_cutoff};
 use splitbrain_orchestrator::{Beginning, OptionRequirement, OutputPipe, Runtime, ServerProgram};
 use splitbrain_os::features::{HostFeature, allows_random_addresses};
 use splitbrain_os::platform::{LOCALE, platform};
@@ -264,6 +264,7 @@ impl Launcher {
             step_limit_ms: self.context.step_limit.mul_f32(0.8).as_millis().try_into().unwrap_or(u64::MAX),
             may_patch: std::env::var_os(NO_PATCHING).is_none_or(|value| value.is_empty() || value == "0"),
             file_times: RawPath::from(self.context.file_times.path()),
+            backups: network.is_some().then(backup_config),
             stacks: if self.context.stacks.is_some() { self.stack_files() } else { None },
             options: spec.options_of(self.name),
             syscall_log: self.syscall_log(),
@@ -382,6 +383,12 @@ impl Launcher {
         // An error is ignored, as in `take_log`.
         let _ = fs::write(&self.log, text);
     }
+}
+
+fn backup_config() -> BackupConfig {
+    // A run with `--out` also works if `$TMPDIR` does not exist.
+    let temporary = std::env::temp_dir().canonicalize().unwrap_or_else(|_| "/tmp".into());
+    BackupConfig { cutoff: backup_cutoff(), temporary: temporary.into() }
 }
 
 /// Returns the encoded configuration of a guard that creates namespaces.

@@ -308,7 +308,7 @@ pub fn command_outputs(record: &Path) -> Vec<(u64, NodeName, PathBuf)> {
     outputs
 }
 
-/// Returns the warnings in a record about the user's files that nodes have moved, one per line.
+/// Returns the messages in a record about the user's files that nodes have moved or removed, one per line.
 #[must_use]
 pub fn saved_files(record: &Path) -> String {
     // Most runs move no files, and then the list does not exist.

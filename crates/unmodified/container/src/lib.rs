@@ -49,12 +49,12 @@ pub use name_server::{GAI_CONF, NSSWITCH_CONF, RESOLV_CONF, answer_packet};
 pub use node_namespaces::{DeviceConfig, NodeNamespaces, REFUSED, RelayRoute};
 pub use node_user::NodeUser;
 pub use private_folders::{
-    FOLDER_OF_NODES, PRIVATE_DIRECTORIES, PROJECT_FOLDER, host_link_target, leads_to_machine, marked_target,
-    path_outside_node,
+    FOLDER_OF_NODES, PRIVATE_DIRECTORIES, PROJECT_FOLDER, host_directory_of, host_link_target, leads_to_machine,
+    marked_target, path_outside_node,
 };
 pub use process_tree::{Orphans, follow_parent};
 pub use program_variables::{escape_variable, program_variable, unescape_variables};
 pub use removal::remove_after_master;
 pub use stack_files::{NamedFrame, StackFiles, Suspicion, ThreadStack};
-pub use supervisor_config::{AdapterCommands, DiskConfig, NO_PATCHING, NetworkConfig, SupervisorConfig};
+pub use supervisor_config::{AdapterCommands, BackupConfig, DiskConfig, NO_PATCHING, NetworkConfig, SupervisorConfig};
 pub use syscall_log::{MAX_SYSCALL_LOG_BYTES, SyscallLogConfig, SyscallLogOptions, SyscallRecord, SyscallRecordKind};

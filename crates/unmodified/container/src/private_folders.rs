@@ -83,7 +83,8 @@ pub fn leads_to_machine(folder: &Path, entry: &DirEntry) -> bool {
 }
 
 /// Returns where a node finds the directory of the host that its private `folder` covers.
-pub(super) fn host_directory_of(folder: &Path) -> PathBuf {
+#[must_use]
+pub fn host_directory_of(folder: &Path) -> PathBuf {
     Path::new(MACHINE).join(folder.file_name().unwrap_or(OsStr::new("tmp")))
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::os::fd::RawFd;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use splitbrain_core::addresses::SHARED_ADDRESS;
@@ -42,6 +43,8 @@ pub struct SupervisorConfig {
     pub may_patch: bool,
     /// The file through which the nodes of the run share the times of their files.
     pub file_times: RawPath,
+    /// How it saves the host's files in its private directories, if it has such directories.
+    pub backups: Option<BackupConfig>,
     /// The inherited socket to `master debug`, if that looks at this node.
     pub debug_link: Option<RawFd>,
     /// Where it saves stacks, if the master collects them.
@@ -81,6 +84,15 @@ pub struct NetworkConfig {
 
 /// The command line of the adapter for each server, by the server's name.
 pub type AdapterCommands = BTreeMap<String, Vec<String>>;
+
+/// Which of the host's files a supervisor saves before its node removes them, and where.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct BackupConfig {
+    /// Files that were created after this time since 1970 are not saved.
+    pub cutoff: Duration,
+    /// The master's directory for temporary files, as a path of the host without symbolic links.
+    pub temporary: RawPath,
+}
 
 /// The simulated disk of a node.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -6,22 +6,26 @@
 //! |---|---|---|---|
 //! | changes outside the run, which a rerun must undo | `recorder.rs` | `journal.rs` | `undo.rs` |
 //! | files moved into directories that end with the run | `removals.rs` | `original_file.rs` | `originals.rs` recognizes them, and `moved_files.rs` saves them |
+//! | files removed from the host's `/tmp` and `/dev/shm` | `backups.rs` | `saving.rs` | `moved_files.rs` reports them |
 //!
 //! Only `undo.rs` changes a user's file, and only if the journal explains every change of that file.
 //!
 //! Deliberately missing: protection from the nodes' own writes, which reach the user's files as they would without
 //! splitbrain.
 
+mod backups;
 mod journal;
 mod moved_files;
 mod original_file;
 mod originals;
 mod recorder;
 mod removals;
+mod saving;
 #[cfg(test)]
 mod tests;
 mod undo;
 
+pub use backups::{Backup, BackupWriter, backup_cutoff, inherit_backup_cutoff};
 pub use journal::{NODE_ENTRIES, remove_journal};
 pub use moved_files::{NodeDirectories, SAVED_FILES};
 pub use originals::UserFiles;

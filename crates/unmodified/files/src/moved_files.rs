@@ -3,10 +3,10 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
-use std::fs::{self, File, Metadata};
+use std::fs::{self, Metadata};
 use std::io::{self, Write as _};
 use std::os::fd::{AsRawFd as _, OwnedFd};
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::SystemTime;
@@ -18,10 +18,12 @@ use splitbrain_os::fixed_modes;
 use splitbrain_os::platform::platform;
 use splitbrain_os::progress_line::print_over_progress;
 
+use crate::backups::take_backup_notes;
 use crate::original_file::{Fingerprint, removed_data_directory};
 use crate::originals::{UserFiles, files_below};
+use crate::saving::{copy_with_time, create_saved_directory};
 
-/// The file in the directory of all nodes that has the warnings about saved files, one per line.
+/// The file in the directory of all nodes that has the messages about saved files, one per line.
 pub const SAVED_FILES: &str = "saved-files";
 
 /// The directories of a node that end with the run. Dropping this saves the files that were moved there.
@@ -87,9 +89,13 @@ impl NodeDirectories {
         self.save_moved_files(self.data_directories());
     }
 
-    /// Saves the moved files in all directories.
+    /// Saves the moved files in all directories, and reports the backups of removed files.
     pub fn save_all(&self) {
         self.save_moved_files(self.private_directories().chain(self.data_directories()));
+        // A warning would fail the second run of a script that replaces its own results, under `--deny-warnings`.
+        for note in take_backup_notes(&self.nodes, self.node) {
+            self.tell("note", &note);
+        }
     }
 
     /// Returns whether a moved file has been found so far.
@@ -141,11 +147,15 @@ impl NodeDirectories {
         };
         let warning =
             format!("{node} moved {count} of yours into a temporary directory, for example {example:?}; {outcome}");
+        self.tell("warning", &warning);
+    }
+
+    fn tell(&self, label: &str, message: &str) {
         // This is printed at once, because the run may stop before it reports its gaps.
-        print_over_progress(&format!("warning: {warning}\n"));
-        // An error is ignored: the warning is on standard error too.
+        print_over_progress(&format!("{label}: {message}\n"));
+        // An error is ignored: the message is on standard error too.
         let file = fixed_modes::append(&self.nodes.join(SAVED_FILES));
-        let _ = file.and_then(|mut file| writeln!(file, "{warning}"));
+        let _ = file.and_then(|mut file| writeln!(file, "{message}"));
     }
 }
 
@@ -187,17 +197,14 @@ struct MovedFile {
 
 /// Copies files into a new directory for temporary files, and returns that directory.
 fn save(files: &[MovedFile]) -> io::Result<PathBuf> {
-    let directory = tempfile::Builder::new().prefix("splitbrain-saved-").tempdir()?.keep();
-    // Other users must not gain access to a file by this copy.
-    fs::set_permissions(&directory, fs::Permissions::from_mode(0o700))?;
+    let directory = create_saved_directory(&std::env::temp_dir())?;
     let copy = |file: &MovedFile| {
         let target = directory.join(file.path.strip_prefix("/").unwrap_or(&file.path));
         if let Some(parent) = target.parent() {
             fs::create_dir_all(parent)?;
         }
         let _access = OwnerAccess::to_read(&file.source);
-        fs::copy(&file.source, &target)?;
-        File::open(target)?.set_modified(file.metadata.modified()?)
+        copy_with_time(&file.source, &file.metadata, &target)
     };
     // One failure must not keep the other files from being saved.
     let errors: Vec<_> = files.iter().filter_map(|file| copy(file).err()).collect();

@@ -1,9 +1,9 @@
 //! Tells the master about the user's files that a program removes, because the node may now have their only copies.
 
 use std::collections::BTreeMap;
-use std::fs::{self, DirBuilder, File, Metadata};
+use std::fs::{self, Metadata};
 use std::io::{self, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use splitbrain_core::base::NodeName;
@@ -11,6 +11,7 @@ use splitbrain_os::fixed_modes;
 use splitbrain_os::platform::platform;
 
 use crate::original_file::{Fingerprint, OriginalFile, REMOVED_FILES, removed_data_directory};
+use crate::saving::{copy_or_link, free_name};
 
 /// With how many removed originals of its length a file is compared, latest first. Each comparison reads it.
 const MAX_COMPARED: usize = 200;
@@ -71,32 +72,8 @@ impl RemovalRecorder {
         // The master recognizes a copy only by its description, but the file itself also by its birth time.
         let may_copy = !was_renamed || append_description(&self.nodes, real.clone(), file).is_ok();
         let target = free_name(removed_data_directory(&self.nodes, self.node).join(name))?;
-        if may_copy && copy_with_time(path, file, &target).is_ok() {
-            return Ok(());
-        }
-        // The file is unreadable, or the disk is full. A hard link still works. It is only the last resort, because
-        // the program can see it in the link count.
-        if target.exists() {
-            fs::remove_file(&target)?;
-        }
-        fs::hard_link(path, target)
+        if may_copy { copy_or_link(path, file, &target) } else { fs::hard_link(path, target) }
     }
-}
-
-/// Creates the directory of `target`, and returns a name in it that no file has yet.
-fn free_name(mut target: PathBuf) -> io::Result<PathBuf> {
-    if let Some(directory) = target.parent() {
-        DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
-    }
-    while target.symlink_metadata().is_ok() {
-        target.as_mut_os_string().push("~");
-    }
-    Ok(target)
-}
-
-fn copy_with_time(source: &Path, file: &Metadata, target: &Path) -> io::Result<()> {
-    fs::copy(source, target)?;
-    File::open(target)?.set_modified(file.modified()?)
 }
 
 fn append_description(nodes: &Path, path: PathBuf, file: &Metadata) -> io::Result<OriginalFile> {
@@ -111,9 +88,34 @@ fn append_description(nodes: &Path, path: PathBuf, file: &Metadata) -> io::Resul
 #[cfg(test)]
 mod tests {
     use std::ffi::OsStr;
+    use std::fs::File;
     use std::os::unix::ffi::OsStrExt as _;
 
     use super::*;
+
+    #[test]
+    fn moved_file_that_cannot_be_described_is_kept_as_a_hard_link() {
+        let nodes = tempfile::tempdir().unwrap();
+        let original = nodes.path().join("notes");
+        fs::write(&original, "only copy").unwrap();
+        let born = |path: &Path| platform().birth_time(path, &path.metadata().unwrap()).unwrap();
+        // Birth times are coarse, and the data directory must be younger than the file.
+        let mut directories = std::iter::repeat_with(|| tempfile::tempdir_in(&nodes).unwrap());
+        let data = directories.find(|data| born(data.path()) > born(&original)).unwrap();
+        let moved = data.path().join("notes");
+        fs::rename(original, &moved).unwrap();
+        // Not even root can append to a directory.
+        fs::create_dir(nodes.path().join(REMOVED_FILES)).unwrap();
+
+        let recorder = RemovalRecorder::new(NodeName::server(1), nodes.path().into(), Some(data.path().into()));
+        let file = moved.metadata().unwrap();
+        recorder.keep_if_moved(&moved, &file, false);
+        fs::remove_file(moved).unwrap();
+
+        let kept = removed_data_directory(nodes.path(), "s1").join("notes");
+        assert_eq!(kept.metadata().unwrap().ino(), file.ino());
+        assert_eq!(fs::read_to_string(kept).unwrap(), "only copy");
+    }
 
     #[test]
     fn moved_file_with_non_utf8_name_is_kept() {

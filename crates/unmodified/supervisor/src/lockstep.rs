@@ -105,7 +105,7 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         let stalls = supervisor.stalls.iter_mut().flat_map(Stalls::take_observations);
         let gaps = supervisor.disk.iter_mut().flat_map(Disk::take_gaps).map(Observation::Gap);
         let gaps = gaps.chain(supervisor.sanitizers.unreported.drain(..).map(Observation::Gap));
-        let gaps = gaps.chain(supervisor.host_entries.unreported_gap.take().map(Observation::Gap));
+        let gaps = gaps.chain(supervisor.host_entries.unreported_gaps.drain(..).map(Observation::Gap));
         let observations = loops.chain(stalls).chain(gaps).chain(supervisor.assertions.take_observations());
         output.events(observations.map(SupervisorEvent::Observed));
         output.bytes.extend(supervisor.assertions.remove_banner(&supervisor.streams.take_output()?));
@@ -207,7 +207,7 @@ fn start(config: &SupervisorConfig, argv: &[String], rng_seed: Draw) -> io::Resu
     supervisor.buffering = NodeBuffering::new(config.may_patch);
     supervisor.clock.set_initial_date(date);
     supervisor.clock.advance_to(now.0 * MICROSECOND);
-    supervisor.adopt_files(&config.file_times, config.emulated_mounts.as_ref());
+    supervisor.adopt_files(&config.file_times, config.emulated_mounts.as_ref(), config.backups.clone());
     if let Some(log) = &config.syscall_log {
         supervisor.syscall_log = Some(SyscallLog::create(log)?);
     }

@@ -10,7 +10,7 @@ use std::{fs, io};
 use nix::sched::{CpuSet, sched_getcpu, sched_setaffinity};
 use nix::sys::ptrace::{self, Options};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
-use splitbrain_container::{EmulatedMounts, RawPath, is_foreign_program, program_paths};
+use splitbrain_container::{BackupConfig, EmulatedMounts, RawPath, is_foreign_program, program_paths};
 use splitbrain_core::base::log_target::SCHEDULER;
 use splitbrain_core::base::{Draw, NodeName};
 use splitbrain_core::node_options::NodeOptions;
@@ -108,14 +108,14 @@ impl Supervisor {
     }
 
     /// Gives the files that the master has prepared for the node virtual numbers and times.
-    pub fn adopt_files(&mut self, journal: &Path, mounts: Option<&EmulatedMounts>) {
+    pub fn adopt_files(&mut self, journal: &Path, mounts: Option<&EmulatedMounts>, backups: Option<BackupConfig>) {
         let is_shared = self.inodes.open_journal(journal);
         if let Some(mounts) = mounts {
             emulate_mounts(self, mounts);
         }
         self.data_directory = std::env::var_os(DATA_FOLDER).map(|it| self.path_on_host(it.as_ref(), LastLink::Keep));
         if is_shared && let Some(nodes) = journal.parent() {
-            self.record_user_files(nodes);
+            self.record_user_files(nodes, backups);
         }
         number_working_directories(self);
         // The master may have given a new or wiped directory the inode of a file that a node has known.

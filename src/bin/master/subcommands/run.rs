@@ -22,6 +22,7 @@ use splitbrain_core::wire::control::Revision;
 use splitbrain_golden::{Mode, RunReporter, UNANSWERED};
 use splitbrain_orchestrator::{Interruption, RunError};
 use splitbrain_os::whole_file::may_be_replaced;
+use splitbrain_process::inherit_backup_cutoff;
 use splitbrain_protocols::Protocol;
 use splitbrain_record::{PacketCapture, PacketLog, RecordDestination, RunRecord, WRITTEN_BY, stacks_command};
 use splitbrain_script::Source;
@@ -277,6 +278,9 @@ fn recorded(
     if let Some(reporter) = reporter {
         let attempt = || "watch the parent `master test`".to_owned();
         follow_parent(reporter.request.parent).map_err(SystemError::while_trying(attempt))?;
+        if let Some(cutoff) = reporter.request.backup_cutoff {
+            inherit_backup_cutoff(cutoff);
+        }
     }
     let orphans = if arguments.in_process { None } else { Some(Orphans::adopt()?) };
     // The signal handlers come before the temporary directory, so that a signal does not leave it behind.

@@ -110,11 +110,14 @@ fn remove(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg, flags: i32)
     let file = path.metadata().ok();
     let parent = path.parent_metadata();
     let change = supervisor.begin_name_change(FileChange::Remove(&path.for_supervisor))?;
+    let mut backup = None;
     if let Some(file) = &file {
+        backup = supervisor.back_up(&path.for_supervisor, file)?;
         supervisor.before_removal(&path.for_supervisor, file);
     }
     on_success(supervisor.with_host_path(call.tid, call, arg, &path)?, move |supervisor, result| {
         supervisor.finish_change(change);
+        supervisor.confirm_backup(backup);
         if let Some(file) = &file {
             supervisor.note_unlinked(file);
         }
@@ -178,10 +181,12 @@ fn link_or_rename(
         Naming::Exchange => FileChange::Exchange(from, to),
         Naming::Rename { .. } => FileChange::Rename { from, to },
     })?;
+    let mut backup = None;
     if matches!(naming, Naming::Rename { may_replace: true })
         && file.is_some()
         && let Some(replaced) = &replaced
     {
+        backup = supervisor.back_up(to, replaced)?;
         supervisor.before_replacement(to, replaced);
     }
     on_success(supervisor.with_host_path(call.tid, call, old_arg, &old)?, move |supervisor, result| {
@@ -194,6 +199,7 @@ fn link_or_rename(
                 if let Some(file) = &file {
                     supervisor.note_replacement(file, &replaced);
                 }
+                supervisor.confirm_backup(backup);
                 supervisor.note_unlinked(&replaced);
             }
             None => {}

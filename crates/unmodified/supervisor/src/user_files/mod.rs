@@ -9,15 +9,19 @@ use std::fs::Metadata;
 use std::path::Path;
 
 use nix::libc;
-use splitbrain_container::PROJECT_FOLDER;
+use rustix::fs::{Access, access};
+use rustix::io::Errno;
+use splitbrain_container::{BackupConfig, PROJECT_FOLDER};
+use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_disk::HostInode;
-use splitbrain_files::{ChangeRecorder, RemovalRecorder};
+use splitbrain_files::{Backup, BackupWriter, ChangeRecorder, RemovalRecorder};
 
 use crate::action::SyscallAction;
 use crate::arch;
 use crate::arguments::PositionedArgs;
 use crate::descriptors::fd_link;
 use crate::ids::{Fd, Tid};
+use crate::machine::host_entries::state::in_real_directory;
 use crate::namespaces::path_map::LastLink;
 use crate::registers::Registers;
 use crate::state::Supervisor;
@@ -25,12 +29,14 @@ use crate::user_files::state::FileRecorders;
 
 impl Supervisor {
     /// Begins to record, in the directory of all nodes.
-    pub fn record_user_files(&mut self, nodes: &Path) {
+    pub fn record_user_files(&mut self, nodes: &Path, backups: Option<BackupConfig>) {
         let removals = RemovalRecorder::new(self.inodes.node, nodes.to_owned(), self.data_directory.clone());
         // Without a working directory no path is below it.
         let project = std::env::current_dir().unwrap_or_else(|_| PROJECT_FOLDER.into());
+        let backups = backups.map(|config| BackupWriter::new(config, self.inodes.node, nodes.into(), project.clone()));
         let changes = ChangeRecorder::new(nodes, project, self.inodes.mounts.special_devices());
-        self.user_files = changes.map(|changes| FileRecorders { changes, removals, pending: Vec::new() });
+        self.user_files =
+            changes.map(|changes| FileRecorders { changes, removals, backups, has_warned: false, pending: Vec::new() });
     }
 
     /// Announces that the current syscall may create, change or remove the file at a path.
@@ -73,6 +79,40 @@ impl Supervisor {
     pub fn write_changes_of_step(&mut self) {
         if let Some(recorders) = &mut self.user_files {
             recorders.changes.end_step();
+        }
+    }
+
+    /// Saves a file of the user's that is about to lose its name in a private directory. After an error it must keep
+    /// that name.
+    pub fn back_up(&mut self, path: &Path, file: &Metadata) -> Result<Option<Backup>, Errno> {
+        let Some(FileRecorders { backups: Some(backups), has_warned, .. }) = &mut self.user_files else {
+            return Ok(None);
+        };
+        if self.inodes.was_created(HostInode::of(file)) {
+            return Ok(None);
+        }
+        let Some(path) = in_real_directory(path) else { return Ok(None) };
+        backups.back_up(&path, file).or_else(|error| {
+            // The syscall may be bound to fail anyway.
+            access(path.parent().unwrap_or(&path), Access::WRITE_OK)?;
+            if !std::mem::replace(has_warned, true) {
+                let message = format!(
+                    "a node was not allowed to remove or replace your file `{}` below /tmp or /dev/shm, because it \
+                     could not be saved first: {error}; remove it yourself, or set TMPDIR to another directory",
+                    path.file_name().unwrap_or_default().display()
+                );
+                self.host_entries.unreported_gaps.push(Gap::warning(GapKind::Other, message));
+            }
+            Err(Errno::PERM)
+        })
+    }
+
+    /// Notes that the syscall for which a backup was made has succeeded.
+    pub fn confirm_backup(&mut self, backup: Option<Backup>) {
+        if let Some(backup) = backup
+            && let Some(FileRecorders { backups: Some(backups), .. }) = &mut self.user_files
+        {
+            backups.confirm(&backup);
         }
     }
 

@@ -4,7 +4,8 @@
 //! A program that finds a directory there may descend into it and remove everything, as `rm -r` does. That must not
 //! destroy the user's files. So once a node has *inspected* a directory, by a lookup that does not follow links, it
 //! removes files below it only from its own view: the link is *unfolded* into a private tree (`unfolding.rs`), and the
-//! file is removed from that. Until then, writes and other removals reach the host.
+//! file is removed from that. Until then, writes and other removals reach the host, the latter after a backup
+//! ([`Supervisor::back_up`]).
 
 pub mod state;
 pub mod unfolding;
@@ -78,7 +79,7 @@ impl Supervisor {
         let message = "a node has removed some of your files from a directory in /tmp, /dev/shm or its copy of the \
                        project, and then added others; since that removal, its changes to the directory are private \
                        to the node, and end with the run; let it work in a copy that it makes with `cp -r`";
-        entries.unreported_gap = Some(Gap::warning(GapKind::Other, message));
+        entries.unreported_gaps.push(Gap::warning(GapKind::Other, message));
     }
 }
 

@@ -27,7 +27,7 @@ pub struct HostEntries {
     pub(super) replacements: BTreeSet<HostInode>,
     /// Whether the user has been told that new files in an unfolded directory stay private.
     pub(super) has_warned: bool,
-    pub unreported_gap: Option<Gap>,
+    pub unreported_gaps: Vec<Gap>,
 }
 
 struct Inspection {
@@ -103,6 +103,6 @@ impl HostEntries {
 }
 
 /// Resolves the symbolic links in a path, except at its end.
-pub(super) fn in_real_directory(path: &Path) -> Option<PathBuf> {
+pub fn in_real_directory(path: &Path) -> Option<PathBuf> {
     Some(path.parent()?.canonicalize().ok()?.join(path.file_name()?))
 }

@@ -1,0 +1,204 @@
+//! Tests that a file in the host's `/tmp` or `/dev/shm` is saved before a node removes or replaces it.
+
+use std::fs::{self, File};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use tempfile::TempDir;
+use test_needs::needs;
+
+use crate::support::binary::{golden, master_in};
+use crate::support::hosts::master_on;
+
+const HOSTS: [Option<&str>; 2] = [None, Some("docker")];
+const CLUSTER: &str = "run \"sleep 1000\" network=ip\ncluster servers=2\n";
+const PREPARE: &str = "mkdir -p a/b; echo one > top; chmod 640 top; echo two > a/b/deep; ln -s top link";
+
+/// Lines of the shell for a prepared directory `$1`, the files that it has afterwards, and those that are saved.
+const REMOVALS: [(&str, &str, &str); 14] = [
+    ("unlink $1/top", "a/b/deep link", "top"),
+    ("rm $1/top", "a/b/deep link", "top"),
+    ("cd $1/a; rm ../top b/deep", "link", "a/b/deep top"),
+    // `find` and `rm -r` pass a directory fd.
+    ("find $1/a -type f -delete", "link top", "a/b/deep"),
+    ("rm -r $1/*", "", "a/b/deep link top"),
+    ("ln -s $1/a /run/way; rm /run/way/b/deep /run/way", "link top", "a/b/deep"),
+    ("mv $1/top $1/a /run; rm -r /run/top /run/a", "link", "a/b/deep top"),
+    ("mv $1/a/b/deep $1/top", "link top", "top"),
+    ("echo new > /run/new; mv /run/new $1/top", "a/b/deep link top", "top"),
+    ("sed -i s/one/new/ $1/top; rm $1/top", "a/b/deep link", "top"),
+    ("rm $1/top; echo new > $1/top; rm $1/top", "a/b/deep link", "top"),
+    ("echo new > $1/own; rm $1/own", "a/b/deep link top", ""),
+    ("mv $1/top $1/renamed", "a/b/deep link renamed", ""),
+    ("! rmdir $1/top 2> /dev/null", "a/b/deep link top", ""),
+];
+
+/// The working directory and the `$TMPDIR` of `master`.
+struct Bench {
+    host: Option<&'static str>,
+    work: TempDir,
+    temporary: TempDir,
+}
+
+impl Bench {
+    fn new(host: Option<&'static str>) -> Self {
+        Self { host, work: prepared_in("/tmp"), temporary: tempfile::tempdir_in("/tmp").unwrap() }
+    }
+
+    /// Runs a script that must pass, and returns all that `master` has printed.
+    fn run(&self, arguments: &[&str], commands: &str) -> String {
+        let work = self.work.path();
+        fs::write(work.join("script.txt"), format!("{CLUSTER}{commands}\n")).unwrap();
+        let mut master = self.host.map_or_else(|| master_in(work), |host| master_on(host, work));
+        master.args(arguments).arg("script.txt").env("TMPDIR", self.temporary.path());
+        let output = master.output().unwrap();
+        assert!(output.status.success(), "{:?}: {}", self.host, golden(&output));
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+    }
+
+    fn saved_directories(&self) -> Vec<PathBuf> {
+        let entries = fs::read_dir(&self.temporary).unwrap().map(|entry| entry.unwrap().path());
+        entries.filter(|path| path.to_string_lossy().contains("splitbrain-saved-")).collect()
+    }
+
+    /// Returns the place for the backups of a directory. `printed` must name the only directory of backups.
+    fn backups_of(&self, original: &TempDir, printed: &str) -> PathBuf {
+        let [saved] = &self.saved_directories()[..] else { panic!("{:?}: {printed}", self.saved_directories()) };
+        assert_eq!(printed.matches(&format!("; saved in {}", saved.display())).count(), 1, "{printed}");
+        saved.join(original.path().strip_prefix("/").unwrap())
+    }
+}
+
+fn shell_in(directory: &Path, lines: &str) -> String {
+    let output = Command::new("sh").args(["-ec", lines]).current_dir(directory).output().unwrap();
+    assert!(output.status.success(), "{}", golden(&output));
+    String::from_utf8(output.stdout).unwrap().trim().to_owned()
+}
+
+fn prepared_in(parent: &str) -> TempDir {
+    let directory = tempfile::tempdir_in(parent).unwrap();
+    shell_in(directory.path(), PREPARE);
+    directory
+}
+
+fn files_in(directory: &Path) -> String {
+    if directory.exists() {
+        shell_in(directory, "find . ! -type d -printf '%P\\n' | sort | xargs")
+    } else {
+        String::new()
+    }
+}
+
+fn describe(directory: &Path, files: &str) -> Vec<String> {
+    let describe = |file| shell_in(directory, &format!("readlink {file} || {{ stat -c '%a %y' {file}; cat {file}; }}"));
+    files.split_whitespace().map(describe).collect()
+}
+
+fn assert_removals_are_saved(host: Option<&'static str>, first_commands: &str) {
+    let bench = Bench::new(host);
+    let mut commands = vec![first_commands.to_owned()];
+    let mut cases = Vec::new();
+    for (number, (lines, left, saved)) in REMOVALS.into_iter().enumerate() {
+        fs::write(bench.work.path().join(format!("{number}.sh")), lines).unwrap();
+        for original in ["/tmp", "/dev/shm"].map(prepared_in) {
+            commands.push(format!("exec s1 \"sh -e {number}.sh {}\"", original.path().display()));
+            cases.push((describe(original.path(), saved), original, lines, left, saved));
+        }
+    }
+    let printed = bench.run(&[], &commands.join("\n"));
+    assert!(printed.contains("note: s1 removed or replaced 30 files of yours, for example `/tmp/"), "{printed}");
+    for (before, original, lines, left, saved) in cases {
+        let case = format!("{host:?}, {original:?}: {lines}");
+        let backups = bench.backups_of(&original, &printed);
+        assert_eq!(files_in(original.path()), left, "{case}");
+        assert_eq!(files_in(&backups), saved, "{case}");
+        assert_eq!(describe(&backups, saved), before, "{case}");
+    }
+}
+
+#[needs(cc, ptrace)]
+#[test]
+fn a_removal_reaches_the_host_after_the_original_is_saved() {
+    for host in HOSTS {
+        assert_removals_are_saved(host, "");
+    }
+}
+
+#[needs(cc, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_restarted_node_saves_originals_too() {
+    for host in HOSTS {
+        assert_removals_are_saved(host, "kill s1\nrestart s1");
+    }
+}
+
+#[needs(cc, ptrace)]
+#[test]
+fn files_of_nodes_and_of_the_project_and_failed_removals_leave_nothing() {
+    for bench in HOSTS.map(Bench::new) {
+        let shared = prepared_in("/tmp");
+        let path = shared.path().display();
+        let commands = format!(
+            "exec s1 \"touch {path}/1 {path}/2\"\nexec s2 \"rm {path}/1 top\"\nkill s1\nrestart s1\n\
+             exec s1 \"rm {path}/2\"\n! exec s1 \"rmdir {path}/top\""
+        );
+        let printed = bench.run(&[], &commands);
+        assert_eq!(files_in(shared.path()), "a/b/deep link top");
+        assert!(bench.saved_directories().is_empty() && !printed.contains("of yours"), "{printed}");
+    }
+}
+
+#[needs(ptrace)]
+#[test]
+#[ignore = "slow"]
+fn many_runs_deliver_their_results_and_save_only_the_first_original() {
+    for (arguments, pause) in [
+        (&["--deny-warnings"][..], "wait 1s"),
+        (&["test", "--accept", "--deny-warnings", "--repeat", "3"], "wait 1s"),
+        (&["explore", "--seeds", "1..3", "--jobs", "1", "--script"], "nemesis for 5s"),
+    ] {
+        let bench = Bench::new(None);
+        let results = prepared_in("/tmp");
+        let top = results.path().join("top");
+        let commands = format!(
+            "exec s1 \"sh -c 'rm -f {0}; echo result > {0}'\"\n{pause}\nexpect exec s2 \"cat {0}\" == result",
+            top.display()
+        );
+        let printed = bench.run(arguments, &commands);
+        assert_eq!(fs::read_to_string(top).unwrap(), "result\n");
+        assert_eq!(shell_in(&bench.backups_of(&results, &printed), "cat *"), "one", "{arguments:?}");
+    }
+}
+
+#[needs(cc, ptrace)]
+#[test]
+fn a_large_file_is_saved_without_copying() {
+    for bench in HOSTS.map(Bench::new) {
+        let original = prepared_in("/tmp");
+        let large = File::create(original.path().join("large")).unwrap();
+        large.set_len(100 << 20).unwrap();
+        let printed = bench.run(&[], &format!("exec s1 \"rm {}/large\"", original.path().display()));
+        let backup = bench.backups_of(&original, &printed).join("large");
+        assert_eq!(backup.metadata().unwrap().ino(), large.metadata().unwrap().ino());
+    }
+}
+
+#[needs(cc, ptrace)]
+#[test]
+fn a_file_that_cannot_be_saved_stays() {
+    for bench in HOSTS.map(Bench::new) {
+        let original = prepared_in("/tmp");
+        let path = original.path().display();
+        // A file takes the place of the directory that the backup of `deep` needs.
+        let commands = format!(
+            "exec s1 \"sh -ec 'rm {path}/link; cd {}/splitbrain-saved-*{path}; touch a'\"\n\
+             ! exec s1 \"rm {path}/a/b/deep\"\n! exec s1 \"mv {path}/top {path}/a/b/deep\"",
+            bench.temporary.path().display()
+        );
+        let printed = bench.run(&[], &commands);
+        assert!(printed.contains("because it could not be saved first"), "{printed}");
+        assert_eq!(shell_in(original.path(), "cat top a/b/deep"), "one\ntwo");
+    }
+}
