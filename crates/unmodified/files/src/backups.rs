@@ -7,9 +7,12 @@
 //! Only files from before the [cutoff](backup_cutoff) are saved. Each can be removed once, so the backups of a search do
 //! not grow with the number of its runs.
 //!
+//! A node may also clear `$TMPDIR`, with the backups in it. These are then saved again, directly in the host's `/tmp`,
+//! whose entries a node cannot list.
+//!
 //! Deliberately missing: empty directories, sockets and named pipes, which hold no data.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, Metadata};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{MetadataExt as _, symlink};
@@ -23,7 +26,7 @@ use splitbrain_core::base::{NodeName, counted};
 use splitbrain_os::fixed_modes;
 use splitbrain_os::platform::platform;
 
-use crate::saving::{copy_or_link, create_saved_directory, free_name};
+use crate::saving::{copy_or_link, create_saved_directory, free_name, is_saved};
 
 /// A longer file gets a hard link if possible, because copying it could exceed the time limit of a step.
 const MAX_COPIED_BYTES: u64 = 64 << 20;
@@ -49,8 +52,8 @@ pub struct BackupWriter {
     nodes: PathBuf,
     /// The master's working directory.
     project: PathBuf,
-    /// The directory with the confirmed backups, if there are any.
-    directory: Option<PathBuf>,
+    /// The directories with confirmed backups.
+    directories: BTreeSet<PathBuf>,
 }
 
 /// The backup of a file. Dropping it deletes the copy if the original is still in its place, as after a failed syscall.
@@ -73,7 +76,7 @@ impl BackupWriter {
     /// Takes the directory of all nodes, and the master's working directory.
     #[must_use]
     pub fn new(config: BackupConfig, node: NodeName, nodes: PathBuf, project: PathBuf) -> Self {
-        Self { config, node, nodes, project, directory: None }
+        Self { config, node, nodes, project, directories: BTreeSet::new() }
     }
 
     /// Saves a file that is about to lose the name `path`, whose directory has no symbolic links. Returns `None` if it
@@ -85,19 +88,19 @@ impl BackupWriter {
         let born = platform().birth_time(path, file).or(file.modified().ok());
         let is_new = born.is_some_and(|born| born > SystemTime::UNIX_EPOCH + self.config.cutoff);
         let has_data = file.is_file() || file.is_symlink();
-        if is_new || !has_data {
+        let is_backup = is_saved(path);
+        if (is_new && !is_backup) || !has_data {
             return Ok(None);
         }
         let view = HostView::new();
         let on_host = view.on_host(path);
         let is_in_run = self.nodes.canonicalize().is_ok_and(|nodes| path.starts_with(nodes));
-        if is_in_run || !view.seems_private(&on_host, &self.project) {
+        if is_in_run || !(is_backup || view.seems_private(&on_host, &self.project)) {
             return Ok(None);
         }
-        let directory = match &self.directory {
-            Some(directory) => directory.clone(),
-            None => create_saved_directory(&view.lasting_directory(&self.config.temporary))?,
-        };
+        let temporary = view.lasting_directory(&self.config.temporary);
+        let may_be_cleared = is_backup || view.is_in_same_entry(path, &temporary) || !temporary.exists();
+        let directory = self.directory_in(if may_be_cleared { view.tmp() } else { &temporary })?;
         let copy = free_name(directory.join(on_host.strip_prefix("/").unwrap_or(&on_host)))?;
         let record = BackupRecord { original: on_host.into(), directory: view.on_host(&directory).into() };
         let backup = Backup { original: path.to_owned(), file: file.clone(), directory, copy, record };
@@ -107,9 +110,16 @@ impl BackupWriter {
         if error.kind() == io::ErrorKind::NotFound && !backup.is_original_in_place() { Ok(None) } else { Err(error) }
     }
 
+    fn directory_in(&self, parent: &Path) -> io::Result<PathBuf> {
+        match self.directories.iter().find(|directory| directory.parent() == Some(parent)) {
+            Some(directory) => Ok(directory.clone()),
+            None => create_saved_directory(parent),
+        }
+    }
+
     /// Tells the master about a backup whose original has been removed.
     pub fn confirm(&mut self, backup: &Backup) {
-        self.directory = Some(backup.directory.clone());
+        self.directories.insert(backup.directory.clone());
         let line = serde_json::to_string(&backup.record).expect("raw paths can be serialized") + "\n";
         // The file is safe even without the note.
         let list = fixed_modes::append(&list_of(&self.nodes, self.node));
@@ -195,8 +205,19 @@ impl HostView {
                 return reachable.join(inside);
             }
         }
+        if directory.starts_with(&self.run) { self.tmp().to_owned() } else { directory.to_owned() }
+    }
+
+    /// Returns the supervisor's path for the host's `/tmp`.
+    fn tmp(&self) -> &Path {
         let [(_, tmp), _] = &self.covered;
-        if directory.starts_with(&self.run) { tmp.clone() } else { directory.to_owned() }
+        tmp
+    }
+
+    /// Returns whether two paths of the supervisor are in the same entry of a covered directory, such as `/tmp/app`.
+    fn is_in_same_entry(&self, path: &Path, other: &Path) -> bool {
+        let is_covered = |directory: &Path| self.covered.iter().any(|(_, reachable)| reachable == directory);
+        path.ancestors().any(|entry| entry.parent().is_some_and(is_covered) && other.starts_with(entry))
     }
 }
 

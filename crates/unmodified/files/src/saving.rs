@@ -5,9 +5,16 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
+const SAVED_PREFIX: &str = "splitbrain-saved-";
+
+/// Returns whether a path is below a directory of saved files.
+pub fn is_saved(path: &Path) -> bool {
+    path.iter().rev().skip(1).any(|name| name.as_encoded_bytes().starts_with(SAVED_PREFIX.as_bytes()))
+}
+
 /// Creates a directory in `parent` that outlives the run.
 pub fn create_saved_directory(parent: &Path) -> io::Result<PathBuf> {
-    let directory = tempfile::Builder::new().prefix("splitbrain-saved-").tempdir_in(parent)?.keep();
+    let directory = tempfile::Builder::new().prefix(SAVED_PREFIX).tempdir_in(parent)?.keep();
     // Other users must not gain access to a file by its copy.
     fs::set_permissions(&directory, Permissions::from_mode(0o700))?;
     Ok(directory)
