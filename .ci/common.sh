@@ -53,6 +53,23 @@ finish() {
   exit "$exit_code"
 }
 
+# select_parts ARGUMENT...: sets `selected` to the named parts, or to all `PARTS`. With `--list`, prints them and exits.
+select_parts() {
+  local part
+  if [ "$*" = --list ]; then
+    printf '%s\n' "${PARTS[@]}"
+    exit 0
+  fi
+  [ $# -gt 0 ] || set -- "${PARTS[@]}"
+  for part; do
+    if ! declare -F "part_$part" >/dev/null; then
+      echo "there is no part \`$part\`; the parts are: ${PARTS[*]}" >&2
+      exit 2
+    fi
+  done
+  selected=("$@")
+}
+
 # Installs those of the given Debian packages that are missing.
 install_debian() (
   missing=()
