@@ -30,6 +30,14 @@ pub enum Extent {
     UpToExit,
 }
 
+/// What has been read of a script.
+struct ScriptInput {
+    bytes: Vec<u8>,
+    /// What had already arrived on a pipe after `exit`. The parser warns of checks in it. It depends on timing, so it
+    /// is not saved with the run.
+    after_exit: String,
+}
+
 /// Reads a script. Returns it with its original bytes. `notation` is the one that the user has chosen.
 pub fn read_source(
     path: Option<&Path>,
@@ -51,8 +59,9 @@ pub fn read_source(
         None => io::stdin().as_fd().try_clone_to_owned().map(fs::File::from),
     };
     let result = file.and_then(|file| read_script(file, notation, extent));
-    let bytes = result.map_err(SystemError::while_trying(|| format!("read the script {name}")))?;
-    let mut source = Source::from_bytes(name, bytes.clone())?;
+    let ScriptInput { bytes, after_exit } =
+        result.map_err(SystemError::while_trying(|| format!("read the script {name}")))?;
+    let mut source = Source::from_bytes(name, [&bytes, after_exit.as_bytes()].concat())?;
     if is_standard_input(path) {
         source = source.on_standard_input();
     }
@@ -87,18 +96,18 @@ fn note_diverted_includes(source: &Source) {
 }
 
 /// Reads a script, or its lines up to the one that ends a script in lines. In YAML such a line has no meaning.
-fn read_script(file: fs::File, mut notation: Option<Notation>, extent: Extent) -> io::Result<Vec<u8>> {
+fn read_script(file: fs::File, mut notation: Option<Notation>, extent: Extent) -> io::Result<ScriptInput> {
     // One byte over the limit is enough to know that it is exceeded.
     let mut input = BufReader::new(file).take(limits::SCRIPT_BYTES as u64 + 1);
     let mut bytes = Vec::new();
     if extent == Extent::Whole {
         input.read_to_end(&mut bytes)?;
-        return Ok(bytes);
+        return Ok(ScriptInput { bytes, after_exit: String::new() });
     }
     loop {
         let begin = bytes.len();
         if input.read_until(b'\n', &mut bytes)? == 0 {
-            return Ok(bytes);
+            return Ok(ScriptInput { bytes, after_exit: String::new() });
         }
         let is_exit = str::from_utf8(&bytes[begin..]).is_ok_and(|line| TABLE.ends_script(line.trim_end()));
         if !is_exit {
@@ -106,10 +115,9 @@ fn read_script(file: fs::File, mut notation: Option<Notation>, extent: Extent) -
         }
         let detected = notation.get_or_insert_with(|| Notation::of(&String::from_utf8_lossy(&bytes)));
         if *detected == Notation::Lines {
-            // The parser warns of checks in this text.
             let room = limits::SCRIPT_BYTES.saturating_sub(bytes.len());
-            bytes.extend(read_available_text(input.into_inner(), room)?.bytes());
-            return Ok(bytes);
+            let after_exit = read_available_text(input.into_inner(), room)?;
+            return Ok(ScriptInput { bytes, after_exit });
         }
     }
 }
