@@ -34,7 +34,7 @@ pub struct RunRequest {
     pub parent: i32,
     /// The rules of the built-in servers.
     pub revision: Revision,
-    /// When the first run began, since 1970. With its own cutoff, each run would save the results of the one before.
+    /// When the first run began, since 1970. Newer files are the work of nodes, so no run saves them before a removal.
     pub backup_cutoff: Option<Duration>,
 }
 

@@ -1,7 +1,7 @@
 //! Tells the master that a node in real time has used the user's files while `linux/host_links.rs` could not protect them.
 //!
-//! Both facts are in the node's private `/run`, which the master can read even after the node has ended. The cause is an
-//! empty directory there. The kernel records the use: every link to an entry of the host leads through the link
+//! The master reads the node's private `/run`, even after the node has ended. An empty marker directory there says why
+//! protection was missing. The kernel records the use: every link to an entry of the host leads through the link
 //! [`MACHINE_ALIAS`], whose access time is 0 until a program follows it.
 //!
 //! Deliberately missing: which process has used which file, and whether it has only read it.
@@ -58,8 +58,8 @@ impl Display for MissingProtection {
         };
         write!(
             f,
-            "a node has used your files in /tmp or /dev/shm, and nothing protected them from `rm -r` or from writes to a \
-             supposed copy, because {cause}; check them, and keep them elsewhere or use virtual time (`master help \
+            "a node has used your files in /tmp or /dev/shm, and nothing protected them from being removed or \
+             overwritten, because {cause}; check them, and keep them elsewhere or use virtual time (`master help \
              manual node-files`)"
         )
     }

@@ -21,7 +21,7 @@ use std::sync::OnceLock;
 use std::time::{Duration, SystemTime};
 
 use serde::{Deserialize, Serialize};
-use splitbrain_container::{BackupConfig, PRIVATE_DIRECTORIES, RawPath, host_directory_of};
+use splitbrain_container::{BackupConfig, PRIVATE_DIRECTORIES, RawPath, host_directory_of, host_link_target};
 use splitbrain_core::base::{NodeName, counted};
 use splitbrain_os::fixed_modes;
 use splitbrain_os::platform::platform;
@@ -87,7 +87,9 @@ impl BackupWriter {
     pub fn back_up(&self, path: &Path, file: &Metadata) -> io::Result<Option<Backup>> {
         let born = platform().birth_time(path, file).or(file.modified().ok());
         let is_new = born.is_some_and(|born| born > SystemTime::UNIX_EPOCH + self.config.cutoff);
-        let has_data = file.is_file() || file.is_symlink();
+        // A link that only stands for an entry of the host can seem old, because birth times lag by a kernel tick.
+        let is_users_link = file.is_symlink() && host_link_target(path).is_none();
+        let has_data = file.is_file() || is_users_link;
         let is_backup = is_saved(path);
         if (is_new && !is_backup) || !has_data {
             return Ok(None);
@@ -95,7 +97,7 @@ impl BackupWriter {
         let view = HostView::new();
         let on_host = view.on_host(path);
         let is_in_run = self.nodes.canonicalize().is_ok_and(|nodes| path.starts_with(nodes));
-        if is_in_run || !(is_backup || view.seems_private(&on_host, &self.project)) {
+        if is_in_run || !(is_backup || view.is_protected(&on_host, &self.project)) {
             return Ok(None);
         }
         let temporary = view.lasting_directory(&self.config.temporary);
@@ -191,7 +193,7 @@ impl HostView {
     }
 
     /// Returns whether a path of the host is in a covered directory, but not in a project that the user keeps there.
-    fn seems_private(&self, path: &Path, project: &Path) -> bool {
+    fn is_protected(&self, path: &Path, project: &Path) -> bool {
         self.covered.iter().any(|(covered, _)| {
             let is_in_project = project.starts_with(covered) && path.starts_with(project);
             path.starts_with(covered) && !is_in_project

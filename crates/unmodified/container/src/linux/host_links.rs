@@ -27,6 +27,7 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signal::{SigSet, SigmaskHow};
 use rustix::thread::CapabilitySet;
 use seccompiler::BpfProgram;
+use splitbrain_os::platform::platform;
 use splitbrain_sys::arch;
 use splitbrain_sys::{StoppedSyscall, SyscallListener, SyscallReply};
 
@@ -130,12 +131,15 @@ fn reply_to(listener: &SyscallListener, syscall: &StoppedSyscall) -> SyscallRepl
     if let Ok(memory) = File::open(process.join("mem")) {
         return decide(&Caller { syscall, process, memory }).unwrap_or(SyscallReply::Execute);
     }
-    // The program must still be able to remove its own files, provided that the user can be told of the risk. A caller
-    // that was killed has no memory either, but is no risk.
-    if listener.is_waiting(syscall) && MissingProtection::UnreadableMemory.record().is_ok() {
-        return SyscallReply::Execute;
+    // A caller that was killed has no memory either. It never sees the reply, and needs no warning.
+    if !listener.is_waiting(syscall) {
+        return SyscallReply::Fail(libc::EPERM);
     }
-    SyscallReply::Fail(libc::EPERM)
+    // The program must still be able to remove its own files, provided that the user can be told of the risk.
+    match MissingProtection::UnreadableMemory.record() {
+        Ok(()) => SyscallReply::Execute,
+        Err(_) => SyscallReply::Fail(libc::EPERM),
+    }
 }
 
 /// Returns `None` if the syscall does not concern the host's entries, or has an invalid path, which the kernel reports.
@@ -176,7 +180,7 @@ fn decide_removal(entry: &Path) -> Option<SyscallReply> {
     let mut covered = ["/tmp", "/dev/shm"].map(Path::new).into_iter();
     let original = covered.find_map(|it| Some(it.join(entry.strip_prefix(host_directory_of(it)).ok()?)))?;
     let file = entry.symlink_metadata().ok()?;
-    let birth = file.created().or_else(|_| file.modified()).ok()?;
+    let birth = platform().birth_time(&entry, &file).or(file.modified().ok())?;
     // Nodes may share a directory of the host, and must then be able to remove their own files from it.
     if first_start().is_ok_and(|start| birth >= start) {
         return None;
@@ -203,8 +207,8 @@ fn original_of_relative_link(target: &Path) -> Option<PathBuf> {
 /// Returns when the node's `/tmp` was created, which survives a restart. If that is unknown, this start counts.
 fn first_start() -> io::Result<SystemTime> {
     let tmp = Path::new("/tmp");
-    match tmp.metadata()?.created() {
-        Ok(birth) if host_directory_of(tmp).exists() => Ok(birth),
+    match platform().birth_time(tmp, &tmp.metadata()?) {
+        Some(birth) if host_directory_of(tmp).exists() => Ok(birth),
         _ => fs::symlink_metadata(MACHINE_ALIAS)?.modified(),
     }
 }

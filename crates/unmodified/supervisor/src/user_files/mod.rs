@@ -93,7 +93,7 @@ impl Supervisor {
         }
         let Some(path) = in_real_directory(path) else { return Ok(None) };
         backups.back_up(&path, file).or_else(|error| {
-            // The syscall may be bound to fail anyway.
+            // If the kernel would refuse the syscall anyway, the node gets that error, and the user no warning.
             access(path.parent().unwrap_or(&path), Access::WRITE_OK)?;
             if !std::mem::replace(has_warned, true) {
                 let message = format!(
