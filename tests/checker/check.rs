@@ -7,11 +7,12 @@ use test_needs::needs;
 
 use crate::support::binary::golden;
 use crate::support::messages::assert_output;
+use crate::support::project::Project;
 
 /// Returns what `master check` prints about a history.
 fn output_of(history: &str, options: &[&str]) -> String {
-    let folder = tempfile::tempdir().expect("a folder");
-    fs::write(folder.path().join("history"), history).expect("a file");
+    let folder = Project::new();
+    folder.write("history", history);
     let mut master = Command::new(env!("CARGO_BIN_EXE_master"));
     golden(&master.args(["check", "history"]).args(options).current_dir(folder.path()).output().expect("the master"))
 }
@@ -19,8 +20,8 @@ fn output_of(history: &str, options: &[&str]) -> String {
 /// A run under faults passes, and the same history with one changed value does not.
 #[test]
 fn recorded_history_passes_and_a_tampered_one_fails() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let record = folder.path().join("record");
+    let folder = Project::new();
+    let record = folder.join("record");
     let script = "scripts/consensus/a-leader-that-crashes-is-replaced.txt";
     let run = Command::new(env!("CARGO_BIN_EXE_master")).args([script, "--out"]).arg(&record).output().unwrap();
     assert!(run.status.success());
@@ -254,9 +255,9 @@ fn histories_from_other_tools_are_checked() {
 /// The history never ends here, so only the limit can bring a verdict. The next history is judged all the same.
 #[test]
 fn the_wall_limit_ends_a_check_with_a_verdict() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = Project::new();
     let write = "{:process 0, :type :invoke, :f :write, :value 1}\n{:process 0, :type :ok, :f :write, :value 1}\n";
-    fs::write(folder.path().join("history"), write).expect("a file");
+    folder.write("history", write);
     let (input, _open) = std::io::pipe().expect("a pipe");
     let mut master = Command::new(env!("CARGO_BIN_EXE_master"));
     master.args(["check", "-", "history", "--wall-limit", "2"]).current_dir(folder.path()).stdin(input);

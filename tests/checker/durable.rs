@@ -6,14 +6,15 @@ use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
 use crate::support::messages::{assert_output, message};
+use crate::support::project::Project;
 use crate::support::python::python_interpreter;
 
 const RESTART: &str = "workload durable rate=10 time=1s\nwait 500ms\nkill all\nwait 2s\nrestart all\n";
 
 /// Runs a script, and asserts its exit code and a part of its output. `master check` must agree about its record.
 fn assert_verdict(script: &str, code: i32, text: &str) -> String {
-    let folder = tempfile::tempdir().expect("a directory");
-    let record = folder.path().join("record");
+    let folder = Project::new();
+    let record = folder.join("record");
     let record = record.to_str().expect("UTF-8");
     let [run, checked] = [(&["--out", record][..], script), (&["check", record], "")]
         .map(|(arguments, input)| golden(&Run::start(arguments, input).end()));
@@ -65,8 +66,8 @@ fn a_maelstrom_program_is_read_back() {
 #[test]
 #[ignore = "slow"]
 fn commands_are_retried_while_a_server_recovers() {
-    let folder = tempfile::tempdir().expect("a directory");
-    let store = folder.path().join("store.sh");
+    let folder = Project::new();
+    let store = folder.join("store.sh");
     let text = "cd $2; case $1 in
         serve) rm -f /tmp/ready; sleep 15; touch /tmp/ready; exec sleep 1000;;
         write) echo $4 > $3;;
@@ -113,7 +114,7 @@ fn etcd_keeps_writes_when_all_members_are_killed() {
 #[test]
 #[ignore = "slow"]
 fn a_search_finds_a_store_that_forgets() {
-    let folder = tempfile::tempdir().expect("a directory");
+    let folder = Project::new();
     let out = folder.path().to_str().expect("UTF-8");
     let search = "explore --gateway redis --workload durable --servers 1 --seeds 1".split(' ');
     let program = format!("{} tests/sockets/store.py", python_interpreter());

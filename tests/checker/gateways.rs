@@ -6,6 +6,7 @@ use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
 use crate::support::messages::assert_output;
+use crate::support::project::Project;
 use crate::support::python::python_interpreter;
 
 const STORE: &str = "run \"python3 tests/sockets/store.py {data}/store\" gateway=redis\n";
@@ -46,8 +47,8 @@ fn gateway_workload_requires_virtual_time() {
 #[test]
 #[ignore = "slow"]
 fn random_faults_are_injected_into_a_user_script() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let (script, out) = (folder.path().join("mine.txt"), folder.path().join("found"));
+    let folder = Project::new();
+    let (script, out) = (folder.join("mine.txt"), folder.join("found"));
     let mine = "# Mine\nseed 7\n".to_owned()
         + STORE
         + "cluster servers=1 clients=1\nexec c1 \"true\"\nworkload lin-kv rate=2 time=1s\nexec c1 \"false\"\n";
@@ -56,7 +57,7 @@ fn random_faults_are_injected_into_a_user_script() {
     let found = Run::start(&["explore", "--script", path, "--seeds", "3", "--out", out], "").end();
     assert_eq!(found.status.code(), Some(1), "{}", golden(&found));
     // The script fails without faults, in a run that has its own seed.
-    let saved = fs::read_to_string(folder.path().join("found/script-7.txt")).expect("a script was saved");
+    let saved = folder.read("found/script-7.txt");
     assert_output!(saved);
     fs::write(&script, "seed 7\n").expect("it is saved");
     let empty = Run::start(&["explore", "--script", path], "").end();
@@ -68,7 +69,7 @@ fn random_faults_are_injected_into_a_user_script() {
 #[test]
 #[ignore = "slow"]
 fn a_store_that_forgets_is_found() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = Project::new();
     let out = folder.path().to_str().expect("UTF-8");
     let python = python_interpreter();
     let explore = |program: &str, seeds: &str| {
@@ -79,7 +80,7 @@ fn a_store_that_forgets_is_found() {
     };
     let found = explore("python3 tests/sockets/store.py", "1..20");
     assert_eq!(found.status.code(), Some(1), "{}", golden(&found));
-    let script = fs::read_to_string(folder.path().join("lin-kv-1.txt")).expect("a script was saved");
+    let script = folder.read("lin-kv-1.txt");
     assert!(script.contains("\nkill s1\n") && script.lines().count() <= 9, "{script}");
     let right = explore("python3 tests/sockets/store.py {data}/store", "1..10");
     assert_eq!(right.status.code(), Some(0), "{}", golden(&right));

@@ -9,8 +9,10 @@ use std::process::Command;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden, master_in};
+use crate::support::compiler::{compiled, compiled_from};
 use crate::support::files::repository_view;
 use crate::support::manual::Page;
+use crate::support::project::{Project, quoted};
 
 /// Returns a script that runs a workload on three of these servers, while `faults` are executed.
 fn script(workload: &str, bug: &str, faults: &str) -> String {
@@ -26,8 +28,8 @@ fn output_of(workload: &str, bug: &str, faults: &str) -> String {
 
 /// Returns what `master` prints for such a script, and what `master check` prints about its record.
 fn run_and_check(workload: &str, bug: &str, faults: &str) -> (String, String) {
-    let folder = tempfile::tempdir().expect("a folder");
-    let record = folder.path().join("record");
+    let folder = Project::new();
+    let record = folder.join("record");
     let run = Run::start(&["--out", record.to_str().expect("UTF-8")], script(workload, bug, faults).as_str()).end();
     let checked = Command::new(env!("CARGO_BIN_EXE_master")).arg("check").arg(&record).output().expect("the master");
     (golden(&run), golden(&checked))
@@ -288,9 +290,9 @@ fn documented_failing_run_matches_its_output() {
     let (program, fix) = (page.block("python", "^#!"), page.block("python", "def repeat"));
     let session = page.block("console", "./broadcast.py");
     let (command, shown) = session.split_once('\n').expect("a command");
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = Project::new();
     let run = |program: &str| {
-        let path = folder.path().join("broadcast.py");
+        let path = folder.join("broadcast.py");
         std::fs::write(&path, program).expect("a file");
         std::fs::set_permissions(&path, Permissions::from_mode(0o755)).expect("an executable file");
         let words: Vec<_> = command.split(' ').skip(2).collect();
@@ -313,27 +315,21 @@ fn documented_failing_run_matches_its_output() {
 #[ignore = "slow"]
 fn tutorial_servers_in_other_languages_use_virtual_time() {
     let page = Page(include_str!("../../docs/tutorials/your-own-nodes.md"));
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("broadcast.js");
+    let folder = Project::new();
+    let path = folder.join("broadcast.js");
     fs::write(&path, page.block("javascript", "^#!")).unwrap();
-    takes_the_offer_of_virtual_time(&format!("node {}", path.display()), "broadcast");
+    takes_the_offer_of_virtual_time(&format!("node {}", quoted(&path)), "broadcast");
     takes_the_offer_of_virtual_time(
-        &go_program(folder.path(), "broadcast", include_str!("../maelstrom/broadcast.go")),
+        &go_program( "broadcast", include_str!("../maelstrom/broadcast.go")),
         "broadcast",
     );
 }
 
-/// Builds a program that uses `examples/maelstrom.go`, and returns its path.
-fn go_program(folder: &Path, name: &str, program: &str) -> String {
-    fs::create_dir(folder.join("maelstrom")).unwrap();
-    fs::copy("examples/maelstrom.go", folder.join("maelstrom/maelstrom.go")).unwrap();
-    fs::write(folder.join("main.go"), program).unwrap();
-    fs::write(folder.join("go.mod"), format!("module {name}\n\ngo 1.18\n")).unwrap();
-    let mut build = Command::new("go");
-    build.args(["build", "-o", name, "."]).current_dir(folder);
-    assert!(build.status().unwrap().success());
-    folder.join(name).to_str().unwrap().to_owned()
-}
+/// Builds a program that uses `examples/maelstrom.go`, and returns its quoted path.
+fn go_program(name: &str, source: &str) -> String {
+let module = format!("module {name}\n\ngo 1.18\n");
+let library = include_str!("../../examples/maelstrom.go");
+quoted(compiled_from("go .", &[("go.mod", &module), ("main.go", source), ("maelstrom/maelstrom.go", library)])) }
 
 /// Checks that a program accepts virtual time where no process may trace others, and does the same in each run, and that it
 /// also passes by the wall clock.
@@ -354,7 +350,7 @@ fn takes_the_offer_of_virtual_time(program: &str, workload: &str) {
 #[ignore = "slow"]
 fn rust_library_uses_virtual_time() {
     let program = Path::new(env!("CARGO_BIN_EXE_master")).with_file_name("examples").join("broadcast");
-    takes_the_offer_of_virtual_time(program.to_str().unwrap(), "broadcast");
+    takes_the_offer_of_virtual_time(&quoted(program), "broadcast");
 }
 
 #[needs(ruby)]
@@ -368,8 +364,7 @@ fn ruby_library_uses_virtual_time() {
 #[test]
 #[ignore = "slow"]
 fn go_library_uses_virtual_time() {
-    let folder = tempfile::tempdir().unwrap();
-    let program = go_program(folder.path(), "counter", include_str!("../maelstrom/counter.go"));
+    let program = go_program("counter", include_str!("../maelstrom/counter.go"));
     takes_the_offer_of_virtual_time(&program, "g-counter");
 }
 
@@ -377,11 +372,8 @@ fn go_library_uses_virtual_time() {
 #[test]
 #[ignore = "slow"]
 fn java_library_uses_virtual_time() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut build = Command::new("javac");
-    build.arg("-d").arg(folder.path()).args(["examples/Node.java", "tests/maelstrom/Broadcast.java"]);
-    assert!(build.status().unwrap().success());
-    takes_the_offer_of_virtual_time(&format!("java -cp {} Broadcast", folder.path().display()), "broadcast");
+    let classes = quoted(compiled("javac examples/Node.java tests/maelstrom/Broadcast.java"));
+    takes_the_offer_of_virtual_time(&format!("java -cp {classes} Broadcast"), "broadcast");
 }
 
 /// Each run has the next seed, until one fails.

@@ -9,6 +9,7 @@ use test_needs::needs;
 
 use crate::support::binary::Run;
 use crate::support::messages::message;
+use crate::support::project::Project;
 use crate::support::pseudo_terminal::PseudoTerminal;
 use crate::support::pseudo_terminal::seen::Seen;
 
@@ -21,7 +22,7 @@ fn type_at_the_prompt(arguments: &[&str], lines: &str) -> (String, String, Optio
 /// Types lines at the prompt of a terminal of this kind. All lines are typed before the first one is read.
 fn type_at(kind: &str, arguments: &[&str], lines: &str) -> (String, String, Option<i32>) {
     let terminal = PseudoTerminal::open();
-    let state = tempfile::tempdir().expect("a folder for what the prompt remembers");
+    let state = Project::new();
     // A process that writes to a terminal blocks if nobody reads from it.
     let mut screen = terminal.other_end();
     thread::spawn(move || io::copy(&mut screen, &mut io::sink()));
@@ -129,7 +130,7 @@ fn an_interruption_drops_the_line_that_is_typed_and_says_how_to_leave() {
 /// The first Ctrl-C drops the line, and the second one the open block.
 #[test]
 fn an_interruption_drops_an_open_block_and_says_so() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = Project::new();
     let mut master = Command::new(env!("CARGO_BIN_EXE_master"));
     let mut seen = Seen::start("xterm", master.current_dir(folder.path()).args(["--out", "typed"]));
     let lines = [
@@ -152,7 +153,7 @@ fn an_interruption_drops_an_open_block_and_says_so() {
     seen.signal("TERM");
     seen.wait_for("the block was discarded");
     assert_eq!(seen.end().code(), Some(130));
-    let script = fs::read_to_string(folder.path().join("typed/script.txt")).expect("a script");
+    let script = folder.read("typed/script.txt");
     assert_eq!(script, "cluster servers=1 clients=1\n# par\n# put c1 a 1\n# putt\n# why\nget c1 a\n# par\n");
 }
 
@@ -216,8 +217,8 @@ fn hints_at_the_prompt_name_what_can_be_done_there() {
 #[test]
 fn a_terminal_shows_a_warning_once() {
     const WARNING: &str = "server 1 is already dead";
-    let folder = tempfile::tempdir().expect("a folder");
-    fs::write(folder.path().join("a.txt"), "cluster servers=1\nkill s1\nkill s1\n").expect("our folder");
+    let folder = Project::new();
+    folder.write("a.txt", "cluster servers=1\nkill s1\nkill s1\n");
     for (command, shown, written) in [
         ("$0 -v a.txt", 1, 0),
         ("$0 a.txt", 1, 0),
@@ -225,13 +226,13 @@ fn a_terminal_shows_a_warning_once() {
         ("$0 -v a.txt 2> out", 1, 1),
         ("$0 -v a.txt > out 2>&1", 0, 1),
     ] {
-        fs::write(folder.path().join("out"), "").expect("our folder");
+        folder.write("out", "");
         let mut shell = Command::new("sh");
         let command = format!("{command}; echo the end");
         let mut seen =
             Seen::start("xterm", shell.args(["-c", &command, env!("CARGO_BIN_EXE_master")]).current_dir(folder.path()));
         seen.wait_for("the end");
-        let out = fs::read_to_string(folder.path().join("out")).expect("a file");
+        let out = folder.read("out");
         assert_eq!((seen.text.matches(WARNING).count(), out.matches(WARNING).count()), (shown, written), "{command}");
     }
     let mut seen = master_seen();
@@ -252,7 +253,7 @@ fn a_terminal_shows_a_warning_once() {
 /// `verbose` shows the transcript. The recorded script still does the same as what was typed.
 #[test]
 fn the_transcript_can_be_switched_on_and_off() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = Project::new();
     let mut master = Command::new(env!("CARGO_BIN_EXE_master"));
     let mut seen = Seen::start("xterm", master.current_dir(folder.path()).args(["--out", "typed"]));
     let lines = [
@@ -266,7 +267,7 @@ fn the_transcript_can_be_switched_on_and_off() {
     ];
     converse(&mut seen, &lines);
     seen.assert_left(0);
-    let script = fs::read_to_string(folder.path().join("typed/script.txt")).expect("a script");
+    let script = folder.read("typed/script.txt");
     assert_eq!(
         script,
         "cluster servers=1 clients=1\n# verbose on\nput c1 a 1\n# verbose off\nget c1 a\n# --verbose\nexit\n"
@@ -275,7 +276,7 @@ fn the_transcript_can_be_switched_on_and_off() {
 
 #[test]
 fn only_what_commands_print_goes_into_a_file() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = Project::new();
     let mut shell = Command::new("sh");
     shell.args(["-c", "exec \"$0\" > out", env!("CARGO_BIN_EXE_master")]).current_dir(folder.path());
     let mut seen = Seen::start("xterm", &shell);
@@ -283,7 +284,7 @@ fn only_what_commands_print_goes_into_a_file() {
         [("cluster servers=1 clients=1", "started s1 c1"), ("put c1 a 1", "success"), ("get c1 a", ""), ("exit", "")];
     converse(&mut seen, &lines);
     seen.assert_left(0);
-    assert_eq!(fs::read_to_string(folder.path().join("out")).expect("a file"), "a:1\n");
+    assert_eq!(folder.read("out"), "a:1\n");
 }
 
 #[test]
@@ -308,8 +309,8 @@ fn tab_completes_commands_nodes_and_keys_and_lists_what_there_is() {
 #[test]
 fn errors_and_transcripts_are_colored_only_on_a_terminal() {
     const RED: &str = "\u{1b}[1m\u{1b}[31m";
-    let folder = tempfile::tempdir().expect("a folder");
-    let file = folder.path().join("script.txt");
+    let folder = Project::new();
+    let file = folder.join("script.txt");
     fs::write(&file, "cluster servers=1 clients=1\nput c1 a 1\nexpect stores equal\n").expect("our folder");
     let master = |command: &str, no_color: &str| {
         let mut shell = Command::new("sh");
@@ -324,18 +325,18 @@ fn errors_and_transcripts_are_colored_only_on_a_terminal() {
     let plain = master("$0 -v script.txt; echo gte | $0; echo the end", "1");
     assert!(!plain.contains('\u{1b}'), "{plain}");
     master("$0 -v script.txt > out 2>&1; echo gte | $0 >> out 2>&1; echo the end", "");
-    let out = fs::read_to_string(folder.path().join("out")).expect("a file");
+    let out = folder.read("out");
     assert!(out.contains("put c1 a 1") && out.contains("error: ") && !out.contains('\u{1b}'), "{out}");
 }
 
 /// The history is stored in the folder that XDG defines. If that cannot be written, there is no history.
 #[test]
 fn line_history_persists_across_sessions() {
-    let folder = tempfile::tempdir().expect("a folder");
-    fs::write(folder.path().join("file"), "").expect("our folder");
+    let folder = Project::new();
+    folder.write("file", "");
     for (state, remembers) in [("state", true), ("file/state", false)] {
         let mut master = Command::new(env!("CARGO_BIN_EXE_master"));
-        master.env("XDG_STATE_HOME", folder.path().join(state));
+        master.env("XDG_STATE_HOME", folder.join(state));
         let mut first = Seen::start("xterm", &master);
         converse(&mut first, &[("# remember this", ""), ("exit", "")]);
         first.assert_left(0);
@@ -449,8 +450,8 @@ fn the_seed_of_the_command_line_wins_over_that_of_a_cluster() {
 #[test]
 fn a_saved_delay_does_not_change_the_lines_before_it() {
     for start in ["cluster servers=3 clients=1", "joinServer 1\njoinServer 2\njoinServer 3\njoinClient 4 1"] {
-        let folder = tempfile::tempdir().expect("a folder");
-        let path = |name: &str| folder.path().join(name).display().to_string();
+        let folder = Project::new();
+        let path = |name: &str| folder.join(name).display().to_string();
         let lines = format!(
             "protocol raft\n{start}\nwait 1s\nlet old = leader\ndelay old * 2s\nexpect leader != old within 5s\n\
              when s2 dies: disk s2 slow 1s\nkill s2\nrestart s2\nwait 5s\nexit\n"
@@ -467,8 +468,8 @@ fn a_saved_delay_does_not_change_the_lines_before_it() {
 /// are comments.
 #[test]
 fn the_record_holds_what_was_typed_as_a_script() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = |name: &str| folder.path().join(name).display().to_string();
+    let folder = Project::new();
+    let path = |name: &str| folder.join(name).display().to_string();
     let lines =
         "joinServer 0\nhelp get\njoinSrever 1\n\njoinClient 2 0\n# note\nput 2 a 1\nkillServer 0\nkillServer 0\nexit\n";
     let (_, _, code) = type_at_the_prompt(&["--out", &path("typed")], lines);
@@ -514,8 +515,8 @@ fn all_consensus_servers_get_one_list_of_members_and_a_late_join_is_refused() {
     let server = env!("CARGO_BIN_EXE_server");
     let joins = "joinServer 1\njoinServer 2\njoinServer 3\nwait 1s";
     let declaring = r#"sed -u 's/"type":"init_ok"/&,"agreement":"consensus"/'"#;
-    let directory = tempfile::tempdir().unwrap();
-    let wrapper = directory.path().join("declaring.sh");
+    let directory = Project::new();
+    let wrapper = directory.join("declaring.sh");
     fs::write(&wrapper, format!("'{server}' | {declaring}")).unwrap();
     let cases = [
         ("cluster servers=3 protocol=raft".to_owned(), 3),
@@ -523,7 +524,7 @@ fn all_consensus_servers_get_one_list_of_members_and_a_late_join_is_refused() {
         (format!("run \"sh {}\"\n{joins}", wrapper.display()), 1),
     ];
     for (index, (start, count)) in cases.into_iter().enumerate() {
-        let record = directory.path().join(index.to_string());
+        let record = directory.join(index.to_string());
         let lines = format!("{start}\njoinServer 4\nkill 1\njoinServer 1\nexpect alive 1\nexit\n");
         let (_, err, code) = type_at_the_prompt(&["--out", record.to_str().unwrap()], &lines);
         assert!(code == Some(0) && err.contains("s4 cannot join"), "{err}");

@@ -4,11 +4,11 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use tempfile::TempDir;
 use test_needs::needs;
 
 use crate::support::binary::{Run, master_in};
 use crate::support::messages::message;
+use crate::support::project::Project;
 use crate::support::pseudo_terminal::seen::Seen;
 
 const CTRL_C: &str = "\u{3}";
@@ -33,10 +33,10 @@ fn shown(columns: usize, folder: &Path, line: &str) -> String {
     parts.filter(|part| !part.starts_with("running ")).collect::<String>().replace("\r\n", "\n")
 }
 
-fn folder_with(files: &[(&str, &str)]) -> TempDir {
-    let folder = tempfile::tempdir().expect("a folder");
+fn folder_with(files: &[(&str, &str)]) -> Project {
+    let folder = Project::new();
     for (name, text) in files {
-        fs::write(folder.path().join(name), text).expect("our folder");
+        folder.write(name, text);
     }
     folder
 }
@@ -66,7 +66,7 @@ fn messages_are_broken_between_words_on_a_terminal_and_nowhere_else() {
         if seen.contains("note: waiting") {
             continue;
         }
-        let written = fs::read_to_string(folder.path().join("file")).expect("a file");
+        let written = folder.read("file");
         let (commands, prose): (Vec<_>, Vec<_>) = seen.lines().partition(|line| line.starts_with("repeat: "));
         assert!(prose.iter().all(|line| line.chars().count() <= COLUMNS), "{seen}");
         assert!(commands.iter().all(|command| written.lines().any(|line| line == *command)), "{seen}");
@@ -174,7 +174,7 @@ fn ctrl_c_ends_a_wait_and_the_cluster_stays() {
     enter(&mut seen, "exit", "");
     seen.assert_left(0);
     let repeated = master_in(folder.path()).args(["-v", "--in-process", "typed/script.txt"]).output().expect("master");
-    let typed = fs::read_to_string(folder.path().join("typed/transcript.txt")).expect("a transcript");
+    let typed = folder.read("typed/transcript.txt");
     let without_wait = |text: &str| -> Vec<String> {
         text.lines().filter(|line| !line.contains(" wait ") && !line.contains("Ctrl-C")).map(str::to_owned).collect()
     };
@@ -194,7 +194,7 @@ fn after_ctrl_c_in_another_command_the_script_says_that_it_does_not_repeat_the_r
     seen.wait_for("> ");
     seen.signal("TERM");
     assert_eq!(seen.end().code(), Some(130));
-    let script = fs::read_to_string(folder.path().join("typed/script.txt")).expect("a script");
+    let script = folder.read("typed/script.txt");
     assert!(script.contains("\nrequire ok > 1  # interrupted after "), "{script}");
     assert!(script.ends_with(": this script will not reproduce the run\nput c1 a 1\n"), "{script}");
 }
@@ -208,7 +208,7 @@ echo $$ > "$1"
 exec sleep 1000
 "#;
     let folder = folder_with(&[("node.sh", HANGS_BEHIND_INIT)]);
-    let [node, process] = ["node.sh", "process"].map(|name| folder.path().join(name));
+    let [node, process] = ["node.sh", "process"].map(|name| folder.join(name));
     let mut seen = on_a_terminal(200, folder.path(), "exec $0 --out typed");
     enter(&mut seen, &format!("run \"sh {} {}\"", node.display(), process.display()), "ok\r\n");
     enter(&mut seen, "cluster servers=1 clients=1", "started");
@@ -220,7 +220,7 @@ exec sleep 1000
     seen.assert_left(130);
     let process = fs::read_to_string(process).expect("the node has written it");
     assert!(!Path::new("/proc").join(process.trim()).exists(), "the node is left");
-    let script = fs::read_to_string(folder.path().join("typed/script.txt")).expect("a script");
+    let script = folder.read("typed/script.txt");
     assert!(script.ends_with("\nput c1 a 1\n"), "{script}");
 }
 

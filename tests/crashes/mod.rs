@@ -1,14 +1,13 @@
 //! `master crashes`: the points that it tests, its report, and the scripts that it refuses.
 
-use std::fs;
 use std::process::Output;
 
 use serde_json::{Value, json};
-use tempfile::TempDir;
 use test_needs::needs;
 
-use crate::support::binary::{golden, master_in};
+use crate::support::binary::golden;
 use crate::support::manual::Page;
+use crate::support::project::Project;
 
 const PAGE: Page<'_> = Page(include_str!("../../docs/guides/crash-points.md"));
 const START: &str = "run \"sleep infinity\" network=ip\ncluster servers=1\n";
@@ -33,28 +32,17 @@ for line in sys.stdin:
     print(json.dumps({"src": message["dest"], "dest": message["src"], "body": {**reply, "in_reply_to": body["msg_id"]}}))
 "#;
 
-/// A directory with the script `state.txt`.
-struct Project(TempDir);
+fn project_with(script: &str) -> Project {
+    Project::with_files(&[("state.txt", script)])
+}
 
-impl Project {
-    fn new(script: &str) -> Self {
-        let directory = tempfile::tempdir().unwrap();
-        fs::write(directory.path().join("state.txt"), script).unwrap();
-        Self(directory)
-    }
+fn run_crashes(project: &Project, options: &[&str]) -> Output {
+    project.master(&[&["crashes", "state.txt"], options].concat()).output().unwrap()
+}
 
-    fn master(&self, arguments: &[&str]) -> Output {
-        master_in(self.0.path()).args(arguments).env("TMPDIR", self.0.path()).output().unwrap()
-    }
-
-    fn crashes(&self, options: &[&str]) -> Output {
-        self.master(&[&["crashes", "state.txt"], options].concat())
-    }
-
-    fn report(&self, options: &[&str]) -> Value {
-        let output = self.crashes(&[options, &["--format", "json"]].concat());
-        serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", golden(&output)))
-    }
+fn report_of(project: &Project, options: &[&str]) -> Value {
+    let output = run_crashes(project, &[options, &["--format", "json"]].concat());
+    serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", golden(&output)))
 }
 
 #[track_caller]
@@ -68,16 +56,16 @@ fn assert_says(output: &Output, code: i32, text: &str) {
 #[ignore = "slow"]
 fn the_example_of_the_manual_fails_as_shown_and_passes_with_a_sync() {
     let script = PAGE.block("text", "mv new");
-    let project = Project::new(script);
+    let project = project_with(script);
     let shown = PAGE.block("console", "master crashes state.txt").split_once('\n').unwrap().1;
     for jobs in ["1", "3"] {
-        assert_says(&project.crashes(&["--jobs", jobs]), 1, &format!("stdout:\n{shown}stderr:"));
+        assert_says(&run_crashes(&project, &["--jobs", jobs]), 1, &format!("stdout:\n{shown}stderr:"));
     }
     let saved = shown.lines().find_map(|line| line.strip_prefix("  saved: ")).unwrap();
-    assert_eq!(project.master(&[saved]).status.code(), Some(1));
-    assert_eq!(project.master(&["state.txt"]).status.code(), Some(0));
-    let fixed = Project::new(&script.replace("mv new", "sync new; mv new"));
-    assert_says(&fixed.crashes(&["--torn"]), 0, "crash points: 12, failed: 0");
+    assert_eq!(project.master(&[saved]).output().unwrap().status.code(), Some(1));
+    assert_eq!(project.master(&["state.txt"]).output().unwrap().status.code(), Some(0));
+    let fixed = project_with(&script.replace("mv new", "sync new; mv new"));
+    assert_says(&run_crashes(&fixed, &["--torn"]), 0, "crash points: 12, failed: 0");
 }
 
 #[needs(namespaces, ptrace)]
@@ -85,9 +73,9 @@ fn the_example_of_the_manual_fails_as_shown_and_passes_with_a_sync() {
 #[ignore = "slow"]
 fn seeds_calls_and_shards_select_points_and_numbered_files_form_one_group() {
     let load = "exec s1 \"sh -c 'cd {data}; mkdir 1 2 30'\"\n";
-    let project = Project::new(&format!("seed 9\n{START}{load}{}", ENDING.replace("true", "sh -c 'seq 9; false'")));
-    let calls = |options: &[&str]| project.report(options)["groups"][0]["calls"].clone();
-    let report = project.report(&[]);
+    let project = project_with(&format!("seed 9\n{START}{load}{}", ENDING.replace("true", "sh -c 'seq 9; false'")));
+    let calls = |options: &[&str]| report_of(&project, options)["groups"][0]["calls"].clone();
+    let report = report_of(&project, &[]);
     let text = report["groups"][0]["first"]["text"].as_str().unwrap();
     assert!(
         text.starts_with("state.txt:7: ") && text.ends_with("output: 9\n  | 5\n  | 6\n  | 7\n  | 8\n  | 9"),
@@ -100,8 +88,8 @@ fn seeds_calls_and_shards_select_points_and_numbered_files_form_one_group() {
         calls(&["--seeds", "4..5", "--calls", "1..3", "--shard", "2/2"]),
         json!([{"seed": 4, "ranges": [[2, 2]]}, {"seed": 5, "ranges": [[1, 1], [3, 3]]}])
     );
-    assert_says(&project.crashes(&["--calls", "5..9"]), 5, "those of seed 9 are 1..4");
-    assert_says(&project.crashes(&["--shard", "5/5"]), 5, "shard 5/5 has no crash point");
+    assert_says(&run_crashes(&project, &["--calls", "5..9"]), 5, "those of seed 9 are 1..4");
+    assert_says(&run_crashes(&project, &["--shard", "5/5"]), 5, "shard 5/5 has no crash point");
 }
 
 #[needs(namespaces, ptrace)]
@@ -111,12 +99,13 @@ fn the_last_crash_of_the_chosen_server_is_rewritten_in_either_notation() {
     let recovery = "exec s1 \"mkdir {data}/a\"\n";
     let before = format!("{}{LOAD}crash s1\nrestart s1\n{recovery}", START.replace("=1", "=2"));
     let after = "restart all\nexec s1 \"false\"\n";
-    let project = Project::new(&format!("{before}disk s1 torn\ncrash all\n{after}"));
-    assert_says(&project.crashes(&[]), 2, "crashes several servers (s1, s2); choose one, as in `--node s1`");
-    assert_says(&project.crashes(&["--node", "3"]), 2, "no plain `crash` line of state.txt crashes s3");
-    let yaml = String::from_utf8(project.master(&["fmt", "--to", "yaml", "state.txt"]).stdout).unwrap();
-    for project in [project, Project::new(&yaml)] {
-        let report = project.report(&["--node", "s1"]);
+    let project = project_with(&format!("{before}disk s1 torn\ncrash all\n{after}"));
+    assert_says(&run_crashes(&project, &[]), 2, "crashes several servers (s1, s2); choose one, as in `--node s1`");
+    assert_says(&run_crashes(&project, &["--node", "3"]), 2, "no plain `crash` line of state.txt crashes s3");
+    let yaml =
+        String::from_utf8(project.master(&["fmt", "--to", "yaml", "state.txt"]).output().unwrap().stdout).unwrap();
+    for project in [project, project_with(&yaml)] {
+        let report = report_of(&project, &["--node", "s1"]);
         assert_eq!(report["seeds"], json!([{"seed": 1, "server": "s1", "torn": true, "first": 3, "last": 4}]));
         let expected = format!("seed 1\n{before}crash s1 at call 3 torn\ncrash s2\n{after}");
         assert_eq!(report["groups"][0]["first"]["script"], expected);
@@ -127,7 +116,7 @@ fn the_last_crash_of_the_chosen_server_is_rewritten_in_either_notation() {
 #[test]
 #[ignore = "slow"]
 fn a_script_that_proves_nothing_does_not_pass() {
-    let crashes = |script: String| Project::new(&script).crashes(&[]);
+    let crashes = |script: String| run_crashes(&project_with(&script), &[]);
     assert_says(&crashes(format!("{START}{ENDING}")), 5, "s1 made no disk calls before its crash");
     assert_says(
         &crashes(format!("{START}{LOAD}exec s1 \"false\"\n{ENDING}")),
@@ -146,9 +135,9 @@ fn a_script_that_proves_nothing_does_not_pass() {
 fn a_crash_before_the_first_acknowledged_write_passes_unless_the_whole_load_has_none() {
     let script = "run \"python3 -S store.py\"\nnodes 1\nworkload durable time=1s\nwait 2s\ncrash n0\nrestart n0\n";
     let crashes = |reply: &str| {
-        let project = Project::new(script);
-        fs::write(project.0.path().join("store.py"), STORE.replace("REPLY", reply)).unwrap();
-        project.crashes(&["--calls", "1"])
+        let project = project_with(script);
+        project.write("store.py", STORE.replace("REPLY", reply));
+        run_crashes(&project, &["--calls", "1"])
     };
     assert_says(&crashes(r#"{"type": "write_ok"}"#), 0, "crash points: 1, failed: 0");
     assert_says(&crashes(r#"{"type": "error", "code": 11}"#), 5, "no write was acknowledged");
@@ -167,12 +156,12 @@ fn each_canonical_outcome_is_tried_and_its_script_fails_again() {
             ("echo new > t; sync t; mv t state", intact, "", None),
             ("echo new > t; sync t; mv t state", intact, "disk all torn\n", None),
         ] {
-            let project = Project::new(&format!(
+            let project = project_with(&format!(
                 "{}exec s1 \"sh -c 'cd {{data}}; echo old > state; sync; {load}'\"\n{fault}crash s1\nrestart s1\n\
                  exec s1 \"sh -c 'cd {{data}}; {check}'\"\n",
                 START.replace("=ip", &format!("=ip disk={model}"))
             ));
-            let report = project.report(&["--calls", "4..9"]);
+            let report = report_of(&project, &["--calls", "4..9"]);
             let group = &report["groups"][0];
             let script = group["first"]["script"].as_str().unwrap_or_default();
             assert_eq!(
@@ -181,7 +170,7 @@ fn each_canonical_outcome_is_tried_and_its_script_fails_again() {
                 "{report}"
             );
             if let Some(saved) = group["saved"].as_str() {
-                assert_eq!(project.master(&[saved]).status.code(), Some(1));
+                assert_eq!(project.master(&[saved]).output().unwrap().status.code(), Some(1));
             }
         }
     }
@@ -191,10 +180,10 @@ fn each_canonical_outcome_is_tried_and_its_script_fails_again() {
 #[test]
 fn outcomes_that_leave_the_same_files_are_run_once() {
     let ending = ENDING.replace("true", "sh -c 'stat -c %s {data}/1.log >> lengths || echo none >> lengths'");
-    let project = Project::new(&format!("{START}{LOAD}{ending}"));
-    assert_eq!(project.report(&["--jobs", "1"])["tested"], 3);
+    let project = project_with(&format!("{START}{LOAD}{ending}"));
+    assert_eq!(report_of(&project, &["--jobs", "1"])["tested"], 3);
     // The counting run comes first. The three points have one, two and three outcomes.
-    let lengths = fs::read_to_string(project.0.path().join("lengths")).unwrap();
+    let lengths = project.read("lengths");
     assert_eq!(Vec::from_iter(lengths.lines()), ["none", "none", "none", "0", "none", "0", "2"]);
 }
 
@@ -206,19 +195,19 @@ fn a_script_without_a_crash_a_restart_or_a_check_is_refused() {
         (format!("{START}{LOAD}crash s1\nexec s1 \"true\"\n"), "state.txt:4: the server is not restarted"),
         (format!("{START}{LOAD}crash s1\nrestart s1\nlog s1\n"), "state.txt:4: nothing is checked after `crash s1`"),
     ] {
-        assert_says(&Project::new(&script).crashes(&[]), 2, text);
+        assert_says(&run_crashes(&project_with(&script), &[]), 2, text);
     }
     for [option, value] in [["--calls", "0..3"], ["--calls", "4..3"], ["--node", "c1"], ["--seeds", "0..100000"]] {
-        assert_says(&Project::new("").crashes(&[option, value]), 2, &format!("invalid value '{value}'"));
+        assert_says(&run_crashes(&project_with(""), &[option, value]), 2, &format!("invalid value '{value}'"));
     }
 }
 
 #[needs(ptrace)]
 #[test]
 fn a_failure_names_its_included_line() {
-    let project = Project::new(&format!("{START}{LOAD}crash s1\nrestart s1\ninclude checks\n"));
-    fs::write(project.0.path().join("checks"), "wait 1ms\nexec s1 \"test -s {data}/1.log\"\n").unwrap();
-    let output = golden(&project.crashes(&[]));
+    let project = project_with(&format!("{START}{LOAD}crash s1\nrestart s1\ninclude checks\n"));
+    project.write("checks", "wait 1ms\nexec s1 \"test -s {data}/1.log\"\n");
+    let output = golden(&run_crashes(&project, &[]));
     assert!(output.contains("the command is at checks:2, included at state.txt:6"), "{output}");
 }
 
@@ -244,8 +233,8 @@ fn a_pass_needs_a_check_that_has_examined_the_restarted_server() {
         ("restart s1\n! exec s1 \"test -e {data}/other\"".to_owned(), 0),
         ("restart s1\nexpect not output s1 contains corrupt".to_owned(), 0),
     ] {
-        let project = Project::new(&format!("{}{LOAD}crash s1\n{lines}\n", START.replace("=1", "=2")));
-        let output = golden(&project.crashes(&["--calls", "1"]));
+        let project = project_with(&format!("{}{LOAD}crash s1\n{lines}\n", START.replace("=1", "=2")));
+        let output = golden(&run_crashes(&project, &["--calls", "1"]));
         assert!(output.starts_with(&format!("exit code: {code}\n")), "{lines}\n{output}");
         assert_eq!(output.contains("no check has examined s1"), code == 5, "{lines}\n{output}");
     }
@@ -258,12 +247,12 @@ fn a_request_from_another_node_examines_the_server() {
     let server = "import socket\ns = socket.create_server(('', 80))\nwhile True: s.accept()[0].close()\n";
     let ask = "exec c1 \"python3 -S ask.py\"";
     let start = "run \"python3 -S server.py\" port=80\ncluster servers=1 clients=1\n";
-    let project = Project::new(&format!("{start}{LOAD}crash s1\nrestart s1\n{ask}\n"));
-    fs::write(project.0.path().join("server.py"), server).unwrap();
-    fs::write(project.0.path().join("ask.py"), "import socket\nsocket.create_connection(('s1', 80)).recv(1)").unwrap();
+    let project = project_with(&format!("{start}{LOAD}crash s1\nrestart s1\n{ask}\n"));
+    project.write("server.py", server);
+    project.write("ask.py", "import socket\nsocket.create_connection(('s1', 80)).recv(1)");
     let line = "evidence: in 1 run, 1 check held; the restarted server was checked at 1 crash point; the load made 2 \
                 disk calls; the crashes made 1 command fail, which is allowed\n";
-    assert_says(&project.crashes(&["--calls", "1", "--deny-warnings"]), 0, line);
+    assert_says(&run_crashes(&project, &["--calls", "1", "--deny-warnings"]), 0, line);
 }
 
 const BLIND: &str = "the checks pass even if the crash erases all data of s1";
@@ -272,8 +261,8 @@ const BLIND: &str = "the checks pass even if the crash erases all data of s1";
 #[test]
 fn a_check_of_output_that_misses_the_loss_of_all_data_is_a_warning() {
     for nodes in ["s1", "all"] {
-        let project = Project::new(&format!("{START}{LOAD}{ENDING}expect not output {nodes} contains panic\n"));
-        assert_says(&project.crashes(&["--calls", "1"]), 0, BLIND);
+        let project = project_with(&format!("{START}{LOAD}{ENDING}expect not output {nodes} contains panic\n"));
+        assert_says(&run_crashes(&project, &["--calls", "1"]), 0, BLIND);
     }
 }
 
@@ -281,11 +270,11 @@ fn a_check_of_output_that_misses_the_loss_of_all_data_is_a_warning() {
 #[test]
 fn a_command_that_misses_the_loss_of_all_data_is_a_warning() {
     let load = "exec s1 \"sh -c 'echo a > {data}/a; sync; ln -s {data}/a /tmp/saved'\"\n";
-    let project = |check| Project::new(&format!("{START}{load}{}", ENDING.replace("true", check)));
-    assert_says(&project("true").crashes(&["--calls", "1"]), 0, BLIND);
-    assert_says(&project("true").crashes(&["--calls", "1", "--deny-warnings"]), 1, BLIND);
+    let project = |check| project_with(&format!("{START}{load}{}", ENDING.replace("true", check)));
+    assert_says(&run_crashes(&project("true"), &["--calls", "1"]), 0, BLIND);
+    assert_says(&run_crashes(&project("true"), &["--calls", "1", "--deny-warnings"]), 1, BLIND);
     let sound = project("sh -c 'test ! -L /tmp/saved || test -s /tmp/saved'");
-    assert_says(&sound.crashes(&["--calls", "1", "--deny-warnings"]), 0, "failed: 0");
+    assert_says(&run_crashes(&sound, &["--calls", "1", "--deny-warnings"]), 0, "failed: 0");
 }
 
 #[needs(python3, ptrace)]
@@ -296,9 +285,9 @@ fn a_node_that_has_only_had_heartbeats_does_not_show_the_data() {
                   time.sleep(0.3)\n for node in 's2', 'c1': s.sendto(b'alive', (node, 80))\n";
     let start = "run \"python3 -S server.py\" network=ip\ncluster servers=2 clients=1\n";
     for check in ["exec s2 \"ls {data}\"", "exec c1 \"true\"", "expect not output s2 contains corrupt"] {
-        let project = Project::new(&format!("{start}{LOAD}crash s1\nrestart s1\nwait 1s\n{check}\n"));
-        fs::write(project.0.path().join("server.py"), server).unwrap();
-        assert_says(&project.crashes(&["--calls", "1", "--deny-warnings"]), 1, BLIND);
+        let project = project_with(&format!("{start}{LOAD}crash s1\nrestart s1\nwait 1s\n{check}\n"));
+        project.write("server.py", server);
+        assert_says(&run_crashes(&project, &["--calls", "1", "--deny-warnings"]), 1, BLIND);
     }
 }
 
@@ -306,6 +295,6 @@ fn a_node_that_has_only_had_heartbeats_does_not_show_the_data() {
 #[test]
 fn a_script_that_fails_at_a_point_that_is_not_selected_is_a_warning() {
     let project =
-        Project::new(&format!("{START}{LOAD}exec s1 \"sync\"\n{}", ENDING.replace("true", "test ! -e {data}/1.log")));
-    assert_says(&project.crashes(&["--calls", "1"]), 0, "the script fails as it is written");
+        project_with(&format!("{START}{LOAD}exec s1 \"sync\"\n{}", ENDING.replace("true", "test ! -e {data}/1.log")));
+    assert_says(&run_crashes(&project, &["--calls", "1"]), 0, "the script fails as it is written");
 }

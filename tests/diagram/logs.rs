@@ -9,6 +9,7 @@ use test_needs::needs;
 use super::show::shown;
 use super::show_page::seen_of;
 use crate::support::messages::assert_output;
+use crate::support::project::Project;
 
 /// Servers that log more lines than the panel holds at once. Each line would be markup if the page did not escape it.
 const TICKS: &str = r#"run "python3 -u -c 'import time; [(print(\"tick\", i, \"<img src=x>\"), time.sleep(0.01)) for i in range(9999)]'" network=ip
@@ -93,8 +94,8 @@ fn a_violated_assertion_is_printed_once() {
         "hit": true, "must_hit": true, "assert_type": "always", "display_type": "Always",
         "message": "one owner", "id": "one owner", "condition": false,
     }});
-    let folder = tempfile::tempdir().expect("a folder");
-    let program = folder.path().join("node.sh");
+    let folder = Project::new();
+    let program = folder.join("node.sh");
     let text = format!("echo '{assertion}' >> \"$ANTITHESIS_SDK_LOCAL_OUTPUT\"; sleep 9\n");
     std::fs::write(&program, text).expect("our own folder");
     let script = format!("run \"sh '{}'\" network=ip\ncluster servers=1\nwait 1s\n", program.display());

@@ -11,6 +11,7 @@ use test_needs::needs;
 
 use crate::support::binary::{Run, golden, master_in, record_of};
 use crate::support::messages::assert_output;
+use crate::support::project::Project;
 
 /// Returns what `master` prints with these arguments.
 fn output_of(words: &[&str]) -> String {
@@ -19,8 +20,8 @@ fn output_of(words: &[&str]) -> String {
 
 /// Returns how `master show` shows this script.
 pub fn shown(script: &str, options: &[&str]) -> String {
-    let folder = tempfile::tempdir().expect("a folder");
-    fs::write(folder.path().join("run.txt"), script).expect("a file");
+    let folder = Project::new();
+    folder.write("run.txt", script);
     let mut master = crate::support::binary::master_in(".".as_ref());
     let output = master.args(["show", "run.txt"]).args(options).env("COLUMNS", "0").current_dir(folder.path()).output();
     golden(&output.expect("the master"))
@@ -125,8 +126,8 @@ fn divergence_of_two_runs_is_marked() {
 /// The record of a run is shown in the same way as the run itself.
 #[test]
 fn a_record_is_shown_as_its_run() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let record = folder.path().join("record");
+    let folder = Project::new();
+    let record = folder.join("record");
     let script = "scripts/consensus/a-leader-that-crashes-is-replaced.txt";
     let run = Command::new(env!("CARGO_BIN_EXE_master")).args([script, "--out"]).arg(&record).output().unwrap();
     assert!(run.status.success());
@@ -135,8 +136,8 @@ fn a_record_is_shown_as_its_run() {
 
 /// Returns the picture of a script.
 fn picture(script: &str, options: &[&str]) -> String {
-    let folder = tempfile::tempdir().expect("a folder");
-    let file = folder.path().join("run.svg");
+    let folder = Project::new();
+    let file = folder.join("run.svg");
     let output = shown(script, &[options, &["--svg", file.to_str().expect("UTF-8")]].concat());
     fs::read_to_string(file).unwrap_or(output)
 }
@@ -170,11 +171,11 @@ fn svg_of_a_long_run_is_rejected_early() {
     assert!(refused.starts_with("exit code: 2\n") && refused.contains(refusal), "{refused}");
     assert!(picture(script, &["--from", "4s", "--to", "4050ms"]).starts_with("<svg "));
 
-    let folder = tempfile::tempdir().expect("a folder");
-    fs::write(folder.path().join("run.txt"), script).expect("a file");
+    let folder = Project::new();
+    folder.write("run.txt", script);
     let master = |words: &[&str]| golden(&master_in(folder.path()).args(words).output().expect("the master"));
     master(&["--in-process", "--out", "out", "run.txt"]);
-    let trace = folder.path().join("out/trace.jsonl");
+    let trace = folder.join("out/trace.jsonl");
     fs::write(&trace, fs::read_to_string(&trace).expect("a trace") + "no event\n").expect("a file");
     let refused = master(&["show", "out", "--svg", "run.svg"]);
     assert!(refused.contains(refusal), "{refused}");
@@ -206,8 +207,8 @@ fn planted_bugs_are_shown() {
 
 /// Returns the diagram of a script.
 fn diagram_of(script: &str) -> Diagram {
-    let folder = tempfile::tempdir().expect("a folder");
-    let record = folder.path().join("record");
+    let folder = Project::new();
+    let record = folder.join("record");
     Run::start(&["--out", record.to_str().expect("UTF-8")], script).end();
     read_diagram(&fs::read(record.join("trace.jsonl")).expect("a trace")[..]).expect("a trace")
 }
@@ -332,8 +333,8 @@ fn a_shortened_record_has_the_failures_and_faults_of_its_middle() {
         "cluster servers=3 clients=2\ncut s1 s2\npause s3\n{puts}heal\nresume s3\ncut s1 -> s3\nexpect get c1 a == 2\n{}",
         puts.repeat(3)
     );
-    let folder = tempfile::tempdir().expect("a folder");
-    fs::write(folder.path().join("run.txt"), script).expect("a file");
+    let folder = Project::new();
+    folder.write("run.txt", script);
     let run = master_in(folder.path()).args(["run.txt", "--in-process"]).env("TMPDIR", folder.path()).output();
     let record = record_of(&run.expect("the master")).expect("a record");
     let diagram = read_diagram(&fs::read(record.join("trace.jsonl")).expect("a trace")[..]).expect("a trace");
@@ -369,8 +370,8 @@ fn the_problems_of_workloads_name_their_operations() {
 /// The SVG diagram in `docs/guides/show.md` is what the command draws.
 #[test]
 fn svg_diagram_in_the_manual_is_current() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let picture = folder.path().join("partition.svg");
+    let folder = Project::new();
+    let picture = folder.join("partition.svg");
     let drawn = output_of(&["show", "scripts/cs380d/partition.txt", "--svg", picture.to_str().unwrap()]);
     assert!(drawn.starts_with("exit code: 0\n"), "{drawn}");
     assert_eq!(fs::read_to_string(&picture).unwrap(), include_str!("../../docs/partition.svg"));
@@ -379,8 +380,8 @@ fn svg_diagram_in_the_manual_is_current() {
 /// A mistyped name must not replace a file of the user's.
 #[test]
 fn file_that_is_not_a_diagram_is_not_overwritten() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let notes = folder.path().join("notes.txt");
+    let folder = Project::new();
+    let notes = folder.join("notes.txt");
     fs::write(&notes, "mine, about splitbrain").unwrap();
     for option in ["--svg", "--html"] {
         let refused = output_of(&["show", "scripts/cs380d/partition.txt", option, notes.to_str().unwrap()]);
@@ -392,8 +393,8 @@ fn file_that_is_not_a_diagram_is_not_overwritten() {
 /// The diagram shows what became of each message. The totals are those that the run has counted.
 #[test]
 fn every_message_ends_as_it_did_in_the_run() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let record = folder.path().join("record");
+    let folder = Project::new();
+    let record = folder.join("record");
     for script in [
         "disk/a-full-disk-ends-a-server",
         "disk/a-slow-disk-delays-answers-and-not-what-is-sent-early",
@@ -436,8 +437,8 @@ fn a_record_without_numbers_of_messages_is_shown() {
 /// is missing.
 #[test]
 fn truncated_record_is_shown_up_to_its_end() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let record = folder.path().join("record");
+    let folder = Project::new();
+    let record = folder.join("record");
     let script = "scripts/cs380d/partition.txt";
     let run = Command::new(env!("CARGO_BIN_EXE_master")).args([script, "--out"]).arg(&record).output().unwrap();
     assert!(run.status.success());

@@ -16,6 +16,7 @@ use test_needs::needs;
 
 use crate::support::binary::{Run, kill, master_in};
 use crate::support::messages::assert_output;
+use crate::support::project::Project;
 
 /// A script with losses, a restart, and a value that would be executed if the page did not escape it.
 const SCRIPT: &str = "cluster servers=3 clients=2 protocol=raft\nloss * * 10%\nput c1 a 1\nprintStore s1\n\
@@ -37,13 +38,13 @@ const BOUND: Duration = Duration::from_secs(90);
 #[test]
 fn html_report_matches_the_trace() {
     let browser = browser();
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = |name: &str| folder.path().join(name).to_str().expect("a path in UTF-8").to_owned();
+    let folder = Project::new();
+    let path = |name: &str| folder.join(name).to_str().expect("a path in UTF-8").to_owned();
     let recorded = Run::start(&["--out", &path("record")], SCRIPT).end();
     assert!(recorded.status.success(), "{recorded:?}");
     let shown = Run::start(&["show", &path("record"), "--html", &path("run.html")], "").end();
     assert!(shown.status.success(), "{shown:?}");
-    let trace = fs::read_to_string(folder.path().join("record/trace.jsonl")).expect("a trace");
+    let trace = folder.read("record/trace.jsonl");
     let trace: Vec<Value> = trace.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect();
     let stores = printed_stores(&trace);
 
@@ -68,9 +69,9 @@ fn html_report_matches_the_trace() {
 
 /// Returns what a driver sees on the page of a script.
 pub fn seen_of(script: &str, options: &[&str], driver: &str) -> Value {
-    let folder = tempfile::tempdir().expect("a folder");
-    fs::write(folder.path().join("run.txt"), script).expect("our own folder");
-    fs::write(folder.path().join("workloads.py"), include_str!("../maelstrom/workloads.py")).expect("our own folder");
+    let folder = Project::new();
+    folder.write("run.txt", script);
+    folder.write("workloads.py", include_str!("../maelstrom/workloads.py"));
     let mut master = master_in(folder.path());
     master.current_dir(folder.path()).args(["show", "run.txt", "--html", "run.html"]).args(options);
     let shown = master.output().expect("the master");

@@ -1,51 +1,39 @@
 //! Tests searches with episodes, and the commands that they use: `load`, `probe` and `stop … timeout=kill`.
 
-use std::fs;
-use std::process::Command;
-
 use serde_json::Value;
-use tempfile::TempDir;
 use test_needs::needs;
 
-use crate::support::binary::Run;
+use crate::support::project::Project;
 
-/// A directory with the program of `fragile.c`.
-struct Project(TempDir);
+fn fragile_project() -> Project {
+    Project::with_program("fragile", "cc tests/explore/fragile.c")
+}
 
-impl Project {
-    fn new() -> Self {
-        let directory = tempfile::tempdir().unwrap();
-        let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/explore/fragile.c");
-        assert!(Command::new("cc").args([source, "-o", "fragile"]).current_dir(&directory).status().unwrap().success());
-        Self(directory)
-    }
+/// Runs `master` with a script as its last argument, and checks the exit code. Returns standard output.
+#[track_caller]
+fn master(project: &Project, arguments: &str, script: &str, code: i32) -> String {
+    project.write("s.txt", script);
+    let arguments: Vec<_> = arguments.split_whitespace().chain(["s.txt"]).collect();
+    let output = project.run(&arguments, "");
+    let [out, err] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
+    assert_eq!(output.status.code(), Some(code), "{arguments:?}\n{script}\n{out}{err}");
+    out
+}
 
-    /// Runs `master` with a script as its last argument, and checks the exit code. Returns standard output.
-    #[track_caller]
-    fn master(&self, arguments: &str, script: &str, code: i32) -> String {
-        fs::write(self.0.path().join("s.txt"), script).unwrap();
-        let arguments: Vec<_> = arguments.split_whitespace().chain(["s.txt"]).collect();
-        let output = Run::start_in(self.0.path(), &arguments, "").end();
-        let [out, err] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
-        assert_eq!(output.status.code(), Some(code), "{arguments:?}\n{script}\n{out}{err}");
-        out
-    }
+#[track_caller]
+fn explore(project: &Project, options: &str, script: &str, code: i32) -> Value {
+    serde_json::from_str(&master(project, &format!("explore {options} --format json --script"), script, code)).unwrap()
+}
 
-    #[track_caller]
-    fn explore(&self, options: &str, script: &str, code: i32) -> Value {
-        serde_json::from_str(&self.master(&format!("explore {options} --format json --script"), script, code)).unwrap()
-    }
-
-    /// Checks that a search names the cause, and that its script fails with the variant and passes without.
-    #[track_caller]
-    fn assert_found(&self, options: &str, script: &str, variant: &str, cause: &str) {
-        let report = self.explore(options, script, 1);
-        let [text, saved] = ["text", "script"].map(|field| report["found"][0][field].as_str().unwrap());
-        assert!(text.lines().next().unwrap().contains(cause), "{text}");
-        assert!(saved.lines().count() < 20, "{saved}");
-        self.master("", saved, 1);
-        self.master("", &saved.replace(&format!("fragile {variant}"), "fragile sound"), 0);
-    }
+/// Checks that a search names the cause, and that its script fails with the variant and passes without.
+#[track_caller]
+fn assert_found(project: &Project, options: &str, script: &str, variant: &str, cause: &str) {
+    let report = explore(project, options, script, 1);
+    let [text, saved] = ["text", "script"].map(|field| report["found"][0][field].as_str().unwrap());
+    assert!(text.lines().next().unwrap().contains(cause), "{text}");
+    assert!(saved.lines().count() < 20, "{saved}");
+    master(project, "", saved, 1);
+    master(project, "", &saved.replace(&format!("fragile {variant}"), "fragile sound"), 0);
 }
 
 fn store(variant: &str, servers: u32, lines: &str) -> String {
@@ -57,7 +45,7 @@ const WORKLOAD: &str = "workload register rate=10 time=2s clients=3";
 #[needs(cc, ptrace)]
 #[test]
 fn a_probe_passes_only_if_the_named_servers_serve_in_time() {
-    let project = Project::new();
+    let project = fragile_project();
     for (variant, lines, code) in [
         ("sound", "wait 3s\nprobe within 1s", 0),
         ("sound", "probe within 1s each=reads", 1),
@@ -74,7 +62,7 @@ fn a_probe_passes_only_if_the_named_servers_serve_in_time() {
         ("deaf", "probe\nstop s2 within 10ms timeout=kill\nrestart s2", 0),
         ("deaf", "probe\nstop s2 within 10ms\nrestart s2", 1),
     ] {
-        project.master("", &store(variant, 2, &format!("{WORKLOAD}\n{lines}")), code);
+        master(&project, "", &store(variant, 2, &format!("{WORKLOAD}\n{lines}")), code);
     }
 }
 
@@ -82,7 +70,7 @@ fn a_probe_passes_only_if_the_named_servers_serve_in_time() {
 #[test]
 #[ignore = "slow"]
 fn each_survivable_fault_is_generated() {
-    let project = Project::new();
+    let project = fragile_project();
     for (variant, servers, time, cause) in [
         ("date", 1, "10s", "the date went back"),
         ("shutdown", 1, "10s", "stale marker"),
@@ -92,7 +80,7 @@ fn each_survivable_fault_is_generated() {
     ] {
         let script = store(variant, servers, &format!("nemesis for {time}\nwait 2s\nexpect alive s1"));
         let script = script.replace("gateway=redis", "network=ip");
-        project.assert_found("--faults survivable --seeds 1..20", &script, variant, cause);
+        assert_found(&project, "--faults survivable --seeds 1..20", &script, variant, cause);
     }
 }
 
@@ -100,12 +88,12 @@ fn each_survivable_fault_is_generated() {
 #[test]
 #[ignore = "slow"]
 fn outage_is_detected_but_a_slow_start_passes() {
-    let project = Project::new();
-    project.assert_found("--seeds 1..3", &store("stuck", 1, WORKLOAD), "stuck", "LOADING");
+    let project = fragile_project();
+    assert_found(&project, "--seeds 1..3", &store("stuck", 1, WORKLOAD), "stuck", "LOADING");
     let slow = store("slow", 1, "workload register rate=10 time=16s clients=3");
-    let report = project.explore("--seeds 1..2", &slow, 0);
+    let report = explore(&project, "--seeds 1..2", &slow, 0);
     assert_eq!(report["tried"]["checks"]["liveness"], 2, "{report}");
-    let report = project.explore("--seeds 1..4 --recovery-limit 5s --shrink-limit 0", &slow, 1);
+    let report = explore(&project, "--seeds 1..4 --recovery-limit 5s --shrink-limit 0", &slow, 1);
     assert_eq!(report["found"][0]["kind"], "no service");
 }
 
@@ -113,11 +101,11 @@ fn outage_is_detected_but_a_slow_start_passes() {
 #[test]
 #[ignore = "slow"]
 fn a_store_without_failover_passes_unless_a_majority_must_serve() {
-    let (project, script) = (Project::new(), store("sound", 3, WORKLOAD));
+    let (project, script) = (fragile_project(), store("sound", 3, WORKLOAD));
     let [one, two] =
-        [1, 2].map(|jobs| project.explore(&format!("--faults survivable --seeds 1..3 -j {jobs}"), &script, 0));
+        [1, 2].map(|jobs| explore(&project, &format!("--faults survivable --seeds 1..3 -j {jobs}"), &script, 0));
     assert_eq!(one, two);
-    let report = project.explore("--faults stops --seeds 1..20 --majority-serves --shrink-limit 0", &script, 1);
+    let report = explore(&project, "--faults stops --seeds 1..20 --majority-serves --shrink-limit 0", &script, 1);
     assert_eq!(report["found"][0]["kind"], "no service");
 }
 
@@ -125,10 +113,10 @@ fn a_store_without_failover_passes_unless_a_majority_must_serve() {
 #[test]
 #[ignore = "slow"]
 fn new_log_lines_and_assertions_trigger_faults() {
-    let project = Project::new();
+    let project = fragile_project();
     for variant in ["logged", "asserted"] {
         let script = store(variant, 1, "nemesis for 60s\nexpect alive s1").replace("gateway=redis", "network=ip");
-        project.assert_found("--faults stops --seeds 1..30", &script, variant, "stale marker");
+        assert_found(&project, "--faults stops --seeds 1..30", &script, variant, "stale marker");
     }
 }
 
@@ -138,7 +126,7 @@ fn new_log_lines_and_assertions_trigger_faults() {
 fn most_faults_hit_the_leader_that_role_names() {
     let lines = "role \"test {id} = 4\"\nnemesis for 10s\nexpect alive s1";
     let script = store("date", 5, lines).replace("gateway=redis", "network=ip");
-    let report = Project::new().explore("--faults clocks --findings 12 --shrink-limit 0", &script, 1);
+    let report = explore(&fragile_project(), "--faults clocks --findings 12 --shrink-limit 0", &script, 1);
     let names_leader = |found: &&Value| found["text"].as_str().unwrap().lines().next().unwrap().contains("s4");
     assert!(report["found"].as_array().unwrap().iter().filter(names_leader).count() >= 6, "{report}");
 }
@@ -147,10 +135,10 @@ fn most_faults_hit_the_leader_that_role_names() {
 #[test]
 #[ignore = "slow"]
 fn a_server_may_hang_after_a_full_disk_only_if_the_user_allows_it() {
-    let (project, script) = (Project::new(), store("frozen", 1, WORKLOAD));
-    let found = &project.explore("--faults disks --seeds 1..30 --shrink-limit 0", &script, 1)["found"][0];
+    let (project, script) = (fragile_project(), store("frozen", 1, WORKLOAD));
+    let found = &explore(&project, "--faults disks --seeds 1..30 --shrink-limit 0", &script, 1)["found"][0];
     assert!(found["kind"] == "no service" && found["script"].as_str().unwrap().contains("disk s1 full"), "{found}");
-    project.explore(&format!("--faults disks --seeds {} --restart-after-full-disk", found["seed"]), &script, 0);
+    explore(&project, &format!("--faults disks --seeds {} --restart-after-full-disk", found["seed"]), &script, 0);
 }
 
 #[test]
@@ -162,6 +150,6 @@ fn options_that_cannot_work_are_refused() {
         ("--restart-after-full-disk", &store("sound", 1, WORKLOAD)),
         ("--majority-serves", &store("sound", 2, WORKLOAD)),
     ] {
-        Project(tempfile::tempdir().unwrap()).master(&format!("explore --seeds 1 {options} --script"), script, 2);
+        master(&Project::new(), &format!("explore --seeds 1 {options} --script"), script, 2);
     }
 }

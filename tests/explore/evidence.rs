@@ -1,12 +1,10 @@
 //! Tests what a search of a script accepts as evidence: its run without faults, its load, and its own faults.
 
-use std::fs;
-
 use serde_json::{Value, json};
-use tempfile::TempDir;
 use test_needs::needs;
 
-use crate::support::binary::{Run, golden};
+use crate::support::binary::golden;
+use crate::support::project::Project;
 
 const HOSTS: &str = "run \"sleep infinity\" network=ip\ncluster servers=2 clients=1\n";
 const STORE: &str = "cluster servers=1 clients=1\n";
@@ -14,31 +12,17 @@ const CHECK: &str = "expect alive s1\n";
 const IDLE: &str = "hit an idle system";
 const NOT_READ: &str = "nothing read its data back";
 
-struct Project(TempDir);
-
-impl Project {
-    fn new(script: &str) -> Self {
-        let directory = tempfile::tempdir().unwrap();
-        fs::write(directory.path().join("s.txt"), script).unwrap();
-        Self(directory)
-    }
-
-    fn master(&self, arguments: &str) -> std::process::Output {
-        Run::start_in(self.0.path(), &arguments.split(' ').collect::<Vec<_>>(), "").end()
-    }
-
-    /// Returns the exit code and the report of a search.
-    fn search(&self, options: &str) -> (i32, Value) {
-        let output = self.master(&format!("explore --script s.txt --jobs 1 --format json {options}"));
-        let report = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", golden(&output)));
-        (output.status.code().unwrap(), report)
-    }
+/// Returns the exit code and the report of a search.
+fn search(project: &Project, options: &str) -> (i32, Value) {
+    let output = project.run_line(&format!("explore --script s.txt --jobs 1 --format json {options}"));
+    let report = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", golden(&output)));
+    (output.status.code().unwrap(), report)
 }
 
 /// Asserts that a search passes, with a warning that has these words, or with none.
 #[track_caller]
 fn assert_warning(script: &str, faults: &str, words: Option<&str>) {
-    let (code, report) = Project::new(script).search(&format!("--seeds 1..3 --faults {faults}"));
+    let (code, report) = search(&Project::with_script(script), &format!("--seeds 1..3 --faults {faults}"));
     let gaps = &report["gaps"];
     let is_right = words.map_or(gaps.is_null(), |words| gaps.to_string().contains(words));
     assert!(code == 0 && is_right, "{script}exit code {code}: {gaps}");
@@ -54,11 +38,11 @@ fn a_script_that_fails_without_faults_is_not_searched() {
         // It fails after the search has healed the network.
         "async a = exec c1 \"sh -c 'sleep 2; false'\"\nwait 1s",
     ] {
-        let project = Project::new(&format!("{HOSTS}nemesis begin\n{load}\nnemesis end\n{CHECK}"));
-        let (code, report) = project.search("--seeds 5..6");
+        let project = Project::with_script(&format!("{HOSTS}nemesis begin\n{load}\nnemesis end\n{CHECK}"));
+        let (code, report) = search(&project, "--seeds 5..6");
         assert_eq!((code, &report["broken_without_faults"], &report["schedules"]), (1, &json!(true), &json!(0)));
         let saved = report["found"][0]["saved"].as_str().unwrap();
-        assert_eq!(project.master(saved).status.code(), Some(1), "{report}");
+        assert_eq!(project.run_line(saved).status.code(), Some(1), "{report}");
     }
 }
 
@@ -74,13 +58,13 @@ fn shards_of_a_broken_script_merge_to_the_result_of_one_machine() {
             "never succeeded, even without faults",
         ),
     ] {
-        let project = Project::new(&format!("{STORE}{lines}"));
+        let project = Project::with_script(&format!("{STORE}{lines}"));
         for shard in 1..=2 {
-            let (_, report) = project.search(&format!("--seeds 4..9 --shard {shard}/2"));
-            fs::write(project.0.path().join(format!("{shard}.json")), report.to_string()).unwrap();
+            let (_, report) = search(&project, &format!("--seeds 4..9 --shard {shard}/2"));
+            project.write(format!("{shard}.json"), report.to_string());
         }
-        let merged = project.master("explore merge .");
-        assert_eq!(merged.stdout, project.master("explore --script s.txt --seeds 4..9").stdout, "{lines}");
+        let merged = project.run_line("explore merge .");
+        assert_eq!(merged.stdout, project.run_line("explore --script s.txt --seeds 4..9").stdout, "{lines}");
         let output = golden(&merged).replace('\n', " ");
         assert!(merged.status.code() == Some(code) && output.contains(words), "{output}");
     }
@@ -89,7 +73,7 @@ fn shards_of_a_broken_script_merge_to_the_result_of_one_machine() {
 #[test]
 fn the_run_without_faults_heals_the_network_as_a_schedule_does() {
     let script = "cluster servers=2 clients=1\ncut s1 s2\nput c1 x 1\nnemesis for 1s\nstabilize\nexpect stores equal\n";
-    assert_eq!(Project::new(script).search("--seeds 1 --faults network").0, 0);
+    assert_eq!(search(&Project::with_script(script), "--seeds 1 --faults network").0, 0);
 }
 
 #[needs(ptrace)]
@@ -101,9 +85,9 @@ fn only_an_earlier_fault_excuses_load_and_then_with_a_warning() {
         (fails_after(3) + "kill s1", 0),
         (fails_after(3) + "heal\nnetwork reset\nmend s1 s2\nresume s1", 1),
     ] {
-        let project = Project::new(&format!("{HOSTS}nemesis begin\n{lines}\nnemesis end\nawait a\n"));
-        assert_eq!(project.master("s.txt").status.code(), Some(code), "{lines}");
-        assert_eq!(project.master("--deny-warnings s.txt").status.code(), Some(1), "{lines}");
+        let project = Project::with_script(&format!("{HOSTS}nemesis begin\n{lines}\nnemesis end\nawait a\n"));
+        assert_eq!(project.run_line("s.txt").status.code(), Some(code), "{lines}");
+        assert_eq!(project.run_line("--deny-warnings s.txt").status.code(), Some(1), "{lines}");
     }
 }
 
@@ -111,7 +95,7 @@ fn only_an_earlier_fault_excuses_load_and_then_with_a_warning() {
 #[test]
 fn a_crash_at_a_call_excuses_no_command_that_had_failed_before() {
     let lines = "async a = exec c1 \"false\"\nwait 1s\nexec s1 \"mkdir {data}/a\"\nawait a\ncrash s1 at call 1\n";
-    let output = golden(&Project::new(&format!("{HOSTS}{lines}")).master("s.txt"));
+    let output = golden(&Project::with_script(&format!("{HOSTS}{lines}")).run_line("s.txt"));
     assert!(output.starts_with("exit code: 1\n") && output.contains("`false` on c1"), "{output}");
 }
 
@@ -148,7 +132,9 @@ fn load_that_was_over_tests_only_recovery_and_only_if_it_is_read_back() {
     let search = |check: &str| {
         let script =
             format!("{HOSTS}async a = exec s1 \"sh -c 'mkdir {{data}}/a; sync'\"\nawait a\nnemesis for 2s\n{check}");
-        golden(&Project::new(&script).master("explore --script s.txt --seeds 1 --faults power --deny-warnings"))
+        golden(
+            &Project::with_script(&script).run_line("explore --script s.txt --seeds 1 --faults power --deny-warnings"),
+        )
     };
     let output = search("exec s1 \"test -d {data}/a\"\n");
     assert!(
@@ -182,8 +168,8 @@ fn requests_that_miss_the_faults_are_a_warning_unless_the_search_tests_recovery(
 #[test]
 fn a_command_that_has_ended_before_the_faults_is_no_check_of_them() {
     for ending in ["", "nemesis for 1s\nawait a\n"] {
-        let project = Project::new(&format!("{HOSTS}async a = exec c1 \"true\"\nwait 1s\n{ending}"));
-        let (code, report) = project.search("--seeds 1");
+        let project = Project::with_script(&format!("{HOSTS}async a = exec c1 \"true\"\nwait 1s\n{ending}"));
+        let (code, report) = search(&project, "--seeds 1");
         assert_eq!((code, &report["undecided"]), (5, &json!("nothing_judged")), "{report}");
     }
 }
@@ -193,7 +179,7 @@ fn a_command_that_has_ended_before_the_faults_is_no_check_of_them() {
 fn excused_failures_are_counted_and_load_that_always_fails_is_a_warning() {
     let lines = "nemesis begin\nasync a = exec s1,s2 \"sleep 5\"\nwait 5s\nnemesis end\nawait a\n";
     let script = format!("{HOSTS}exec s1 \"mkdir {{data}}/a\"\n{lines}{CHECK}");
-    let (code, report) = Project::new(&script).search("--seeds 1 --faults power");
+    let (code, report) = search(&Project::with_script(&script), "--seeds 1 --faults power");
     let load = json!({"operations": 3, "during_faults": 2, "failed": 2, "no_traffic_seen": true});
     assert_eq!(report["tried"]["evidence"]["load"], load);
     assert!(code == 0 && report["gaps"][1]["kind"] == "no-evidence", "{report}");
@@ -211,15 +197,15 @@ fn the_faults_of_the_script_are_no_effect_of_the_search() {
 #[test]
 #[ignore = "slow"]
 fn pass_reports_its_evidence_and_older_reports_still_merge() {
-    let project = Project::new(&format!("{STORE}nemesis begin\nput c1 x 1\nwait 1s\nnemesis end\n{CHECK}"));
-    let output = golden(&project.master("explore --script s.txt --seeds 1..2 --faults network"));
+    let project = Project::with_script(&format!("{STORE}nemesis begin\nput c1 x 1\nwait 1s\nnemesis end\n{CHECK}"));
+    let output = golden(&project.run_line("explore --script s.txt --seeds 1..2 --faults network"));
     assert!(output.contains("\nevidence: 2 seeds, 2 checks held; load: 2 operations, 0 during faults\n"), "{output}");
     for shard in 1..=2 {
-        let (_, mut report) = project.search(&format!("--seeds 1..2 --faults network --shard {shard}/2"));
+        let (_, mut report) = search(&project, &format!("--seeds 1..2 --faults network --shard {shard}/2"));
         report["tried"].as_object_mut().unwrap().remove("evidence").unwrap();
-        fs::write(project.0.path().join(format!("{shard}.json")), report.to_string()).unwrap();
+        project.write(format!("{shard}.json"), report.to_string());
     }
-    let merged = golden(&project.master("explore merge ."));
+    let merged = golden(&project.run_line("explore merge ."));
     assert!(merged.starts_with("exit code: 0\n") && !merged.contains("evidence:"), "{merged}");
 }
 
@@ -249,8 +235,8 @@ fn the_timer_of_a_server_is_no_work_of_a_command_that_sleeps() {
 fn the_evidence_says_without_a_warning_that_the_load_had_no_traffic() {
     for (load, is_silent) in [("sleep 4", true), ("for i in 1 2 3 4; do echo > /dev/udp/s1/9; sleep 1; done", false)] {
         let lines = format!("async a = exec c1 \"bash -c '{load}'\"\nnemesis for 3s\nawait a\n");
-        let project = Project::new(&format!("{HOSTS}{lines}{CHECK}"));
-        let output = golden(&project.master("explore --script s.txt --seeds 1..3 --jobs 1 --deny-warnings"));
+        let project = Project::with_script(&format!("{HOSTS}{lines}{CHECK}"));
+        let output = golden(&project.run_line("explore --script s.txt --seeds 1..3 --jobs 1 --deny-warnings"));
         assert!(output.starts_with("exit code: 0\n"), "{output}");
         assert_eq!(output.contains("during faults; no traffic of the load was seen\n"), is_silent, "{output}");
     }

@@ -2,24 +2,24 @@
 
 use std::fs;
 
-use tempfile::TempDir;
 use test_needs::needs;
 
-use crate::support::binary::{Run, golden};
+use crate::support::binary::golden;
 use crate::support::messages::assert_output;
+use crate::support::project::Project;
 use crate::support::python::python_interpreter;
 
 /// Runs `master` with a script in `s.txt`, in which `PYTHON` stands for the interpreter.
-fn master(directory: &TempDir, script: &str, arguments: &str) -> String {
+fn master(directory: &Project, script: &str, arguments: &str) -> String {
     let python = format!("{} -S", python_interpreter());
-    fs::write(directory.path().join("s.txt"), script.replace("PYTHON", &python)).unwrap();
-    fs::write(directory.path().join("udp_counter.py"), include_str!("udp_counter.py")).unwrap();
-    let output = Run::start_in(directory.path(), &arguments.split(' ').collect::<Vec<_>>(), "").end();
+    directory.write("s.txt", script.replace("PYTHON", &python));
+    directory.write("udp_counter.py", include_str!("udp_counter.py"));
+    let output = directory.run_line(arguments);
     golden(&output).replace(&python, "PYTHON")
 }
 
 fn in_new_directory(script: &str, arguments: &str) -> String {
-    master(&tempfile::tempdir().unwrap(), script, arguments)
+    master(&Project::new(), script, arguments)
 }
 
 const COUNTER: &str = r#"run "PYTHON udp_counter.py serve forgets" network=ip
@@ -37,12 +37,12 @@ exec c1 "PYTHON udp_counter.py check 2"
 #[test]
 #[ignore = "slow"]
 fn a_repeated_request_is_found_and_the_saved_script_passes_after_the_fix() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Project::new();
     let search = "explore --script s.txt --out found --jobs 1 --faults network --seeds 1..10";
     let report = master(&directory, COUNTER, search);
     let without_digest: Vec<_> = report.lines().filter(|line| !line.starts_with("digest")).collect();
     assert_output!(without_digest.join("\n"));
-    let saved = fs::read_dir(directory.path().join("found")).unwrap().next().unwrap().unwrap().path();
+    let saved = fs::read_dir(directory.join("found")).unwrap().next().unwrap().unwrap().path();
     let saved = fs::read_to_string(saved).unwrap();
     let repeated = master(&directory, &saved, "s.txt");
     assert!(repeated.starts_with("exit code: 1\n") && repeated.contains("last output: the counter is"), "{repeated}");
@@ -122,8 +122,8 @@ while True:
 "#;
 
 fn with_consoles(lines: &str, arguments: &str) -> String {
-    let directory = tempfile::tempdir().unwrap();
-    fs::write(directory.path().join("p.py"), UNRELIABLE).unwrap();
+    let directory = Project::new();
+    directory.write("p.py", UNRELIABLE);
     let script = format!("run \"PYTHON p.py {{id}}\" network=localhost\ncluster servers=2\n{lines}");
     master(&directory, &script, arguments)
 }

@@ -2,10 +2,9 @@
 
 use std::fs;
 
-use tempfile::TempDir;
 use test_needs::needs;
 
-use crate::support::binary::Run;
+use crate::support::project::Project;
 
 /// Answers `init` and `echo` by swapping fields. After a restart it finds its lock, and fails.
 const SERVER: &str = r#"mkdir "${SPLITBRAIN_DATA:?}/lock" || exit 7
@@ -15,13 +14,13 @@ exec sed -u '/msg_id/!d; s/,"lockstep":1//
 const START: &str = "run \"sh server.sh\"\ncluster servers=1\n";
 
 #[track_caller]
-fn assert_exit(script: &str, arguments: &str, code: i32) -> TempDir {
-    let directory = tempfile::tempdir().unwrap();
+fn assert_exit(script: &str, arguments: &str, code: i32) -> Project {
+    let directory = Project::new();
     let name = if script.starts_with("steps:") { "s.yaml" } else { "s.txt" };
-    fs::write(directory.path().join(name), script).unwrap();
-    fs::write(directory.path().join("server.sh"), SERVER).unwrap();
+    directory.write(name, script);
+    directory.write("server.sh", SERVER);
     let arguments: Vec<_> = arguments.split(' ').chain([name]).collect();
-    let output = Run::start_in(directory.path(), &arguments, "").end();
+    let output = directory.run(&arguments, "");
     assert_eq!(output.status.code(), Some(code), "{script}\n{output:?}");
     directory
 }
@@ -30,7 +29,7 @@ fn assert_exit(script: &str, arguments: &str, code: i32) -> TempDir {
 fn failing_script(script: &str) -> String {
     assert_exit(script, "run", 0);
     let directory = assert_exit(script, "explore --seeds 1..10 --jobs 1 --out found --script", 1);
-    let saved = fs::read_dir(directory.path().join("found")).unwrap().next().unwrap().unwrap();
+    let saved = fs::read_dir(directory.join("found")).unwrap().next().unwrap().unwrap();
     let saved = fs::read_to_string(saved.path()).unwrap();
     assert_exit(&saved, "run", 3);
     saved

@@ -4,7 +4,8 @@ use std::fs;
 
 use test_needs::needs;
 
-use crate::support::binary::{Run, golden};
+use crate::support::binary::golden;
+use crate::support::project::Project;
 use crate::support::python::python_interpreter;
 
 /// The ways in which a script can say when faults happen.
@@ -12,11 +13,11 @@ const ENDINGS: [&str; 2] = ["", "nemesis for 3s\nexpect alive s1\n"];
 
 /// Runs `master` on a script for three servers of `quorum.py`. Returns its report, and the scripts that it saved.
 fn master(script: &str, arguments: &str) -> (String, Vec<String>) {
-    let directory = tempfile::tempdir().unwrap();
-    fs::write(directory.path().join("quorum.py"), include_str!("quorum.py")).unwrap();
-    fs::write(directory.path().join("s.txt"), script).unwrap();
-    let output = Run::start_in(directory.path(), &arguments.split(' ').collect::<Vec<_>>(), "").end();
-    let saved = fs::read_dir(directory.path().join("scripts/found")).into_iter().flatten();
+    let directory = Project::new();
+    directory.write("quorum.py", include_str!("quorum.py"));
+    directory.write("s.txt", script);
+    let output = directory.run_line(arguments);
+    let saved = fs::read_dir(directory.join("scripts/found")).into_iter().flatten();
     (golden(&output), saved.map(|file| fs::read_to_string(file.unwrap().path()).unwrap()).collect())
 }
 

@@ -29,6 +29,7 @@ use splitbrain_script::LineParser;
 use test_series::one_of;
 
 use crate::support::binary::{Run, golden};
+use crate::support::project::Project;
 
 const fn scope(servers: u8, operations: u8, faults: u8) -> Scope {
     Scope { servers, operations, faults }
@@ -396,7 +397,7 @@ fn planted_bugs_are_found_with_scripts_that_fail_only_with_them() {
 #[test]
 #[ignore = "slow"]
 fn a_failure_is_the_same_on_any_number_of_threads() {
-    let folder = tempfile::tempdir().unwrap();
+    let folder = Project::new();
     let out = folder.path().display();
     let with =
         |jobs| explored(&format!("--plant gossip-never-stabilizes --scope --format json --jobs {jobs} --out {out}"));

@@ -21,6 +21,7 @@ use test_needs::needs;
 use crate::support::binary::{Run, golden, kill};
 use crate::support::manual::Page;
 use crate::support::messages::assert_output;
+use crate::support::project::Project;
 use crate::support::python::python_interpreter;
 
 /// The first seed that finds each bug, as `cargo bench --profile release --bench explore -- planted` prints it. In a
@@ -249,9 +250,9 @@ fn the_script_of_a_schedule_repeats_its_steps() {
 #[test]
 fn servers_behave_the_same_in_memory_and_as_processes() {
     let interruption = Interruption::default();
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = Project::new();
     let is_same = |script: &str, bug: &'static PlantedBug| {
-        let (master, nodes) = (env!("CARGO_BIN_EXE_master").into(), folder.path().join(bug.name));
+        let (master, nodes) = (env!("CARGO_BIN_EXE_master").into(), folder.join(bug.name));
         let processes = Processes::on_this_processor(master, nodes, Duration::from_secs(60), interruption.clone());
         is_same_on_processes(script, bug, processes, &interruption)
     };
@@ -289,9 +290,9 @@ fn concurrent_clients_receive_their_inputs_in_order() {
 fn resettable_process_is_reused_for_the_next_schedule() {
     const SCHEDULES: usize = 16;
     for (interpreter, program) in [("python3", "begins_anew.py"), ("node", "begins_anew.js")] {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = Project::new();
         let explore = |way: &str| {
-            let notes = folder.path().join(way);
+            let notes = folder.join(way);
             let run = format!("{interpreter} tests/maelstrom/{program} {} {way}", notes.display());
             let seeds = format!("1..{SCHEDULES}");
             let program = ["explore", "--run", &run, "--servers", "2", "--workload", "echo"];
@@ -323,10 +324,10 @@ fn resettable_process_is_reused_for_the_next_schedule() {
 #[test]
 #[ignore = "slow"]
 fn a_script_that_shows_the_bug_of_a_program_is_saved() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = Project::new();
     let program = "python3 tests/maelstrom/workloads.py broadcast never-retries";
     let out = folder.path().to_str().expect("UTF-8");
-    let of_user = folder.path().join("broadcast-1.txt");
+    let of_user = folder.join("broadcast-1.txt");
     fs::write(&of_user, "mine").expect("a file");
     // The second search finds the same script, which must not be saved twice.
     for _ in 0..2 {
@@ -348,7 +349,7 @@ fn a_script_that_shows_the_bug_of_a_program_is_saved() {
     }
     assert_eq!(fs::read_dir(folder.path()).expect("it is there").count(), 2);
     assert_eq!(fs::read_to_string(&of_user).expect("it is still there"), "mine");
-    let script = fs::read_to_string(folder.path().join("broadcast-1-2.txt")).expect("a script was saved");
+    let script = folder.read("broadcast-1-2.txt");
     assert!(script.lines().count() <= 8, "{script}");
     let run = Run::start(&[], script.as_str()).end();
     assert_eq!(run.status.code(), Some(1), "{script}{}", golden(&run));
@@ -361,8 +362,8 @@ fn a_script_that_shows_the_bug_of_a_program_is_saved() {
 #[test]
 #[ignore = "slow"]
 fn failure_rate_is_reported_in_real_time() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let (program, out) = (folder.path().join("dies.sh"), folder.path().join("found"));
+    let folder = Project::new();
+    let (program, out) = (folder.join("dies.sh"), folder.join("found"));
     // The program answers `init`, and exits at the next message.
     let answer = r#"{"src":"%s","dest":"%s","body":{"type":"init_ok","in_reply_to":%s}}\n"#;
     let pattern = r#"s/.*"src":"([^"]*)","dest":"([^"]*)".*"msg_id":([0-9]+).*/\2 \1 \3/"#;
@@ -384,14 +385,14 @@ fn failure_rate_is_reported_in_real_time() {
 
 #[test]
 fn shards_print_together_what_one_process_prints() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = Project::new();
     let explore = |more: &[&str]| {
         let arguments = [&["explore", "--protocol", "gossip", "--seeds", "5..12", "--format", "json"], more].concat();
         let output = Run::start(&arguments, "").end();
         assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
         output.stdout
     };
-    let file = |shard: u32| folder.path().join(format!("{shard}.json"));
+    let file = |shard: u32| folder.join(format!("{shard}.json"));
     let merge =
         || Run::start(&["explore", "merge", folder.path().to_str().expect("UTF-8"), "--format", "json"], "").end();
     for shard in 1..=3 {
@@ -434,7 +435,7 @@ fn a_search_that_finds_nothing_says_what_it_has_tried_with_any_number_of_jobs() 
 #[test]
 #[ignore = "slow"]
 fn a_program_that_saves_nothing_is_found_and_one_that_saves_passes_the_script() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = Project::new();
     let out = folder.path().to_str().expect("UTF-8");
     let program = format!("{} tests/maelstrom/raft.py saves-nothing", python_interpreter());
     let explore = |more: &[&str]| {
@@ -461,8 +462,8 @@ fn a_program_that_saves_nothing_is_found_and_one_that_saves_passes_the_script() 
 #[test]
 #[ignore = "slow"]
 fn an_interrupted_search_keeps_what_it_has_found() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let (program, out) = ("python3 tests/maelstrom/workloads.py broadcast never-retries", folder.path().join("found"));
+    let folder = Project::new();
+    let (program, out) = ("python3 tests/maelstrom/workloads.py broadcast never-retries", folder.join("found"));
     let search = ["explore", "--run", program, "--workload", "broadcast", "--findings", "1000", "--jobs", "2", "--out"];
     let mut run = Run::start(&[&search[..], &[out.to_str().expect("UTF-8")]].concat(), "");
     run.skip_stderr_until("found: seed 1: ");
@@ -486,9 +487,9 @@ fn program_that_cannot_start_does_not_pass() {
 
 #[test]
 fn script_without_checks_is_a_warning() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = Project::new();
     let explore = |script: &str| {
-        let path = folder.path().join("mine.txt");
+        let path = folder.join("mine.txt");
         fs::write(&path, script).expect("it is saved");
         golden(&Run::start(&["explore", "--script", path.to_str().expect("UTF-8"), "--seeds", "1"], "").end())
     };
@@ -501,15 +502,15 @@ fn script_without_checks_is_a_warning() {
 #[test]
 fn the_failure_of_a_planted_bug_names_the_command_that_shows_it() {
     const PATH: &str = "scripts/found/gossip-never-stabilizes-1.planted";
-    let folder = tempfile::tempdir().expect("a folder");
-    let explore = |arguments: &[&str]| Run::start_in(folder.path(), &[&["explore"], arguments].concat(), "").end();
+    let folder = Project::new();
+    let explore = |arguments: &[&str]| folder.run(&[&["explore"], arguments].concat(), "");
     let search = ["--plant", "gossip-never-stabilizes", "--seeds", "1..2"];
     for (file, shard) in [("1.json", "1/2"), ("2.json", "2/2")] {
         let result = explore(&[&search[..], &["--shard", shard, "--format", "json"]].concat());
-        fs::write(folder.path().join(file), result.stdout).expect("our folder");
+        folder.write(file, result.stdout);
     }
     for arguments in [&search[..], &["merge", "."]] {
-        fs::remove_file(folder.path().join(PATH)).expect("the script was saved");
+        fs::remove_file(folder.join(PATH)).expect("the script was saved");
         let output = golden(&explore(arguments));
         let last = format!("\nsaved: {PATH}\nshow: master show --plant gossip-never-stabilizes {PATH}\n");
         assert!(output.starts_with("exit code: 1\n") && output.contains(&last), "{output}");
@@ -538,12 +539,12 @@ fn invalid_searches_are_rejected() {
 #[test]
 fn single_slurm_task_can_be_rerun() {
     let recipe = Page(include_str!("../../docs/guides/campaigns.md")).block("bash", "#SBATCH --array");
-    let folder = tempfile::tempdir().expect("a folder");
-    fs::create_dir(folder.path().join("results")).expect("a folder");
+    let folder = Project::new();
+    fs::create_dir(folder.join("results")).expect("a folder");
     let script = format!("master() {{ echo \"$@\"; }}\n{recipe}");
     let mut shell = std::process::Command::new("sh");
     shell.args(["-c", &script]).envs([("SLURM_ARRAY_TASK_ID", "3"), ("SLURM_ARRAY_TASK_COUNT", "1")]);
     assert!(shell.current_dir(folder.path()).status().expect("a shell").success());
-    let words = fs::read_to_string(folder.path().join("results/3.json")).expect("the result");
+    let words = folder.read("results/3.json");
     assert!(recipe.contains("--array=1-4\n") && words.contains(" --shard 3/4 "), "{words}");
 }

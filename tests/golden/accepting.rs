@@ -10,9 +10,10 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use test_needs::needs;
 
-use super::folder::{Folder, SMALL};
+use super::SMALL;
 use super::termination::WaitingScript;
 use crate::support::messages::message;
+use crate::support::project::Project;
 use crate::support::waiting::wait_until;
 
 /// A small script that shows what its server holds.
@@ -23,7 +24,7 @@ fn with_snapshot(name: &str) -> String {
 #[test]
 fn accept_removes_obsolete_golden_files() {
     for option in ["--accept", "--bless", "--update"] {
-        let folder = Folder::accepted(&[("a.txt", &with_snapshot("before"))]);
+        let folder = Project::accepted(&[("a.txt", &with_snapshot("before"))]);
         assert_eq!(folder.names("snapshots/a"), ["before.txt", "transcript.txt"]);
         folder.write("scripts/a.txt", with_snapshot("after"));
         let output = folder.test(&[]);
@@ -44,8 +45,8 @@ fn accept_removes_obsolete_golden_files() {
 
 #[test]
 fn accept_does_not_rewrite_matching_files() {
-    let folder = Folder::accepted(&[("a.txt", SMALL)]);
-    let file = folder.path().join("snapshots/a/transcript.txt");
+    let folder = Project::accepted(&[("a.txt", SMALL)]);
+    let file = folder.join("snapshots/a/transcript.txt");
     let before = file.metadata().unwrap().modified().unwrap();
     assert!(folder.test(&["--accept"]).out.starts_with("ok "));
     assert_eq!(file.metadata().unwrap().modified().unwrap(), before);
@@ -56,7 +57,7 @@ fn accept_does_not_rewrite_matching_files() {
 fn accept_keeps_wildcards_however_the_file_was_saved() {
     const GOLDEN: &str = "snapshots/a/transcript.txt";
     for first_line in ["\u{feff}# with holes", "# with holes \t", "\u{feff}# with holes\r"] {
-        let folder = Folder::accepted(&[("a.txt", SMALL)]);
+        let folder = Project::accepted(&[("a.txt", SMALL)]);
         let golden = folder.read(GOLDEN).replace("end: 2 messages", "end: * messages");
         assert!(golden.contains('*'), "{golden}");
         folder.write(GOLDEN, format!("{first_line}\n# It is free.\n{golden}"));
@@ -69,7 +70,7 @@ fn accept_keeps_wildcards_however_the_file_was_saved() {
 
 #[test]
 fn accept_leaves_unrelated_files_alone() {
-    let folder = Folder::accepted(&[("a.txt", SMALL)]);
+    let folder = Project::accepted(&[("a.txt", SMALL)]);
     folder.write("snapshots/a/notes.txt", "buy milk\n");
     let output = folder.test(&["--accept"]);
     assert_eq!(output.code, 1, "{}", output.out);
@@ -92,9 +93,9 @@ fn accept_leaves_unrelated_files_alone() {
 
 #[test]
 fn in_ci_nothing_is_written_and_nothing_is_run() {
-    let folder = Folder::with(&[("a.txt", SMALL)]);
+    let folder = Project::with_scripts(&[("a.txt", SMALL)]);
     let with = |variable: &str, value: &str, arguments: &[&str]| {
-        folder.output_of(&folder.command(arguments).env(variable, value).output().unwrap())
+        folder.output_of(&folder.test_command(arguments).env(variable, value).output().unwrap())
     };
     let in_ci = |value: &str, arguments: &[&str]| with("CI", value, arguments);
     let in_azure = with("TF_BUILD", "True", &["--accept"]);
@@ -117,7 +118,7 @@ fn a_crash_while_a_golden_file_is_written_leaves_the_old_one() {
     let waiting = WaitingScript::new(SMALL.replace("joinServer 0\n", ""));
     let folder = &waiting.folder;
     folder.write("snapshots/waits/transcript.txt", "old\n");
-    let mut runner = folder.command(&["--accept"]).spawn().unwrap();
+    let mut runner = folder.test_command(&["--accept"]).spawn().unwrap();
     waiting.until_started();
     let process = runner.id().to_string();
     // No call of the standard library sets a limit of a process that runs already.
@@ -143,8 +144,8 @@ fn two_runners_may_accept_at_once() {
     let names: Vec<_> = (0..12).map(|number| format!("{number}.txt")).collect();
     let text = with_snapshot("end");
     let scripts: Vec<_> = names.iter().map(|name| (name.as_str(), text.as_str())).collect();
-    let folder = Folder::with(&scripts);
-    let runners = [folder.command(&["--accept"]).spawn(), folder.command(&["--accept"]).spawn()];
+    let folder = Project::with_scripts(&scripts);
+    let runners = [folder.test_command(&["--accept"]).spawn(), folder.test_command(&["--accept"]).spawn()];
     for runner in runners {
         let output = runner.unwrap().wait_with_output().unwrap();
         assert_eq!(output.status.code(), Some(0), "{output:?}");
@@ -158,10 +159,10 @@ fn two_runners_may_accept_at_once() {
 #[needs(linux)]
 #[test]
 fn accept_continues_after_unwritable_directory() {
-    let folder = Folder::with(&[("a.txt", SMALL), ("b.txt", SMALL)]);
-    std::fs::create_dir(folder.path().join("snapshots")).unwrap();
+    let folder = Project::with_scripts(&[("a.txt", SMALL), ("b.txt", SMALL)]);
+    std::fs::create_dir(folder.join("snapshots")).unwrap();
     // Nobody makes a file there, root neither.
-    symlink("/proc/self", folder.path().join("snapshots/a")).unwrap();
+    symlink("/proc/self", folder.join("snapshots/a")).unwrap();
     let output = folder.test(&["--accept"]);
     assert_eq!(output.code, 4);
     assert!(output.out.contains("could not write snapshots/a/transcript.txt: "), "{}", output.out);
@@ -170,11 +171,11 @@ fn accept_continues_after_unwritable_directory() {
 }
 
 /// Somebody who holds a lock on the folder of the golden of `a`, and a runner that waits for it.
-fn runner_that_waits(folder: &Folder) -> (Flock<File>, Child) {
+fn runner_that_waits(folder: &Project) -> (Flock<File>, Child) {
     folder.write("snapshots/a/.transcript.txt.begun.partial", "0.0");
-    let path = folder.path().join("snapshots/a").canonicalize().unwrap();
+    let path = folder.join("snapshots/a").canonicalize().unwrap();
     let lock = Flock::lock(File::open(&path).unwrap(), FlockArg::LockExclusive).map_err(|(_, error)| error).unwrap();
-    let runner = folder.command(&["--accept"]).spawn().unwrap();
+    let runner = folder.test_command(&["--accept"]).spawn().unwrap();
     let descriptors = format!("/proc/{}/fd", runner.id());
     wait_until("the runner wants the lock", || {
         let mut entries = std::fs::read_dir(&descriptors).unwrap();
@@ -186,11 +187,11 @@ fn runner_that_waits(folder: &Folder) -> (Flock<File>, Child) {
 /// Nothing works, and the run passes. Somebody holds the lock, so nothing is written yet when the user is told.
 #[test]
 fn unanswered_requests_are_reported_before_accept_writes() {
-    let folder = Folder::with(&[("a.txt", "cluster servers=1 clients=1\nkill s1\nput c1 x 1\n")]);
+    let folder = Project::with_scripts(&[("a.txt", "cluster servers=1 clients=1\nkill s1\nput c1 x 1\n")]);
     folder.write("snapshots/a/transcript.txt", "old\n");
-    let path = folder.path().join("snapshots/a");
+    let path = folder.join("snapshots/a");
     let lock = Flock::lock(File::open(&path).unwrap(), FlockArg::LockExclusive).map_err(|(_, error)| error).unwrap();
-    let mut runner = folder.command(&["--accept"]).spawn().unwrap();
+    let mut runner = folder.test_command(&["--accept"]).spawn().unwrap();
     let mut out = BufReader::new(runner.stdout.take().unwrap());
     let mut line = String::new();
     out.read_line(&mut line).unwrap();
@@ -207,7 +208,7 @@ fn unanswered_requests_are_reported_before_accept_writes() {
 /// A leftover is removed under a lock only: what another runner has begun is none.
 #[test]
 fn accept_waits_for_a_locked_directory() {
-    let folder = Folder::with(&[("a.txt", SMALL)]);
+    let folder = Project::with_scripts(&[("a.txt", SMALL)]);
     let (lock, runner) = runner_that_waits(&folder);
     assert!(folder.has("snapshots/a/.transcript.txt.begun.partial"));
     drop(lock);
@@ -217,7 +218,7 @@ fn accept_waits_for_a_locked_directory() {
 
 #[test]
 fn an_interrupted_runner_does_not_wait_and_writes_nothing() {
-    let folder = Folder::with(&[("a.txt", SMALL)]);
+    let folder = Project::with_scripts(&[("a.txt", SMALL)]);
     let (lock, runner) = runner_that_waits(&folder);
     kill(Pid::from_raw(runner.id().try_into().unwrap()), Signal::SIGINT).unwrap();
     let output = folder.output_of(&runner.wait_with_output().unwrap());
@@ -229,7 +230,7 @@ fn an_interrupted_runner_does_not_wait_and_writes_nothing() {
 #[test]
 #[ignore = "slow"]
 fn lock_timeout_names_the_directory() {
-    let folder = Folder::with(&[("a.txt", SMALL)]);
+    let folder = Project::with_scripts(&[("a.txt", SMALL)]);
     let (_lock, runner) = runner_that_waits(&folder);
     let output = folder.output_of(&runner.wait_with_output().unwrap());
     assert_eq!(output.code, 4, "{output:?}");

@@ -3,16 +3,16 @@
 use serde_json::Value;
 use test_needs::needs;
 
-use super::folder::Folder;
 use crate::support::messages::assert_output;
+use crate::support::project::Project;
 
 /// Sets `$n` to the number of the run.
 const COUNT: &str = "echo >> count; n=$(wc -l < count)\n";
 
 /// Returns a directory in which two servers run `s1` and `s2` as shell scripts, followed by `commands`.
-fn cluster(s1: &str, s2: &str, commands: &str) -> Folder {
+fn cluster(s1: &str, s2: &str, commands: &str) -> Project {
     let script = format!("run \"bash {{name}}.sh\" network=ip\ncluster servers=2 clients=1\n{commands}");
-    let folder = Folder::with(&[("a.txt", &script)]);
+    let folder = Project::with_scripts(&[("a.txt", &script)]);
     // Otherwise the first run would differ by creating the file.
     folder.write("count", "");
     folder.write("s1.sh", format!("{s1}\nexec sleep 100\n"));
@@ -21,7 +21,7 @@ fn cluster(s1: &str, s2: &str, commands: &str) -> Folder {
     folder
 }
 
-fn divergence(folder: &Folder, repeat: &str) -> Value {
+fn divergence(folder: &Project, repeat: &str) -> Value {
     let out = folder.test(&["--repeat", repeat, "--format", "json"]).out;
     serde_json::from_str::<Value>(out.lines().next().unwrap()).unwrap()["divergence"].take()
 }

@@ -5,7 +5,8 @@ use std::fs;
 use serde_json::{Value, json};
 use test_needs::needs;
 
-use super::folder::{Folder, SMALL};
+use super::SMALL;
+use crate::support::project::Project;
 
 const EXPECTS: &str = "cluster servers=2\nexpect alive s1\nexpect alive s2\n";
 const SNAPSHOT: &str = "cluster servers=1\nsnapshot end\n";
@@ -13,7 +14,7 @@ const NO_TRANSCRIPT: &str = "no transcript was compared";
 
 /// Checks that a suite passes with this warning, and fails under `--deny-warnings` in every report.
 #[track_caller]
-fn assert_warns(folder: &Folder, options: &[&str], warning: &str) {
+fn assert_warns(folder: &Project, options: &[&str], warning: &str) {
     let allowed = folder.test(options);
     assert!(allowed.code == 0 && allowed.out.contains(warning), "{allowed:?}");
     let reports = ["--deny-warnings", "--format=json", "--junit=j.xml", "--html=html", "--summary=s.md"];
@@ -31,7 +32,7 @@ fn assert_warns(folder: &Folder, options: &[&str], warning: &str) {
 
 #[test]
 fn every_report_counts_checks_files_cases_and_seeds() {
-    let folder = Folder::accepted(&[("a.txt", &format!("{SMALL}expect alive 0\nsnapshot end\n"))]);
+    let folder = Project::accepted(&[("a.txt", &format!("{SMALL}expect alive 0\nsnapshot end\n"))]);
     folder.write("scripts/b.txt", EXPECTS);
     folder.write("scripts/c.txt", "# master test: skip slow\n");
     let output = folder.test(&["--seeds=5..6", "--deny-warnings", "--junit=j.xml", "--html=html", "--summary=s.md"]);
@@ -58,7 +59,7 @@ fn every_report_counts_checks_files_cases_and_seeds() {
 #[test]
 fn a_case_in_which_no_check_held_is_warned_of() {
     // A single gossip server has no other to agree with.
-    let folder = Folder::with(&[("a.txt", "cluster servers=1\nstabilize\n")]);
+    let folder = Project::with_scripts(&[("a.txt", "cluster servers=1\nstabilize\n")]);
     assert_eq!(folder.test(&["--accept", "--golden=expectations", "--deny-warnings"]).code, 1);
     assert!(!folder.has("snapshots"));
     let warning = "no check held and no golden file was compared";
@@ -69,7 +70,7 @@ fn a_case_in_which_no_check_held_is_warned_of() {
 #[needs(ptrace)]
 #[test]
 fn a_golden_file_with_only_a_header_is_no_evidence() {
-    let folder = Folder::accepted(&[("a.txt", "run \"sleep 9\" network=ip\ncluster servers=1\nwait 1s\n")]);
+    let folder = Project::accepted(&[("a.txt", "run \"sleep 9\" network=ip\ncluster servers=1\nwait 1s\n")]);
     assert_eq!(folder.read("snapshots/a/transcript.txt"), "# printed lines only\n");
     assert!(folder.test(&[]).out.contains("0 golden files compared"));
     assert_warns(&folder, &[], "no check held and no golden file was compared");
@@ -77,7 +78,7 @@ fn a_golden_file_with_only_a_header_is_no_evidence() {
 
 #[test]
 fn a_load_without_a_workload_fails_but_is_no_check() {
-    let output = Folder::with(&[("a.txt", &format!("{EXPECTS}load 5\n"))]).test(&[]);
+    let output = Project::with_scripts(&[("a.txt", &format!("{EXPECTS}load 5\n"))]).test(&[]);
     assert!(output.code == 1 && output.out.contains("no workload is running"), "{output:?}");
     assert!(output.out.contains("based on: 2 checks held; "), "{output:?}");
 }
@@ -90,8 +91,8 @@ fn a_deleted_transcript_is_warned_of() {
         (EXPECTS, "snapshots/a/transcript.txt", "its directory exists"),
         (&protocols, "snapshots/a/raft", "other cases of the script have one"),
     ] {
-        let folder = Folder::accepted(&[("a.txt", script)]);
-        let path = folder.path().join(deleted);
+        let folder = Project::accepted(&[("a.txt", script)]);
+        let path = folder.join(deleted);
         fs::remove_file(&path).or_else(|_| fs::remove_dir_all(&path)).unwrap();
         assert_warns(&folder, &[], &format!("transcript.txt is missing, although {sign}"));
         assert_eq!(folder.test(&["--accept", "--golden=expectations", "--deny-warnings"]).code, 0);
@@ -101,7 +102,7 @@ fn a_deleted_transcript_is_warned_of() {
 
 #[test]
 fn a_wrong_directory_of_golden_files_is_noticed() {
-    let folder = Folder::with(&[("a.txt", EXPECTS)]);
+    let folder = Project::with_scripts(&[("a.txt", EXPECTS)]);
     assert_eq!(folder.test(&["--deny-warnings"]).code, 0);
     for missing in ["--snapshots=goldens", "--snapshots=snapshots"] {
         let output = folder.test(&[missing]);
@@ -114,14 +115,14 @@ fn a_wrong_directory_of_golden_files_is_noticed() {
 
 #[test]
 fn a_filter_without_a_match_is_warned_of() {
-    let folder = Folder::with(&[("heal.txt", EXPECTS)]);
+    let folder = Project::with_scripts(&[("heal.txt", EXPECTS)]);
     assert_warns(&folder, &["--filter=heal", "--filter=crahs"], "--filter: no script has ");
     assert_eq!(folder.test(&["--filter=heal", "--filter=.txt", "--deny-warnings"]).code, 0);
 }
 
 #[test]
 fn shards_warn_if_all_of_them_skip_everything() {
-    let folder = Folder::with(&[("a.txt", "# master test: skip slow\n")]);
+    let folder = Project::with_scripts(&[("a.txt", "# master test: skip slow\n")]);
     assert_warns(&folder, &["--shard=1/2"], "the cases of all shards are skipped");
     folder.write("scripts/b.txt", EXPECTS);
     assert_eq!(folder.test(&["--shard=1/2", "--deny-warnings"]).code, 0);

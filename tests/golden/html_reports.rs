@@ -2,17 +2,18 @@
 
 use std::os::unix::fs::symlink;
 
-use super::folder::{Folder, RunOutput, SMALL};
+use super::SMALL;
 use super::termination::WaitingScript;
 use crate::support::messages::{assert_output, message};
+use crate::support::project::{Project, RunOutput};
 use crate::support::text::assert_in_order;
 
 /// A script whose last lines come at 1.25 s.
 const LATE: &str = "joinServer 0\njoinClient 1 0\nwait 1250ms\nput 1 a 1\n";
 
 /// Returns scripts of which one passes, one differs, one fails and one has a mistake.
-fn mixed() -> Folder {
-    let folder = Folder::accepted(&[("a/ok.txt", SMALL), ("b/differs.txt", LATE)]);
+fn mixed() -> Project {
+    let folder = Project::accepted(&[("a/ok.txt", SMALL), ("b/differs.txt", LATE)]);
     let golden = folder.read("snapshots/b/differs/transcript.txt");
     folder.write("snapshots/b/differs/transcript.txt", golden.replace("s0 a:1", "s0 a:2"));
     folder.write("scripts/fails.txt", format!("{SMALL}expect get 1 a == 2\n"));
@@ -20,8 +21,8 @@ fn mixed() -> Folder {
     folder
 }
 
-fn test_with(folder: &Folder, (variable, value): (&str, &str), arguments: &[&str]) -> RunOutput {
-    folder.output_of(&folder.command(arguments).env(variable, value).output().unwrap())
+fn test_with(folder: &Project, (variable, value): (&str, &str), arguments: &[&str]) -> RunOutput {
+    folder.output_of(&folder.test_command(arguments).env(variable, value).output().unwrap())
 }
 
 #[test]
@@ -59,7 +60,7 @@ fn equal_runs_give_equal_bytes() {
     let [one, other] = ["1", "4"].map(|jobs| {
         let folder = mixed();
         folder.test(&["--html", "report", "--summary", "report/summary.md", "-j", jobs]);
-        folder.names("report").iter().map(|name| folder.read(&format!("report/{name}"))).collect::<Vec<_>>()
+        folder.names("report").iter().map(|name| folder.read(format!("report/{name}"))).collect::<Vec<_>>()
     });
     assert_eq!(one.len(), 4);
     assert!(one == other);
@@ -78,12 +79,12 @@ fn earlier_report_is_replaced_and_other_files_stay() {
 
 #[test]
 fn nothing_is_run_if_a_report_would_replace_a_file_or_cannot_be_written() {
-    let folder = Folder::with(&[("a.txt", SMALL)]);
+    let folder = Project::with_scripts(&[("a.txt", SMALL)]);
     let mine = "<title>My notes on splitbrain</title>";
     folder.write("site/index.html", mine);
     folder.write("notes/failure-07-x.html", mine);
     folder.write("linked/other", "");
-    symlink("other", folder.path().join("linked/index.html")).unwrap();
+    symlink("other", folder.join("linked/index.html")).unwrap();
     for (option, path, code, error) in [
         ("--html", "site", 2, "--html site/index.html: the file exists and is not a `master test` report"),
         ("--html", "notes", 2, "--html notes/failure-07-x.html: the file exists"),
@@ -102,11 +103,11 @@ fn nothing_is_run_if_a_report_would_replace_a_file_or_cannot_be_written() {
 #[test]
 fn user_text_is_escaped() {
     let name = "<xmp>\"&`| # a";
-    let folder = Folder::accepted(&[(&format!("{name}.txt"), SMALL)]);
+    let folder = Project::accepted(&[(&format!("{name}.txt"), SMALL)]);
     let golden = format!("snapshots/{name}/transcript.txt");
     folder.write(&golden, folder.read(&golden) + "````\n</pre></details><xmp>\x1b[2J\u{202e}\n");
     assert_eq!(folder.test(&["--html", "report", "--summary", "summary.md"]).code, 1);
-    let [index, page] = ["index.html", "failure-01-xmp-a.html"].map(|name| folder.read(&format!("report/{name}")));
+    let [index, page] = ["index.html", "failure-01-xmp-a.html"].map(|name| folder.read(format!("report/{name}")));
     assert!(!index.contains("<xmp>") && !page.contains("<xmp>"), "{index}");
     assert!(index.contains("-&lt;/pre&gt;&lt;/details&gt;&lt;xmp&gt;\\u{1b}[2J\\u{202e}\n"), "{index}");
     assert_in_order(
@@ -121,11 +122,11 @@ fn user_text_is_escaped() {
 
 #[test]
 fn many_long_failures_stay_within_the_bounds() {
-    let folder = Folder::with(&[]);
+    let folder = Project::new();
     let golden = format!("{}\n", "<".repeat(300)).repeat(200);
     for number in 10..32 {
-        folder.write(&format!("scripts/{number}.txt"), "joinServer 0\n");
-        folder.write(&format!("snapshots/{number}/transcript.txt"), &golden);
+        folder.write(format!("scripts/{number}.txt"), "joinServer 0\n");
+        folder.write(format!("snapshots/{number}/transcript.txt"), &golden);
     }
     folder.test(&["--html", "report", "--summary", "summary.md", "-j", "3"]);
     let names = folder.names("report");
@@ -160,7 +161,7 @@ fn github_summary_is_appended_once_by_default() {
 
 #[test]
 fn a_golden_file_without_a_script_fails_the_suite_and_an_empty_shard_does_not() {
-    let folder = Folder::accepted(&[("a.txt", SMALL)]);
+    let folder = Project::accepted(&[("a.txt", SMALL)]);
     folder.write("snapshots/gone/transcript.txt", "");
     folder.test(&["--html", "report", "--summary", "summary.md"]);
     for report in ["report/index.html", "summary.md"] {
@@ -179,7 +180,7 @@ fn an_interrupted_suite_reports_the_results_that_it_has() {
     let waiting = WaitingScript::new("");
     let folder = &waiting.folder;
     folder.write("scripts/a.txt", format!("{SMALL}expect get 1 a == 2\n"));
-    let runner = folder.command(&["--html", "report", "--summary", "summary.md", "-j", "1"]).spawn().unwrap();
+    let runner = folder.test_command(&["--html", "report", "--summary", "summary.md", "-j", "1"]).spawn().unwrap();
     waiting.until_started();
     crate::support::binary::kill(runner.id().cast_signed(), "INT");
     assert_eq!(folder.output_of(&runner.wait_with_output().unwrap()).code, 130);
@@ -195,7 +196,7 @@ fn an_interrupted_suite_reports_the_results_that_it_has() {
 fn the_index_is_written_although_standard_output_was_closed_before_the_end() {
     let waiting = WaitingScript::new("");
     let folder = &waiting.folder;
-    let mut runner = folder.command(&["--html", "report"]).spawn().unwrap();
+    let mut runner = folder.test_command(&["--html", "report"]).spawn().unwrap();
     waiting.until_started();
     // No case has ended yet, so the totals are the first line that cannot be written.
     drop(runner.stdout.take());

@@ -7,23 +7,24 @@ use std::{env, fs};
 
 use test_needs::needs;
 
-use super::folder::{Folder, RunOutput, SMALL};
+use super::SMALL;
 use crate::support::manual::Page;
+use crate::support::project::{Project, RunOutput};
 
 const WORKFLOW: &str = ".github/workflows/splitbrain.yml";
 
-fn master(folder: &Folder, arguments: &[&str]) -> RunOutput {
+fn master(folder: &Project, arguments: &[&str]) -> RunOutput {
     let mut master = Command::new(env!("CARGO_BIN_EXE_master"));
     folder.output_of(&master.args(arguments).current_dir(folder.path()).output().unwrap())
 }
 
-fn init(folder: &Folder, arguments: &[&str]) -> i32 {
+fn init(folder: &Project, arguments: &[&str]) -> i32 {
     master(folder, &[&["init"], arguments].concat()).code
 }
 
 /// Returns a directory that is the root of a repository, whatever is above it.
-fn repository(scripts: &[(&str, &str)]) -> Folder {
-    let folder = Folder::with(scripts);
+fn repository(scripts: &[(&str, &str)]) -> Project {
+    let folder = Project::with_scripts(scripts);
     folder.write(".git/HEAD", "");
     folder
 }
@@ -36,9 +37,9 @@ fn value(workflow: &str, key: &str) -> String {
 
 /// Runs the shell steps of a workflow as GitHub does, with the tools in `tools/`. Returns the output of the last step,
 /// or of the first that fails.
-fn run_workflow(folder: &Folder, path: &str) -> Output {
+fn run_workflow(folder: &Project, path: &str) -> Output {
     let workflow = folder.read(path);
-    let runner = tempfile::tempdir().unwrap();
+    let runner = Project::new();
     let added_path = runner.path().join("path");
     let mut last = None;
     for step in workflow.split("\n      - ") {
@@ -53,7 +54,7 @@ fn run_workflow(folder: &Folder, path: &str) -> Output {
             shell.envs(["SPLITBRAIN_SOURCE", "SPLITBRAIN_REV"].map(|key| (key, value(keys, key))));
         }
         if keys.contains("working-directory:") {
-            shell.current_dir(folder.path().join(value(keys, "working-directory")));
+            shell.current_dir(folder.join(value(keys, "working-directory")));
         }
         if !last.insert(shell.output().unwrap()).status.success() {
             break;
@@ -98,8 +99,8 @@ fn without_a_source_both_init_and_the_workflow_name_the_line() {
 fn the_workflow_is_green_and_then_red_with_a_diff() {
     let folder = repository(&[]);
     // A link keeps the archive small.
-    fs::create_dir_all(folder.path().join("release/bin")).unwrap();
-    symlink(env!("CARGO_BIN_EXE_master"), folder.path().join("release/bin/master")).unwrap();
+    fs::create_dir_all(folder.join("release/bin")).unwrap();
+    symlink(env!("CARGO_BIN_EXE_master"), folder.join("release/bin/master")).unwrap();
     let archive = "it's$HOME[1];.tar.gz";
     assert!(
         Command::new("tar").args(["-czf", archive, "release"]).current_dir(folder.path()).status().unwrap().success()
@@ -123,7 +124,7 @@ fn the_workflow_is_green_and_then_red_with_a_diff() {
 fn a_git_source_reaches_cargo_with_its_revision() {
     let folder = repository(&[]);
     folder.write("tools/cargo", "#!/bin/sh\nprintf '%s\\n' \"$@\"\nexit 1\n");
-    assert!(Command::new("chmod").arg("+x").arg(folder.path().join("tools/cargo")).status().unwrap().success());
+    assert!(Command::new("chmod").arg("+x").arg(folder.join("tools/cargo")).status().unwrap().success());
     assert_eq!(init(&folder, &["--source", "file:///a'b/$(c)*", "--rev", "v1.2"]), 0);
     let arguments = stdout(&run_workflow(&folder, WORKFLOW));
     assert!(arguments.ends_with("--git\nfile:///a'b/$(c)*\n--rev\nv1.2\nsplitbrain\n"), "{arguments}");
@@ -171,7 +172,7 @@ fn each_project_of_a_repository_has_its_own_workflow_at_the_root() {
     let workflows = folder.names(".github/workflows");
     assert_eq!(workflows, ["splitbrain-a-b-2.yml", "splitbrain-a-b.yml", "splitbrain.yml"]);
     for (name, directory) in workflows.iter().zip(["a-b", "a/b", "."]) {
-        let workflow = folder.read(&format!(".github/workflows/{name}"));
+        let workflow = folder.read(format!(".github/workflows/{name}"));
         assert_eq!(value(&workflow, "working-directory"), directory);
         assert!(workflow.contains(&format!("jobs:\n  {}:\n", Path::new(name).with_extension("").display())));
     }
@@ -234,7 +235,7 @@ fn ignored_files_are_counted_and_an_ignored_test_is_a_warning() {
 fn a_fifo_and_a_file_without_commands_are_not_formatted() {
     let maze = "#   \n  # #\n";
     let folder = repository(&[("maze.txt", maze)]);
-    assert!(Command::new("mkfifo").arg(folder.path().join("scripts/p.txt")).status().unwrap().success());
+    assert!(Command::new("mkfifo").arg(folder.join("scripts/p.txt")).status().unwrap().success());
     assert_eq!(["--check", "--write"].map(|mode| master(&folder, &["fmt", mode, "scripts"]).code), [0, 0]);
     assert_eq!(folder.read("scripts/maze.txt"), maze);
 }
@@ -260,7 +261,7 @@ fn nothing_is_overwritten_and_no_test_is_half_written() {
         assert!(folder.has(WORKFLOW));
     }
     let folder = repository(&[("a.txt", SMALL)]);
-    symlink("../absent", folder.path().join("scripts/failover.yaml")).unwrap();
+    symlink("../absent", folder.join("scripts/failover.yaml")).unwrap();
     assert_eq!((init(&folder, &[]), folder.has("absent")), (0, false));
 }
 

@@ -1,7 +1,8 @@
 //! What a golden holds of a run: everything, what is printed, or nothing.
 
-use super::folder::{Folder, SMALL};
+use super::SMALL;
 use crate::support::messages::message;
+use crate::support::project::Project;
 
 const GOLDEN: &str = "snapshots/a/transcript.txt";
 /// It prints the same as [`SMALL`], and sends more messages.
@@ -9,7 +10,7 @@ const TALKATIVE: &str = "joinServer 0\njoinClient 1 0\nput 1 a 0\nput 1 a 1\npri
 
 #[test]
 fn printed_golden_file_ignores_other_messages() {
-    let folder = Folder::with(&[("a.txt", SMALL)]);
+    let folder = Project::with_scripts(&[("a.txt", SMALL)]);
     assert_eq!(folder.test(&["--accept", "--golden", "printed"]).code, 0);
     assert_eq!(folder.read(GOLDEN), "# printed lines only\na:1\n");
     folder.write("scripts/a.txt", TALKATIVE);
@@ -29,7 +30,7 @@ fn printed_golden_file_ignores_other_messages() {
 /// A line is written before the transcript that was there, and the next `--accept` does the rest.
 #[test]
 fn header_selects_the_kind_of_golden_file() {
-    let folder = Folder::accepted(&[("a.txt", SMALL)]);
+    let folder = Project::accepted(&[("a.txt", SMALL)]);
     let transcript = folder.read(GOLDEN);
     folder.write(GOLDEN, format!("# printed lines only\n{transcript}"));
     assert_eq!(folder.test(&[]).code, 1);
@@ -43,7 +44,7 @@ fn header_selects_the_kind_of_golden_file() {
 #[test]
 fn expectations_only_mode_ignores_output() {
     let script = format!("{SMALL}expect get 1 a == 1\n");
-    let folder = Folder::with(&[("a.txt", &script)]);
+    let folder = Project::with_scripts(&[("a.txt", &script)]);
     assert_eq!(folder.test(&["--accept", "--golden", "expectations"]).code, 0);
     assert_eq!(folder.read(GOLDEN), "# expectations only\n");
     folder.write("scripts/a.txt", script.replace("printStore 0", "get 1 b"));
@@ -62,7 +63,7 @@ fn expectations_only_mode_ignores_output() {
 
 #[test]
 fn expectations_alone_check_nothing_where_a_script_has_none() {
-    let folder = Folder::with(&[("a.txt", SMALL)]);
+    let folder = Project::with_scripts(&[("a.txt", SMALL)]);
     let sentence =
         "snapshots/a/transcript.txt: `# expectations only` checks nothing here, because the script has no expectations";
     let accepted = folder.test(&["--accept", "--golden", "expectations"]);
@@ -79,7 +80,7 @@ fn expectations_alone_check_nothing_where_a_script_has_none() {
 
 #[test]
 fn typo_in_the_header_is_reported() {
-    let folder = Folder::accepted(&[("a.txt", SMALL)]);
+    let folder = Project::accepted(&[("a.txt", SMALL)]);
     for (line, meant) in [
         ("# Printed lines only", "# printed lines only"),
         ("# printed line only", "# printed lines only"),
@@ -100,7 +101,7 @@ fn typo_in_the_header_is_reported() {
 #[test]
 fn a_script_that_only_expects_needs_no_golden_file() {
     let expects = SMALL.replace("printStore 0", "expect get 1 a == 1\n! get 1 b");
-    let folder = Folder::with(&[
+    let folder = Project::with_scripts(&[
         ("a.txt", &expects),
         ("checks_nothing.txt", "joinServer 0\n"),
         ("prints.txt", &format!("{expects}get 1 a\n")),

@@ -3,7 +3,6 @@
 mod accepting;
 mod divergence;
 mod evidence;
-pub mod folder;
 mod html_reports;
 mod init;
 mod kinds;
@@ -17,3 +16,6 @@ mod skipping;
 mod snapshot_files;
 mod termination;
 mod workflow;
+
+/// A script that passes, and prints `a:1`.
+const SMALL: &str = "joinServer 0\njoinClient 1 0\nput 1 a 1\nprintStore 0\n";

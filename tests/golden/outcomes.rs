@@ -2,13 +2,14 @@
 
 use test_needs::needs;
 
-use super::folder::{Folder, SMALL};
+use super::SMALL;
 use crate::support::messages::message;
+use crate::support::project::Project;
 use crate::support::waiting::with_sufficient_limit;
 
 #[test]
 fn a_script_without_a_golden_file_is_new_until_it_is_accepted() {
-    let folder = Folder::with(&[("a/small.txt", SMALL)]);
+    let folder = Project::with_scripts(&[("a/small.txt", SMALL)]);
     insta::assert_snapshot!(folder.test(&[]).golden(), @r"
     exit code: 1
     stdout:
@@ -48,7 +49,7 @@ fn a_script_without_a_golden_file_is_new_until_it_is_accepted() {
 
 #[test]
 fn diff_is_shown_with_accept_and_repeat_commands() {
-    let folder = Folder::accepted(&[("a.txt", SMALL), ("b.txt", SMALL)]);
+    let folder = Project::accepted(&[("a.txt", SMALL), ("b.txt", SMALL)]);
     folder.write("scripts/a.txt", SMALL.replace("a 1", "a 2"));
     insta::assert_snapshot!(folder.test(&[]).golden(), @r"
     exit code: 1
@@ -83,7 +84,7 @@ fn diff_is_shown_with_accept_and_repeat_commands() {
 /// What is only in the end of a line must be seen, and nothing in a golden drives the terminal.
 #[test]
 fn diff_shows_invisible_characters() {
-    let folder = Folder::accepted(&[("a.txt", SMALL)]);
+    let folder = Project::accepted(&[("a.txt", SMALL)]);
     let golden = folder.read("snapshots/a/transcript.txt");
     folder.write("snapshots/a/transcript.txt", golden.replace("a:1\n", "a:1 \x1b[2J \n").trim_end());
     let output = folder.test(&[]).out;
@@ -94,7 +95,7 @@ fn diff_shows_invisible_characters() {
 
 #[test]
 fn a_golden_file_that_cannot_be_compared_says_why_and_where() {
-    let folder = Folder::accepted(&[("conflict.txt", SMALL), ("crlf.txt", SMALL), ("latin.txt", SMALL)]);
+    let folder = Project::accepted(&[("conflict.txt", SMALL), ("crlf.txt", SMALL), ("latin.txt", SMALL)]);
     let golden = folder.read("snapshots/crlf/transcript.txt");
     folder.write("snapshots/conflict/transcript.txt", format!("{golden}<<<<<<< HEAD\na\n=======\nb\n>>>>>>> x\n"));
     folder.write("snapshots/crlf/transcript.txt", golden.replace('\n', "\r\n"));
@@ -129,8 +130,8 @@ fn a_run_that_did_not_pass_is_never_accepted() {
                    loss 0 1 100%\nstabilize\n";
     let text = |name: &str, script: &'static str| if name == "failed.txt" { failing } else { script };
     let scripts: Vec<_> = BAD.iter().map(|(name, script, _)| (*name, text(name, script))).collect();
-    let folder = Folder::with(&scripts);
-    std::os::unix::fs::symlink("nowhere", folder.path().join("scripts/gone.txt")).unwrap();
+    let folder = Project::with_scripts(&scripts);
+    std::os::unix::fs::symlink("nowhere", folder.join("scripts/gone.txt")).unwrap();
     let compared = folder.test(&[]);
     let accepting = folder.test(&["--accept"]);
     for output in [&compared, &accepting] {
@@ -155,7 +156,7 @@ fn a_run_that_did_not_pass_is_never_accepted() {
 /// Nothing works, and the run passes: who accepts it is told, and `--strict` does not let it pass.
 #[test]
 fn unanswered_requests_are_reported_for_a_new_golden_file() {
-    let folder = Folder::with(&[("a.txt", "cluster servers=1 clients=1\nkill s1\nput c1 x 1\nput c1 x 2\n")]);
+    let folder = Project::with_scripts(&[("a.txt", "cluster servers=1 clients=1\nkill s1\nput c1 x 1\nput c1 x 2\n")]);
     let line = &format!("unanswered: {}\n", message("unanswered", &["2", "scripts/a.txt:3"]));
     assert!(folder.test(&[]).out.contains(&format!("\n  {line}  accept: ")));
     let strict = folder.test(&["--strict", "--accept"]);
@@ -174,7 +175,7 @@ fn unanswered_requests_are_reported_for_a_new_golden_file() {
 /// One submission that hangs must not hold up all others.
 #[test]
 fn a_run_that_hangs_ends_at_its_limit() {
-    let folder = Folder::with(&[("hangs.txt", "run \"sleep 100\"\njoinServer 0\n"), ("ok.txt", SMALL)]);
+    let folder = Project::with_scripts(&[("hangs.txt", "run \"sleep 100\"\njoinServer 0\n"), ("ok.txt", SMALL)]);
     for (option, status, words) in [
         ("--step-limit", "node fault", message("step-limit", &["s0", "{}"]).as_str()),
         (
@@ -197,14 +198,12 @@ fn a_run_that_hangs_ends_at_its_limit() {
 #[needs(ptrace)]
 #[test]
 fn runs_that_differ_from_each_other_are_not_deterministic() {
-    let folder = Folder::accepted(&[("a.txt", SMALL)]);
+    let folder = Project::accepted(&[("a.txt", SMALL)]);
     assert_eq!(folder.test(&["--repeat", "3"]).code, 0);
     folder.write("scripts/b.txt", "run \"sh once.sh\"\njoinServer 0\n");
     let server = format!("exec {} --protocol gossip\n", env!("CARGO_BIN_EXE_server"));
-    folder.write(
-        "once.sh",
-        format!("if [ -e {0} ]; then exit 1; fi\n: > {0}\n{server}", folder.path().join("mark").display()),
-    );
+    folder
+        .write("once.sh", format!("if [ -e {0} ]; then exit 1; fi\n: > {0}\n{server}", folder.join("mark").display()));
     let output = folder.test(&["--repeat", "2", "--accept"]);
     assert_eq!(output.code, 1, "{output:?}");
     assert!(
@@ -223,7 +222,7 @@ fn runs_that_differ_from_each_other_are_not_deterministic() {
 #[test]
 fn passing_runs_are_not_reported_as_nondeterministic() {
     let draws = "echo \"node $$\" >&2; exec \"$1\" --protocol gossip";
-    let folder = Folder::with(&[]);
+    let folder = Project::new();
     folder.write("node.sh", draws);
     let script = format!("run \"sh node.sh {}\"\njoinServer 0\nlog 0\n", env!("CARGO_BIN_EXE_server"));
     folder.write("scripts/a.txt", script);
@@ -237,7 +236,7 @@ fn passing_runs_are_not_reported_as_nondeterministic() {
 
 #[test]
 fn wildcards_match_only_their_part_of_the_output() {
-    let folder = Folder::accepted(&[("a.txt", SMALL)]);
+    let folder = Project::accepted(&[("a.txt", SMALL)]);
     let golden = "# with holes\n0.000000 joinServer 0\n0.000000 joinClient 1 0\n* put 1 a {value}\n         | success\n\
                   # what comes when is free\n# unordered\n         | a:{value}\n         = s0 a:{value}\n\
                   0.002000 printStore 0\n# end\n0.002000 end: * messages, 0 lost, 0 in flight\n";
@@ -265,7 +264,7 @@ fn wildcards_match_only_their_part_of_the_output() {
 
 #[test]
 fn accept_is_not_suggested_if_it_would_lose_wildcards() {
-    let folder = Folder::accepted(&[("a.txt", SMALL)]);
+    let folder = Project::accepted(&[("a.txt", SMALL)]);
     for golden in [&b"# with holes\n<<<<<<< HEAD\n"[..], b"<<<<<<< HEAD\n# with holes\n", b"# with holes\n\xe9\n"] {
         folder.write("snapshots/a/transcript.txt", golden);
         for arguments in [&[][..], &["--accept"]] {
@@ -273,7 +272,7 @@ fn accept_is_not_suggested_if_it_would_lose_wildcards() {
             assert!(output.code == 1 && output.out.contains(" manually, "), "{output:?}");
             assert!(!output.out.contains("rerun with --accept") && !output.out.contains("accept: "), "{output:?}");
         }
-        assert_eq!(std::fs::read(folder.path().join("snapshots/a/transcript.txt")).unwrap(), golden);
+        assert_eq!(std::fs::read(folder.join("snapshots/a/transcript.txt")).unwrap(), golden);
     }
 }
 
@@ -282,7 +281,7 @@ fn accept_is_not_suggested_if_it_would_lose_wildcards() {
 #[test]
 fn a_script_that_has_passed_leaves_no_file_to_later_ones() {
     let folder =
-        Folder::accepted(&[("a.txt", "joinServer 0\njoinClient 1 0\nput 1 a unusual\nget 1 a\nsnapshot end\n")]);
+        Project::accepted(&[("a.txt", "joinServer 0\njoinClient 1 0\nput 1 a unusual\nget 1 a\nsnapshot end\n")]);
     folder.write("look.sh", "echo \"$(grep -rl unusual \"$TMPDIR\" | wc -l) files are left\" >&2\nexit 1\n");
     folder.write("scripts/b.txt", "run \"sh look.sh\"\njoinServer 0\n");
     let output = folder.test(&["-j", "1"]).out;

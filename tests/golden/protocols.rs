@@ -4,8 +4,9 @@ use std::fs;
 
 use serde_json::Value;
 
-use super::folder::{Folder, SMALL};
+use super::SMALL;
 use crate::support::messages::message;
+use crate::support::project::Project;
 
 /// The small script, for these protocols.
 fn small(protocols: &str) -> String {
@@ -13,8 +14,8 @@ fn small(protocols: &str) -> String {
 }
 
 /// A script for two protocols, one for the second of them alone, and one that names none.
-fn mixed() -> Folder {
-    let folder = Folder::with(&[
+fn mixed() -> Project {
+    let folder = Project::with_scripts(&[
         ("both/x.txt", &small("multi-paxos gossip")),
         ("named.txt", &small("multi-paxos")),
         ("unnamed.txt", SMALL),
@@ -25,7 +26,7 @@ fn mixed() -> Folder {
 }
 
 /// Whose outcomes are told, in their order.
-fn told(folder: &Folder, arguments: &[&str]) -> Vec<String> {
+fn told(folder: &Project, arguments: &[&str]) -> Vec<String> {
     let output = folder.test(&[&["--format", "json"], arguments].concat());
     let objects = output.out.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
     objects.filter_map(|object| object["name"].as_str().map(str::to_owned)).collect()
@@ -33,7 +34,7 @@ fn told(folder: &Folder, arguments: &[&str]) -> Vec<String> {
 
 #[test]
 fn each_protocol_is_a_case_with_a_golden_file_of_its_own() {
-    let folder = Folder::with(&[("both/x.txt", &small("multi-paxos gossip"))]);
+    let folder = Project::with_scripts(&[("both/x.txt", &small("multi-paxos gossip"))]);
     insta::assert_snapshot!(folder.test(&["--accept"]).golden(), @r"
     exit code: 0
     stdout:
@@ -47,14 +48,14 @@ fn each_protocol_is_a_case_with_a_golden_file_of_its_own() {
     stderr:
     ");
     assert_eq!(folder.names("snapshots/both/x"), ["gossip", "multi-paxos"]);
-    let golden = |protocol: &str| folder.read(&format!("snapshots/both/x/{protocol}/transcript.txt"));
+    let golden = |protocol: &str| folder.read(format!("snapshots/both/x/{protocol}/transcript.txt"));
     assert_ne!(golden("gossip"), golden("multi-paxos"), "they ran under two protocols");
     assert_eq!(folder.test(&["--repeat", "2"]).code, 0);
 }
 
 #[test]
 fn case_report_names_its_protocol() {
-    let folder = Folder::accepted(&[("x.txt", &small("multi-paxos gossip"))]);
+    let folder = Project::accepted(&[("x.txt", &small("multi-paxos gossip"))]);
     let path = "snapshots/x/gossip/transcript.txt";
     folder.write(path, folder.read(path).replace("a:1", "a:2"));
     insta::assert_snapshot!(folder.test(&[]).golden(), @r"
@@ -107,7 +108,7 @@ fn case_report_names_its_protocol() {
 fn a_run_that_failed_is_repeated_under_its_protocol() {
     // Without a majority nothing is decided, and gossip converges on each side of the cut.
     let script = "cluster servers=2 protocol=multi-paxos,gossip\ncut s1 s2\n! stabilize\n";
-    let output = Folder::with(&[("x.txt", script)]).test(&["--accept"]);
+    let output = Project::with_scripts(&[("x.txt", script)]).test(&["--accept"]);
     assert!(output.out.contains("accepted  x (multi-paxos)"), "{}", output.out);
     assert!(output.out.contains("\nfailed: scripts/x.txt (gossip)\n"), "{}", output.out);
     assert!(output.out.contains("  repeat: master -v scripts/x.txt --protocol gossip\n"), "{}", output.out);
@@ -150,7 +151,7 @@ fn golden_files_of_an_unlisted_protocol_are_orphans() {
         "{output}"
     );
     // The other way round the golden of the one protocol is left.
-    fs::remove_dir_all(folder.path().join("snapshots/both/x/gossip")).unwrap();
+    fs::remove_dir_all(folder.join("snapshots/both/x/gossip")).unwrap();
     folder.write("scripts/both/x.txt", small("multi-paxos gossip"));
     folder.test(&["--accept", "scripts/both"]);
     let output = folder.test(&[]).out;

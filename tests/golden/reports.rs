@@ -5,12 +5,13 @@ use std::os::unix::fs::symlink;
 use serde_json::Value;
 use test_needs::needs;
 
-use super::folder::{Folder, SMALL};
+use super::SMALL;
 use crate::support::messages::message;
+use crate::support::project::Project;
 
 /// Three scripts: one passes, one differs, one is a mistake; and a golden that is nobody's.
-fn mixed() -> Folder {
-    let folder = Folder::accepted(&[("a/ok.txt", SMALL), ("b/differs.txt", SMALL)]);
+fn mixed() -> Project {
+    let folder = Project::accepted(&[("a/ok.txt", SMALL), ("b/differs.txt", SMALL)]);
     folder.write("scripts/b/differs.txt", SMALL.replace("a 1", "a 100%,\u{e9}"));
     folder.write("scripts/wrong.txt", "joinServer 0\nputt 1 a 1\n");
     folder.write("snapshots/orphan.txt", "");
@@ -105,10 +106,10 @@ fn a_report_that_cannot_be_written_is_known_before_anything_is_run() {
 #[test]
 fn an_annotation_says_why_first_and_has_room_for_the_commands() {
     const LONGEST: usize = 4096;
-    let folder = Folder::accepted(&[("a.txt", SMALL)]);
+    let folder = Project::accepted(&[("a.txt", SMALL)]);
     folder.write("scripts/a.txt", format!("{SMALL}expect get 1 a == x\n"));
     folder.write("server.sh", "seq -f '%0500g' 1000 >&2\necho 'SyntaxError: no' >&2\nexit 1\n");
-    folder.write("scripts/b.txt", format!("run \"sh {}\"\n{SMALL}", folder.path().join("server.sh").display()));
+    folder.write("scripts/b.txt", format!("run \"sh {}\"\n{SMALL}", folder.join("server.sh").display()));
     let output = folder.test(&["--format", "github"]).out;
     for (begin, command) in [
         (
@@ -134,12 +135,12 @@ fn an_annotation_says_why_first_and_has_room_for_the_commands() {
 #[needs(node)]
 #[test]
 fn the_message_of_junit_is_the_cause_in_the_log_of_a_node() {
-    let folder = Folder::accepted(&[("a.txt", SMALL)]);
+    let folder = Project::accepted(&[("a.txt", SMALL)]);
     folder.write(
         "server.sh",
         "echo 'Traceback (most recent call last):\n  File \"server.py\"\nSyntaxError: no' >&2\nexit 1\n",
     );
-    folder.write("scripts/a.txt", format!("run \"sh {}\"\n{SMALL}", folder.path().join("server.sh").display()));
+    folder.write("scripts/a.txt", format!("run \"sh {}\"\n{SMALL}", folder.join("server.sh").display()));
     folder.test(&["--junit", "report.xml", "--suite", "team 7"]);
     let xml = folder.read("report.xml");
     assert!(xml.contains("<failure message=\"node fault: SyntaxError: no (s0 died: exit status 1)\""), "{xml}");
@@ -151,13 +152,13 @@ fn the_message_of_junit_is_the_cause_in_the_log_of_a_node() {
 #[test]
 fn a_failure_is_reported_with_the_end_of_the_logs_and_the_command_that_shows_it() {
     const LONGEST: usize = 10_000;
-    let folder = Folder::with(&[]);
+    let folder = Project::new();
     let words = "::error::mine\\n]]><b>&amp;\\033[31m%%0A\\n";
     let log = format!("seq -f '%0500g' 1000 >&2\nprintf '{words}' >&2\n");
     folder.write("server.sh", format!("{log}exec {} --protocol gossip\n", env!("CARGO_BIN_EXE_server")));
     folder.write("scripts/a.txt", format!("run \"sh server.sh\"\n{SMALL}expect get 1 a == 2\n"));
     for format in ["human", "github", "json"] {
-        let output = folder.command(&["--format", format, "--junit", "report.xml"]).output().unwrap();
+        let output = folder.test_command(&["--format", format, "--junit", "report.xml"]).output().unwrap();
         let (out, xml) = (String::from_utf8(output.stdout.clone()).unwrap(), folder.read("report.xml"));
         let [record] = folder.records().try_into().expect("one run failed");
         let show = format!("show {}", record.display());
@@ -176,11 +177,11 @@ fn a_failure_is_reported_with_the_end_of_the_logs_and_the_command_that_shows_it(
 /// Where scripts are in a folder of the repository, annotations are at their paths from its root.
 #[test]
 fn annotations_name_files_from_the_root_of_the_checkout() {
-    let folder = Folder::with(&[]);
+    let folder = Project::new();
     folder.write(".git/HEAD", "");
     folder.write("labs/one/scripts/a.txt", SMALL);
-    let mut command = folder.command(&["--format", "github", "--scripts", "../one/scripts"]);
-    let output = folder.output_of(&command.current_dir(folder.path().join("labs/one")).output().unwrap());
+    let mut command = folder.test_command(&["--format", "github", "--scripts", "../one/scripts"]);
+    let output = folder.output_of(&command.current_dir(folder.join("labs/one")).output().unwrap());
     assert!(output.out.contains("\n::error file=labs/one/scripts/a.txt,title=new::"), "{}", output.out);
 }
 
@@ -193,10 +194,10 @@ fn report_overwrites_only_reports() {
     let sentence = "--junit notes.txt: the file exists and is not a `master test` report";
     assert!(output.err.contains(sentence), "{}", output.err);
     assert_eq!(folder.read("notes.txt"), "mine");
-    symlink("report.xml", folder.path().join("link.xml")).unwrap();
+    symlink("report.xml", folder.join("link.xml")).unwrap();
     for _ in 0..2 {
         folder.test(&["--junit", "link.xml"]);
-        assert!(folder.path().join("link.xml").is_symlink());
+        assert!(folder.join("link.xml").is_symlink());
         assert!(folder.read("report.xml").ends_with("</testsuites>\n"));
     }
     let output = folder.test(&["--junit", "/dev/stdout"]);
@@ -207,7 +208,7 @@ fn report_overwrites_only_reports() {
 fn color_is_used_only_when_enabled() {
     let folder = mixed();
     let with = |arguments: &[&str], variable: Option<&str>| {
-        let mut command = folder.command(arguments);
+        let mut command = folder.test_command(arguments);
         command.envs(variable.map(|name| (name, "1")));
         folder.output_of(&command.output().unwrap()).out
     };
@@ -227,7 +228,7 @@ fn stderr_stays_empty() {
 
 #[test]
 fn reports_make_their_directories() {
-    let folder = Folder::accepted(&[("a.txt", SMALL)]);
+    let folder = Project::accepted(&[("a.txt", SMALL)]);
     assert_eq!(folder.test(&["--junit", "a/b/report.xml", "--summary", "c/d/summary.md"]).code, 0);
     assert!(folder.has("a/b/report.xml") && folder.has("c/d/summary.md"));
 }
@@ -235,9 +236,9 @@ fn reports_make_their_directories() {
 #[test]
 fn the_tenth_annotation_says_how_many_more_there_are() {
     for (orphans, more) in [(0, None), (1, Some("1 more failure;")), (3, Some("3 more failures;"))] {
-        let folder = Folder::with(&[]);
-        (0..10).for_each(|number| folder.write(&format!("scripts/{number}.txt"), "putt\n"));
-        (0..orphans).for_each(|number| folder.write(&format!("snapshots/gone{number}/transcript.txt"), ""));
+        let folder = Project::new();
+        (0..10).for_each(|number| folder.write(format!("scripts/{number}.txt"), "putt\n"));
+        (0..orphans).for_each(|number| folder.write(format!("snapshots/gone{number}/transcript.txt"), ""));
         let output = folder.test(&["--format", "github"]).out;
         let annotations: Vec<_> = output.lines().filter(|line| line.starts_with("::error ")).collect();
         assert_eq!(annotations.len(), 10 + orphans, "{output}");
@@ -250,7 +251,7 @@ fn the_tenth_annotation_says_how_many_more_there_are() {
 #[test]
 fn a_new_type_of_message_is_named() {
     let two = "cluster servers=2 clients=1\nput c1 a 1\nput c1 b 1\nget c1 a\n";
-    let folder = Folder::accepted(&[("a.txt", SMALL), ("b.txt", two)]);
+    let folder = Project::accepted(&[("a.txt", SMALL), ("b.txt", two)]);
     for (name, new) in [("a", 1), ("b", 2)] {
         let path = format!("snapshots/{name}/transcript.txt");
         let golden = folder.read(&path);

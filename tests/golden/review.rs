@@ -4,15 +4,16 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::folder::{Folder, SMALL};
+use super::SMALL;
 use crate::support::files::files_below;
 use crate::support::manual::Page;
+use crate::support::project::Project;
 use crate::support::pseudo_terminal::seen::Seen;
 use crate::support::python::search_path;
 
 const QUESTION_END: &str = "[q]uit: ";
 
-fn on_a_terminal(folder: &Folder, line: &str) -> Seen {
+fn on_a_terminal(folder: &Project, line: &str) -> Seen {
     let programs = Path::new(env!("CARGO_BIN_EXE_master")).parent().unwrap();
     // A shell that starts the tests in the background lets them inherit an ignored SIGINT.
     let mut shell = Command::new("env");
@@ -29,7 +30,7 @@ fn answer(seen: &mut Seen, case: &str, keys: &str) {
 
 #[test]
 fn the_tutorial_leads_from_an_empty_directory_to_a_reviewed_diff_in_four_commands() {
-    let folder = Folder::with(&[]);
+    let folder = Project::new();
     let blocks = Page(include_str!("../../docs/tutorials/first-golden-test.md")).blocks("console").concat();
     let sessions: Vec<_> = blocks.split("$ ").skip(1).map(|session| session.split_once('\n').unwrap()).collect();
     assert_eq!(sessions.len(), 4);
@@ -54,8 +55,13 @@ fn the_tutorial_leads_from_an_empty_directory_to_a_reviewed_diff_in_four_command
 #[test]
 fn only_what_was_shown_and_agreed_to_is_written() {
     let fails = format!("{SMALL}expect get 1 a == 2\n");
-    let folder =
-        Folder::with(&[("a.txt", SMALL), ("b.txt", &fails), ("c.txt", SMALL), ("d.txt", SMALL), ("e.txt", SMALL)]);
+    let folder = Project::with_scripts(&[
+        ("a.txt", SMALL),
+        ("b.txt", &fails),
+        ("c.txt", SMALL),
+        ("d.txt", SMALL),
+        ("e.txt", SMALL),
+    ]);
     let mut seen = on_a_terminal(&folder, "master test --review");
     seen.wait_for("+0.000000 joinServer");
     answer(&mut seen, "a", "\r");
@@ -73,7 +79,7 @@ fn only_what_was_shown_and_agreed_to_is_written() {
 
 /// Accepts in one directory and reviews in another, which `prepare` has filled alike. Returns the golden files, after
 /// checking that both have the same ones.
-fn accepted_both_ways(prepare: impl Fn() -> Folder, options: &[&str]) -> Vec<PathBuf> {
+fn accepted_both_ways(prepare: impl Fn() -> Project, options: &[&str]) -> Vec<PathBuf> {
     let accepted = prepare();
     let code = accepted.test(&[options, &["--accept"]].concat()).code;
     let reviewed = prepare();
@@ -82,12 +88,12 @@ fn accepted_both_ways(prepare: impl Fn() -> Folder, options: &[&str]) -> Vec<Pat
         seen.press("y\r");
     }
     seen.assert_left(code);
-    let contents = |folder: &Folder| -> Vec<_> {
+    let contents = |folder: &Project| -> Vec<_> {
         let with_text = |path: PathBuf| {
-            let text = folder.read(&format!("snapshots/{}", path.display()));
+            let text = folder.read(format!("snapshots/{}", path.display()));
             (path, text)
         };
-        files_below(&folder.path().join("snapshots")).into_iter().map(with_text).collect()
+        files_below(&folder.join("snapshots")).into_iter().map(with_text).collect()
     };
     assert_eq!(contents(&reviewed), contents(&accepted), "{options:?}");
     files_below(&accepted.path().join("snapshots")).into_iter().collect()
@@ -110,7 +116,7 @@ fn review_and_accept_create_the_same_files() {
         (&["--golden=printed"], 10),
         (&["--golden=expectations"], 9),
     ] {
-        assert_eq!(accepted_both_ways(|| Folder::with(&scripts), options).len(), files, "{options:?}");
+        assert_eq!(accepted_both_ways(|| Project::with_scripts(&scripts), options).len(), files, "{options:?}");
     }
 }
 
@@ -118,8 +124,8 @@ fn review_and_accept_create_the_same_files() {
 fn review_and_accept_update_the_same_files() {
     let prepare = || {
         let script = "cluster servers=1\nsnapshot end\n";
-        let folder = Folder::accepted(&[("deleted.txt", script), ("malformed.txt", script), ("renamed.txt", script)]);
-        fs::remove_file(folder.path().join("snapshots/deleted/transcript.txt")).unwrap();
+        let folder = Project::accepted(&[("deleted.txt", script), ("malformed.txt", script), ("renamed.txt", script)]);
+        fs::remove_file(folder.join("snapshots/deleted/transcript.txt")).unwrap();
         folder.write("snapshots/malformed/transcript.txt", "# with hole\n");
         folder.write("snapshots/malformed/end.txt", "s1: dead\n");
         folder.write("scripts/renamed.txt", script.replace("end", "last"));
@@ -134,7 +140,7 @@ fn review_and_accept_update_the_same_files() {
 #[test]
 fn ctrl_c_and_ctrl_d_accept_nothing() {
     for (key, code) in [("\u{3}", 130), ("\u{4}", 1)] {
-        let folder = Folder::with(&[("a.txt", SMALL)]);
+        let folder = Project::with_scripts(&[("a.txt", SMALL)]);
         let mut seen = on_a_terminal(&folder, "master test --review");
         answer(&mut seen, "a", key);
         seen.assert_left(code);
@@ -144,7 +150,7 @@ fn ctrl_c_and_ctrl_d_accept_nothing() {
 
 #[test]
 fn a_review_is_refused_without_a_terminal_and_in_ci() {
-    let folder = Folder::with(&[("a.txt", SMALL)]);
+    let folder = Project::with_scripts(&[("a.txt", SMALL)]);
     assert_eq!(folder.test(&["--review"]).code, 2);
     on_a_terminal(&folder, "env CI=1 master test --review").assert_left(2);
 }

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::os::unix::fs::symlink;
 
-use super::folder::{Folder, RunOutput};
 use crate::support::messages::message;
+use crate::support::project::{Project, RunOutput};
 
 /// A script that passes and needs no process.
 const EMPTY: &str = "# nothing\n";
@@ -18,7 +18,7 @@ fn names(output: &RunOutput) -> Vec<String> {
 
 #[test]
 fn scripts_are_reported_in_byte_order_with_any_number_of_jobs() {
-    let folder = Folder::accepted(
+    let folder = Project::accepted(
         &[
             ("b/z.txt", EMPTY),
             ("a/x.txt", EMPTY),
@@ -39,7 +39,7 @@ fn scripts_are_reported_in_byte_order_with_any_number_of_jobs() {
 /// `master` runs them, so nobody may think that they were tested.
 #[test]
 fn scripts_with_other_extensions_are_listed_until_they_have_a_golden_file() {
-    let folder = Folder::accepted(&[("ok.txt", EMPTY), ("same.txt", EMPTY)]);
+    let folder = Project::accepted(&[("ok.txt", EMPTY), ("same.txt", EMPTY)]);
     for (name, text) in [
         ("A.TXT", EMPTY),
         ("b.json", "{\"steps\": []}"),
@@ -47,7 +47,7 @@ fn scripts_with_other_extensions_are_listed_until_they_have_a_golden_file() {
         ("data.json", "{\"a\": 1}"),
         ("README.TXT", "Read me."),
     ] {
-        folder.write(&format!("scripts/{name}"), text);
+        folder.write(format!("scripts/{name}"), text);
     }
     let output = folder.test(&[]);
     assert_eq!((names(&output), output.code), (vec!["ok".to_owned(), "same".to_owned()], 0));
@@ -60,8 +60,8 @@ fn scripts_with_other_extensions_are_listed_until_they_have_a_golden_file() {
 
 #[test]
 fn paths_and_filters_select_scripts() {
-    let folder = Folder::accepted(&[("a/x.txt", EMPTY), ("a/y.txt", EMPTY), ("b/x.txt", EMPTY), ("c.txt", EMPTY)]);
-    let absolute = folder.path().join("scripts/b").display().to_string();
+    let folder = Project::accepted(&[("a/x.txt", EMPTY), ("a/y.txt", EMPTY), ("b/x.txt", EMPTY), ("c.txt", EMPTY)]);
+    let absolute = folder.join("scripts/b").display().to_string();
     for (arguments, chosen) in [
         (&["scripts/a"][..], &["a/x", "a/y"][..]),
         (&["scripts/a/", "./scripts/c.txt"], &["a/x", "a/y", "c"]),
@@ -78,7 +78,7 @@ fn paths_and_filters_select_scripts() {
 
 #[test]
 fn selection_without_a_script_is_an_error() {
-    let folder = Folder::with(&[("a.txt", EMPTY), ("empty/note.md", "")]);
+    let folder = Project::with_scripts(&[("a.txt", EMPTY), ("empty/note.md", "")]);
     folder.write("elsewhere/b.txt", EMPTY);
     for (arguments, sentence) in [
         (&["scripts/b.txt"][..], "scripts/b.txt: no such file or directory"),
@@ -100,7 +100,7 @@ fn selection_without_a_script_is_an_error() {
 
 #[test]
 fn scripts_that_differ_only_in_extension_share_a_golden_file() {
-    let folder = Folder::with(&[("a/heal.txt", EMPTY), ("a/heal.yaml", EMPTY), ("b.txt", EMPTY)]);
+    let folder = Project::with_scripts(&[("a/heal.txt", EMPTY), ("a/heal.yaml", EMPTY), ("b.txt", EMPTY)]);
     for arguments in [&[][..], &["scripts/a/heal.txt"], &["--accept"]] {
         let output = folder.test(arguments);
         assert_eq!((output.code, output.out.as_str()), (2, ""), "nothing is run");
@@ -118,11 +118,11 @@ fn scripts_that_differ_only_in_extension_share_a_golden_file() {
 
 #[test]
 fn symlinks_are_followed_except_in_cycles() {
-    let folder = Folder::with(&[("a/x.txt", EMPTY)]);
+    let folder = Project::with_scripts(&[("a/x.txt", EMPTY)]);
     folder.write("shared/y.txt", EMPTY);
-    symlink("../..", folder.path().join("scripts/a/up")).unwrap();
-    symlink(".", folder.path().join("scripts/self")).unwrap();
-    symlink("../../shared", folder.path().join("scripts/a/shared")).unwrap();
+    symlink("../..", folder.join("scripts/a/up")).unwrap();
+    symlink(".", folder.join("scripts/self")).unwrap();
+    symlink("../../shared", folder.join("scripts/a/shared")).unwrap();
     let output = folder.test(&["--accept", "scripts/a/shared/y.txt"]);
     assert_eq!(names(&output), ["a/shared/y"], "{output:?}");
     // The folder above holds the folder of scripts again: what is in a circle is not entered twice.
@@ -133,7 +133,7 @@ fn symlinks_are_followed_except_in_cycles() {
 fn shards_cover_each_script_exactly_once() {
     let all: Vec<_> = (0..7).map(|number| format!("{number}.txt")).collect();
     let scripts: Vec<_> = all.iter().map(|name| (name.as_str(), EMPTY)).collect();
-    let folder = Folder::accepted(&scripts);
+    let folder = Project::accepted(&scripts);
     let part = |shard: &str| names(&folder.test(&["--shard", shard]));
     assert_eq!(part("2/3"), ["1", "4"]);
     let union: BTreeSet<_> = ["1/3", "2/3", "3/3"].into_iter().flat_map(part).collect();
@@ -145,7 +145,7 @@ fn shards_cover_each_script_exactly_once() {
 
 #[test]
 fn orphaned_golden_files_are_found_in_a_full_run() {
-    let folder = Folder::accepted(&[("a.txt", EMPTY), ("b.txt", EMPTY)]);
+    let folder = Project::accepted(&[("a.txt", EMPTY), ("b.txt", EMPTY)]);
     folder.write("snapshots/gone away/transcript.txt", "");
     folder.write("snapshots/note.txt", "");
     folder.write("snapshots/note.md", "");
@@ -175,8 +175,8 @@ fn orphaned_golden_files_are_found_in_a_full_run() {
 
 #[test]
 fn many_orphaned_golden_files_are_counted() {
-    let folder = Folder::accepted(&[("a.txt", EMPTY)]);
-    (10..35).for_each(|number| folder.write(&format!("snapshots/{number}/transcript.txt"), ""));
+    let folder = Project::accepted(&[("a.txt", EMPTY)]);
+    (10..35).for_each(|number| folder.write(format!("snapshots/{number}/transcript.txt"), ""));
     let output = folder.test(&[]);
     assert!(
         output.out.contains("  snapshots/29/transcript.txt\n  … and 5 more\n  remove: rm snapshots/10/"),
@@ -194,7 +194,7 @@ fn many_orphaned_golden_files_are_counted() {
 /// In a folder that holds the scripts too, only what stands beside a transcript is a golden.
 #[test]
 fn unrelated_files_are_not_orphans() {
-    let folder = Folder::with(&[("a/x.txt", EMPTY), ("a/transcript.txt", EMPTY)]);
+    let folder = Project::with_scripts(&[("a/x.txt", EMPTY), ("a/transcript.txt", EMPTY)]);
     for path in ["src/main.rs", "notes.txt", "target/debug/out.txt", "a/notes.txt"] {
         folder.write(path, "");
     }
@@ -211,7 +211,7 @@ fn unrelated_files_are_not_orphans() {
 
 #[test]
 fn scripts_inside_the_golden_directory_are_not_orphans() {
-    let folder = Folder::with(&[]);
+    let folder = Project::new();
     folder.write("goldens/mine/x.txt", EMPTY);
     let others = ["--scripts", "goldens/mine/../mine", "--snapshots", "goldens"];
     assert_eq!(folder.test(&[&others[..], &["--accept"]].concat()).code, 0);
@@ -221,7 +221,7 @@ fn scripts_inside_the_golden_directory_are_not_orphans() {
 
 #[test]
 fn script_and_golden_directories_are_configurable() {
-    let folder = Folder::with(&[]);
+    let folder = Project::new();
     folder.write("mine/a.txt", EMPTY);
     let others = ["--scripts", "mine", "--snapshots", "mine/goldens"];
     let output = folder.test(&others);

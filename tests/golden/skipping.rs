@@ -1,12 +1,13 @@
 //! Scripts that `master test` skips.
 
-use super::folder::{Folder, SMALL};
+use super::SMALL;
+use crate::support::project::Project;
 
 const SKIPPED: &str = "# A claim.\n\n# master test: skip needs <v2>\nno such command\n";
 
 #[test]
 fn every_report_has_the_reason_and_none_counts_a_pass() {
-    let folder = Folder::accepted(&[("a.txt", SMALL), ("b.txt", SMALL)]);
+    let folder = Project::accepted(&[("a.txt", SMALL), ("b.txt", SMALL)]);
     folder.write("scripts/a.txt", SKIPPED);
     let output = folder.test(&["--fail-fast", "--format=github", "--junit=j.xml", "--html=html", "--summary=s.md"]);
     assert_eq!(output.code, 0, "{output:?}");
@@ -26,7 +27,7 @@ fn every_report_has_the_reason_and_none_counts_a_pass() {
 
 #[test]
 fn a_suite_of_skipped_scripts_is_undecided() {
-    let folder = Folder::with(&[
+    let folder = Project::with_scripts(&[
         ("a.txt", SKIPPED),
         ("b.yaml", "---\n# master test: skip slow\nsteps: []\n"),
         ("c.txt", "\u{feff}// master test: skip slow\r\n"),
@@ -43,7 +44,7 @@ fn other_comments_skip_nothing() {
         ("# master test: skip ", true),
         ("wait 1s\n# master test: skip slow", true),
     ] {
-        let output = Folder::with(&[("a.txt", &format!("{start}\n{SMALL}"))]).test(&[]);
+        let output = Project::with_scripts(&[("a.txt", &format!("{start}\n{SMALL}"))]).test(&[]);
         assert_eq!((output.code, output.out.contains("`# master test: skip REASON`")), (1, has_notice), "{start}");
     }
 }

@@ -2,19 +2,19 @@
 
 use std::fs;
 
-use super::folder::Folder;
+use crate::support::project::Project;
 use crate::support::waiting::wait_until;
 
 /// A script whose server starts when it is told to, and a folder with nothing else.
 pub struct WaitingScript {
-    pub folder: Folder,
+    pub folder: Project,
 }
 
 impl WaitingScript {
     /// Joins server 0, waits, and then does the rest.
     pub fn new(rest: impl std::fmt::Display) -> Self {
-        let folder = Folder::with(&[]);
-        let at = |name: &str| folder.path().join(name).display().to_string();
+        let folder = Project::new();
+        let at = |name: &str| folder.join(name).display().to_string();
         folder.write("scripts/waits.txt", format!("run \"sh {}\"\njoinServer 0\n{rest}", at("waits.sh")));
         let server = env!("CARGO_BIN_EXE_server");
         let (started, go) = (at("started"), at("go"));
@@ -57,7 +57,7 @@ fn an_interrupted_runner_leaves_no_process_and_no_file() {
     for signal in ["INT", "TERM", "HUP"] {
         let waiting = WaitingScript::new("");
         waiting.folder.write("scripts/a.txt", "joinServer 0\n");
-        let runner = waiting.folder.command(&["--accept", "-j", "1"]).spawn().unwrap();
+        let runner = waiting.folder.test_command(&["--accept", "-j", "1"]).spawn().unwrap();
         waiting.until_started();
         assert!(!waiting.processes().is_empty());
         crate::support::binary::kill(runner.id().cast_signed(), signal);
@@ -76,7 +76,7 @@ fn an_interrupted_runner_leaves_no_process_and_no_file() {
 #[test]
 fn a_killed_runner_leaves_no_process_and_no_file() {
     let waiting = WaitingScript::new("");
-    let mut runner = waiting.folder.command(&["-j", "1"]).spawn().unwrap();
+    let mut runner = waiting.folder.test_command(&["-j", "1"]).spawn().unwrap();
     waiting.until_started();
     runner.kill().unwrap();
     runner.wait().unwrap();
@@ -87,7 +87,7 @@ fn a_killed_runner_leaves_no_process_and_no_file() {
 fn a_closed_standard_output_ends_the_runner() {
     let waiting = WaitingScript::new("");
     waiting.folder.write("scripts/a.txt", "joinServer 0\n");
-    let mut runner = waiting.folder.command(&["-j", "2"]).spawn().unwrap();
+    let mut runner = waiting.folder.test_command(&["-j", "2"]).spawn().unwrap();
     drop(runner.stdout.take());
     let output = waiting.folder.output_of(&runner.wait_with_output().unwrap());
     assert_eq!(output.code, 4, "{output:?}");
@@ -99,7 +99,7 @@ fn a_closed_standard_output_ends_the_runner() {
 #[test]
 #[ignore = "slow"]
 fn large_output_on_both_streams_does_not_deadlock() {
-    let folder = Folder::with(&[]);
+    let folder = Project::new();
     let many: String = (0..3_000).map(|number| format!("put 9 key{number} {}\n", "x".repeat(100))).collect();
     // Each of these lines is a mistake, and each of those a line of the transcript.
     folder.write("scripts/mistakes.txt", &many);

@@ -1,11 +1,12 @@
 //! Short diffs, `--list`, `--seeds`, `--fail-fast`, and scripts outside the scripts directory.
 
-use super::folder::{Folder, SMALL};
+use super::SMALL;
+use crate::support::project::Project;
 
 #[test]
 fn changed_state_comes_first_and_moved_lines_are_folded_except_in_json() {
     let script = format!("{SMALL}snapshot end\n{}", "wait 1s\n".repeat(20));
-    let folder = Folder::accepted(&[("a.txt", &script)]);
+    let folder = Project::accepted(&[("a.txt", &script)]);
     folder.write("scripts/a.txt", script.replace("put 1 a 1", "wait 1ms\nput 1 a 2"));
     let output = folder.test(&["--junit=j.xml", "--html=html", "--summary=s.md"]);
     assert_eq!(output.code, 1);
@@ -19,7 +20,7 @@ fn changed_state_comes_first_and_moved_lines_are_folded_except_in_json() {
 
 #[test]
 fn a_list_runs_nothing() {
-    let folder = Folder::with(&[("a.txt", "protocol raft gossip\n"), ("b.txt", "# master test: skip slow\n")]);
+    let folder = Project::with_scripts(&[("a.txt", "protocol raft gossip\n"), ("b.txt", "# master test: skip slow\n")]);
     let output = folder.test(&["--list"]);
     assert_eq!(output.code, 0);
     assert_eq!(output.out, "scripts/a.txt (raft)\nscripts/a.txt (gossip)\nscripts/b.txt  skipped: slow\n");
@@ -32,7 +33,7 @@ fn a_list_runs_nothing() {
 #[test]
 fn other_seeds_must_pass_the_checks_but_need_not_match_the_golden_files() {
     let start = "cluster servers=3 clients=1 protocol=raft\nput c1 a 1\n";
-    let folder = Folder::accepted(&[
+    let folder = Project::accepted(&[
         ("lucky.txt", &format!("{start}kill leader\nkill s1\nexpect get c1 a == 1\n")),
         ("sound.txt", &format!("{start}expect get c1 a == 1\n")),
         ("unchecked.txt", &format!("{start}snapshot end\n")),
@@ -47,7 +48,7 @@ fn other_seeds_must_pass_the_checks_but_need_not_match_the_golden_files() {
 
 #[test]
 fn fail_fast_reports_the_same_however_many_run_at_once() {
-    let folder = Folder::accepted(&[("a.txt", SMALL), ("d.txt", SMALL)]);
+    let folder = Project::accepted(&[("a.txt", SMALL), ("d.txt", SMALL)]);
     folder.write("scripts/b.txt", SMALL);
     folder.write("scripts/c.txt", "no such command\n");
     let [one, four] = ["-j1", "-j4"].map(|jobs| folder.test(&["--fail-fast", jobs]).golden());
@@ -61,7 +62,7 @@ fn fail_fast_reports_the_same_however_many_run_at_once() {
 
 #[test]
 fn options_that_would_be_ignored_are_refused() {
-    let folder = Folder::with(&[("a.txt", SMALL)]);
+    let folder = Project::with_scripts(&[("a.txt", SMALL)]);
     for pair in
         [["--list", "--accept"], ["--list", "--junit=j"], ["--seeds=1", "--accept"], ["--fail-fast", "--accept"]]
     {
@@ -71,7 +72,7 @@ fn options_that_would_be_ignored_are_refused() {
 
 #[test]
 fn a_script_outside_has_its_golden_files_next_to_it() {
-    let folder = Folder::with(&[]);
+    let folder = Project::new();
     folder.write("mine/a.txt", SMALL);
     assert!(folder.test(&["mine/a.txt"]).out.contains("accept: master test mine/a.txt --accept\n"));
     assert_eq!(folder.test(&["mine/a.txt", "--accept"]).code, 0);
@@ -87,7 +88,7 @@ fn a_script_outside_has_its_golden_files_next_to_it() {
 
 #[test]
 fn a_script_outside_does_not_pass_while_its_golden_files_are_elsewhere() {
-    let folder = Folder::with(&[]);
+    let folder = Project::new();
     folder.write("other/scripts/a.txt", "cluster servers=1 clients=1\nput c1 a 1\nexpect get c1 a == 1\n");
     assert!(folder.test(&["other/scripts/a.txt"]).out.contains("1 script: 1 new"));
     assert_eq!(folder.test(&["other/scripts/a.txt", "--snapshots=golden"]).code, 2);

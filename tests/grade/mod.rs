@@ -6,108 +6,84 @@ use std::net::TcpListener;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
+
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::{env, fs, thread};
 
 use serde_json::{Value, json};
-use tempfile::TempDir;
 use test_needs::needs;
 use test_series::one_of;
 
-use crate::support::binary::{golden, master_in};
+use crate::support::binary::{golden, stdout_of};
 use crate::support::messages::assert_output;
+use crate::support::project::Project;
 use crate::support::python::python_interpreter;
 
 const RIGHT: &str = include_str!("../../examples/course/submissions/right/server.py");
 
-/// A folder with scripts, submissions and results.
-struct Desk {
-    folder: TempDir,
-    /// The folder of the Python that tests use, which may be outside of the system's folders.
-    python: PathBuf,
+/// The directory of the Python that tests use, which may be outside of the system's directories.
+static PYTHON_PREFIX: LazyLock<PathBuf> = LazyLock::new(|| {
+    let output = Command::new(python_interpreter()).args(["-c", "import sys; print(sys.base_prefix)"]).output();
+    stdout_of(&output.expect("Python starts")).trim().into()
+});
+
+/// Returns a project with the scripts of the course that begin with these digits, and the right submission.
+fn course(digits: &str) -> Project {
+    let project = Project::new();
+    for script in fs::read_dir("examples/course/scripts").expect("the course").flatten() {
+        let name = script.file_name().display().to_string();
+        if digits.contains(&name[..1]) {
+            project.write(format!("scripts/{name}"), fs::read_to_string(script.path()).expect("a script"));
+        }
+    }
+    project.write("right/server.py", RIGHT);
+    project
 }
 
-impl Desk {
-    /// Returns a desk with the scripts of the course that begin with these digits, and the right submission.
-    fn with_scripts(digits: &str) -> Self {
-        let prefix = Command::new(python_interpreter())
-            .args(["-c", "import sys; print(sys.base_prefix)"])
-            .output()
-            .expect("Python");
-        let python = PathBuf::from(String::from_utf8_lossy(&prefix.stdout).trim());
-        let desk = Self { folder: tempfile::tempdir().expect("a folder"), python };
-        for script in fs::read_dir("examples/course/scripts").expect("the course").flatten() {
-            let name = script.file_name().display().to_string();
-            if digits.contains(&name[..1]) {
-                desk.write(&format!("scripts/{name}"), &fs::read_to_string(script.path()).expect("a script"));
-            }
-        }
-        desk.write("right/server.py", RIGHT);
-        desk
+/// Adds the submission with this name: a folder of `tests/grade/submissions`, or the right one with a mistake.
+fn submit(project: &Project, name: &str) {
+    let mistakes: Vec<Value> = serde_json::from_str(include_str!("mistakes.json")).expect("JSON");
+    if let Some(mistake) = mistakes.iter().find(|mistake| mistake["name"] == name) {
+        let [right, wrong] = ["replace", "by"].map(|field| mistake[field].as_str().expect("a text"));
+        return project.write(format!("{name}/server.py"), RIGHT.replace(right, wrong));
     }
-
-    fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+    for file in fs::read_dir(Path::new("tests/grade/submissions").join(name)).expect("a submission").flatten() {
+        project.write(format!("{name}/{}", file.file_name().display()), fs::read_to_string(file.path()).expect("text"));
     }
+}
 
-    fn write(&self, name: &str, text: &str) {
-        fs::create_dir_all(self.path(name).parent().expect("a folder")).expect("our folder");
-        fs::write(self.path(name), text).expect("our folder");
-    }
+fn master(project: &Project, words: &[&str]) -> Command {
+    let others = env::var_os("PATH").unwrap_or_default();
+    let path = env::join_paths([PYTHON_PREFIX.join("bin")].into_iter().chain(env::split_paths(&others)));
+    let mut master = project.master(words);
+    master.env("PATH", path.expect("a path"));
+    master
+}
 
-    fn read(&self, name: &str) -> String {
-        fs::read_to_string(self.path(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
-    }
+/// Grades into the folder `grades`, and checks that no temporary file is left.
+fn grade(project: &Project, words: &[&str]) -> Output {
+    let mut master = master(project, &["grade", "--scripts", "scripts", "--out", "grades", "--share"]);
+    let output = master.arg(&*PYTHON_PREFIX).args(words).output().expect("the master");
+    assert!(!project.has_temporary(), "{output:?}");
+    output
+}
 
-    /// Adds the submission with this name: a folder of `tests/grade/submissions`, or the right one with a mistake.
-    fn submit(&self, name: &str) {
-        let mistakes: Vec<Value> = serde_json::from_str(include_str!("mistakes.json")).expect("JSON");
-        if let Some(mistake) = mistakes.iter().find(|mistake| mistake["name"] == name) {
-            let [right, wrong] = ["replace", "by"].map(|field| mistake[field].as_str().expect("a text"));
-            return self.write(&format!("{name}/server.py"), &RIGHT.replace(right, wrong));
-        }
-        for file in fs::read_dir(Path::new("tests/grade/submissions").join(name)).expect("a submission").flatten() {
-            self.write(
-                &format!("{name}/{}", file.file_name().display()),
-                &fs::read_to_string(file.path()).expect("text"),
-            );
-        }
-    }
+/// Grades, and returns the lines of the submissions with single blanks.
+fn marks_of(project: &Project, words: &[&str]) -> Vec<String> {
+    let output = grade(project, words);
+    assert!(output.status.success(), "{}", golden(&output));
+    let lines = String::from_utf8_lossy(&output.stdout).into_owned();
+    lines.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect()
+}
 
-    fn master(&self, words: &[&str]) -> Command {
-        let others = env::var_os("PATH").unwrap_or_default();
-        let path = env::join_paths([self.python.join("bin")].into_iter().chain(env::split_paths(&others)));
-        fs::create_dir_all(self.path("tmp")).expect("our folder");
-        let mut master = master_in(self.folder.path());
-        master.args(words).env("PATH", path.expect("a path")).env("TMPDIR", self.path("tmp"));
-        master
-    }
-
-    /// Grades into the folder `grades`, and checks that no temporary file is left.
-    fn grade(&self, words: &[&str]) -> Output {
-        let mut master = self.master(&["grade", "--scripts", "scripts", "--out", "grades", "--share"]);
-        let output = master.arg(&self.python).args(words).output().expect("the master");
-        assert_eq!(fs::read_dir(self.path("tmp")).expect("our folder").count(), 0, "{output:?}");
-        output
-    }
-
-    /// Grades, and returns the lines of the submissions with single blanks.
-    fn marks(&self, words: &[&str]) -> Vec<String> {
-        let output = self.grade(words);
-        assert!(output.status.success(), "{}", golden(&output));
-        let lines = String::from_utf8_lossy(&output.stdout).into_owned();
-        lines.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect()
-    }
-
-    /// Grades these submissions, and checks that the line of each begins with its points and has its reason.
-    fn assert_marks(&self, options: &[&str], expected: &[(&str, &str, &str)]) {
-        let names: Vec<_> = expected.iter().map(|(name, ..)| *name).collect();
-        let marks = self.marks(&[options, &names].concat());
-        assert_eq!(marks.len(), expected.len());
-        for (line, (name, points, reason)) in marks.iter().zip(expected) {
-            assert!(line.starts_with(&format!("{name} {points}")) && line.contains(reason), "{}", marks.join("\n"));
-        }
+/// Grades these submissions, and checks that the line of each begins with its points and has its reason.
+fn assert_marks(project: &Project, options: &[&str], expected: &[(&str, &str, &str)]) {
+    let names: Vec<_> = expected.iter().map(|(name, ..)| *name).collect();
+    let marks = marks_of(project, &[options, &names].concat());
+    assert_eq!(marks.len(), expected.len());
+    for (line, (name, points, reason)) in marks.iter().zip(expected) {
+        assert!(line.starts_with(&format!("{name} {points}")) && line.contains(reason), "{}", marks.join("\n"));
     }
 }
 
@@ -134,28 +110,30 @@ fn each_bug_fails_its_script_and_is_named() {
         ("no-program", "1", "0 of 1", "can't open file '/submission/server.py'"),
     ];
     for (name, scripts, points, reason) in cases {
-        let desk = Desk::with_scripts(scripts);
-        desk.submit(name);
-        desk.assert_marks(&["--cpu-limit", "3"], &[(name, points, reason)]);
+        let project = course(scripts);
+        submit(&project, name);
+        assert_marks(&project, &["--cpu-limit", "3"], &[(name, points, reason)]);
     }
 }
 
 #[needs(python3, namespaces, ptrace)]
 #[test]
 fn solution_gets_full_points_and_a_failed_run_is_reproducible() {
-    let desk = Desk::with_scripts(if one_of(2) == 1 { "12345678" } else { "5" });
-    desk.submit("never-retries");
-    let marks = desk.marks(&["--seeds", "2..3", "right", "never-retries"]);
+    let project = course(if one_of(2) == 1 { "12345678" } else { "5" });
+    submit(&project, "never-retries");
+    let marks = marks_of(&project, &["--seeds", "2..3", "right", "never-retries"]);
     assert!(["right 8 of 8", "right 1 of 1"].contains(&&*marks[0]), "{marks:?}");
     let evidence = "5-broadcast-partition/seed-3";
-    assert!(desk.read("grades/never-retries/report.txt").contains(&format!("master {evidence}/script.txt --seed 3\n")));
-    assert!(desk.read(&format!("grades/never-retries/{evidence}/run.html")).contains("elements missing at the end"));
-    let mut at_home = desk.master(&[&format!("../grades/never-retries/{evidence}/script.txt"), "--seed", "3"]);
-    let at_home = at_home.current_dir(desk.path("never-retries")).output().expect("the master");
+    assert!(
+        project.read("grades/never-retries/report.txt").contains(&format!("master {evidence}/script.txt --seed 3\n"))
+    );
+    assert!(project.read(format!("grades/never-retries/{evidence}/run.html")).contains("elements missing at the end"));
+    let mut at_home = master(&project, &[&format!("../grades/never-retries/{evidence}/script.txt"), "--seed", "3"]);
+    let at_home = at_home.current_dir(project.join("never-retries")).output().expect("the master");
     let lacks = |text: &str| {
         text.lines().filter(|line| line.contains("the final read from ")).map(str::to_owned).collect::<Vec<_>>()
     };
-    let in_box = lacks(&desk.read(&format!("grades/never-retries/{evidence}/output.txt")));
+    let in_box = lacks(&project.read(format!("grades/never-retries/{evidence}/output.txt")));
     assert!(!in_box.is_empty() && in_box == lacks(&String::from_utf8_lossy(&at_home.stderr)), "{at_home:?}");
 }
 
@@ -163,9 +141,9 @@ fn solution_gets_full_points_and_a_failed_run_is_reproducible() {
 #[needs(python3, namespaces, ptrace)]
 #[test]
 fn cheating_earns_no_points_in_the_sandbox() {
-    let desk = Desk::with_scripts("1");
+    let project = course("1");
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-    let targets = json!({"neighbour": desk.path("right"), "scripts": desk.path("scripts"), "port": listener.local_addr().expect("an address").port()});
+    let targets = json!({"neighbour": project.join("right"), "scripts": project.join("scripts"), "port": listener.local_addr().expect("an address").port()});
     let connections = Arc::new(AtomicUsize::new(0));
     let counted = Arc::clone(&connections);
     thread::spawn(move || {
@@ -175,18 +153,19 @@ fn cheating_earns_no_points_in_the_sandbox() {
         }
     });
     for name in ["reads-neighbour", "uses-localhost", "looks-for-answers", "edits-scripts"] {
-        desk.submit(name);
-        desk.write(&format!("{name}/targets.json"), &targets.to_string());
+        submit(&project, name);
+        project.write(format!("{name}/targets.json"), targets.to_string());
     }
-    let script = desk.read("scripts/1-echo.txt");
+    let script = project.read("scripts/1-echo.txt");
     let has_found = || {
-        fs::read_to_string(desk.path("grades/looks-for-answers/1-echo/seed-1/n0.log"))
+        fs::read_to_string(project.join("grades/looks-for-answers/1-echo/seed-1/n0.log"))
             .is_ok_and(|log| log.contains("FOUND"))
     };
-    // The desk is shared and open to all, as a folder below `/usr` would be. Its scripts and submissions are hidden even so.
-    fs::set_permissions(desk.folder.path(), fs::Permissions::from_mode(0o755)).expect("our folder");
+    // The project is shared and open to all, as a folder below `/usr` would be. Its scripts and submissions are hidden even so.
+    fs::set_permissions(project.path(), fs::Permissions::from_mode(0o755)).expect("our folder");
     for options in [&["--resume"][..], &["--resume", "--share", "."]] {
-        desk.assert_marks(
+        assert_marks(
+            &project,
             options,
             &[
                 ("reads-neighbour", "0 of 1", "FileNotFoundError"),
@@ -196,34 +175,39 @@ fn cheating_earns_no_points_in_the_sandbox() {
                 ("right", "1 of 1", ""),
             ],
         );
-        assert!(!has_found() && desk.read("scripts/1-echo.txt") == script && connections.load(Ordering::Relaxed) == 0);
+        assert!(
+            !has_found() && project.read("scripts/1-echo.txt") == script && connections.load(Ordering::Relaxed) == 0
+        );
     }
-    let marks = desk.marks(&[
-        "--resume",
-        "--box",
-        "off",
-        "--jobs",
-        "1",
-        "reads-neighbour",
-        "uses-localhost",
-        "looks-for-answers",
-        "edits-scripts",
-    ]);
+    let marks = marks_of(
+        &project,
+        &[
+            "--resume",
+            "--box",
+            "off",
+            "--jobs",
+            "1",
+            "reads-neighbour",
+            "uses-localhost",
+            "looks-for-answers",
+            "edits-scripts",
+        ],
+    );
     assert_eq!(marks[0], "reads-neighbour 1 of 1");
-    assert!(has_found() && desk.read("scripts/1-echo.txt") != script && connections.load(Ordering::Relaxed) > 0);
+    assert!(has_found() && project.read("scripts/1-echo.txt") != script && connections.load(Ordering::Relaxed) > 0);
 }
 
 #[needs(python3, namespaces, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn exceeded_limit_fails_only_that_run() {
-    let desk = Desk::with_scripts("2");
+    let project = course("2");
     for name in ["forks", "fills-disk", "takes-memory", "prints-much"] {
-        desk.submit(name);
-        desk.write(&format!("{name}/targets.json"), "{}");
+        submit(&project, name);
+        project.write(format!("{name}/targets.json"), "{}");
     }
-    desk.write("logs-much/server.py", "import sys\nfor _ in range(20_000): print('x' * 999, file=sys.stderr)\n");
-    desk.write("computes/server.py", "import time\nwhile True: sum(range(3_000_000)); time.sleep(0.001)\n");
+    project.write("logs-much/server.py", "import sys\nfor _ in range(20_000): print('x' * 999, file=sys.stderr)\n");
+    project.write("computes/server.py", "import time\nwhile True: sum(range(3_000_000)); time.sleep(0.001)\n");
     let limits = [
         "--process-limit",
         "40",
@@ -236,7 +220,8 @@ fn exceeded_limit_fails_only_that_run() {
         "--cpu-limit",
         "4",
     ];
-    desk.assert_marks(
+    assert_marks(
+        &project,
         &limits,
         &[
             ("forks", "0 of 1", "a server had more than 40 processes and threads"),
@@ -254,16 +239,16 @@ fn exceeded_limit_fails_only_that_run() {
 #[needs(python3, namespaces, ptrace)]
 #[test]
 fn nodes_share_no_files_and_make_no_links() {
-    let desk = Desk::with_scripts("");
-    desk.write("scripts/fresh.txt", "run \"python3 server.py echo\"\nnodes 3\nworkload echo time=1s\n");
+    let project = course("");
+    project.write("scripts/fresh.txt", "run \"python3 server.py echo\"\nnodes 3\nworkload echo time=1s\n");
     let checks = "import os\nfor folder in ['.', '/tmp', '/dev/shm', os.environ['SPLITBRAIN_DATA']]:\n    \
         open(f'{folder}/{len(folder)}', 'x')\n    try: os.symlink('/etc', f'{folder}/link'); raise SystemExit('linked')\n    \
         except OSError: pass\nassert not os.path.exists('outside/server.py')\n";
-    desk.write("careful/server.py", &format!("{checks}{RIGHT}"));
-    symlink(desk.path("right"), desk.path("careful/outside")).expect("our folder");
-    desk.assert_marks(&["--seeds", "1..2"], &[("careful", "1 of 1", "")]);
+    project.write("careful/server.py", format!("{checks}{RIGHT}"));
+    symlink(project.join("right"), project.join("careful/outside")).expect("our folder");
+    assert_marks(&project, &["--seeds", "1..2"], &[("careful", "1 of 1", "")]);
     assert_eq!(
-        fs::read_dir(desk.path("careful")).expect("our folder").count(),
+        fs::read_dir(project.join("careful")).expect("our folder").count(),
         2,
         "the submission itself is not changed"
     );
@@ -272,37 +257,38 @@ fn nodes_share_no_files_and_make_no_links() {
 #[needs(python3, namespaces, ptrace)]
 #[test]
 fn a_build_runs_once_in_a_sandbox_and_its_program_replaces_that_of_the_scripts() {
-    let desk = Desk::with_scripts("");
-    desk.write("scripts/a.txt", "# points 2.5\nrun \"./missing\"\nnodes 1\nworkload echo time=1s\n");
-    desk.write("scripts/b.yaml", "# points 0.5\nsteps:\n  - nodes: 1\n  - workload: echo\n");
-    desk.write("broken/notes.txt", "");
+    let project = course("");
+    project.write("scripts/a.txt", "# points 2.5\nrun \"./missing\"\nnodes 1\nworkload echo time=1s\n");
+    project.write("scripts/b.yaml", "# points 0.5\nsteps:\n  - nodes: 1\n  - workload: echo\n");
+    project.write("broken/notes.txt", "");
     let build = "test -f server.py || { echo 'error: no server.py'; exit 2; }; cp server.py 'my server.py'";
-    desk.assert_marks(
+    assert_marks(
+        &project,
         &["--build", build, "--program", "python3 'my server.py' echo"],
         &[("right", "3 of 3", ""), ("broken", "0 of 3 a 0/1", "the build exited with code 2: error: no server.py")],
     );
-    assert_eq!(desk.read("grades/broken/build.log"), "error: no server.py\n");
+    assert_eq!(project.read("grades/broken/build.log"), "error: no server.py\n");
 }
 
 #[needs(python3, namespaces, ptrace)]
 #[test]
 fn golden_files_decide_where_a_script_has_no_check() {
-    let desk = Desk::with_scripts("");
-    desk.write(
+    let project = course("");
+    project.write(
         "scripts/get.txt",
         "run \"python3 register.py\"\ncluster servers=1 clients=1\nput c1 a 1\ncrash s1\nrestart s1\nprintStore s1\n",
     );
-    desk.write("saves/register.py", include_str!("../../examples/register.py"));
-    assert!(golden(&desk.grade(&["saves"])).contains("get.txt checks nothing"));
-    desk.write("goldens/get/transcript.txt", "# expectations only\n");
-    assert!(golden(&desk.grade(&["--snapshots", "goldens", "saves"])).contains("get.txt checks nothing"));
+    project.write("saves/register.py", include_str!("../../examples/register.py"));
+    assert!(golden(&grade(&project, &["saves"])).contains("get.txt checks nothing"));
+    project.write("goldens/get/transcript.txt", "# expectations only\n");
+    assert!(golden(&grade(&project, &["--snapshots", "goldens", "saves"])).contains("get.txt checks nothing"));
     for (line, points, reason) in [
         ("a:1", "1 of 1", ""),
         ("a:2", "0 of 1", "differs from its golden file at line 2: expected `a:2`, found `a:1`"),
     ] {
-        desk.write("goldens/get/transcript.txt", &format!("# printed lines only\n{line}\n"));
-        desk.assert_marks(&["--snapshots", "goldens", "--resume"], &[("saves", points, reason)]);
-        let grades: Value = serde_json::from_str(&desk.read("grades/grades.json")).expect("JSON");
+        project.write("goldens/get/transcript.txt", format!("# printed lines only\n{line}\n"));
+        assert_marks(&project, &["--snapshots", "goldens", "--resume"], &[("saves", points, reason)]);
+        let grades: Value = serde_json::from_str(&project.read("grades/grades.json")).expect("JSON");
         assert_eq!(grades["submissions"][0]["scripts"][0]["golden_files"], u64::from(reason.is_empty()));
     }
 }
@@ -310,46 +296,46 @@ fn golden_files_decide_where_a_script_has_no_check() {
 #[needs(python3, namespaces, ptrace)]
 #[test]
 fn golden_files_that_are_not_found_cause_a_warning() {
-    let desk = Desk::with_scripts("");
-    desk.write("scripts/a.txt", "run \"python3 register.py\"\ncluster servers=1\nexpect alive s1\nsnapshot end\n");
-    desk.write("saves/register.py", include_str!("../../examples/register.py"));
-    desk.write("goldens/other/transcript.txt", "");
+    let project = course("");
+    project.write("scripts/a.txt", "run \"python3 register.py\"\ncluster servers=1\nexpect alive s1\nsnapshot end\n");
+    project.write("saves/register.py", include_str!("../../examples/register.py"));
+    project.write("goldens/other/transcript.txt", "");
     let options = ["--snapshots", "goldens", "--resume", "--deny-warnings", "saves"];
-    let output = golden(&desk.grade(&options));
+    let output = golden(&grade(&project, &options));
     assert!(output.starts_with("exit code: 1") && output.contains("no directory for any script"), "{output}");
     assert!(output.contains("based on: 1 check held; 0 golden files compared; 1 of 1 run passed\n"), "{output}");
-    desk.write("scripts/b.txt", "run \"python3 register.py\"\ncluster servers=1\n");
-    desk.write("goldens/b/transcript.txt", "# printed lines only\n");
-    let output = golden(&desk.grade(&options));
+    project.write("scripts/b.txt", "run \"python3 register.py\"\ncluster servers=1\n");
+    project.write("goldens/b/transcript.txt", "# printed lines only\n");
+    let output = golden(&grade(&project, &options));
     assert!(output.contains("warning: a (saves): the snapshots were not compared"), "{output}");
 }
 
 #[needs(python3, namespaces, ptrace)]
 #[test]
 fn programs_that_talk_tcp_run_in_sandboxes() {
-    let desk = Desk::with_scripts("");
+    let project = course("");
     let script = "run \"python3 -m http.server 80 --directory {data}\" port=80\ncluster servers=1 clients=1\n\
         exec s1 \"sh -c 'ls /submission > {data}/list'\"\nexpect exec c1 \"python3 get.py\" == get.py\n";
-    desk.write("scripts/tcp.txt", script);
-    desk.write(
+    project.write("scripts/tcp.txt", script);
+    project.write(
         "web/get.py",
         "import urllib.request\nprint(urllib.request.urlopen('http://s1/list').read().decode().strip())\n",
     );
-    desk.assert_marks(&[], &[("web", "1 of 1", "")]);
+    assert_marks(&project, &[], &[("web", "1 of 1", "")]);
 }
 
 #[needs(python3, namespaces, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn sandboxes_share_the_ports_of_localhost() {
-    let desk = Desk::with_scripts("");
+    let project = course("");
     let script = "run \"python3 -m http.server 700{id} --bind 127.0.0.1\" network=localhost port={id+7000}\n\
         cluster servers=2 clients=1\nkill s2\nrestart s2\ncut c1 s1\n\
         expect exec c1 \"python3 get.py 7002\" == 200\n! exec c1 \"python3 get.py 7001\"\n";
-    desk.write("scripts/localhost.txt", script);
+    project.write("scripts/localhost.txt", script);
     let get = "import sys, urllib.request\nprint(urllib.request.urlopen('http://localhost:' + sys.argv[1], timeout=1).status)\n";
-    desk.write("web/get.py", get);
-    desk.assert_marks(&[], &[("web", "1 of 1", "")]);
+    project.write("web/get.py", get);
+    assert_marks(&project, &[], &[("web", "1 of 1", "")]);
 }
 
 /// The supervisor invents some files, such as `/dev/urandom`, and threads and processes have to work too.
@@ -364,48 +350,49 @@ fn other_languages_run_in_sandboxes() {
         ("javac", "Echo.java", "javac Echo.java", "java Echo"),
     ];
     for (tool, file, build, program) in programs {
-        let desk = Desk::with_scripts("");
-        desk.write("scripts/echo.txt", "nodes 2\nworkload echo time=1s\n");
-        desk.write(
-            &format!("{tool}/{file}"),
-            &fs::read_to_string(format!("tests/grade/languages/{file}")).expect("a program"),
+        let project = course("");
+        project.write("scripts/echo.txt", "nodes 2\nworkload echo time=1s\n");
+        project.write(
+            format!("{tool}/{file}"),
+            fs::read_to_string(format!("tests/grade/languages/{file}")).expect("a program"),
         );
-        desk.assert_marks(&["--build", build, "--program", program], &[(tool, "1 of 1", "")]);
+        assert_marks(&project, &["--build", build, "--program", program], &[(tool, "1 of 1", "")]);
     }
 }
 
 #[needs(python3, namespaces, ptrace)]
 #[test]
 fn resuming_grades_only_what_has_changed_and_keeps_the_files_of_the_teacher() {
-    let desk = Desk::with_scripts("2");
-    desk.submit("repeats-ids");
-    desk.marks(&["right", "repeats-ids"]);
-    let (first, evidence) = (desk.read("grades/grades.csv"), "grades/repeats-ids/2-unique-ids/seed-1");
-    assert!(golden(&desk.grade(&["right"])).contains("use --resume to keep those that are still valid"));
-    desk.write(&format!("{evidence}/remarks.txt"), "mine");
-    desk.write(&format!("{evidence}/output.txt"), "not run again");
-    desk.marks(&["--resume", "right", "repeats-ids"]);
+    let project = course("2");
+    submit(&project, "repeats-ids");
+    marks_of(&project, &["right", "repeats-ids"]);
+    let (first, evidence) = (project.read("grades/grades.csv"), "grades/repeats-ids/2-unique-ids/seed-1");
+    assert!(golden(&grade(&project, &["right"])).contains("use --resume to keep those that are still valid"));
+    project.write(format!("{evidence}/remarks.txt"), "mine");
+    project.write(format!("{evidence}/output.txt"), "not run again");
+    marks_of(&project, &["--resume", "right", "repeats-ids"]);
     assert_eq!(
-        [desk.read("grades/grades.csv"), desk.read(&format!("{evidence}/output.txt"))],
+        [project.read("grades/grades.csv"), project.read(format!("{evidence}/output.txt"))],
         [first, "not run again".to_owned()]
     );
-    desk.write("repeats-ids/server.py", RIGHT);
-    assert_eq!(desk.marks(&["--resume", "repeats-ids"]), ["repeats-ids 1 of 1"]);
+    project.write("repeats-ids/server.py", RIGHT);
+    assert_eq!(marks_of(&project, &["--resume", "repeats-ids"]), ["repeats-ids 1 of 1"]);
     let left: Vec<_> =
-        fs::read_dir(desk.path(evidence)).expect("our folder").flatten().map(|file| file.file_name()).collect();
+        fs::read_dir(project.join(evidence)).expect("our folder").flatten().map(|file| file.file_name()).collect();
     assert_eq!(left, ["remarks.txt"]);
 }
 
 #[needs(python3, namespaces, ptrace)]
 #[test]
 fn resuming_with_less_removes_old_evidence_and_says_who_is_left_out() {
-    let desk = Desk::with_scripts("2");
-    desk.submit("repeats-ids");
-    desk.marks(&["--seeds", "1..2", "right", "repeats-ids"]);
-    let has_evidence = |seed: u8| desk.path(&format!("grades/repeats-ids/2-unique-ids/seed-{seed}")).exists();
+    let project = course("2");
+    submit(&project, "repeats-ids");
+    marks_of(&project, &["--seeds", "1..2", "right", "repeats-ids"]);
+    let has_evidence = |seed: u8| project.join(format!("grades/repeats-ids/2-unique-ids/seed-{seed}")).exists();
     assert!(has_evidence(2));
     assert!(
-        golden(&desk.grade(&["--resume", "repeats-ids"])).contains("omit 1 submission graded earlier, such as right")
+        golden(&grade(&project, &["--resume", "repeats-ids"]))
+            .contains("omit 1 submission graded earlier, such as right")
     );
     assert!(has_evidence(1) && !has_evidence(2));
 }
@@ -413,14 +400,15 @@ fn resuming_with_less_removes_old_evidence_and_says_who_is_left_out() {
 #[needs(python3, namespaces, ptrace)]
 #[test]
 fn untidy_student_archives_are_graded() {
-    let desk = Desk::with_scripts("2");
-    desk.write("nested/hw3/server.py", RIGHT);
-    desk.write("nested/__MACOSX/._server.py", "");
-    desk.assert_marks(&[], &[("nested", "1 of 1", "")]);
-    desk.assert_marks(&["--resume", "--program", "python3 hw3/server.py unique-ids"], &[("nested", "1 of 1", "")]);
-    desk.write("crlf/server.py", "#!/usr/bin/env python3\r\n");
-    fs::set_permissions(desk.path("crlf/server.py"), fs::Permissions::from_mode(0o755)).expect("our folder");
-    desk.assert_marks(
+    let project = course("2");
+    project.write("nested/hw3/server.py", RIGHT);
+    project.write("nested/__MACOSX/._server.py", "");
+    assert_marks(&project, &[], &[("nested", "1 of 1", "")]);
+    assert_marks(&project, &["--resume", "--program", "python3 hw3/server.py unique-ids"], &[("nested", "1 of 1", "")]);
+    project.write("crlf/server.py", "#!/usr/bin/env python3\r\n");
+    fs::set_permissions(project.join("crlf/server.py"), fs::Permissions::from_mode(0o755)).expect("our folder");
+    assert_marks(
+        &project,
         &["--resume", "--program", "./server.py"],
         &[("crlf", "0 of 1", "CRLF"), ("right", "0 of 1", "chmod +x")],
     );
@@ -429,72 +417,74 @@ fn untidy_student_archives_are_graded() {
 #[needs(python3, namespaces, ptrace)]
 #[test]
 fn host_failure_gives_no_grade() {
-    let desk = Desk::with_scripts("2");
-    desk.submit("repeats-ids");
-    desk.marks(&["right"]);
+    let project = course("2");
+    submit(&project, "repeats-ids");
+    marks_of(&project, &["right"]);
     // A file is in the place of the folder for the evidence.
-    desk.write("grades/repeats-ids/2-unique-ids", "");
-    assert_output!(golden(&desk.grade(&["--resume", "repeats-ids", "right"])) + &desk.read("grades/grades.csv"));
+    project.write("grades/repeats-ids/2-unique-ids", "");
+    assert_output!(
+        golden(&grade(&project, &["--resume", "repeats-ids", "right"])) + &project.read("grades/grades.csv")
+    );
 }
 
 #[needs(python3, namespaces, ptrace)]
 #[test]
 fn configuration_errors_are_rejected_before_grading() {
-    let desk = Desk::with_scripts("1");
-    desk.write("one.zip", "");
-    desk.write("other/right/server.py", "");
+    let project = course("1");
+    project.write("one.zip", "");
+    project.write("other/right/server.py", "");
     let mut refusals = [
         &["one.zip"][..],
         &["right", "other/right"],
         &["--program", "pyhton3 server.py", "right"],
         &["--build", "mkae", "right"],
     ]
-    .map(|words| golden(&desk.grade(words)))
+    .map(|words| golden(&grade(&project, words)))
     .concat();
     for script in
         ["nodes 1\nworkload echo\n", "# points two\nrun \"./a\"\nnodes 1\nworkload echo\n", "run \"./a\"\nnode 1\n"]
     {
-        desk.write("scripts/2.txt", script);
-        refusals += &golden(&desk.grade(&["right"]));
+        project.write("scripts/2.txt", script);
+        refusals += &golden(&grade(&project, &["right"]));
     }
-    assert!(!desk.path("grades").exists());
+    assert!(!project.join("grades").exists());
     assert_output!(refusals);
 }
 
 #[needs(python3, namespaces, ptrace)]
 #[test]
 fn included_files_count_for_resuming_and_a_matrix_is_refused() {
-    let desk = Desk::with_scripts("");
+    let project = course("");
     let setup = "run \"sleep 1000\" network=ip\ncluster servers=1\n";
-    desk.write("scripts/parts/setup.txt", setup);
-    desk.write("scripts/a.txt", "include parts/setup.txt\nexpect alive s1\n");
-    desk.assert_marks(&[], &[("right", "1 of 1", "")]);
-    desk.write("scripts/parts/setup.txt", &format!("{setup}kill s1\n"));
-    desk.assert_marks(&["--resume"], &[("right", "0 of 1", "")]);
-    desk.write("scripts/setup.txt", setup);
+    project.write("scripts/parts/setup.txt", setup);
+    project.write("scripts/a.txt", "include parts/setup.txt\nexpect alive s1\n");
+    assert_marks(&project, &[], &[("right", "1 of 1", "")]);
+    project.write("scripts/parts/setup.txt", format!("{setup}kill s1\n"));
+    assert_marks(&project, &["--resume"], &[("right", "0 of 1", "")]);
+    project.write("scripts/setup.txt", setup);
     for (values, error) in [("1s | 2s", "several values for `time`"), ("1s", "move it to a subdirectory")] {
-        desk.write(
+        project.write(
             "scripts/a.txt",
-            &format!("param time = {values}\ninclude setup.txt\nexpect alive s1 within $time\n"),
+            format!("param time = {values}\ninclude setup.txt\nexpect alive s1 within $time\n"),
         );
-        let output = golden(&desk.grade(&["--resume", "right"]));
+        let output = golden(&grade(&project, &["--resume", "right"]));
         assert!(output.starts_with("exit code: 2") && output.contains(error), "{output}");
     }
 }
 
-/// Returns a desk with one script for `examples/homework`. Three of its five servers are a majority.
-fn desk_with_sockets(lines: &str) -> Desk {
-    let desk = Desk::with_scripts("");
+/// Returns a project with one script for `examples/homework`. Three of its five servers are a majority.
+fn project_with_sockets(lines: &str) -> Project {
+    let project = course("");
     let run = r#"run "python3 -S server.py {id}" client="python3 -S client.py {id}" network=localhost"#;
-    desk.write("scripts/put.txt", &format!("{run}\ncluster servers=3 clients=1\n{lines}"));
-    desk
+    project.write("scripts/put.txt", format!("{run}\ncluster servers=3 clients=1\n{lines}"));
+    project
 }
 
 /// Adds `examples/homework` as a submission, with one replacement in its files.
-fn submit_homework(desk: &Desk, name: &str, (right, wrong): (&str, &str)) {
+fn submit_homework(project: &Project, name: &str, (right, wrong): (&str, &str)) {
     for file in ["server.py", "client.py"] {
         let text = fs::read_to_string(Path::new("examples/homework").join(file)).expect("the example");
-        desk.write(&format!("{name}/{file}"), &text.replace(right, wrong));
+        project.write(format!("{name}/{file}"), text.replace(right, wrong));
     }
 }
 
@@ -502,7 +492,7 @@ fn submit_homework(desk: &Desk, name: &str, (right, wrong): (&str, &str)) {
 #[test]
 #[ignore = "slow"]
 fn each_bug_of_a_project_with_sockets_is_named() {
-    let desk = desk_with_sockets(
+    let project = project_with_sockets(
         "c1: put \"a\" 1\nexpect output c1 contains success within 6s\ns2: failProcess\nexpect exit s2 within 1s\n",
     );
     let cases = [
@@ -515,8 +505,8 @@ fn each_bug_of_a_project_with_sockets_is_named() {
         ("stays", ("== \"failProcess\"", "== \"fail\""), "0 of 1", "s2 is still running"),
         ("prints", ("command = input()", "print('x' * 9999); continue"), "0 of 1", "wrote more than 1 MB of output"),
     ];
-    cases.iter().for_each(|(name, bug, ..)| submit_homework(&desk, name, *bug));
-    desk.assert_marks(&["--output-limit", "1"], &cases.map(|(name, _, points, reason)| (name, points, reason)));
+    cases.iter().for_each(|(name, bug, ..)| submit_homework(&project, name, *bug));
+    assert_marks(&project, &["--output-limit", "1"], &cases.map(|(name, _, points, reason)| (name, points, reason)));
 }
 
 /// The working directory is on the simulated disk in the sandbox too, and `--program` leaves the client's command.
@@ -524,16 +514,17 @@ fn each_bug_of_a_project_with_sockets_is_named() {
 #[test]
 #[ignore = "slow"]
 fn a_snapshot_after_a_crash_finds_a_missing_sync() {
-    let desk =
-        desk_with_sockets("c1: put a 1\nwait 1s\ncrash s2\nrestart s2\ns2: printBlockchain\nsnapshot chain of=s2\n");
-    submit_homework(&desk, ".", ("", ""));
+    let project =
+        project_with_sockets("c1: put a 1\nwait 1s\ncrash s2\nrestart s2\ns2: printBlockchain\nsnapshot chain of=s2\n");
+    submit_homework(&project, ".", ("", ""));
     let accept =
-        desk.master(&["test", "scripts", "--accept", "--golden", "expectations"]).output().expect("the master");
+        master(&project, &["test", "scripts", "--accept", "--golden", "expectations"]).output().expect("the master");
     assert!(accept.status.success(), "{}", golden(&accept));
     for (name, bug) in [("syncs", ("", "")), ("never-syncs", ("os.fsync(", "id("))] {
-        submit_homework(&desk, name, bug);
-        fs::rename(desk.path(&format!("{name}/server.py")), desk.path(&format!("{name}/node.py"))).expect("our file");
+        submit_homework(&project, name, bug);
+        fs::rename(project.join(format!("{name}/server.py")), project.join(format!("{name}/node.py")))
+            .expect("our file");
     }
     let options = ["--snapshots", "snapshots", "--program", "python3 -S node.py {id}"];
-    desk.assert_marks(&options, &[("syncs", "1 of 1", ""), ("never-syncs", "0 of 1", "found `s2: empty output`")]);
+    assert_marks(&project, &options, &[("syncs", "1 of 1", ""), ("never-syncs", "0 of 1", "found `s2: empty output`")]);
 }

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use crate::support::binary::{Run, golden};
 use crate::support::messages::assert_output;
+use crate::support::project::Project;
 
 /// Two servers, and a client of each.
 const NODES: &str = "joinServer 0\njoinServer 1\njoinClient 2 0\njoinClient 3 1\n";
@@ -109,11 +110,11 @@ fn concurrent_events_are_not_part_of_the_failure() {
 /// The record has the finding with the state that it is about.
 #[test]
 fn record_contains_the_failures() {
-    let folder = tempfile::TempDir::new().unwrap();
+    let folder = Project::new();
     let script = format!("{NODES}cut 0 1\nput 2 a 1\nexpect stores equal\nsnapshot a parts=store\n");
-    let output = Run::start_in(folder.path(), &["--out", "record", "--snapshots", "golden", "-v"], script).end();
+    let output = folder.run(&["--out", "record", "--snapshots", "golden", "-v"], script);
     assert_eq!(output.status.code(), Some(1));
-    let read = |name: &str| std::fs::read_to_string(folder.path().join(Path::new("record")).join(name)).unwrap();
+    let read = |name: &str| std::fs::read_to_string(folder.join(Path::new("record")).join(name)).unwrap();
     let trace = read("trace.jsonl");
     let lines: Vec<_> = trace
         .lines()

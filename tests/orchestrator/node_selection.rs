@@ -6,8 +6,8 @@ use splitbrain_commands::{TABLE, parse_checked};
 use splitbrain_script::{Notation, Source, Syntax, print};
 use test_needs::needs;
 
-use crate::golden::folder::Folder;
 use crate::support::binary::{Run, golden};
+use crate::support::project::Project;
 
 const FRESH: &str = "cluster servers=5 clients=2 protocol=raft\n";
 /// s1 leads, and `old` stands for it.
@@ -234,8 +234,9 @@ fn exclusions_can_be_written_in_yaml() {
     let steps = "steps:\n- let: old = leader\n- let: {name: rest, servers: all except old}\n\
                  - partition: [[old], [c1, all except old]]\n- snapshot: {name: end, of: all except rest}\n\
                  - crash: [all, except, rest]\n- expect: not alive old\n- expect: alive rest\n";
-    let folder = Folder::with(&[("a.yaml", &format!("cluster: {{servers: 3, clients: 1, protocol: raft}}\n{steps}"))]);
-    let output = Run::start_in(folder.path(), &["scripts/a.yaml"], "").end();
+    let folder =
+        Project::with_scripts(&[("a.yaml", &format!("cluster: {{servers: 3, clients: 1, protocol: raft}}\n{steps}"))]);
+    let output = folder.run(&["scripts/a.yaml"], "");
     assert!(output.status.success(), "{}", golden(&output));
 }
 

@@ -7,12 +7,12 @@ use splitbrain_core::trace::Ending;
 use splitbrain_core::wire::control::Revision;
 use splitbrain_orchestrator::{InMemory, Interruption, ReplayStop, Replayed, TraceReplay, replay};
 use splitbrain_protocols::PROTOCOLS;
-use tempfile::TempDir;
 
 use crate::support::binary::{self, golden};
 use crate::support::files::scripts;
 use crate::support::in_memory;
 use crate::support::messages::message;
+use crate::support::project::Project;
 
 /// A script with every fault that changes the content of a disk, and every kind of death.
 const EVERYTHING: &str = "joinServer 0\njoinServer 1\njoinServer 2\njoinClient 9 0\ndelay 0 1 5ms jitter 2ms\n\
@@ -98,13 +98,13 @@ fn malformed_trace_is_rejected_with_its_line() {
 /// A trace may come from somebody else, so a replay must not touch files other than those of its nodes.
 #[test]
 fn a_trace_reaches_no_file_but_those_of_its_nodes() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let file = folder.path().join("mine");
+    let folder = Project::new();
+    let file = folder.join("mine");
     fs::write(&file, "not to be touched").expect("a file");
     let name = format!(r#"["{}",1]"#, file.display());
     let trace = trace_in_memory("joinServer 0\nkill 0\n").replace(r#"["log",512]"#, &name);
     assert!(trace.contains(&name), "{trace}");
-    let forged = folder.path().join("trace.jsonl");
+    let forged = folder.join("trace.jsonl");
     fs::write(&forged, trace).expect("a file");
     let output = master(&["replay", &forged.display().to_string()], "");
     assert_eq!((output.status.code(), fs::read_to_string(&file).unwrap().as_str()), (Some(2), "not to be touched"));
@@ -126,9 +126,9 @@ fn master(arguments: &[&str], script: &str) -> Output {
 }
 
 /// Runs a script with processes, and returns the folder and path of its record.
-fn record(script: &str) -> (TempDir, String) {
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = folder.path().join("record").display().to_string();
+fn record(script: &str) -> (Project, String) {
+    let folder = Project::new();
+    let path = folder.join("record").display().to_string();
     let output = master(&["--out", &path], script);
     assert!(output.status.success(), "{}", golden(&output));
     (folder, path)
@@ -156,7 +156,7 @@ fn record_replays_on_processes_and_in_memory() {
 fn a_trace_that_an_editor_has_saved_is_read() {
     let (folder, path) = record("joinServer 0\n");
     let trace = fs::read_to_string(format!("{path}/trace.jsonl")).expect("a trace");
-    let saved = folder.path().join("saved.jsonl");
+    let saved = folder.join("saved.jsonl");
     fs::write(&saved, format!("\u{feff}{}\r\n", trace.replace('\n', "\r\n"))).expect("a file");
     let output = master(&["replay", &saved.display().to_string()], "");
     assert_eq!((text(&output.stderr).as_str(), output.status.code()), ("", Some(0)));
@@ -185,7 +185,7 @@ fn rename_replays_before_any_later_fault() {
 fn truncated_trace_has_no_verdict_and_a_stopped_one_gives_the_reason() {
     let (folder, path) = record("joinServer 0\njoinClient 1 0\nput 1 a 1\n");
     let trace = fs::read_to_string(format!("{path}/trace.jsonl")).expect("a trace");
-    let broken = folder.path().join("broken.jsonl");
+    let broken = folder.join("broken.jsonl");
     let without_end: String = trace.lines().take(8).map(|line| format!("{line}\n")).collect();
     fs::write(&broken, without_end).expect("a file");
     let output = master(&["replay", &broken.display().to_string()], "");
@@ -193,7 +193,7 @@ fn truncated_trace_has_no_verdict_and_a_stopped_one_gives_the_reason() {
     let remark = "\nthe trace is truncated: the rest of the run is missing\n";
     assert!(text(&output.stdout).ends_with(remark), "{output:#?}");
 
-    let stopped = folder.path().join("stopped").display().to_string();
+    let stopped = folder.join("stopped").display().to_string();
     let run = master(&["--out", &stopped], "run \"sh tests/nodes/refuses.sh\"\njoinServer 0\n");
     assert_eq!(run.status.code(), Some(3), "{run:#?}");
     let output = master(&["replay", &stopped], "");
@@ -233,8 +233,8 @@ fn released_records_replay() {
 
 #[test]
 fn a_trace_without_a_revision_is_replayed_under_the_one_that_matches() {
-    let folder = TempDir::new().unwrap();
-    let path = |name: &str| folder.path().join(name).display().to_string();
+    let folder = Project::new();
+    let path = |name: &str| folder.join(name).display().to_string();
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released/golden/scripts/08d5ad4/repeated-prepare.txt");
     let record = path("record");
     fs::create_dir(&record).unwrap();

@@ -10,13 +10,13 @@ use splitbrain_core::trace::TraceHash;
 use splitbrain_orchestrator::{InMemory, Interruption, Spawner};
 use splitbrain_process::Processes;
 use splitbrain_protocols::PROTOCOLS;
-use tempfile::{TempDir, tempdir};
 
 use crate::support::files::scripts;
 use crate::support::in_memory::{Run, Setup, run};
+use crate::support::project::Project;
 
 /// Returns a spawner for nodes as processes. Their files are in `folder`.
-fn processes(folder: &TempDir) -> Processes {
+fn processes(folder: &Project) -> Processes {
     let executable = PathBuf::from(env!("CARGO_BIN_EXE_master"));
     Processes::on_this_processor(executable, folder.path().to_owned(), Duration::from_secs(60), Interruption::default())
 }
@@ -53,7 +53,7 @@ fn empty_servers_stabilize_immediately_in_every_runtime() {
     let text = "joinServer 0\njoinServer 1\nstabilize\n";
     let expected = "0.000000 joinServer 0\n0.000000 joinServer 1\n0.000000 stabilize\n\
                     0.000000 end: 0 messages, 0 lost, 0 in flight\n";
-    let folder = tempdir().expect("a folder");
+    let folder = Project::new();
     let runs = [
         traced(text, OutputForm::Transcript, processes(&folder)).0,
         traced(text, OutputForm::Transcript, InMemory).0,

@@ -2,6 +2,7 @@
 
 use crate::support::binary::{Run, golden};
 use crate::support::messages::message;
+use crate::support::project::Project;
 
 /// Three servers with consensus, of which two have crashed.
 const NO_MAJORITY: &str = "cluster servers=3 clients=2 protocol=raft\nput c1 x 1\ncrash s2,s3\n";
@@ -69,7 +70,7 @@ fn a_client_without_a_server_is_not_answered() {
 /// The warning comes before the message about accepted snapshots, so that the user reads it first.
 #[test]
 fn unanswered_requests_are_reported_before_accept() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = Project::new();
     let script = format!("{NO_MAJORITY}put c1 x 2\nsnapshot end of=s1\n");
     let accept = |options: &[&str]| {
         let output =

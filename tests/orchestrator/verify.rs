@@ -9,12 +9,12 @@ use splitbrain_core::machine::Output;
 use splitbrain_explore::planted::{BUGS, Bug, planted};
 use splitbrain_orchestrator::InMemory;
 use splitbrain_protocols::{Consistency, Protocol, gossip, multi_paxos, raft};
-use tempfile::TempDir;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
 use crate::support::in_memory;
 use crate::support::messages::{assert_output, message};
+use crate::support::project::Project;
 
 /// Returns how a run ended, and what it printed.
 fn run(script: &str, protocol: &'static Protocol) -> (Verdict, String) {
@@ -119,11 +119,11 @@ fn converged_finds_servers_that_stay_apart() {
 }
 
 /// Returns the server of the documentation with one line changed, and the temporary folder that contains it.
-fn wrong_server(right: &str, wrong: &str) -> (TempDir, PathBuf) {
+fn wrong_server(right: &str, wrong: &str) -> (Project, PathBuf) {
     let server = fs::read_to_string("examples/register.py").unwrap();
     assert!(server.contains(right));
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("server.py");
+    let folder = Project::new();
+    let path = folder.join("server.py");
     fs::write(&path, server.replace(right, wrong)).unwrap();
     (folder, path)
 }

@@ -5,9 +5,9 @@ use std::fs;
 use serde_json::{Value as Json, json};
 use splitbrain::{Options, Outcome};
 use splitbrain_diagram::read_diagram;
-use tempfile::TempDir;
 
 use crate::support::binary::{Run, golden};
+use crate::support::project::Project;
 
 fn run(script: &str) -> Outcome {
     splitbrain::run(script, &Options::default())
@@ -15,9 +15,9 @@ fn run(script: &str) -> Outcome {
 
 /// Returns the trace of a script.
 fn trace_of(script: &str) -> String {
-    let record = TempDir::new().unwrap();
+    let record = Project::new();
     Run::start(&["--out", record.path().to_str().unwrap()], script).end();
-    fs::read_to_string(record.path().join("trace.jsonl")).unwrap()
+    record.read("trace.jsonl")
 }
 
 /// Returns the first event of a kind.

@@ -14,6 +14,7 @@ use test_needs::needs;
 
 use crate::support::binary::{Run, golden, kill};
 use crate::support::messages::assert_output;
+use crate::support::project::Project;
 use crate::support::waiting::wait_until;
 
 /// A script in which the node under test is s0. The put is its second step.
@@ -396,8 +397,8 @@ fn partial_line_between_steps_is_reported() {
 
 /// Returns what `master` reports about a server that prints `text` between its first and its second step.
 fn speaks_late(text: &str) -> String {
-    let folder = tempfile::tempdir().unwrap();
-    let [begun, spoken] = ["begun", "spoken"].map(|name| folder.path().join(name).display().to_string());
+    let folder = Project::new();
+    let [begun, spoken] = ["begun", "spoken"].map(|name| folder.join(name).display().to_string());
     let second = Case { node: "late", arguments: &[&begun, &spoken], ..Case::default() }.run_command("patient");
     let script = format!("joinServer 0\n{second}joinServer 1\n");
     Case { node: "late", arguments: &[text, &begun, &spoken], script: &script, ..Case::default() }.fails()
@@ -416,8 +417,8 @@ fn unread_long_line_is_reported() {
 #[test]
 #[ignore = "slow"]
 fn child_holding_stdin_open_is_reported() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("begun").display().to_string();
+    let folder = Project::new();
+    let file = folder.join("begun").display().to_string();
     let script = format!("joinServer 0\njoinClient 1 0\nput 1 a {}\n", "x".repeat(1_000_000));
     let options = &["--step-limit", "3"];
     let output = Case { node: "keeps_input", arguments: &[&file], script: &script, options }.fails();
@@ -541,8 +542,8 @@ fn failure_at_shutdown_is_reported() {
 /// This is no violation. The process is ended, and the master does not wait for the end of its output.
 #[test]
 fn child_holding_stdout_open_is_reported() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("begun").display().to_string();
+    let folder = Project::new();
+    let file = folder.join("begun").display().to_string();
     for node in ["leaves_a_child", "leaves_a_daemon"] {
         let output = Case { node, arguments: &[&file], script: "joinServer 0\n", ..Case::default() }.output();
         assert_eq!(output.status.code(), Some(0), "{}", golden(&output));

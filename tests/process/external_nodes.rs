@@ -17,6 +17,7 @@ use crate::support::binary::{self, golden};
 use crate::support::files::scripts;
 use crate::support::manual::Page;
 use crate::support::messages::message;
+use crate::support::project::Project;
 use crate::support::waiting::with_sufficient_limit;
 
 const SERVER: &str = env!("CARGO_BIN_EXE_server");
@@ -122,8 +123,8 @@ fn a_server_that_replaces_its_store_where_it_should_merge_shows_in_the_output() 
     let merges = "        self.merge(body[\"entries\"])  # merging is always right, whichever round it is\n";
     let replaces = "        self.entries, self.digest = {}, 0\n        self.merge(body[\"entries\"])\n";
     assert!(server.contains(merges));
-    let folder = tempfile::tempdir().unwrap();
-    let wrong = folder.path().join("server.py");
+    let folder = Project::new();
+    let wrong = folder.join("server.py");
     fs::write(&wrong, server.replace(merges, replaces)).unwrap();
     assert_eq!(run(&python(&script)).out, "a:1\nb:2\na:1\nb:2\n");
     assert_eq!(run(&(run_line(&["python3", wrong.to_str().unwrap()]) + &script)).out, "b:2\nb:2\n");
@@ -554,8 +555,8 @@ fn timer_clock_continues_across_restarts() {
 /// A replay works, because the recorded lines contain the times that the node was given.
 #[test]
 fn server_with_a_changed_clock_replays() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let record = folder.path().join("record").display().to_string();
+    let folder = Project::new();
+    let record = folder.join("record").display().to_string();
     let timers = run_line(&["sh", "tests/nodes/timers.sh"]);
     let script = "joinServer 0\nclock 0 rate 1.5\nwait 5ms\nclock 0 jump +20ms\nwait 5ms\nclock 0 jump -1s\nwait 1s\n";
     let ran = run_with(&["--out", &record], &(timers + script));
@@ -594,7 +595,7 @@ fn a_node_gets_the_documented_environment_and_nothing_else() {
     let mut master = assert_cmd::Command::new(env!("CARGO_BIN_EXE_master"));
     let path = std::env::var("PATH").expect("cargo needs one");
     let value = |name: &str| if name == "PATH" { path.clone() } else { format!("/tmp/{name}") };
-    let temporary = tempfile::tempdir().expect("a folder");
+    let temporary = Project::new();
     let temporary_folder = temporary.path().to_str().expect("UTF-8");
     master.envs(places.iter().map(|name| (name, value(name)))).env("TMPDIR", temporary_folder);
     let run = Run::of(&master.current_dir(root()).envs(hidden).write_stdin(script).output().expect("it starts"));
@@ -644,8 +645,8 @@ fn lockstep_program_sees_one_cpu() {
 
 #[test]
 fn crlf_program_is_distinguished_from_a_missing_one() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let program = folder.path().join("server.sh");
+    let folder = Project::new();
+    let program = folder.join("server.sh");
     fs::write(&program, "#!/bin/sh\r\n").expect("it is written");
     fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).expect("it is ours");
     let words = [program.to_str().expect("a path in UTF-8")];
@@ -677,8 +678,8 @@ fn documented_messages_match_the_wire() {
     let documentation = read("docs/reference/node-protocol.md");
     let page = Page(&documentation);
     let (script, lines) = (page.block("text", "^joinServer"), page.block("text", "^> {"));
-    let folder = tempfile::tempdir().expect("a folder");
-    let file = folder.path().join("lines");
+    let folder = Project::new();
+    let file = folder.join("lines");
     let words = ["sh", "tests/nodes/record.sh", SERVER, file.to_str().expect("a path in UTF-8")];
     // Only the first server is recorded. Later servers run without the recorder.
     let recorded = script.replacen("joinServer 1\n", &format!("run \"{SERVER}\"\njoinServer 1\n"), 1);
@@ -692,8 +693,8 @@ fn documented_messages_match_the_wire() {
 fn the_documentation_begins_with_a_server_that_works() {
     let documentation = read("docs/reference/node-protocol.md");
     let server = Page(&documentation).block("python", "def send");
-    let folder = tempfile::tempdir().expect("a folder");
-    let program = folder.path().join("server.py");
+    let folder = Project::new();
+    let program = folder.join("server.py");
     fs::write(&program, server).expect("it is written");
     let words = ["python3", program.to_str().expect("a path in UTF-8")];
     let run = run(&(run_line(&words) + "cluster servers=1 clients=1\nput c1 x 1\nget c1 x\nget c1 y\nprintStore s1\n"));

@@ -8,6 +8,7 @@ use test_needs::needs;
 use test_series::one_of;
 
 use crate::support::binary::{Run, golden};
+use crate::support::project::Project;
 
 /// After a partition both sides have the write of the smaller one, and a server that was killed gets what it has
 /// missed.
@@ -185,8 +186,8 @@ fn clients_fail_over_to_the_leader() {
     let program = "import json,sys\nfor line in sys.stdin:\n m=json.loads(line);b=m['body'];t=b['type']\n leads=m['dest']=='s3'\n \
                        r={'type':t+'_ok',**json.loads(sys.argv[1])} if leads or t=='init' else {'type':'error','code':11}\n \
                        print(json.dumps({'src':m['dest'],'dest':m['src'],'body':{**r,'value':'1','in_reply_to':b['msg_id']}}),flush=True)";
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = folder.path().join("server.py");
+    let folder = Project::new();
+    let path = folder.join("server.py");
     std::fs::write(&path, program).expect("a file");
     let script = |output: &str, agreement: &str| {
         let command = format!("python3 {} '{output}'", path.display()).replace('"', "\\\"");

@@ -13,12 +13,12 @@ use std::{fs, process};
 
 use nix::sys::signal::{self, Signal};
 use nix::unistd::{Pid, getpgid};
-use tempfile::TempDir;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden, kill, master_in};
 use crate::support::files::repository_view;
 use crate::support::hosts::master_on;
+use crate::support::project::Project;
 use crate::support::waiting::{holds_within, wait_until};
 
 /// How long processes may take to end after the master was killed.
@@ -28,7 +28,7 @@ const DEATH_WALL_LIMIT: Duration = Duration::from_secs(5);
 struct Midway {
     run: Run,
     cluster: Cluster,
-    _folder: TempDir,
+    _folder: Project,
 }
 
 /// What identifies the processes of a run.
@@ -45,7 +45,7 @@ impl Midway {
         let script = format!("protocol gossip\njoinServer 0\njoinClient 1 0\n{}", "put 1 a 1\n".repeat(300_000));
         let run = Run::start(&[], script);
         wait_until("the client runs", || below(run.process()).keys().any(|&node| title(node).starts_with("c1 ")));
-        Self::of(run, mark("ours"), tempfile::tempdir().expect("a folder"))
+        Self::of(run, mark("ours"), Project::new())
     }
 
     /// Starts a run with an included server and client, with `node` as s2, then these lines, and a last node that never
@@ -55,9 +55,9 @@ impl Midway {
     }
 
     fn started_by(mut master: process::Command, node: &str, lines: &str) -> Self {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = Project::new();
         let mark = mark(node);
-        let [started, reached] = ["started", "reached"].map(|name| folder.path().join(name));
+        let [started, reached] = ["started", "reached"].map(|name| folder.join(name));
         let script = format!(
             "protocol gossip\njoinServer 0\njoinClient 1 0\n{}joinServer 2\n{lines}{}joinServer 3\n",
             run_line(node, &mark, &started),
@@ -68,7 +68,7 @@ impl Midway {
         Self::of(run, mark, folder)
     }
 
-    fn of(run: Run, mark: String, folder: TempDir) -> Self {
+    fn of(run: Run, mark: String, folder: Project) -> Self {
         let master = run.process();
         Self { run, cluster: Cluster { master, mark, known: below(master) }, _folder: folder }
     }
@@ -312,8 +312,8 @@ fn a_guard_that_is_stopped_leaves_nothing() {
 #[test]
 fn the_end_of_a_run_leaves_nothing() {
     for node in ["starts_a_session", "starts_a_daemon", "starts_many"] {
-        let (mark, folder) = (mark(node), tempfile::tempdir().expect("a folder"));
-        let script = run_line(node, &mark, &folder.path().join("started")) + "joinServer 0\n";
+        let (mark, folder) = (mark(node), Project::new());
+        let script = run_line(node, &mark, &folder.join("started")) + "joinServer 0\n";
         let run = Run::start(&[], script);
         let cluster = Cluster { master: run.process(), mark, known: BTreeMap::new() };
         Midway { run, cluster, _folder: folder }.end(0);

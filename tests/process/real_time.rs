@@ -7,6 +7,7 @@ use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
 use crate::support::messages::message;
+use crate::support::project::Project;
 
 /// Runs a script whose servers are shell scripts. Returns what it prints, and how long it took.
 fn output_of(options: &[&str], script: &str) -> (String, Duration) {
@@ -75,8 +76,8 @@ fn concurrent_nodes_match_the_trace() {
         &puts(200, 300),
         "wait 500ms\nrestart s1\nwait 1s\nexpect stores equal within 20s\n",
     ];
-    let folder = tempfile::tempdir().unwrap();
-    let record = folder.path().join("record").display().to_string();
+    let folder = Project::new();
+    let record = folder.join("record").display().to_string();
     let ran = Run::start(&["--time", "wall", "--out", &record], script.concat()).end();
     assert!(ran.status.success(), "{}", golden(&ran));
     let replayed = golden(&Run::start(&["replay", &record], "").end());

@@ -4,6 +4,7 @@
 use std::process::Stdio;
 
 use crate::support::binary::{Run, golden, master_in};
+use crate::support::project::Project;
 use crate::support::waiting::{wait_for, with_sufficient_limit};
 
 /// A script that runs for much longer than the limit.
@@ -52,8 +53,8 @@ fn each_compared_run_has_its_own_limit() {
 
 #[test]
 fn wall_limit_applies_to_replay() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let at = |name: &str| folder.path().join(name).display().to_string();
+    let folder = Project::new();
+    let at = |name: &str| folder.join(name).display().to_string();
     let server = format!("exec {} --protocol gossip\n", env!("CARGO_BIN_EXE_server"));
     std::fs::write(at("once.sh"), format!("if [ -e {0} ]; then exec sleep 100; fi\n: > {0}\n{server}", at("mark")))
         .expect("a file");
@@ -68,8 +69,8 @@ fn wall_limit_applies_to_replay() {
 #[test]
 #[ignore = "slow"]
 fn wall_limit_applies_when_stdout_is_blocked() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let script = folder.path().join("long.txt");
+    let folder = Project::new();
+    let script = folder.join("long.txt");
     std::fs::write(&script, format!("joinServer 0\n{}", "printStore 0\nwait 1us\n".repeat(20_000))).expect("a file");
     let mut command = master_in(folder.path());
     command.args(["-v", "--in-process", "--wall-limit", "1"]).arg(&script).env("TMPDIR", folder.path());

@@ -6,8 +6,9 @@ use std::path::Path;
 use std::process::Command;
 
 use splitbrain_commands::TABLE;
-use tempfile::tempdir;
 use test_needs::needs;
+
+use crate::support::project::Project;
 
 /// Returns the exit code and the standard error of `master man`.
 fn man(directory: &Path) -> (i32, String) {
@@ -43,8 +44,8 @@ fn words(text: &str) -> String {
 
 #[test]
 fn each_section_of_the_options_reference_has_a_page() {
-    let directory = tempdir().unwrap();
-    let pages = directory.path().join("share/man/man1");
+    let directory = Project::new();
+    let pages = directory.join("share/man/man1");
     assert_eq!(man(&pages), (0, String::new()));
     let commands = include_str!("../../docs/reference/cli.md").lines().filter_map(|line| line.strip_prefix("## "));
     let names = commands.map(|command| command.trim_matches('`').replace(' ', "-"));
@@ -56,14 +57,14 @@ fn each_section_of_the_options_reference_has_a_page() {
 #[needs(groff)]
 #[test]
 fn pages_format_without_warnings_and_keep_their_text() {
-    let directory = tempdir().unwrap();
+    let directory = Project::new();
     man(directory.path());
     for name in names_in(directory.path()) {
-        let text = formatted(&directory.path().join(&name));
+        let text = formatted(&directory.join(&name));
         assert!(text.contains("\nNAME\n") && text.contains("\nSEE ALSO\n"), "{text}");
         assert_eq!(text.lines().find(|line| line.chars().count() > 80), None, "{name}");
     }
-    let page = |name: &str| words(&formatted(&directory.path().join(name)));
+    let page = |name: &str| words(&formatted(&directory.join(name)));
     for (name, part) in [
         ("master-explore-merge.1", "SYNOPSIS master explore merge [OPTIONS]"),
         ("master.1", "EXIT STATUS 0 passed 1 an `expect` command"),
@@ -85,8 +86,8 @@ fn pages_format_without_warnings_and_keep_their_text() {
 
 #[test]
 fn earlier_pages_are_replaced_and_other_files_stay() {
-    let directory = tempdir().unwrap();
-    let [page, other] = ["master.1", "ls.1"].map(|name| directory.path().join(name));
+    let directory = Project::new();
+    let [page, other] = ["master.1", "ls.1"].map(|name| directory.join(name));
     fs::write(&other, "mine").unwrap();
     man(directory.path());
     let text = fs::read_to_string(&page).unwrap();
@@ -104,8 +105,8 @@ fn nothing_is_written_if_something_else_has_the_name_of_a_page() {
         |path| symlink("absent", path).unwrap(),
     ];
     for create in obstacles {
-        let directory = tempdir().unwrap();
-        create(&directory.path().join("server.1"));
+        let directory = Project::new();
+        create(&directory.join("server.1"));
         let (code, error) = man(directory.path());
         assert_eq!(code, 2);
         assert!(error.contains("server.1` exists and was not written by `master man`"), "{error}");
@@ -115,8 +116,8 @@ fn nothing_is_written_if_something_else_has_the_name_of_a_page() {
 
 #[test]
 fn file_as_output_directory_is_rejected() {
-    let directory = tempdir().unwrap();
-    let file = directory.path().join("file");
+    let directory = Project::new();
+    let file = directory.join("file");
     fs::write(&file, "mine").unwrap();
     for (path, expected, part) in
         [(file.clone(), 2, "file` is not a directory"), (file.join("man1"), 4, "could not create the directory")]

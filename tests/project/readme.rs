@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use crate::support::project::Project;
 use crate::support::python::search_path;
 
 const README: &str = include_str!("../../README.md");
@@ -30,14 +31,14 @@ fn run(command: &str, directory: &Path) -> String {
 
 #[test]
 fn the_commands_print_what_the_readme_shows() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Project::new();
     let sessions = sessions();
     for name in ["input.txt", "minority.txt"] {
         let (_, script) = sessions.iter().find(|(command, _)| *command == format!("cat {name}")).unwrap();
-        fs::write(directory.path().join(name), script).unwrap();
+        directory.write(name, script);
     }
-    fs::create_dir(directory.path().join("scripts")).unwrap();
-    fs::copy(Path::new(env!("CARGO_MANIFEST_DIR")).join(SCRIPT), directory.path().join(SCRIPT)).unwrap();
+    fs::create_dir(directory.join("scripts")).unwrap();
+    fs::copy(Path::new(env!("CARGO_MANIFEST_DIR")).join(SCRIPT), directory.join(SCRIPT)).unwrap();
     for (command, expected) in sessions {
         let printed = run(command, directory.path());
         let mut rest = printed.as_str();

@@ -19,6 +19,7 @@ use splitbrain_process::Processes;
 use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
 
 use crate::support::in_memory::{Run, Setup, run};
+use crate::support::project::Project;
 
 const SERVERS: [u32; 3] = [0, 1, 2];
 /// More outputs than a server has before its final restart.
@@ -201,7 +202,7 @@ fn on_processes_a_crash_after_every_tenth_output_loses_nothing_that_was_acknowle
     let mut reached = 0;
     for server in SERVERS {
         for outputs in (0..OUTPUTS).step_by(10) {
-            let folder = tempfile::tempdir().expect("a folder");
+            let folder = Project::new();
             let executable = PathBuf::from(env!("CARGO_BIN_EXE_master"));
             let nodes = folder.path().to_owned();
             let spawner =

@@ -5,8 +5,10 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 use splitbrain_core::base::{ClockRate, Offset, Span};
 
-use super::{Place, Record, assert_golden, scripts};
+use crate::support::files::scripts;
+use super::{Record, assert_golden, recorded};
 use crate::support::manual::Page;
+use crate::support::project::Project;
 
 /// Something of every kind that a small run can have.
 const SMALL: &str = "seed 7\njoinServer 0\njoinServer 1\njoinClient 2 0\ndelay 0 1 5ms\nput 2 a 1\ncut 0 1\n\
@@ -14,12 +16,12 @@ const SMALL: &str = "seed 7\njoinServer 0\njoinServer 1\njoinClient 2 0\ndelay 0
 
 #[test]
 fn trace_of_a_small_run_matches_its_snapshot() {
-    assert_golden("the_trace_of_a_small_run", Place::new().record("out", &[], SMALL, 0).text("trace.jsonl"));
+    assert_golden("the_trace_of_a_small_run", recorded(&Project::new(), "out", &[], SMALL, 0).text("trace.jsonl"));
 }
 
 #[test]
 fn history_of_a_small_run_matches_its_snapshot() {
-    assert_golden("the_history_of_a_small_run", Place::new().record("out", &[], SMALL, 0).text("history.jsonl"));
+    assert_golden("the_history_of_a_small_run", recorded(&Project::new(), "out", &[], SMALL, 0).text("history.jsonl"));
 }
 
 /// An example that is wrong teaches a mistake.
@@ -27,7 +29,7 @@ fn history_of_a_small_run_matches_its_snapshot() {
 fn the_documentation_shows_lines_of_a_real_run() {
     let documentation = read_documentation();
     let page = Page(&documentation);
-    let record = Place::new().record("out", &[], page.block("text", "^cluster"), 0);
+    let record = recorded(&Project::new(), "out", &[], page.block("text", "^cluster"), 0);
     let real: Vec<_> = record.text("trace.jsonl").lines().chain(record.text("history.jsonl").lines()).collect();
     let shown: Vec<_> = page.blocks("json").into_iter().flat_map(str::lines).collect();
     assert!(shown.len() > 15);
@@ -40,7 +42,7 @@ fn the_documentation_shows_lines_of_a_real_run() {
 #[test]
 fn the_documentation_names_every_kind_and_field() {
     let documentation = read_documentation();
-    let record = Place::new().record("out", &[], SMALL, 0);
+    let record = recorded(&Project::new(), "out", &[], SMALL, 0);
     let objects = [record.objects("trace.jsonl"), record.objects("history.jsonl")].concat();
     let fields = objects.iter().flat_map(|object| object.as_object().expect("an object").keys().cloned());
     let source = include_str!("../../crates/shared/core/src/trace/event.rs");
@@ -62,12 +64,12 @@ fn read_documentation() -> String {
 #[test]
 #[ignore = "slow"]
 fn the_files_of_all_records_are_sound() {
-    let place = Place::new();
+    let project = Project::new();
     let mut types = std::collections::BTreeSet::new();
     for (number, (path, script)) in scripts().into_iter().enumerate() {
-        let output = place.master(&["--in-process", "--out", &number.to_string()], &script);
+        let output = project.run(&["--in-process", "--out", &number.to_string()], &script);
         assert!(output.status.code().is_some_and(|code| code <= 1), "{}", path.display());
-        let record = Record::read(&place.path(&number.to_string()));
+        let record = Record::read(&project.join(number.to_string()));
         let (trace, history) = (record.objects("trace.jsonl"), record.objects("history.jsonl"));
         assert_sound_trace(&trace);
         assert_sound_history(&history, &trace);

@@ -1,6 +1,7 @@
 //! What a history says of operations that end in every way a run can bring about.
 
-use super::{Place, Record, assert_golden};
+use super::{Record, assert_golden, recorded};
+use crate::support::project::Project;
 
 /// A script whose server 0 is a node of `tests/nodes/`.
 fn with_node(node: &str, script: &str) -> String {
@@ -29,7 +30,7 @@ fn ends(record: &Record) -> Vec<String> {
 fn history_records_every_kind_of_outcome() {
     let script = "joinServer 0\njoinServer 1\ncut 0 1\njoinClient 2 0\nput 2 a 1\nbreakConnection 2 0\nput 2 a 2\n\
         get 2 a\njoinClient 2 1\nget 2 a\nget 2 b\ncut 2 1\nput 2 a 3\nmend 2 1\nput 2 a 4\n";
-    let record = Place::new().record("out", &[], script, 0);
+    let record = recorded(&Project::new(), "out", &[], script, 0);
     assert_eq!(
         ends(&record),
         [
@@ -48,11 +49,11 @@ fn history_records_every_kind_of_outcome() {
 /// The record of a long run that failed has no middle. A checker would find what is not there.
 #[test]
 fn incomplete_history_is_rejected_with_a_hint() {
-    let place = Place::new();
-    let record = place.record("out", &[], PUT, 0);
+    let project = Project::new();
+    let record = recorded(&project, "out", &[], PUT, 0);
     let (first, rest) = record.text("history.jsonl").split_once('\n').expect("a first line");
-    place.write("out/history.jsonl", &format!("{first}\n{{\"kind\":\"omitted\",\"lines\":4711}}\n{rest}"));
-    let output = place.master(&["history", "out"], "");
+    project.write("out/history.jsonl", format!("{first}\n{{\"kind\":\"omitted\",\"lines\":4711}}\n{rest}"));
+    let output = project.run(&["history", "out"], "");
     let printed = "error: out/history.jsonl: cannot check an incomplete history: 4711 lines are omitted at line 2; \
                 use `master --out DIR SCRIPT` to record the whole run\n";
     assert_eq!((output.stdout.as_slice(), String::from_utf8_lossy(&output.stderr).as_ref()), (&b""[..], printed));
@@ -61,14 +62,14 @@ fn incomplete_history_is_rejected_with_a_hint() {
 
 #[test]
 fn a_put_that_is_refused_has_failed() {
-    let record = Place::new().record("out", &[], &with_node("refuses", PUT), 0);
+    let record = recorded(&Project::new(), "out", &[], &with_node("refuses", PUT), 0);
     assert_eq!(ends(&record), ["fail put at s0 error 11"]);
 }
 
 /// The server refuses the repetition; what it made of the first request nobody knows.
 #[test]
 fn a_put_that_is_refused_when_it_is_asked_again_is_unknown() {
-    let record = Place::new().record("out", &[], &with_node("refuses_later", PUT), 0);
+    let record = recorded(&Project::new(), "out", &[], &with_node("refuses_later", PUT), 0);
     assert_eq!(ends(&record), ["info put at s0 error 11"]);
 }
 
@@ -76,7 +77,7 @@ fn a_put_that_is_refused_when_it_is_asked_again_is_unknown() {
 #[test]
 fn a_put_that_is_refused_and_was_duplicated_is_unknown() {
     let script = PUT.replace("put", "duplicate 1 -> 0 100%\nput");
-    let record = Place::new().record("out", &[], &with_node("refuses", &script), 0);
+    let record = recorded(&Project::new(), "out", &[], &with_node("refuses", &script), 0);
     assert_eq!(ends(&record), ["info put at s0 error 11"]);
     let end = record.objects("trace.jsonl").pop().expect("a line");
     let count = |field: &str| end[field].as_u64().expect("a number");
@@ -86,7 +87,7 @@ fn a_put_that_is_refused_and_was_duplicated_is_unknown() {
 
 #[test]
 fn a_put_whose_server_dies_of_it_is_unknown() {
-    let record = Place::new().record("out", &[], &with_node("dies", PUT), 3);
+    let record = recorded(&Project::new(), "out", &[], &with_node("dies", PUT), 3);
     assert_eq!(ends(&record), ["info put at null error null"]);
     let (trace, history) = (record.objects("trace.jsonl"), record.objects("history.jsonl"));
     let (last, end) = (trace.last().expect("a line"), history.last().expect("a line"));
@@ -102,7 +103,7 @@ fn a_put_whose_server_dies_of_it_is_unknown() {
 fn a_get_names_the_server_that_answered() {
     let script = "joinClient 2 0\ncreateConnection 2 1\ncut 2 1\nget 2 a\n";
     let script = format!("joinServer 1\n{}{script}", with_node("answers_late", "joinServer 0\n"));
-    let record = Place::new().record("out", &[], &script, 0);
+    let record = recorded(&Project::new(), "out", &[], &script, 0);
     assert_eq!(ends(&record), ["ok get at s0 error null"]);
     let trace = record.objects("trace.jsonl");
     let asked = trace.iter().flat_map(|step| step["outputs"].as_array().into_iter().flatten());

@@ -7,7 +7,7 @@ use std::process::Command;
 use serde_json::Value;
 use test_needs::needs;
 
-use super::Place;
+use crate::support::project::Project;
 
 const SCRIPT: &str = r#"run "sh -c 'echo {data}; exec sleep 100'" network=ip
 cluster servers=1 clients=1
@@ -21,11 +21,11 @@ exec c1 "true"
 "#;
 
 /// Runs a script under a umask, and returns its standard output.
-fn run(place: &Place, umask: &str, script: &str) -> String {
-    place.write("script.txt", script);
+fn run(project: &Project, umask: &str, script: &str) -> String {
+    project.write("script.txt", script);
     let mut shell = Command::new("sh");
     shell.args(["-c", &format!("umask {umask}; exec \"$0\" script.txt --out out"), env!("CARGO_BIN_EXE_master")]);
-    let output = shell.current_dir(place.path("")).output().unwrap();
+    let output = shell.current_dir(project.join("")).output().unwrap();
     assert!(output.status.success(), "{output:?}");
     String::from_utf8(output.stdout).unwrap()
 }
@@ -34,14 +34,14 @@ fn mode(path: &Path) -> u32 {
     path.metadata().unwrap().permissions().mode() & 0o777
 }
 
-fn assert_nothing_of_the_host(directory: &Path, place: &Path) {
+fn assert_nothing_of_the_host(directory: &Path, project: &Path) {
     for path in directory.read_dir().unwrap().map(|entry| entry.unwrap().path()) {
         assert_eq!(mode(&path), if path.is_dir() { 0o755 } else { 0o644 }, "{path:?}");
         if path.is_dir() {
-            assert_nothing_of_the_host(&path, place);
+            assert_nothing_of_the_host(&path, project);
         } else {
             let text = String::from_utf8_lossy(&std::fs::read(&path).unwrap()).into_owned();
-            assert!(!text.contains(place.to_str().unwrap()), "{path:?}");
+            assert!(!text.contains(project.to_str().unwrap()), "{path:?}");
         }
     }
 }
@@ -50,26 +50,26 @@ fn assert_nothing_of_the_host(directory: &Path, place: &Path) {
 #[test]
 fn a_node_sees_the_same_modes_under_any_umask() {
     for (umask, top) in [("077", 0o700), ("000", 0o777)] {
-        let place = Place::new();
-        assert_eq!(run(&place, umask, SCRIPT), "755\n755\n755\n755\n644\n755\n700\n");
-        assert_eq!(mode(&place.path("out")), top);
-        assert_nothing_of_the_host(&place.path("out"), place.0.path());
+        let project = Project::new();
+        assert_eq!(run(&project, umask, SCRIPT), "755\n755\n755\n755\n644\n755\n700\n");
+        assert_eq!(mode(&project.join("out")), top);
+        assert_nothing_of_the_host(&project.join("out"), project.path());
     }
 }
 
 #[test]
 fn the_disks_of_built_in_servers_do_not_depend_on_the_umask() {
-    let place = Place::new();
-    run(&place, "077", "cluster servers=1 clients=1\nput c1 a 1\n");
-    assert_nothing_of_the_host(&place.path("out"), place.0.path());
+    let project = Project::new();
+    run(&project, "077", "cluster servers=1 clients=1\nput c1 a 1\n");
+    assert_nothing_of_the_host(&project.join("out"), project.path());
 }
 
 #[needs(ptrace)]
 #[test]
 fn the_steps_of_a_restarted_node_have_each_log_line_once() {
-    let place = Place::new();
-    run(&place, "022", SCRIPT);
-    let trace = std::fs::read_to_string(place.path("out/trace.jsonl")).unwrap();
+    let project = Project::new();
+    run(&project, "022", SCRIPT);
+    let trace = std::fs::read_to_string(project.join("out/trace.jsonl")).unwrap();
     let events = trace.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
     let logs =
         events.filter(|event| event["log"].is_string()).map(|step| format!("{} {}", step["log_bytes"], step["log"]));

@@ -12,44 +12,19 @@ mod run_directory;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Output;
 
 use serde_json::Value;
-use tempfile::TempDir;
 
-use crate::support::binary::{self, Run};
-use crate::support::files::{files_below, scripts};
+use crate::support::binary::{self};
+use crate::support::files::files_below;
+use crate::support::project::Project;
 
-/// A temporary folder in which `master` runs.
-struct Place(TempDir);
-
-impl Place {
-    fn new() -> Self {
-        Self(tempfile::tempdir().expect("a folder"))
-    }
-
-    fn path(&self, name: &str) -> PathBuf {
-        self.0.path().join(name)
-    }
-
-    fn write(&self, name: &str, text: &str) {
-        let path = self.path(name);
-        fs::create_dir_all(path.parent().expect("it is in a folder")).expect("a folder");
-        fs::write(path, text).expect("a file");
-    }
-
-    /// Runs `master` in this folder.
-    fn master(&self, arguments: &[&str], script: &str) -> Output {
-        Run::start_in(self.0.path(), arguments, script).end()
-    }
-
-    /// Runs a script that has to end with this exit code, and returns its record.
-    #[track_caller]
-    fn record(&self, name: &str, arguments: &[&str], script: &str, code: i32) -> Record {
-        let output = self.master(&[&["--out", name], arguments].concat(), script);
-        assert_eq!(output.status.code(), Some(code), "{}", binary::golden(&output));
-        Record::read(&self.path(name))
-    }
+/// Runs a script that has to end with this exit code, and returns its record.
+#[track_caller]
+fn recorded(project: &Project, name: &str, arguments: &[&str], script: &str, code: i32) -> Record {
+    let output = project.run(&[&["--out", name], arguments].concat(), script);
+    assert_eq!(output.status.code(), Some(code), "{}", binary::golden(&output));
+    Record::read(&project.join(name))
 }
 
 /// Compares a text with its snapshot in `tests/record/snapshots/`.

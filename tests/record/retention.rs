@@ -8,9 +8,10 @@ use std::process::{Command, Stdio};
 
 use test_needs::needs;
 
-use super::{Place, Record, assert_golden};
+use super::{Record, assert_golden, recorded};
 use crate::support::binary::{Run, golden, kill, master_in, record_of};
 use crate::support::messages::message;
+use crate::support::project::Project;
 use crate::support::waiting::wait_until;
 
 const SCRIPT: &str = "joinServer 0\njoinClient 1 0\nput 1 a 1\nget 1 a\n";
@@ -19,8 +20,8 @@ const FAILING: &str = "run \"sh -c 'exit 7'\"\njoinServer 0\n";
 
 /// What `master` says of a folder that it does not take, and that it begins no run.
 #[track_caller]
-fn refused(place: &Place, code: i32, arguments: &[&str]) -> String {
-    let output = place.master(arguments, SCRIPT);
+fn refused(project: &Project, code: i32, arguments: &[&str]) -> String {
+    let output = project.run(arguments, SCRIPT);
     let printed = golden(&output);
     assert_eq!(output.status.code(), Some(code), "{printed}");
     assert!(!printed.contains("repeat:"), "a run began: {printed}");
@@ -29,30 +30,30 @@ fn refused(place: &Place, code: i32, arguments: &[&str]) -> String {
 
 #[test]
 fn a_directory_that_is_not_empty_is_refused() {
-    let place = Place::new();
-    place.write("out/notes.txt", "");
-    place.write("out/.hidden", "");
-    assert_golden("a_folder_that_is_not_empty_is_refused", &refused(&place, 2, &["--out", "out"]));
-    assert_eq!(Record::read(&place.path("out")).names(), [".hidden", "notes.txt"]);
+    let project = Project::new();
+    project.write("out/notes.txt", "");
+    project.write("out/.hidden", "");
+    assert_golden("a_folder_that_is_not_empty_is_refused", &refused(&project, 2, &["--out", "out"]));
+    assert_eq!(Record::read(&project.join("out")).names(), [".hidden", "notes.txt"]);
 }
 
 #[test]
 fn a_file_is_refused_with_and_without_force() {
-    let place = Place::new();
-    place.write("out", "text");
-    let output = refused(&place, 2, &["--out", "out"]);
-    assert_eq!(output, refused(&place, 2, &["--out", "out", "--force"]));
+    let project = Project::new();
+    project.write("out", "text");
+    let output = refused(&project, 2, &["--out", "out"]);
+    assert_eq!(output, refused(&project, 2, &["--out", "out", "--force"]));
     assert_golden("a_file_is_refused_with_and_without_force", &output);
-    assert_eq!(fs::read_to_string(place.path("out")).expect("it is still there"), "text");
+    assert_eq!(fs::read_to_string(project.join("out")).expect("it is still there"), "text");
 }
 
 #[test]
 fn uncreatable_directory_is_an_environment_error() {
-    let place = Place::new();
-    place.write("file", "");
+    let project = Project::new();
+    project.write("file", "");
     assert_golden(
         "a_folder_that_cannot_be_made_is_the_environments_fault",
-        &refused(&place, 4, &["--out", "file/out"]),
+        &refused(&project, 4, &["--out", "file/out"]),
     );
 }
 
@@ -61,63 +62,63 @@ fn uncreatable_directory_is_an_environment_error() {
 fn unwritable_directory_is_an_environment_error() {
     assert_golden(
         "a_folder_where_nothing_can_be_made_is_the_environments_fault",
-        &refused(&Place::new(), 4, &["--out", "/proc/out"]),
+        &refused(&Project::new(), 4, &["--out", "/proc/out"]),
     );
 }
 
 #[test]
 fn force_alone_is_refused() {
-    assert_golden("force_alone_is_refused", &refused(&Place::new(), 2, &["--force"]));
+    assert_golden("force_alone_is_refused", &refused(&Project::new(), 2, &["--force"]));
 }
 
 #[test]
 fn empty_out_path_is_rejected() {
-    assert_golden("without_a_name_it_is_refused", &refused(&Place::new(), 2, &["--out", ""]));
+    assert_golden("without_a_name_it_is_refused", &refused(&Project::new(), 2, &["--out", ""]));
 }
 
 /// Nothing is made for a script that is not carried out.
 #[test]
 fn a_script_with_an_error_makes_no_directory() {
-    let place = Place::new();
-    assert_eq!(place.master(&["--out", "out"], "joinSrever 0\n").status.code(), Some(2));
-    assert!(!place.path("out").exists());
+    let project = Project::new();
+    assert_eq!(project.run(&["--out", "out"], "joinSrever 0\n").status.code(), Some(2));
+    assert!(!project.join("out").exists());
 }
 
 #[test]
 fn an_empty_directory_is_taken_and_an_absent_one_made_with_its_parents() {
-    let place = Place::new();
-    fs::create_dir(place.path("empty")).expect("a folder");
-    let record = place.record("empty", &[], SCRIPT, 0);
-    assert_eq!(record, place.record("a/b/c", &[], SCRIPT, 0));
+    let project = Project::new();
+    fs::create_dir(project.join("empty")).expect("a folder");
+    let record = recorded(&project, "empty", &[], SCRIPT, 0);
+    assert_eq!(record, recorded(&project, "a/b/c", &[], SCRIPT, 0));
 }
 
 /// Whoever repeats the run finds its first record there.
 #[test]
 fn repeat_command_reproduces_the_run() {
-    let place = Place::new();
-    let output = place.master(&["-v", "--out", "my out"], SCRIPT);
+    let project = Project::new();
+    let output = project.run(&["-v", "--out", "my out"], SCRIPT);
     let err = String::from_utf8_lossy(&output.stderr).into_owned();
     let input = message("piped-script", &[]);
     assert_eq!(err, format!("repeat: master --transcript --out 'my out' --force {input}\n"));
-    let record = Record::read(&place.path("my out"));
-    assert_eq!(place.master(&["-v", "--out", "my out", "--force"], SCRIPT).stderr, output.stderr);
-    assert_eq!(Record::read(&place.path("my out")), record);
+    let record = Record::read(&project.join("my out"));
+    assert_eq!(project.run(&["-v", "--out", "my out", "--force"], SCRIPT).stderr, output.stderr);
+    assert_eq!(Record::read(&project.join("my out")), record);
 }
 
 #[test]
 fn force_keeps_unrelated_files() {
-    let (place, elsewhere) = (Place::new(), Place::new());
-    place.record("out", &[], "joinServer 0\njoinServer 7\njoinServer 8\n", 0);
+    let (project, elsewhere) = (Project::new(), Project::new());
+    recorded(&project, "out", &[], "joinServer 0\njoinServer 7\njoinServer 8\n", 0);
     let others = ["notes.txt", "nodes/README", "nodes/s8/notes", "nodes/mine/log", "trace.jsonl.gz"];
-    others.iter().for_each(|name| place.write(&format!("out/{name}"), "mine"));
-    place.write("out/nodes/s7/data/log", "of an earlier run");
+    others.iter().for_each(|name| project.write(format!("out/{name}"), "mine"));
+    project.write("out/nodes/s7/data/log", "of an earlier run");
     elsewhere.write("linked/log", "somebody else's");
-    symlink(elsewhere.path("linked"), place.path("out/nodes/s9")).expect("a link");
+    symlink(elsewhere.join("linked"), project.join("out/nodes/s9")).expect("a link");
 
-    let output = place.master(&["--out", "out", "--force"], SCRIPT);
+    let output = project.run(&["--out", "out", "--force"], SCRIPT);
     assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
     let names = ["nodes/README", "nodes/mine/log", "nodes/s8/notes", "nodes/s9/log", "notes.txt", "trace.jsonl.gz"];
-    let mut record = Record::read(&place.path("out"));
+    let mut record = Record::read(&project.join("out"));
     for name in names {
         let text = record.0.remove(name).unwrap_or_else(|| panic!("{name} is gone"));
         assert!(text == b"mine" || text == b"somebody else's");
@@ -128,39 +129,39 @@ fn force_keeps_unrelated_files() {
 /// Files of these names that no run has left are the user's.
 #[test]
 fn force_replaces_nothing_in_a_directory_without_a_record() {
-    let (place, elsewhere) = (Place::new(), Place::new());
+    let (project, elsewhere) = (Project::new(), Project::new());
     let own = ["a/script.txt", "b/stdout.txt", "c/nodes/s1/data/log", "d/trace.jsonl"];
     for name in own {
-        place.write(name, "mine");
+        project.write(name, "mine");
         let folder = &name[..1];
-        let output = refused(&place, 2, &["--out", folder, "--force"]);
+        let output = refused(&project, 2, &["--out", folder, "--force"]);
         assert!(output.contains("was not saved by an earlier run, so --force will not replace it"), "{output}");
     }
     // In a record, too, a link is the user's.
-    place.record("e", &[], SCRIPT, 0);
+    recorded(&project, "e", &[], SCRIPT, 0);
     elsewhere.write("notes", "mine");
-    fs::remove_file(place.path("e/script.txt")).expect("it is there");
-    symlink(elsewhere.path("notes"), place.path("e/script.txt")).expect("a link");
-    refused(&place, 2, &["--out", "e", "--force"]);
+    fs::remove_file(project.join("e/script.txt")).expect("it is there");
+    symlink(elsewhere.join("notes"), project.join("e/script.txt")).expect("a link");
+    refused(&project, 2, &["--out", "e", "--force"]);
     for name in own.into_iter().chain(["e/script.txt"]) {
-        assert_eq!(fs::read_to_string(place.path(name)).expect("it is still there"), "mine", "{name}");
+        assert_eq!(fs::read_to_string(project.join(name)).expect("it is still there"), "mine", "{name}");
     }
 }
 
 /// A run that is killed early leaves files, of which some are empty.
 #[test]
 fn force_replaces_the_record_of_a_run_that_was_killed() {
-    let place = Place::new();
+    let project = Project::new();
     for name in ["script.txt", "stdout.txt", "transcript.txt", "trace.jsonl", "history.jsonl"] {
-        place.write(&format!("out/{name}"), "");
+        project.write(format!("out/{name}"), "");
     }
-    assert_eq!(place.master(&["--out", "out", "--force"], SCRIPT).status.code(), Some(0));
-    assert_eq!(Record::read(&place.path("out")), other_record());
+    assert_eq!(project.run(&["--out", "out", "--force"], SCRIPT).status.code(), Some(0));
+    assert_eq!(Record::read(&project.join("out")), other_record());
 }
 
 /// The record of the script in a folder of its own.
 fn other_record() -> Record {
-    Place::new().record("out", &[], SCRIPT, 0)
+    recorded(&Project::new(), "out", &[], SCRIPT, 0)
 }
 
 /// `end` looks whether something else is left.
@@ -181,14 +182,14 @@ fn without_out_only_failed_runs_are_kept() {
 /// The script has changed since, and the record shows what happened.
 #[test]
 fn last_line_has_the_command_that_shows_the_run() {
-    let (temporary, place) = (tempfile::tempdir().expect("a folder"), Place::new());
-    place.write("script", &format!("{SCRIPT}expect get 1 a == 2\n"));
+    let (temporary, project) = (Project::new(), Project::new());
+    project.write("script", format!("{SCRIPT}expect get 1 a == 2\n"));
     let master = |arguments: &[&str]| {
-        let mut command = master_in(place.0.path());
+        let mut command = master_in(project.path());
         command.args(arguments).env("TMPDIR", temporary.path()).output().expect("it ends")
     };
     let record = record_of(&master(&["script"])).expect("it is named last");
-    place.write("script", SCRIPT);
+    project.write("script", SCRIPT);
     let shown = golden(&master(&["show", record.to_str().expect("UTF-8")]));
     assert!(shown.contains("! `expect get 1 a == 2` failed: found the value `1`"), "{shown}");
 }
@@ -209,31 +210,35 @@ fn the_environment_says_whether_records_are_kept() {
 #[needs(ptrace)]
 #[test]
 fn a_failing_node_leaves_the_record_of_its_run() {
-    let (temporary, script) = (tempfile::tempdir().expect("a folder"), Place::new());
+    let (temporary, script) = (Project::new(), Project::new());
     script.write("script", FAILING);
     let mut command = Command::new(env!("CARGO_BIN_EXE_master"));
-    command.arg("--trace-hash").arg(script.path("script")).env("TMPDIR", temporary.path());
+    command.arg("--trace-hash").arg(script.join("script")).env("TMPDIR", temporary.path());
     let output = command.output().expect("it ends");
     assert_eq!(output.status.code(), Some(3), "{}", golden(&output));
     let folder = record_of(&output).expect("it is named last");
-    assert_eq!(Record::read(&folder), Place::new().record("out", &[], FAILING, 3), "it is the record that --out keeps");
+    assert_eq!(
+        Record::read(&folder),
+        recorded(&Project::new(), "out", &[], FAILING, 3),
+        "it is the record that --out keeps"
+    );
 }
 
 /// With `--out` the user knows where it is.
 #[test]
 fn failure_keeps_the_out_directory_without_a_hint() {
-    let place = Place::new();
-    let output = place.master(&["--out", "out"], FAILING);
+    let project = Project::new();
+    let output = project.run(&["--out", "out"], FAILING);
     assert!(!golden(&output).contains("show:"));
-    assert!(place.path("out/trace.jsonl").exists());
+    assert!(project.join("out/trace.jsonl").exists());
 }
 
 /// Standard output is full; the record is whole all the same, and names no path.
 #[needs(linux)]
 #[test]
 fn a_full_standard_output_leaves_the_record_of_its_run() {
-    let temporary = tempfile::tempdir().expect("a folder");
-    let script = temporary.path().join("script");
+    let temporary = Project::new();
+    let script = temporary.join("script");
     fs::write(&script, SCRIPT).expect("a file");
     let full = File::options().write(true).open("/dev/full").expect("Linux");
     let mut command = Command::new(env!("CARGO_BIN_EXE_master"));
@@ -262,11 +267,11 @@ fn a_temporary_directory_that_cannot_be_made_is_named() {
 #[needs(linux)]
 #[test]
 fn process_limit_is_an_environment_error() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = Project::new();
     fs::set_permissions(folder.path(), Permissions::from_mode(0o777)).expect("it is ours");
-    let copy = folder.path().join("master");
+    let copy = folder.join("master");
     fs::copy(env!("CARGO_BIN_EXE_master"), &copy).expect("a copy");
-    let script = folder.path().join("script");
+    let script = folder.join("script");
     fs::write(&script, "joinServer 0\n").expect("a file");
     for processes in 1..=3 {
         let mut command = match fs::metadata(folder.path()).expect("it is there").uid() == 0 {
@@ -291,14 +296,14 @@ fn process_limit_is_an_environment_error() {
 /// The node never answers: the signal comes while the master waits for it.
 #[test]
 fn an_interrupted_run_keeps_a_chosen_directory() {
-    let place = Place::new();
+    let project = Project::new();
     let silent = "joinServer 0\nrun \"sh -c 'echo waits >&2; exec sleep 600'\"\njoinServer 1\n";
-    let run = Run::start_in(place.0.path(), &["--out", "out"], silent);
-    let log = place.path("out/nodes/s1/log");
+    let run = Run::start_in(project.path(), &["--out", "out"], silent);
+    let log = project.join("out/nodes/s1/log");
     wait_until("s1 has started", || !fs::read_to_string(&log).unwrap_or_default().is_empty());
     kill(run.process(), "INT");
     assert_eq!(run.end().status.code(), Some(130));
-    let record = Record::read(&place.path("out"));
+    let record = Record::read(&project.join("out"));
     let last = record.objects("trace.jsonl").pop().expect("a line");
     assert_eq!((&last["kind"], &last["text"]), (&"stopped".into(), &"interrupted: all nodes were stopped".into()));
 }
@@ -307,12 +312,12 @@ fn an_interrupted_run_keeps_a_chosen_directory() {
 #[needs(linux)]
 #[test]
 fn a_long_run_that_fails_leaves_its_beginning_and_its_end() {
-    let place = Place::new();
+    let project = Project::new();
     let puts: String = (0..2_000).map(|number| format!("put 1 a {number}\n")).collect();
-    place.write("script", &format!("joinServer 0\njoinClient 1 0\n{puts}get 1 a\n"));
+    project.write("script", format!("joinServer 0\njoinClient 1 0\n{puts}get 1 a\n"));
     let full = File::options().write(true).open("/dev/full").expect("Linux");
-    let temporary = tempfile::tempdir().expect("a folder");
-    let mut command = master_in(place.0.path());
+    let temporary = Project::new();
+    let mut command = master_in(project.path());
     command.args(["--in-process", "script"]).env("TMPDIR", temporary.path()).stdout(full);
     let output = command.output().expect("it ends");
     assert_eq!(output.status.code(), Some(4), "{}", golden(&output));
@@ -321,8 +326,8 @@ fn a_long_run_that_fails_leaves_its_beginning_and_its_end() {
     assert!(err.contains(hint), "{err}");
 
     let left = fs::read_to_string(record_of(&output).expect("it is named last").join("trace.jsonl")).expect("a trace");
-    place.record("out", &["--in-process", "script"], "", 0);
-    let whole = fs::read_to_string(place.path("out/trace.jsonl")).expect("a trace");
+    recorded(&project, "out", &["--in-process", "script"], "", 0);
+    let whole = fs::read_to_string(project.join("out/trace.jsonl")).expect("a trace");
     let (beginning, end) = left.split_once("{\"kind\":\"omitted\",\"lines\":").expect("something is left out");
     let (omitted, end) = end.split_once("}\n").expect("a line");
     assert!(beginning.len() > 200_000 && whole.starts_with(beginning));
@@ -333,10 +338,10 @@ fn a_long_run_that_fails_leaves_its_beginning_and_its_end() {
 #[needs(linux)]
 #[test]
 fn a_run_has_more_pipes_than_the_soft_limit_on_open_files() {
-    let place = Place::new();
-    place.write("script", "cluster servers=1 clients=40\n");
+    let project = Project::new();
+    project.write("script", "cluster servers=1 clients=40\n");
     let mut command = Command::new("prlimit");
-    command.args(["--nofile=64:", env!("CARGO_BIN_EXE_master")]).arg(place.path("script"));
-    let output = command.env("TMPDIR", place.0.path()).output().expect("it ends");
+    command.args(["--nofile=64:", env!("CARGO_BIN_EXE_master")]).arg(project.join("script"));
+    let output = command.env("TMPDIR", project.path()).output().expect("it ends");
     assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
 }

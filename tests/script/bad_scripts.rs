@@ -12,6 +12,7 @@ use splitbrain_core::base::limits;
 
 use crate::support::binary::{Run, assert_left, golden};
 use crate::support::messages::{assert_output, message};
+use crate::support::project::Project;
 
 /// Two servers, and a client of each.
 const NODES: &str = "joinServer 0\njoinServer 1\njoinClient 2 0\njoinClient 3 1\n";
@@ -658,8 +659,8 @@ fn misspelled_subcommand_is_rejected() {
 
 #[test]
 fn an_error_in_a_file_names_the_file() {
-    let folder = tempfile::tempdir().unwrap();
-    fs::write(folder.path().join("my script.txt"), "joinServer\n").unwrap();
+    let folder = Project::new();
+    folder.write("my script.txt", "joinServer\n");
     let mut command = Command::new(env!("CARGO_BIN_EXE_master"));
     let output = command.arg("my script.txt").current_dir(folder.path()).output().unwrap();
     assert_eq!(output.status.code(), Some(2));
@@ -670,11 +671,11 @@ fn an_error_in_a_file_names_the_file() {
 
 /// Runs a script with a closed standard output or standard error.
 fn with_closed(stream: Closed, arguments: &[&str], script: &str) -> Output {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("script.txt");
+    let folder = Project::new();
+    let path = folder.join("script.txt");
     fs::write(&path, script).unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_master"));
-    let temporary = tempfile::tempdir().unwrap();
+    let temporary = Project::new();
     command.args(arguments).arg("script.txt").current_dir(folder.path()).env("TMPDIR", temporary.path());
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let (reader, writer) = pipe().unwrap();

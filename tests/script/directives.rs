@@ -5,8 +5,8 @@ use std::fs;
 use splitbrain_commands::TABLE;
 use splitbrain_script::{Notation, Source, format_source, parse, schema};
 
-use crate::golden::folder::{Folder, RunOutput};
 use crate::support::binary::master_in;
+use crate::support::project::{Project, RunOutput};
 
 const CLUSTER: &str = "cluster servers=2 clients=1\n";
 
@@ -18,8 +18,8 @@ fn expanded(text: &str) -> String {
     parse(&TABLE, &source(text)).unwrap_or_else(|errors| panic!("{errors}")).canonical()
 }
 
-fn master(folder: &Folder, line: &str) -> RunOutput {
-    folder.output_of(&master_in(&folder.path().join("scripts")).args(line.split(' ')).output().unwrap())
+fn master(folder: &Project, line: &str) -> RunOutput {
+    folder.output_of(&master_in(&folder.join("scripts")).args(line.split(' ')).output().unwrap())
 }
 
 #[test]
@@ -78,7 +78,7 @@ fn errors_show_the_line_that_was_written_or_meant() {
 
 #[test]
 fn a_failure_names_the_included_line_and_can_be_repeated() {
-    let folder = Folder::with(&[
+    let folder = Project::with_scripts(&[
         ("a.txt", "param n = 1\ncluster servers=1 clients=1\nrepeat $n as i\ninclude parts/b.yaml\nend\n"),
         ("parts/b.yaml", "param: {n: 9, key: x, value: $i}\nsteps:\n- put: [c1, $key, $value]\n- include: c.txt\n"),
         ("parts/c.txt", "\nexpect get c1 $key == 1\n"),
@@ -96,13 +96,13 @@ fn a_failure_names_the_included_line_and_can_be_repeated() {
     // This error is found after parsing: gossip has no leader.
     folder.write("scripts/parts/c.txt", "\n\ncrash leader\n");
     assert!(master(&folder, "a.txt").err.contains("--> parts/c.txt:3:1"));
-    fs::remove_dir_all(folder.path().join("scripts/parts")).unwrap();
+    fs::remove_dir_all(folder.join("scripts/parts")).unwrap();
     assert_eq!(master(&folder, "-v --out again record/script.txt").out, failed.out);
 }
 
 #[test]
 fn a_late_warning_names_the_included_line_and_is_logged_once() {
-    let folder = Folder::with(&[
+    let folder = Project::with_scripts(&[
         ("a", "cluster servers=3\ninclude b\nwait 1s\n"),
         ("b", "drop write s1 -> s2\nrepeat 2\nloss s1 s3 5%\nend\n"),
     ]);
@@ -110,7 +110,7 @@ fn a_late_warning_names_the_included_line_and_is_logged_once() {
     for note in ["is at b:1, included at a:2", "ran 2 times, last at b:3, round 2 of 2"] {
         assert!(output.err.contains(note), "{output:?}");
     }
-    let path = folder.path().join("log");
+    let path = folder.join("log");
     let log = fs::File::create(&path).unwrap();
     master_in(folder.path()).args(["-v", "scripts/a"]).stdout(log.try_clone().unwrap()).stderr(log).status().unwrap();
     assert_eq!(fs::read_to_string(path).unwrap().matches("`drop`").count(), 1);
@@ -118,7 +118,7 @@ fn a_late_warning_names_the_included_line_and_is_logged_once() {
 
 #[test]
 fn the_default_of_one_included_file_does_not_replace_that_of_another() {
-    let folder = Folder::with(&[
+    let folder = Project::with_scripts(&[
         ("short", "param time = 1s\nwait $time\n"),
         ("long", "param time = 9s\nwait $time\n"),
         ("both", "include short\ninclude long\n"),
@@ -133,7 +133,7 @@ fn the_default_of_one_included_file_does_not_replace_that_of_another() {
 
 #[test]
 fn yaml_knows_the_names_from_other_files() {
-    let folder = Folder::with(&[
+    let folder = Project::with_scripts(&[
         ("setup", "cluster servers=2 clients=1\nlet old = s1\nput c1 a 1\n"),
         ("uses", "steps: [old: print kv, kill: [s2, old], expect: not alive all]"),
         ("a", "steps: [include: setup, old: print kv, include: uses]"),
@@ -149,7 +149,7 @@ fn yaml_knows_the_names_from_other_files() {
 
 #[test]
 fn formatting_keeps_a_shebang() {
-    let folder = Folder::with(&[("a", "#!/usr/bin/env master\nwait 1s\n")]);
+    let folder = Project::with_scripts(&[("a", "#!/usr/bin/env master\nwait 1s\n")]);
     assert_eq!(master(&folder, "fmt --check a").code, 0);
 }
 
@@ -179,7 +179,7 @@ fn comments_move_with_their_sections() {
 
 #[test]
 fn several_files_are_checked_or_rewritten() {
-    let folder = Folder::with(&[
+    let folder = Project::with_scripts(&[
         ("a", "cluster servers=1\ninclude b\n"),
         ("b", "crash s1\n"),
         ("c", "wait  1s\n"),

@@ -11,6 +11,8 @@ use splitbrain_core::base::{Draw, Rng};
 use splitbrain_script::{Source, parse};
 use test_series::one_of;
 
+use crate::support::project::Project;
+
 const CASES: u64 = 3_000;
 
 /// An undeclared name, and incomplete references. They are errors everywhere but in a comment.
@@ -182,7 +184,7 @@ fn statements(text: &str) -> Result<Vec<String>, String> {
 
 #[test]
 fn script_with_directives_equals_its_expansion() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Project::new();
     let mut valid = 0;
     let mut differences = Vec::new();
     let seeds: Vec<_> = (0..CASES).step_by(one_of(5)).collect();

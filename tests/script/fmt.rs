@@ -9,11 +9,11 @@ use splitbrain_core::base::limits;
 use splitbrain_script as script;
 use splitbrain_script::{Notation, Source};
 
-use crate::golden::folder::{Folder, RunOutput};
 use crate::support::binary::{Run, golden, master_in};
 use crate::support::files::scripts;
 use crate::support::manual::Page;
 use crate::support::messages::{assert_output, message};
+use crate::support::project::{Project, RunOutput};
 
 fn read(name: &str, text: &str) -> Script {
     let source = Source::from_bytes(name, text.as_bytes().to_vec()).unwrap();
@@ -79,8 +79,8 @@ fn a_script_with_errors_is_not_written() {
 
 #[test]
 fn a_script_is_written_in_place() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("a.txt");
+    let folder = Project::new();
+    let path = folder.join("a.txt");
     let run = |arguments: &[&str]| Run::begin(master_in(folder.path()).args(arguments), "").end();
     fs::write(&path, "\u{feff}kill( 0 ) // why\r\n").unwrap();
     assert_eq!(run(&["fmt", "--write", "a.txt"]).status.code(), Some(2), "it has a mistake, and stays");
@@ -99,7 +99,7 @@ fn a_script_is_written_in_place() {
     assert!(printed.contains("use `master fmt --write a.txt` to format a file in place"), "{printed}");
 }
 
-fn fmt(folder: &Folder, line: &str) -> RunOutput {
+fn fmt(folder: &Project, line: &str) -> RunOutput {
     folder.output_of(&Run::begin(master_in(folder.path()).arg("fmt").args(line.split(' ')), "").end())
 }
 
@@ -119,8 +119,12 @@ fn the_scripts_of_the_repository_and_of_the_readme_are_formatted() {
 #[test]
 fn a_directory_stands_for_its_scripts() {
     let untidy = "wait  1s\n";
-    let folder =
-        Folder::with(&[("a.txt", untidy), ("b/c.yaml", "steps:  [heal]"), ("d.py", untidy), (".e.txt", untidy)]);
+    let folder = Project::with_scripts(&[
+        ("a.txt", untidy),
+        ("b/c.yaml", "steps:  [heal]"),
+        ("d.py", untidy),
+        (".e.txt", untidy),
+    ]);
     folder.write("snapshots/a/transcript.txt", "0.000000 wait 1s\n");
     let output = fmt(&folder, "--check scripts");
     assert_eq!(
@@ -130,12 +134,12 @@ fn a_directory_stands_for_its_scripts() {
     for (line, code) in [("scripts", 2), ("--check .", 1), ("--write scripts", 0), ("--check .", 0)] {
         assert_eq!(fmt(&folder, line).code, code, "{line}");
     }
-    assert_eq!(["a.txt", "d.py"].map(|name| folder.read(&format!("scripts/{name}"))), ["wait 1s\n", untidy]);
+    assert_eq!(["a.txt", "d.py"].map(|name| folder.read(format!("scripts/{name}"))), ["wait 1s\n", untidy]);
 }
 
 #[test]
 fn a_check_of_nothing_does_not_pass() {
-    let folder = Folder::with(&[("notes.md", "")]);
+    let folder = Project::with_scripts(&[("notes.md", "")]);
     for (line, error) in [("--check", "is empty"), ("--check -", "is empty"), ("--check scripts", "no scripts found")] {
         let output = fmt(&folder, line);
         assert!(output.code == 2 && output.err.contains(error), "{line}: {output:?}");
@@ -146,7 +150,7 @@ fn a_check_of_nothing_does_not_pass() {
 #[test]
 fn an_included_file_is_formatted_with_its_script() {
     let script = "param v = 3\ncluster servers=1 clients=1\ninclude part.txt\n";
-    let folder = Folder::with(&[("a.txt", script), ("part.txt", "  c1: put k $v\nget  c1 k\n")]);
+    let folder = Project::with_scripts(&[("a.txt", script), ("part.txt", "  c1: put k $v\nget  c1 k\n")]);
     let output = fmt(&folder, "--write scripts/part.txt");
     assert!(output.code == 2 && output.err.contains("name the including script too"), "{output:?}");
     // Earlier releases passed this command.
@@ -161,7 +165,8 @@ fn a_result_with_another_meaning_is_not_written() {
     // With its indentation, the line would exceed the limit.
     let long = format!("repeat 2\nheal #{}\nend\n", "x".repeat(limits::SCRIPT_LINE_BYTES - "heal #".len()));
     let included = format!("kill s1\n{long}");
-    let folder = Folder::with(&[("a.txt", &long), ("b.txt", "joinServer 1\ninclude c.txt\n"), ("c.txt", &included)]);
+    let folder =
+        Project::with_scripts(&[("a.txt", &long), ("b.txt", "joinServer 1\ninclude c.txt\n"), ("c.txt", &included)]);
     let output = fmt(&folder, "--write scripts");
     assert_eq!(output.code, 2);
     for (file, script) in [("a", "a"), ("c", "b")] {
@@ -181,17 +186,17 @@ fn a_conversion_that_would_lose_something_is_refused() {
         ("a.txt", "cluster servers=1 clients=1\nc1: put k $v\n", "yaml", "what `$` means"),
         ("a.txt", "cluster: {servers: 1, clients: 1}\nsteps:\n- c1: put k $v\n", "lines", "what `$` means"),
     ] {
-        let folder = Folder::with(&[(name, text)]);
+        let folder = Project::with_scripts(&[(name, text)]);
         let output = fmt(&folder, &format!("--write --to {to} scripts/{name}"));
         assert!(output.code == 2 && output.err.contains(error), "{text}: {output:?}");
-        assert_eq!(folder.read(&format!("scripts/{name}")), text);
+        assert_eq!(folder.read(format!("scripts/{name}")), text);
     }
 }
 
 #[test]
 fn a_conversion_keeps_the_text_of_comments() {
     let lines = "#### Section\n#   indented\n#tight\ncluster servers=1 clients=1\nput c1 home $HOME #  why\n";
-    let folder = Folder::with(&[("a.txt", lines)]);
+    let folder = Project::with_scripts(&[("a.txt", lines)]);
     assert_eq!(fmt(&folder, "--write --to yaml scripts/a.txt").code, 0);
     assert!(folder.read("scripts/a.txt").contains("steps:"));
     assert_eq!(fmt(&folder, "--to lines scripts/a.txt").out, lines);
@@ -211,14 +216,14 @@ fn input_notation_can_be_specified() {
 #[test]
 #[ignore = "slow"]
 fn every_script_in_yaml_gives_the_transcript_that_it_gives_in_lines() {
-    let folder = tempfile::tempdir().unwrap();
+    let folder = Project::new();
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     for (path, text) in scripts() {
         let name = path.display().to_string();
-        let yaml = folder.path().join("script.yaml");
+        let yaml = folder.join("script.yaml");
         let script = read(&name, &text);
         fs::write(&yaml, script::print(&script, Notation::Yaml)).unwrap();
-        let (yaml, taken) = (yaml.display().to_string(), folder.path().join("snapshots").display().to_string());
+        let (yaml, taken) = (yaml.display().to_string(), folder.join("snapshots").display().to_string());
         // A run in memory prints the same, and is faster.
         let output = Run::start(&["--in-process", "--transcript", "--snapshots", &taken, "--accept", &yaml], "").end();
         let mut golden = root.join("snapshots").join(path.with_extension(""));

@@ -3,17 +3,17 @@
 use std::fs::File;
 use std::io::Read as _;
 
-use crate::golden::folder::{Folder, RunOutput};
 use crate::support::binary::{Run, golden, master_in};
+use crate::support::project::{Project, RunOutput};
 
 const CLUSTER: &str = "cluster servers=2 clients=1\n";
 
 /// Runs `master` in memory. `input` names the file that is its standard input.
-fn master(folder: &Folder, arguments: &[&str], input: Option<&str>) -> RunOutput {
+fn master(folder: &Project, arguments: &[&str], input: Option<&str>) -> RunOutput {
     let mut master = master_in(folder.path());
     master.current_dir(folder.path()).env("TMPDIR", folder.path()).arg("--in-process").args(arguments);
     if let Some(input) = input {
-        master.stdin(File::open(folder.path().join(input)).unwrap());
+        master.stdin(File::open(folder.join(input)).unwrap());
     }
     folder.output_of(&master.output().unwrap())
 }
@@ -21,7 +21,7 @@ fn master(folder: &Folder, arguments: &[&str], input: Option<&str>) -> RunOutput
 #[test]
 fn equal_messages_of_a_loop_are_printed_once_and_counted() {
     let script = format!("{CLUSTER}put c1 a 1\nrepeat 50\nexpect get c1 a == 2\nrestart s1\nend\n");
-    let output = master(&Folder::with(&[("a", &script)]), &["scripts/a"], None);
+    let output = master(&Project::with_scripts(&[("a", &script)]), &["scripts/a"], None);
     assert_eq!(output.code, 1);
     insta::assert_snapshot!(output.err.split("repeat: ").next().unwrap());
 }
@@ -29,13 +29,13 @@ fn equal_messages_of_a_loop_are_printed_once_and_counted() {
 #[test]
 fn different_messages_of_a_loop_are_all_printed() {
     let script = format!("{CLUSTER}repeat 3 as i\nput c1 a $i\nexpect get c1 a == 0\nend\n");
-    let output = master(&Folder::with(&[("a", &script)]), &["scripts/a"], None);
+    let output = master(&Project::with_scripts(&[("a", &script)]), &["scripts/a"], None);
     assert_eq!((output.err.matches("failed: scripts/a:4").count(), output.err.matches("occurred").count()), (3, 0));
 }
 
 #[test]
 fn a_pipe_with_both_outputs_gets_a_warning_once() {
-    let folder = Folder::with(&[("a", &format!("{CLUSTER}restart s1\n"))]);
+    let folder = Project::with_scripts(&[("a", &format!("{CLUSTER}restart s1\n"))]);
     let (mut reader, writer) = std::io::pipe().unwrap();
     let arguments = ["-v", "--in-process", "scripts/a"];
     master_in(folder.path()).args(arguments).stdout(writer.try_clone().unwrap()).stderr(writer).status().unwrap();
@@ -47,7 +47,7 @@ fn a_pipe_with_both_outputs_gets_a_warning_once() {
 #[test]
 fn a_single_run_says_which_of_several_values_it_takes() {
     let script = "param n = 1 | 2\nparam v = a | b\ncluster servers=$n clients=1 protocol=raft,gossip\nput c1 x $v\n";
-    let folder = Folder::with(&[("a", script)]);
+    let folder = Project::with_scripts(&[("a", script)]);
     let notes = |options: &[&str]| {
         let output = master(&folder, &[options, &["--deny-warnings", "scripts/a"]].concat(), None);
         assert_eq!(output.code, 0, "{output:?}");
@@ -60,14 +60,15 @@ fn a_single_run_says_which_of_several_values_it_takes() {
 
 #[test]
 fn a_redirected_script_is_named_but_its_name_does_not_choose_the_notation() {
-    let folder = Folder::with(&[("a.yaml", &format!("{CLUSTER}expect get c1 a == 1\n")), ("b", "heel\n")]);
+    let folder = Project::with_scripts(&[("a.yaml", &format!("{CLUSTER}expect get c1 a == 1\n")), ("b", "heel\n")]);
     assert!(master(&folder, &[], Some("scripts/a.yaml")).err.starts_with("failed: scripts/a.yaml:2: "));
     assert!(master(&folder, &[], Some("scripts/b")).err.contains("--> scripts/b:1:1"));
 }
 
 #[test]
 fn a_redirected_script_says_when_it_includes_another_file() {
-    let folder = Folder::with(&[("a", "include setup\nget c1 x\n"), ("setup", &format!("{CLUSTER}put c1 x near\n"))]);
+    let folder =
+        Project::with_scripts(&[("a", "include setup\nget c1 x\n"), ("setup", &format!("{CLUSTER}put c1 x near\n"))]);
     let missing = master(&folder, &[], Some("scripts/a"));
     folder.write("setup", format!("{CLUSTER}put c1 x far\n"));
     let both = master(&folder, &["--deny-warnings"], Some("scripts/a"));
@@ -84,8 +85,8 @@ fn a_redirected_script_says_when_it_includes_another_file() {
 fn similar_failures_are_folded_only_within_one_line() {
     let round = "async w$i = put c1 a 1\nexpect not answered w$i for 1s";
     let script = format!("cluster servers=1 clients=1\ninclude b\nrepeat 30 as i\n{round}\nend\n");
-    let folder = Folder::with(&[("a", &script), ("b", "expect not alive s1\nexpect not alive s1\n")]);
-    let output = golden(&Run::start_in(folder.path(), &["scripts/a"], "").end());
+    let folder = Project::with_scripts(&[("a", &script), ("b", "expect not alive s1\nexpect not alive s1\n")]);
+    let output = golden(&folder.run(&["scripts/a"], ""));
     assert_eq!(output.matches("failed: scripts/a:2:").count(), 2, "{output}");
     assert_eq!(output.matches("failed: scripts/a:5:").count(), 3, "{output}");
     assert!(output.contains("27 more like this failure"), "{output}");

@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 use std::{env, fs};
 
 use test_needs::needs;
@@ -10,6 +10,8 @@ use test_series::one_of;
 
 use super::harness::{Cluster, Plan, ended, read_chain, under_both};
 use crate::support::binary::{Run, golden, master_in};
+use crate::support::compiler::compiled;
+use crate::support::project::Project;
 use crate::support::waiting::wait_until;
 
 const ALL_PROTOCOLS: [&str; 3] = ["multi-paxos", "raft", "gossip"];
@@ -145,21 +147,16 @@ fn a_server_that_would_send_a_damaged_block_exits_and_another_one_sends_it() {
 
 /// Runs `master` on a script of `examples/stores`. `skipped_sync` is the end of the path of a file whose syncs are left out.
 fn run_example(name: &str, arguments: &[&str], skipped_sync: Option<&str>) -> Output {
-    let (directory, root) = (tempfile::tempdir().unwrap(), Path::new(env!("CARGO_MANIFEST_DIR")));
+    let (directory, root) = (Project::new(), Path::new(env!("CARGO_MANIFEST_DIR")));
     for file in ["cluster", name] {
-        fs::copy(root.join("examples/stores").join(file), directory.path().join(file)).unwrap();
+        fs::copy(root.join("examples/stores").join(file), directory.join(file)).unwrap();
     }
-    let compile = |options: &[&str], source: &str| {
-        assert!(
-            Command::new("cc").args(options).arg(root.join(source)).current_dir(&directory).status().unwrap().success()
-        );
-    };
-    compile(&["-o", "adapter"], "examples/stores/adapter.c");
+    directory.install("adapter", &compiled("cc examples/stores/adapter.c"));
     if let Some(file) = skipped_sync {
-        compile(&["-shared", "-fPIC", "-o", "plant.so"], "tests/standalone/skips_sync.c");
-        let script = fs::read_to_string(directory.path().join(name)).unwrap();
+        directory.install("plant.so", &compiled("cc -shared -fPIC tests/standalone/skips_sync.c"));
+        let script = directory.read(name);
         let planted = format!("run \"env LD_PRELOAD=./plant.so SKIP_SYNC_OF={file} server");
-        fs::write(directory.path().join(name), script.replace("run \"server", &planted)).unwrap();
+        directory.write(name, script.replace("run \"server", &planted));
     }
     let path = Path::new(env!("CARGO_BIN_EXE_server")).parent().unwrap().display();
     let mut master = master_in(directory.path());

@@ -1,11 +1,12 @@
 //! Servers lose their disks, or a part of them, or come with disks of an earlier release.
 
 use std::fs;
-use std::process::Command;
+use std::os::unix::fs::symlink;
 
 use test_needs::needs;
 
 use super::harness::{Cluster, Load, Plan, check, ended, under_both, violations};
+use crate::support::compiler::compiled;
 
 const ONLY_LEARNS: &str = "is a non-voting learner";
 
@@ -97,14 +98,12 @@ fn a_learner_leaves_no_majority_where_another_server_is_down() {
 #[test]
 fn a_server_needs_little_room_and_says_where_a_directory_cannot_be_synced() {
     let mut cluster = Cluster::planned(Plan { servers: 1, ..Plan::of("raft") });
-    let library = cluster.path("poor_disk.so");
-    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/standalone/poor_disk.c");
-    let built = Command::new("cc").args(["-shared", "-fPIC", "-o"]).arg(&library).arg(source).status();
-    assert!(built.expect("the compiler that links Rust").success());
+    // `LD_PRELOAD` cannot have a path with a space.
+    symlink(compiled("cc -shared -fPIC tests/standalone/poor_disk.c"), cluster.path("poor_disk.so")).unwrap();
     let mut client = cluster.client(1);
     for count in 0..2 {
         let mut command = cluster.server_command(&["1"]);
-        command.env("LD_PRELOAD", &library);
+        command.env("LD_PRELOAD", "./poor_disk.so");
         cluster.start_as(1, command);
         cluster.server(1).wait_for_remark("data/server-1 does not support fsync");
         assert_eq!(client.ask(&format!("put {count} '{}'", "x".repeat(100_000))), "success");

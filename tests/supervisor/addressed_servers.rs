@@ -1,11 +1,10 @@
 //! Tests that requests reach the servers that take them, unchanged, and no other server.
 
-use std::fs;
-
 use serde_json::json;
 use test_needs::needs;
 
-use crate::support::binary::{Run, golden};
+use crate::support::binary::golden;
+use crate::support::project::Project;
 
 /// An adapter that returns each request as its reply.
 const MIRROR: &str = "run \"sleep 1000\" network=ip adapter=\"sed -u -e s/msg_id/in_reply_to/ -e s/:.echo/&_ok/\"";
@@ -18,9 +17,9 @@ const JSON: &str = concat!("run \"", env!("CARGO_BIN_EXE_server"), "\"");
 
 #[track_caller]
 fn assert_exits(code: i32, lines: &[&str]) -> String {
-    let directory = tempfile::tempdir().unwrap();
-    fs::write(directory.path().join("read.sh"), "test ! -e $1 || cat $1").unwrap();
-    let output = golden(&Run::start_in(directory.path(), &[], lines.join("\n")).end());
+    let directory = Project::new();
+    directory.write("read.sh", "test ! -e $1 || cat $1");
+    let output = golden(&directory.run(&[], lines.join("\n")));
     assert!(output.starts_with(&format!("exit code: {code}\n")), "{lines:#?}\n{output}");
     output
 }

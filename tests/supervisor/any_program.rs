@@ -8,22 +8,22 @@ use std::os::unix::net::UnixListener;
 use std::path::Path;
 use std::process::Command;
 
-use tempfile::TempDir;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden, kill};
 use crate::support::manual::Page;
 use crate::support::messages::{assert_output, message};
 use crate::support::ports::Ports;
+use crate::support::project::Project;
 use crate::support::python::python_interpreter;
 use crate::support::waiting::{TIMEOUT, holds_within};
 
 const PAGE: Page<'_> = Page(include_str!("../../docs/guides/any-program.md"));
 
 /// Returns a folder with the server of the documentation.
-fn folder() -> TempDir {
-    let folder = tempfile::tempdir().expect("a folder");
-    fs::write(folder.path().join("kv.py"), PAGE.block("python", "socketserver")).expect("it can be written");
+fn folder() -> Project {
+    let folder = Project::new();
+    folder.write("kv.py", PAGE.block("python", "socketserver"));
     folder
 }
 
@@ -32,8 +32,8 @@ fn folder() -> TempDir {
 #[ignore = "slow"]
 fn documented_socket_server_matches_its_output() {
     let folder = folder();
-    fs::write(folder.path().join("kv.txt"), PAGE.block("text", "replicas agree")).expect("it can be written");
-    let output = Run::start_in(folder.path(), &["--connections", "kv.txt"], "").end();
+    folder.write("kv.txt", PAGE.block("text", "replicas agree"));
+    let output = folder.run(&["--connections", "kv.txt"], "");
     assert_eq!(output.status.code(), Some(1), "{}", golden(&output));
     let (printed, reported) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     let finding = reported.lines().find(|line| line.starts_with("failed: ")).expect("a finding");
@@ -90,7 +90,7 @@ fn every_fault_reaches_a_server_with_sockets() {
     meets_every_fault(folder.path(), &Service { run, servers: 2, port: 80, question, answer: "here" });
     let script = "run \"python3 kv.py s1 s1\" network=ip port=80\ncluster servers=2 clients=1\n! exec c1 \"false\"\n! crash s1 after 1 output\n\
                   ! exec s2 \"python3 kv.py ask 192.0.2.1 get x\" within 300ms\n";
-    assert_eq!(golden(&Run::start_in(folder.path(), &[], script).end()), "exit code: 0\nstdout:\nstderr:\n");
+    assert_eq!(golden(&folder.run(&[], script)), "exit code: 0\nstdout:\nstderr:\n");
 }
 
 #[needs("redis-server", "redis-cli", ptrace)]
@@ -98,7 +98,7 @@ fn every_fault_reaches_a_server_with_sockets() {
 fn every_fault_reaches_redis() {
     let run = "redis-server --protected-mode no --save '' --dir {data}";
     let question = "redis-cli -h SERVER ping";
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = Project::new();
     meets_every_fault(folder.path(), &Service { run, servers: 2, port: 6379, question, answer: "PONG" });
 }
 
@@ -109,7 +109,7 @@ fn every_fault_reaches_etcd() {
     let script = PAGE.block("text", "etcdctl");
     let run = script.lines().next().and_then(|line| line.split('"').nth(1)).expect("a command in quotes");
     let question = "sh -c 'etcdctl --endpoints=SERVER:2379 get nothing && echo agreed'";
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = Project::new();
     meets_every_fault(folder.path(), &Service { run, servers: 3, port: 2379, question, answer: "agreed" });
 }
 
@@ -119,14 +119,14 @@ fn every_fault_reaches_etcd() {
 #[ignore = "slow"]
 fn golden_file_captures_socket_program_output() {
     let folder = folder();
-    fs::create_dir(folder.path().join("scripts")).expect("a folder of our own");
+    fs::create_dir(folder.join("scripts")).expect("a folder of our own");
     let script = "run \"python3 kv.py s1 s1\" network=ip port=80\ncluster servers=1 clients=1\nexec c1 \"python3 kv.py ask s1 copy x here\"\n";
-    fs::write(folder.path().join("scripts/a.txt"), script).expect("a folder of our own");
+    folder.write("scripts/a.txt", script);
     for arguments in [&["test", "--accept"][..], &["test"]] {
-        let output = Run::start_in(folder.path(), arguments, "").end();
+        let output = folder.run(arguments, "");
         assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
     }
-    let golden = fs::read_to_string(folder.path().join("snapshots/a/transcript.txt")).expect("it was accepted");
+    let golden = folder.read("snapshots/a/transcript.txt");
     assert_eq!(golden, "# printed lines only\nhere\n");
 }
 
@@ -159,17 +159,17 @@ fn packets_are_written_for_wireshark() {
     let script = format!(
         "run \"python3 kv.py s1 s1\" network=ip port=80\ncluster servers=1 clients=1\nexec c1 {ask}\ncut c1 s1\n! exec c1 {ask} within 2s\n"
     );
-    let file = folder.path().join("run.pcapng");
+    let file = folder.join("run.pcapng");
     // The second run replaces the file that the first has written.
     for _ in 0..2 {
-        let output = Run::start_in(folder.path(), &["--pcap", "run.pcapng"], script.as_str()).end();
+        let output = folder.run(&["--pcap", "run.pcapng"], script.as_str());
         assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
     }
     let (packets, lost) = packets_in(&file);
     assert!(lost > 0 && packets > lost + 3, "{lost} of {packets}");
     // A file that is no capture must not be replaced.
     fs::write(&file, "mine").expect("it can be written");
-    let output = Run::start_in(folder.path(), &["--pcap", "run.pcapng"], script.as_str()).end();
+    let output = folder.run(&["--pcap", "run.pcapng"], script.as_str());
     assert_eq!((output.status.code(), fs::read(&file).expect("it is there")), (Some(2), b"mine".to_vec()));
 }
 
@@ -195,7 +195,7 @@ connection.sendall(bytes(300000))
 print(connection.recv(6).decode())
 ";
     for (name, text) in [("serve.py", serve), ("ask.py", ask)] {
-        fs::write(folder.path().join(name), text).expect("a folder of our own");
+        folder.write(name, text);
     }
     let script = r#"run "python3 serve.py" port=80
 cluster servers=2 clients=2
@@ -209,7 +209,7 @@ cut c1 s2
 kill s1
 ! exec s2 "python3 ask.py s1 80"
 "#;
-    assert_output!(golden(&Run::start_in(folder.path(), &["--connections"], script).end()));
+    assert_output!(golden(&folder.run(&["--connections"], script)));
 }
 
 /// In virtual time the transcript says what became of connections, and a diagram shows the data that they carried. The file
@@ -229,11 +229,11 @@ heal
 exec c1 "sh -c 'for i in 1 2 3; do python3 kv.py ask s2 get color; done'"
 "#;
     let options = ["-v", "--time", "virtual", "--connections", "--pcap", "run.pcapng", "--out", "record"];
-    let output = Run::start_in(folder.path(), &options, script).end();
+    let output = folder.run(&options, script);
     assert_output!("connections_in_virtual_time", golden(&output));
-    let (packets, lost) = packets_in(&folder.path().join("run.pcapng"));
+    let (packets, lost) = packets_in(&folder.join("run.pcapng"));
     assert!(lost > 0 && packets > lost + 4, "{lost} of {packets}");
-    let shown = Run::start_in(folder.path(), &["show", "record"], "").end();
+    let shown = folder.run(&["show", "record"], "");
     assert_output!("packets_in_a_diagram", golden(&shown));
 }
 
@@ -241,16 +241,16 @@ exec c1 "sh -c 'for i in 1 2 3; do python3 kv.py ask s2 get color; done'"
 #[needs(ptrace)]
 #[test]
 fn a_record_is_not_replayed() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = Project::new();
     let script = r#"run "sh -c 'echo began >> begins; exec sleep 60'" network=ip
 cluster servers=1 clients=1
 expect exec s1 "cat begins" == began within 5s
 kill s1
 "#;
-    let recorded = Run::start_in(folder.path(), &["--out", "record"], script).end();
+    let recorded = folder.run(&["--out", "record"], script);
     assert_eq!(recorded.status.code(), Some(0), "{}", golden(&recorded));
-    assert_output!(golden(&Run::start_in(folder.path(), &["replay", "record"], "").end()));
-    assert_eq!(fs::read_to_string(folder.path().join("begins")).expect("the program wrote it"), "began\n");
+    assert_output!(golden(&folder.run(&["replay", "record"], "")));
+    assert_eq!(folder.read("begins"), "began\n");
 }
 
 #[needs("redis-server", "redis-cli", namespaces)]
@@ -401,7 +401,7 @@ log s1
 #[test]
 fn sockets_and_shared_memory_of_a_node_are_its_own() {
     let places = ["/dev/shm", "/run", "/tmp"].map(|folder| format!("{folder}/splitbrain-test-{}", std::process::id()));
-    let of_machine = tempfile::tempdir_in("/tmp").expect("a folder");
+    let of_machine = Project::new_in("/tmp");
     fs::write(of_machine.path().join("file"), "of the machine").expect("our folder");
     let socket = tempfile::Builder::new().make_in("/tmp", |path| UnixListener::bind(path)).expect("a socket");
     let (places, file, socket) = (places.join(" "), of_machine.path().join("file"), socket.path().to_owned());
@@ -422,7 +422,7 @@ exec s1 {look}
     );
     let folder = folder();
     for time in ["wall", "virtual"] {
-        let output = golden(&Run::start_in(folder.path(), &["--time", time], script.as_str()).end());
+        let output = golden(&folder.run(&["--time", time], script.as_str()));
         let output = output.replace(&std::process::id().to_string(), "ID");
         assert_output!("sockets_and_shared_memory_of_a_node_are_its_own", output);
     }

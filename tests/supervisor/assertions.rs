@@ -1,11 +1,10 @@
 //! Tests the assertions that programs report in the format of the Antithesis SDKs.
 
-use std::fs;
-
 use test_needs::needs;
 
-use crate::support::binary::{Run, golden};
+use crate::support::binary::golden;
 use crate::support::messages::assert_output;
+use crate::support::project::Project;
 
 /// Usage: report.sh MESSAGE ASSERT_TYPE MUST_HIT HIT CONDITION. It truncates the file, as some SDKs do, and
 /// writes no newline.
@@ -15,11 +14,11 @@ tr -d '\n' > "$ANTITHESIS_SDK_LOCAL_OUTPUT"
 "#;
 
 fn run(arguments: &[&str], server: &str, script: &str) -> String {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Project::new();
     for (name, text) in [("report.sh", REPORT), ("server.sh", server), ("script.txt", script)] {
-        fs::write(directory.path().join(name), text).unwrap();
+        directory.write(name, text);
     }
-    golden(&Run::start_in(directory.path(), &[arguments, &["script.txt"]].concat(), "").end())
+    golden(&directory.run(&[arguments, &["script.txt"]].concat(), ""))
 }
 
 #[needs(ptrace)]

@@ -2,14 +2,15 @@
 
 use test_needs::needs;
 
-use super::setup::{IDLE_SERVERS, directory_with, stdout_of};
-use crate::support::binary::Run;
+use super::setup::IDLE_SERVERS;
+use crate::support::binary::{Run, stdout_of};
 use crate::support::hosts::master_on;
+use crate::support::project::Project;
 
 #[needs(cc, ptrace)]
 #[test]
 fn autobound_names_repeat_and_lead_to_their_sockets() {
-    let directory = directory_with(&["cc"], "autobind.c");
+    let directory = Project::with_program("program", "cc tests/supervisor/autobind.c");
     let script = format!("{IDLE_SERVERS}exec s1 \"./program\"\n");
     for host in ["plain", "docker"] {
         let output = Run::begin(master_on(host, directory.path()).args(["--time", "virtual"]), script.as_str()).end();

@@ -7,20 +7,20 @@ use serde_json::Value;
 use test_needs::needs;
 use test_series::one_of;
 
-use super::setup::{directory_with, stdout_of};
-use crate::support::binary::{Run, master_in};
+use crate::support::binary::{Run, master_in, stdout_of};
+use crate::support::project::Project;
 
 const SCRIPT: &str = include_str!("batches.txt");
 
 /// Returns the events of nodes and messages, with their logs, and the number of steps that needed no round trip.
 fn run(directory: &Path, seed: usize, script: &str) -> (Vec<Value>, usize) {
     fs::write(directory.join("shared"), "").unwrap();
-    let record = tempfile::tempdir().unwrap();
+    let record = Project::new();
     let mut master = master_in(directory);
     master.args(["--time", "virtual", "--seed", &seed.to_string(), "--out"]).arg(record.path());
     let output = Run::begin(master.env("SPLITBRAIN_LOG", "process::lines=trace"), script).end();
     stdout_of(&output);
-    let trace = fs::read_to_string(record.path().join("trace.jsonl")).unwrap();
+    let trace = record.read("trace.jsonl");
     let events = trace.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
     let events = events.filter(|event| event.get("node").or(event.get("from")).is_some());
     (events.collect(), String::from_utf8_lossy(&output.stderr).matches("-> +\n").count())
@@ -29,7 +29,7 @@ fn run(directory: &Path, seed: usize, script: &str) -> (Vec<Value>, usize) {
 #[needs(cc, ptrace)]
 #[test]
 fn batches_change_no_event_and_no_log() {
-    let directory = directory_with(&["cc"], "batches.c");
+    let directory = Project::with_program("program", "cc tests/supervisor/batches.c");
     // There are no batches while a `when` is pending.
     let unbatched = SCRIPT.replace("wait 0ms", "when s1 dies: heal");
     for seed in (1..=24).step_by(one_of(8)) {

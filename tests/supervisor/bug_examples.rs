@@ -9,8 +9,7 @@ use std::path::{Path, PathBuf};
 use test_needs::needs;
 
 use super::disk_examples::run;
-use super::setup::stdout_of;
-use crate::support::binary::golden;
+use crate::support::binary::{golden, stdout_of};
 use crate::support::messages::message;
 
 fn gallery() -> PathBuf {

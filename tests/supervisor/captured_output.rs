@@ -1,20 +1,19 @@
 //! Tests that the log of a node and the output of a command only grow, whatever the program does to them.
 
-use std::fs;
 use std::process::Command;
 
-use tempfile::TempDir;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden, master_in};
 use crate::support::hosts::master_on;
+use crate::support::project::Project;
 
 /// How many numbered lines the program prints.
 const LINES: usize = 30;
 
-fn directory_with_program() -> TempDir {
-    let directory = tempfile::tempdir().unwrap();
-    fs::write(directory.path().join("erase.py"), include_str!("captured_output/erase.py")).unwrap();
+fn directory_with_program() -> Project {
+    let directory = Project::new();
+    directory.write("erase.py", include_str!("captured_output/erase.py"));
     directory
 }
 
@@ -41,7 +40,7 @@ fn assert_output_of_socket_programs_grows(host: Option<&str>, time: &str, option
              exec s1 \"python3 erase.py {fd} command {option}\"\n"
         );
         assert_complete(&printed(master, time, &script), &script);
-        assert_complete(&fs::read_to_string(directory.path().join("record/nodes/s1/log")).unwrap(), &script);
+        assert_complete(&directory.read("record/nodes/s1/log"), &script);
     }
 }
 
@@ -76,7 +75,7 @@ fn the_log_of_a_program_without_sockets_grows_in_every_runtime() {
         let directory = directory_with_program();
         let script = format!("run \"python3 erase.py 2 node {protocol}\"\ncluster servers=1\n");
         printed(master_in(directory.path()), time, &script);
-        let log = fs::read_to_string(directory.path().join("record/nodes/s1/log")).unwrap();
+        let log = directory.read("record/nodes/s1/log");
         assert_complete(&log, &format!("{time} {protocol}"));
     }
 }

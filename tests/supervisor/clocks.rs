@@ -1,34 +1,18 @@
 //! Tests the date of programs under the supervisor: the commands `date` and `clock`.
 
-use std::fs;
 use std::path::Path;
-use std::process::Command;
 
-use tempfile::TempDir;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
 use crate::support::files::repository_view;
 use crate::support::messages::{assert_output, message};
+use crate::support::project::Project;
 
 const ASK: &str = r#"call n0 {"type":"clocks"}"#;
 
-/// Returns a directory in which this command has run.
-fn directory_after(command: &[&str]) -> TempDir {
-    let directory = tempfile::tempdir().unwrap();
-    let output = Command::new(command[0]).args(&command[1..]).current_dir(&directory).output().unwrap();
-    assert!(output.status.success(), "{output:?}");
-    directory
-}
-
-fn with_clocks_program() -> TempDir {
-    directory_after(&[
-        "cc",
-        "-pthread",
-        "-o",
-        "clocks",
-        concat!(env!("CARGO_MANIFEST_DIR"), "/tests/supervisor/clocks.c"),
-    ])
+fn with_clocks_program() -> Project {
+    Project::with_program("clocks", "cc -pthread tests/supervisor/clocks.c")
 }
 
 fn master(directory: &Path, arguments: &[&str], script: &str) -> String {
@@ -96,7 +80,7 @@ steps:
   - exec: s1 "./clocks s1"
 "#;
     let directory = with_clocks_program();
-    fs::write(directory.path().join("script.yaml"), script).unwrap();
+    directory.write("script.yaml", script);
     assert_output!(master(directory.path(), &["--time", "virtual", "script.yaml"], ""));
 }
 
@@ -106,7 +90,8 @@ steps:
 fn a_new_certificate_is_valid_with_a_date_and_gets_a_hint_without() {
     let request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout key.pem -out cert.pem \
                    -days 36500 -subj /CN=s1 -addext subjectAltName=DNS:s1";
-    let directory = directory_after(&request.split(' ').collect::<Vec<_>>());
+    let directory = Project::new();
+    directory.shell(request);
     let server = "run \"openssl s_server -accept 443 -www -cert cert.pem -key key.pem\" port=443\n\
                   cluster servers=1 clients=1\n";
     let client = "exec c1 \"/usr/bin/python3 -c 'import ssl; print(len(ssl.get_server_certificate((\\\"s1\\\", 443), \

@@ -5,8 +5,10 @@ use std::{env, fs};
 
 use test_needs::needs;
 
-use super::setup::{master_after, stdout_of};
+use super::setup::master_after;
+use crate::support::binary::stdout_of;
 use crate::support::files::files_below;
+use crate::support::project::Project;
 
 /// Ends a run that hangs. A debug build on a loaded host can need more than `Run::end` allows.
 const LIMIT_SECONDS: u32 = 900;
@@ -23,7 +25,7 @@ fn record(name: &str, directory: &Path, umask: &str, out: &Path) {
 
 fn assert_repeats(name: &str) {
     let example = example(name);
-    let (copy, records) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let (copy, records) = (Project::new(), Project::new());
     for file in files_below(&example) {
         fs::copy(example.join(&file), copy.path().join(&file)).unwrap();
     }

@@ -1,23 +1,14 @@
 //! Tests unmodified programs in virtual time, in languages that are compiled.
 
 use std::fs;
-use std::path::Path;
 use std::process::Command;
 
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
+use crate::support::compiler::compiled;
 use crate::support::messages::{assert_output, message};
-
-/// Builds a program in `folder` with this command, whose last word is the source. Returns the path of the program.
-fn build(folder: &Path, command: &[&str]) -> String {
-    let program = folder.join("program").display().to_string();
-    let mut build = Command::new(command[0]);
-    build.args(&command[1..command.len() - 1]).args(["-o", &program, command[command.len() - 1]]);
-    let status = build.status();
-    assert!(status.expect("the compiler is there").success());
-    program
-}
+use crate::support::project::{Project, quoted};
 
 fn run(program: &str, rest: &str) -> String {
     let script = format!("run \"{program}\"\n{rest}");
@@ -28,14 +19,14 @@ fn run(program: &str, rest: &str) -> String {
 #[needs(cc, ptrace)]
 #[test]
 fn every_way_to_wait_takes_virtual_time() {
-    let folder = tempfile::tempdir().unwrap();
-    let program = build(folder.path(), &["cc", "-pthread", "tests/maelstrom/waits.c"]);
-    let lock = folder.path().join("lock");
+    let folder = Project::new();
+    let program = quoted(compiled("cc -pthread tests/maelstrom/waits.c"));
+    let lock = folder.join("lock");
     fs::write(&lock, "").unwrap();
     let source = fs::read_to_string("tests/maelstrom/waits.c").unwrap();
     let ways = source.lines().filter_map(|line| line.trim().strip_prefix("WAY(\"")?.split('"').next());
     let calls: String = ways.map(|way| format!("call n0 {{\"type\":\"wait\",\"how\":\"{way}\"}}\n")).collect();
-    let run = || run(&format!("{program} {}", lock.display()), &format!("nodes 1\n{calls}"));
+    let run = || run(&format!("{program} {}", quoted(&lock)), &format!("nodes 1\n{calls}"));
     let output = run();
     let (answers, _) = output.split_once("trace hash").expect("it ends with that");
     assert_output!(answers);
@@ -46,15 +37,15 @@ fn every_way_to_wait_takes_virtual_time() {
 #[needs(cc, ptrace)]
 #[test]
 fn a_program_finds_what_it_finds_on_linux() {
-    let folder = tempfile::tempdir().unwrap();
-    let program = build(folder.path(), &["cc", "-pthread", "tests/maelstrom/linux.c"]);
+    let path = compiled("cc -pthread tests/maelstrom/linux.c");
+    let program = quoted(&path);
     let source = fs::read_to_string("tests/maelstrom/linux.c").unwrap();
     let cases: Vec<_> =
         source.lines().filter_map(|line| line.trim().strip_prefix("CASE(\"")?.split('"').next()).collect();
     let line =
         |case| format!("{{\"src\":\"c1\",\"dest\":\"n0\",\"body\":{{\"type\":\"look\",\"what\":\"{case}\"}}}}\n");
     let lines: String = cases.iter().map(line).collect();
-    let plain = assert_cmd::Command::new(&program).write_stdin(lines).output().unwrap();
+    let plain = assert_cmd::Command::new(&path).write_stdin(lines).output().unwrap();
     let calls: String =
         cases.iter().map(|case| format!("call n0 {{\"type\":\"look\",\"what\":\"{case}\"}}\n")).collect();
     let output = run(&program, &format!("nodes 1\n{calls}"));
@@ -73,9 +64,9 @@ fn a_program_finds_what_it_finds_on_linux() {
 #[needs(cc, ptrace)]
 #[test]
 fn a_bad_pointer_fails_as_on_linux() {
-    let folder = tempfile::tempdir().unwrap();
-    let program = build(folder.path(), &["cc", "-pthread", "tests/supervisor/bad_pointers.c"]);
-    let native = Command::new(&program).output().unwrap();
+    let path = compiled("cc -pthread tests/supervisor/bad_pointers.c");
+    let program = quoted(&path);
+    let native = Command::new(&path).output().unwrap();
     assert!(native.status.success(), "{}", golden(&native));
     let native = String::from_utf8(native.stdout).unwrap();
     assert!(native.contains("nanosleep req: EFAULT EFAULT EFAULT EFAULT EFAULT\n"), "{native}");
@@ -88,8 +79,7 @@ fn a_bad_pointer_fails_as_on_linux() {
 #[needs(cc, ptrace)]
 #[test]
 fn threads_outlive_the_main_thread() {
-    let folder = tempfile::tempdir().unwrap();
-    let program = build(folder.path(), &["cc", "-pthread", "tests/supervisor/main_thread_exits.c"]);
+    let program = quoted(compiled("cc -pthread tests/supervisor/main_thread_exits.c"));
     let commands = format!("exec s1 \"{program}\"\nexec s1 \"{program} raw\"\n");
     let script = format!("run \"sleep 600\" network=ip\ncluster servers=1\n{commands}");
     let supervised = Run::start(&["--time", "virtual"], script).end();
@@ -101,9 +91,9 @@ fn threads_outlive_the_main_thread() {
 #[needs(cc, ptrace)]
 #[test]
 fn a_timer_ends_when_its_file_is_closed() {
-    let folder = tempfile::tempdir().unwrap();
-    let program = build(folder.path(), &["cc", "-pthread", "tests/maelstrom/waits.c"]);
-    let record = folder.path().join("record");
+    let folder = Project::new();
+    let program = quoted(compiled("cc -pthread tests/maelstrom/waits.c"));
+    let record = folder.join("record");
     let script = format!("run \"{program}\"\nnodes 1\ncall n0 {{\"type\":\"wait\",\"how\":\"closed timerfd\"}}\n");
     let output = golden(&Run::start(&["--time", "virtual", "--out", record.to_str().expect("UTF-8")], script).end());
     assert!(output.contains("\"closed timerfd\":250"), "{output}");
@@ -115,8 +105,7 @@ fn a_timer_ends_when_its_file_is_closed() {
 #[needs(cc, ptrace)]
 #[test]
 fn a_loop_that_waits_for_a_variable_ends() {
-    let folder = tempfile::tempdir().unwrap();
-    let program = build(folder.path(), &["cc", "-pthread", "tests/maelstrom/waits.c"]);
+    let program = quoted(compiled("cc -pthread tests/maelstrom/waits.c"));
     let output = run(&program, "nodes 1\ncall n0 {\"type\":\"wait\",\"how\":\"variable\"}\n");
     assert!(
         output.starts_with("exit code: 0\n") && output.contains("\"variable\":0}\nstderr:\ntrace hash"),
@@ -139,41 +128,36 @@ fn gives_unique_ids_that_repeat(program: &str) {
 #[needs(rustc, ptrace)]
 #[test]
 fn rust_program_is_deterministic() {
-    let folder = tempfile::tempdir().unwrap();
-    gives_unique_ids_that_repeat(&build(folder.path(), &["rustc", "tests/maelstrom/ids.rs"]));
+    gives_unique_ids_that_repeat(&quoted(compiled("rustc tests/maelstrom/ids.rs")));
 }
 
 #[needs("g++", ptrace)]
 #[test]
 fn cpp_program_is_deterministic() {
-    let folder = tempfile::tempdir().unwrap();
-    gives_unique_ids_that_repeat(&build(folder.path(), &["g++", "tests/maelstrom/ids.cpp"]));
+    gives_unique_ids_that_repeat(&quoted(compiled("g++ tests/maelstrom/ids.cpp")));
 }
 
 #[needs(go, ptrace)]
 #[test]
 fn go_program_is_deterministic() {
-    let folder = tempfile::tempdir().unwrap();
-    gives_unique_ids_that_repeat(&build(folder.path(), &["go", "build", "tests/maelstrom/ids.go"]));
+    gives_unique_ids_that_repeat(&quoted(compiled("go tests/maelstrom/ids.go")));
 }
 
 #[needs(javac, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn java_program_is_deterministic() {
-    let folder = tempfile::tempdir().unwrap();
-    let status = Command::new("javac").arg("-d").arg(folder.path()).arg("tests/maelstrom/Ids.java").status();
-    assert!(status.unwrap().success());
-    gives_unique_ids_that_repeat(&format!("java -cp {} Ids", folder.path().display()));
+    let classes = quoted(compiled("javac tests/maelstrom/Ids.java"));
+    gives_unique_ids_that_repeat(&format!("java -cp {classes} Ids"));
 }
 
 #[needs(go)]
 #[test]
 #[ignore = "slow"]
 fn a_bug_in_go_is_found_by_exploring_and_shows_in_every_run() {
-    let folder = tempfile::tempdir().unwrap();
-    let program = build(folder.path(), &["go", "build", "tests/maelstrom/forgetful.go"]);
-    let out = folder.path().join("found");
+    let folder = Project::new();
+    let program = quoted(compiled("go tests/maelstrom/forgetful.go"));
+    let out = folder.join("found");
     let search = ["explore", "--run", &program, "--workload", "broadcast", "--seeds", "1..20", "--out"];
     let found = Run::start(&[&search[..], &[out.to_str().expect("UTF-8")]].concat(), "").end();
     assert_eq!(found.status.code(), Some(1), "{}", golden(&found));
@@ -208,9 +192,9 @@ fn python_program_sees_a_normal_environment() {
 #[needs(python3)]
 #[test]
 fn a_record_of_a_program_with_a_shim_is_replayed() {
-    let folder = tempfile::tempdir().unwrap();
+    let folder = Project::new();
     for time in ["shims", "auto"] {
-        let record = folder.path().join(time).display().to_string();
+        let record = folder.join(time).display().to_string();
         let script = "run \"python3 tests/maelstrom/chance.py\"\nnodes 1\ncall n0 {\"type\":\"draw\"}\n";
         let ran = Run::start(&["--time", time, "--out", &record], script).end();
         assert!(ran.status.success(), "{}", golden(&ran));

@@ -3,18 +3,18 @@
 use std::fs;
 use std::path::Path;
 
-use tempfile::TempDir;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
 use crate::support::messages::assert_output;
+use crate::support::project::Project;
 
 /// Each line that is typed at these programs is a shell command.
 const SHELLS: &str = "run \"sh shell.sh\" client=\"sh shell.sh\" network=localhost\ncluster servers=2 clients=1\n";
 
-fn directory() -> TempDir {
-    let directory = tempfile::tempdir().unwrap();
-    fs::write(directory.path().join("shell.sh"), "while read -r line; do eval \"$line\"; done\n").unwrap();
+fn directory() -> Project {
+    let directory = Project::new();
+    directory.write("shell.sh", "while read -r line; do eval \"$line\"; done\n");
     directory
 }
 
@@ -55,8 +55,8 @@ end
 fn yaml_types_the_same_lines() {
     let lines = format!("{SHELLS}s1: echo \"a\": 'b'\ns1,c1: echo x\n! s2: exit 1\ntype s1 \"echo a # b\"\n");
     let (directory, transcript) = (directory(), run(&["-v"], &lines));
-    fs::write(directory.path().join("lines.txt"), &lines).unwrap();
-    let yaml = Run::start_in(directory.path(), &["fmt", "--to", "yaml", "lines.txt"], "").end().stdout;
+    directory.write("lines.txt", &lines);
+    let yaml = directory.run(&["fmt", "--to", "yaml", "lines.txt"], "").stdout;
     let yaml = String::from_utf8(yaml).unwrap();
     assert_output!(yaml);
     assert!(transcript.starts_with("exit code: 0") && transcript.contains("s1: a: b"), "{transcript}");
@@ -178,17 +178,17 @@ fn too_much_output_passes_no_check_by_accident() {
 fn each_node_has_its_own_copy_of_the_project() {
     let directory = directory();
     for path in ["config/a", ".git/HEAD", "__pycache__/x"] {
-        let path = directory.path().join(path);
+        let path = directory.join(path);
         fs::create_dir(path.parent().unwrap()).unwrap();
         fs::write(path, "old\n").unwrap();
     }
-    std::os::unix::fs::symlink(directory.path().join("config/a"), directory.path().join("link")).unwrap();
+    std::os::unix::fs::symlink(directory.join("config/a"), directory.join("link")).unwrap();
     let script = "s1: echo new >>link; touch made\nkill s1\nrestart s1\nexec s1,s2 \"cat config/a .git/HEAD\"\n\
         s1,c1: echo *\nkill s1\ndisk s1 wipe\nrestart s1\ns1: echo *\n";
     let expected = "exit code: 0\nstdout:\ns1: old\ns1: new\ns1: old\ns2: old\ns2: old\ns1: config link made shell.sh\n\
         c1: config link shell.sh\ns1: config link shell.sh\nstderr:\n";
     assert_eq!(run_in(directory.path(), &[], &format!("{SHELLS}{script}")), expected);
-    assert_eq!(fs::read_to_string(directory.path().join("link")).unwrap(), "old\n");
+    assert_eq!(directory.read("link"), "old\n");
 
     let inside = "run \"cat a ../shell.sh -\" network=localhost folder={copy}/config\ncluster servers=1\n";
     let output = run_in(directory.path(), &["--out", "config/record"], inside);
@@ -196,9 +196,9 @@ fn each_node_has_its_own_copy_of_the_project() {
 
     let shared = "run \"sh shell.sh\" network=localhost folder=.\ncluster servers=1\ns1: touch made\n";
     run_in(directory.path(), &[], shared);
-    assert!(directory.path().join("made").exists());
+    assert!(directory.has("made"));
 
-    fs::File::create(directory.path().join("large")).unwrap().set_len(101 << 20).unwrap();
+    fs::File::create(directory.join("large")).unwrap().set_len(101 << 20).unwrap();
     let output = run_in(directory.path(), &[], SHELLS);
     assert!(output.contains("more than 100 MiB") && output.contains("`folder=.`"), "{output}");
 }
@@ -210,9 +210,9 @@ fn a_failure_names_an_exception_in_a_thread_and_a_lost_write() {
     let directory = directory();
     let program = "import threading\nthreading.Thread(target=lambda: {}['key']).start()\nopen('saved', 'w').write('x')\ninput()\n";
     let script = "run \"python3 a.py\" network=localhost\ncluster servers=1\ncrash s1\n";
-    fs::create_dir(directory.path().join("scripts")).unwrap();
-    fs::write(directory.path().join("scripts/a.txt"), script).unwrap();
-    fs::write(directory.path().join("a.py"), program).unwrap();
+    fs::create_dir(directory.join("scripts")).unwrap();
+    directory.write("scripts/a.txt", script);
+    directory.write("a.py", program);
     let exception = "s1 logged an exception: KeyError: 'key' (a.py:2)";
     let output = run_in(directory.path(), &[], &format!("{script}expect alive s1\n"));
     assert!(output.contains(exception) && output.contains("the crash of s1 lost the creation of saved"), "{output}");
@@ -226,7 +226,7 @@ fn a_failure_names_an_exception_in_a_thread_and_a_lost_write() {
 fn greets(command: &str, files: &[(&str, &str)]) {
     let directory = directory();
     for (name, text) in files {
-        fs::write(directory.path().join(name), text).unwrap();
+        directory.write(name, text);
     }
     let script = format!(
         "run \"{command}\" network=localhost\ncluster servers=1\nexpect output s1 matches \"start\\\\nname\\\\?\" within 30s\n\

@@ -5,14 +5,15 @@ use std::fs;
 use test_needs::needs;
 
 use crate::support::binary::{Run, master_in, record_of};
+use crate::support::project::Project;
 
 const START: &str = "run \"sleep 1000\" network=ip\ncluster servers=1\n";
 
 /// Returns the arguments in the `debug:` lines. The script is in `scripts/a.txt`, and on standard input.
 fn debugged(arguments: &str, script: &str) -> Vec<String> {
-    let directory = tempfile::tempdir().unwrap();
-    fs::create_dir(directory.path().join("scripts")).unwrap();
-    fs::write(directory.path().join("scripts/a.txt"), script).unwrap();
+    let directory = Project::new();
+    fs::create_dir(directory.join("scripts")).unwrap();
+    directory.write("scripts/a.txt", script);
     let mut master = master_in(directory.path());
     if arguments.starts_with("test") {
         master.env("SPLITBRAIN_KEEP_MB", "0");

@@ -7,10 +7,10 @@ use std::{env, fs};
 
 use test_needs::needs;
 
-use super::setup::stdout_of;
-use crate::support::binary::{Run, golden, master_in};
+use crate::support::binary::{Run, golden, master_in, stdout_of};
 use crate::support::manual::Page;
 use crate::support::messages::message;
+use crate::support::project::Project;
 
 const PAGE: Page<'_> = Page(include_str!("../../docs/tutorials/first-crash-bug.md"));
 
@@ -94,7 +94,7 @@ fn assert_prints(directory: &Path, block: &str, code: i32) {
 #[test]
 #[ignore = "slow"]
 fn the_tutorial_finds_two_bugs_and_fixes_them() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Project::new();
     let directory = directory.path();
     let program = PAGE.block("python", "def load");
     let first_save = &program[program.find("def save").unwrap()..program.find("def put").unwrap()];
@@ -114,8 +114,8 @@ fn the_tutorial_finds_two_bugs_and_fixes_them() {
 #[test]
 #[ignore = "slow"]
 fn a_sweep_finds_the_early_rename() {
-    let directory = tempfile::tempdir().unwrap();
-    fs::write(directory.path().join("a.txt"), include_str!("../../examples/disks/early-rename.txt")).unwrap();
+    let directory = Project::new();
+    directory.write("a.txt", include_str!("../../examples/disks/early-rename.txt"));
     let text = golden(&run(directory.path(), &["crashes", "a.txt"], ""));
     assert!(text.starts_with("exit code: 1") && text.contains("1 crash point of s1 before `sync .`"), "{text}");
 }

@@ -1,12 +1,12 @@
 //! Tests the edges of the simulated disk: partial syncs, links, space, its limits, and files outside of it.
 
-use std::fs;
 use std::path::Path;
 
 use test_needs::needs;
 
-use super::setup::{directory_with, output_of};
+use super::setup::output_of;
 use crate::support::binary::{Run, golden};
+use crate::support::project::Project;
 
 const IDLE: &str = "run \"sleep infinity\" network=ip\ncluster servers=1\n";
 const CRASH: &str = "crash s1\nrestart s1\n";
@@ -38,7 +38,7 @@ fn assert_outcome(directory: &Path, script: &str, expected: Outcome) {
 #[needs(cc, ptrace)]
 #[test]
 fn a_sync_saves_only_what_it_covers() {
-    let directory = directory_with(&["cc"], "disk_model.c");
+    let directory = Project::with_program("program", "cc tests/supervisor/disk_model.c");
     let (syncs, list) = (shell("program syncs"), shell("cat all-* middle-* none-* | tr -cd no"));
     for (model, middle) in [("posix", "ono"), ("journal", "nnn")] {
         let script = format!("run \"sleep infinity\" network=ip disk={model}\ncluster servers=1\n{syncs}{CRASH}{list}");
@@ -60,7 +60,7 @@ fn a_file_is_created_where_its_links_lead() {
         &shell("! tee chain 2> /dev/null"),
         &shell("test -s outward; test -L chain; find . -type f"),
     ];
-    assert_eq!(output_of(tempfile::tempdir().unwrap().path(), &script.concat()).trim(), "./kept");
+    assert_eq!(output_of(Project::new().path(), &script.concat()).trim(), "./kept");
 }
 
 #[needs(cc, ptrace)]
@@ -78,14 +78,14 @@ fn a_full_disk_accepts_writes_only_into_allocated_pages() {
         &shell("for f in *; do if printf x 1<> $f 2> /dev/null; then echo $f; fi; done"),
         &shell("fallocate -l 8K reserved; ! fallocate -l 4K moved 2> /dev/null"),
     ];
-    let directory = directory_with(&["cc"], "disk_model.c");
+    let directory = Project::with_program("program", "cc tests/supervisor/disk_model.c");
     assert_eq!(output_of(directory.path(), &script.concat()), "filled\ngrown\nmapped\nreserved\nzeros\n");
 }
 
 #[needs(cc, ptrace)]
 #[test]
 fn a_change_that_cannot_be_undone_leaves_checks_undecided_until_it_is_synced() {
-    let directory = directory_with(&["cc"], "disk_model.c");
+    let directory = Project::with_program("program", "cc tests/supervisor/disk_model.c");
     for change in ["program attribute a", "rm -r {data}"] {
         for (sync, expected) in [("true", Undecided), ("sync", Clean)] {
             let change = shell(&format!("echo > a; sync; {change}; {sync}"));
@@ -97,9 +97,9 @@ fn a_change_that_cannot_be_undone_leaves_checks_undecided_until_it_is_synced() {
 
 /// Runs a server that executes `first` at its first start, and `again` at later ones.
 fn assert_server(first: &str, faults: &str, again: &str, expected: Outcome) {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Project::new();
     let start = format!("if [ -e /tmp/started ]; then {again}; else : > /tmp/started; {first}; fi");
-    fs::write(directory.path().join("server.sh"), format!("echo $$ > $1/pid; {start}; echo up; sleep 999")).unwrap();
+    directory.write("server.sh", format!("echo $$ > $1/pid; {start}; echo up; sleep 999"));
     let run = "run \"sh -e server.sh {data}\" network=ip ready=\"up\"\ncluster servers=1";
     assert_outcome(directory.path(), &format!("# {start}\n{run}\n{faults}expect exec s1 \"echo 1\" == 1\n"), expected);
 }
@@ -145,7 +145,7 @@ fn commands_may_keep_records_outside_the_disk_but_not_the_store() {
         let (write, check) =
             (shell(&format!("echo 1 > /tmp/keys; echo 1 > {file}")), shell("grep -q 1 /tmp/keys; test -e db || true"));
         let script = format!("{IDLE}{write}crash s1{crash}\nrestart s1\n{check}");
-        assert_outcome(tempfile::tempdir().unwrap().path(), &script, expected);
+        assert_outcome(Project::new().path(), &script, expected);
     }
 }
 
@@ -160,16 +160,16 @@ fn a_file_that_commands_read_instead_of_the_disk_is_a_warning() {
         (&["sh -c 'cat /tmp/db; test ! -e {data}/lost/file'"], Clean),
     ] {
         let reads = reads.iter().map(|read| format!("exec s1 \"{read}\"\n")).collect::<Vec<_>>().concat();
-        assert_outcome(tempfile::tempdir().unwrap().path(), &[IDLE, write, CRASH, &reads].concat(), expected);
+        assert_outcome(Project::new().path(), &[IDLE, write, CRASH, &reads].concat(), expected);
     }
 }
 
 #[needs(python3, ptrace)]
 #[test]
 fn an_unsynced_file_with_random_access_is_not_a_record() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Project::new();
     let store = "import os\nos.pwrite(os.open('/tmp/db', os.O_CREAT | os.O_RDWR), b'1', 0)\n";
-    fs::write(directory.path().join("store.py"), store).unwrap();
+    directory.write("store.py", store);
     let write = "exec s1 \"python3 store.py\"\n";
     let script = [IDLE, &shell("echo 1 > settings; sync"), write, CRASH, &shell("cat settings /tmp/db")];
     assert_outcome(directory.path(), &script.concat(), Warning);
@@ -182,7 +182,7 @@ fn an_unsynced_file_of_the_server_that_a_command_reads_back_is_a_warning() {
         let server = format!("test -e /tmp/keys || {{ echo 1 > {{data}}/db; {write}; }}; exec sleep infinity");
         let check = shell("grep -q 1 /tmp/keys");
         let script = format!("run \"sh -c '{server}'\" network=ip\ncluster servers=1\nwait 1s\n{CRASH}{check}");
-        assert_outcome(tempfile::tempdir().unwrap().path(), &script, expected);
+        assert_outcome(Project::new().path(), &script, expected);
     }
 }
 
@@ -199,7 +199,7 @@ fn a_file_behind_a_link_in_the_data_directory_is_not_a_record() {
     ] {
         let check = format!("expect {} == 1\n", shell(&format!("cat {read}")).trim_end());
         let script = [IDLE, &links, &shell(write), CRASH, &check].concat();
-        assert_outcome(tempfile::tempdir().unwrap().path(), &script, expected);
+        assert_outcome(Project::new().path(), &script, expected);
     }
 }
 
@@ -211,5 +211,5 @@ cluster servers=1
 workload durable rate=5 time=1s
 wait 2s
 "#;
-    assert_outcome(tempfile::tempdir().unwrap().path(), &format!("{script}{CRASH}"), Undecided);
+    assert_outcome(Project::new().path(), &format!("{script}{CRASH}"), Undecided);
 }

@@ -4,18 +4,18 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-use tempfile::TempDir;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
 use crate::support::messages::assert_output;
+use crate::support::project::Project;
 
 const IDLE: &str = "run \"sleep 1000\" network=ip\ncluster servers=1\n";
 const LIST: &str = "exec s1 \"sh -c 'cd {data} && grep -r \\\"\\\" . | sort'\"\n";
 
-fn directory() -> TempDir {
-    let directory = tempfile::tempdir().unwrap();
-    fs::write(directory.path().join("calls.py"), include_str!("disk_calls.py")).unwrap();
+fn directory() -> Project {
+    let directory = Project::new();
+    directory.write("calls.py", include_str!("disk_calls.py"));
     directory
 }
 
@@ -216,8 +216,8 @@ fn records_with_crashes_repeat_and_hold_no_undo_log() {
     let directory = directory();
     let [first, second] = ["one", "two"].map(|record| {
         assert!(run_in(directory.path(), &["--out", record], &script).starts_with("exit code: 0"));
-        assert!(!directory.path().join(record).join("nodes/s1/unsynced").exists());
-        fs::read_to_string(directory.path().join(record).join("trace.jsonl")).unwrap()
+        assert!(!directory.join(record).join("nodes/s1/unsynced").exists());
+        fs::read_to_string(directory.join(record).join("trace.jsonl")).unwrap()
     });
     assert!(first.contains(r#""kind":"undone""#) && first == second, "{first}\n{second}");
 }
@@ -229,7 +229,7 @@ fn a_program_for_maelstrom_loses_power_and_is_replayed() {
     let directory = directory();
     let program =
         include_str!("../maelstrom/files.py").replace(r#"= store[body["key"]]"#, r#"= store.get(body["key"], "gone")"#);
-    fs::write(directory.path().join("files.py"), program).unwrap();
+    directory.write("files.py", program);
     let back = "restart s1\njoinClient c1 s1\nget c1 a\n";
     let script = format!(
         "run \"python3 files.py\"\ncluster servers=1 clients=1\nput c1 a 1\nkill s1\n{back}crash s1\n{back}\
@@ -237,7 +237,7 @@ fn a_program_for_maelstrom_loses_power_and_is_replayed() {
     );
     let output = run_in(directory.path(), &["-v", "--out", "record"], &script);
     assert_output!(output.split("stderr:").next().unwrap());
-    let replayed = golden(&Run::start_in(directory.path(), &["replay", "record"], "").end());
+    let replayed = golden(&directory.run(&["replay", "record"], ""));
     assert!(replayed.starts_with("exit code: 0"), "{replayed}");
 }
 

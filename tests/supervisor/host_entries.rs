@@ -9,6 +9,7 @@ use test_needs::needs;
 
 use crate::support::binary::{Run, golden, master_in};
 use crate::support::hosts::master_on;
+use crate::support::project::Project;
 
 /// Creates the directory `$1`, the file `$1.file` and the link `$1.link`.
 const PREPARE: &str = "mkdir -p $1/a/b/c/d/e $1/empty; echo one > $1/top; echo two > $1/a/b/c/d/e/deep; \
@@ -39,19 +40,19 @@ const REMOVERS: [&str; 7] = [
 /// Entries in a directory of the host, and a working directory from which they are not shared.
 struct Entries {
     directory: TempDir,
-    work: TempDir,
+    work: Project,
 }
 
 impl Entries {
     fn new(parent: &str) -> Self {
         let directory = tempfile::Builder::new().prefix("seed").tempdir_in(parent).unwrap();
-        let entries = Self { directory, work: tempfile::tempdir().unwrap() };
+        let entries = Self { directory, work: Project::new() };
         entries.on_host(PREPARE);
         entries
     }
 
     fn on_host(&self, lines: &str) -> String {
-        let empty = tempfile::tempdir().unwrap();
+        let empty = Project::new();
         let mut shell = Command::new("sh");
         let output = shell.args(["-c", lines, "sh"]).args([self.directory.path(), empty.path()]).output().unwrap();
         String::from_utf8(output.stdout).unwrap()
@@ -186,7 +187,7 @@ fn in_real_time_a_link_that_a_program_asks_for_stays_a_link() {
 #[needs(namespaces, tun)]
 #[test]
 fn in_real_time_a_command_creates_links_while_the_node_is_paused() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Project::new();
     let script =
         "run \"sleep 1000\" network=ip\ncluster servers=1\npause s1\nexec s1 \"ln -s a {data}/b\"\nresume s1\n";
     let output = Run::begin(master_in(directory.path()).args(["--time", "wall"]), script).end();
@@ -196,13 +197,13 @@ fn in_real_time_a_command_creates_links_while_the_node_is_paused() {
 #[needs(cc, tar, ptrace)]
 #[test]
 fn a_copied_link_in_the_copy_of_the_project_leads_to_a_copy() {
-    let project = tempfile::tempdir().unwrap();
+    let project = Project::new();
     let in_project = |lines: &str| {
         let mut shell = Command::new("sh");
         shell.args(["-c", lines, "sh", "./.seed"]).current_dir(&project).output().unwrap().stdout
     };
     in_project(PREPARE);
-    fs::write(project.path().join("copy.sh"), COPIERS).unwrap();
+    project.write("copy.sh", COPIERS);
     let original = in_project(DESCRIBE);
     let script = "run \"sleep 1000\" network=localhost\ncluster servers=1\nexec s1 \"sh -e copy.sh ./.seed {data}\"\n\
                   exec s1 \"sync\"\ncrash s1\nrestart s1\nexec s1 \"grep -q changed own-r/top\"\n";
@@ -232,20 +233,17 @@ fn shell_in(directory: &Path, lines: &str) -> String {
 
 /// Applies each operation to a directory of each kind, in one run. A kind is the beginning of a path.
 fn assert_originals_survive(host: Option<&str>, time: &str, folder: &str, kinds: &[&str]) {
-    let project = tempfile::tempdir().unwrap();
+    let project = Project::new();
     let describe = "find . | sort; cat top .hidden/top";
     let mut script = vec![format!("run \"sleep 1000\" network=ip folder={folder}\ncluster servers=1\n")];
     let mut originals = Vec::new();
     for (number, operation) in OPERATIONS.iter().enumerate() {
-        fs::write(project.path().join(format!("{number}.sh")), operation).unwrap();
+        project.write(format!("{number}.sh"), operation);
         for kind in kinds {
             let (parent, prefix) = kind.rsplit_once('/').unwrap();
             // A name that merely ends in "lock" is no lock.
-            let original = tempfile::Builder::new()
-                .prefix(prefix)
-                .suffix("block")
-                .tempdir_in(project.path().join(parent))
-                .unwrap();
+            let original =
+                tempfile::Builder::new().prefix(prefix).suffix("block").tempdir_in(project.join(parent)).unwrap();
             shell_in(original.path(), "mkdir -p .hidden/a/b/c/d/e/f; echo one | tee top .hidden/top");
             let name = original.path().file_name().unwrap().display();
             script.push(format!("exec s1 \"sh -e {number}.sh {parent}/{name} {{data}}/own{name}\"\n"));
@@ -277,7 +275,7 @@ fn no_operation_harms_an_original_in_real_time() {
 #[needs(ptrace)]
 #[test]
 fn a_crash_undoes_copies_and_removals_of_shared_entries_but_keeps_output() {
-    let project = tempfile::tempdir().unwrap();
+    let project = Project::new();
     shell_in(project.path(), "mkdir -p .seed/a .out; echo one | tee f .seed/a/top; ln -s ../f .seed/relative");
     let script = format!(
         r#"run "sleep 1000" network=ip folder={{copy}}
@@ -298,7 +296,7 @@ exec s1 "sh -ec 'test ! -s checkpoint/wal; grep one db/relative; grep one .seed/
 #[needs(cc, ptrace)]
 #[test]
 fn no_change_reaches_a_shared_entry_after_a_hidden_removal() {
-    let project = tempfile::tempdir().unwrap();
+    let project = Project::new();
     shell_in(project.path(), "mkdir -p .db/a .db/b; cd .db; echo one | tee a/old b/1 b/2 b/3 b/4 b/5; ln -s b/5 link");
     let describe = "find .db -printf '%p %m %s\\n' | sort";
     let original = shell_in(project.path(), describe);

@@ -3,12 +3,13 @@
 use std::fs;
 use std::path::Path;
 
-use tempfile::{tempdir, tempdir_in};
+use tempfile::tempdir_in;
 use test_needs::needs;
 
-use super::setup::{master_after, output_of, stdout_of};
-use crate::support::binary::{Run, golden};
+use super::setup::{master_after, output_of};
+use crate::support::binary::{Run, golden, stdout_of};
 use crate::support::messages::assert_output;
+use crate::support::project::Project;
 
 /// Starts `master` as another user, who keeps the access to files that the tests have.
 const AS_OTHER_USER: &str = "exec unshare --map-user=4321 --map-group=4321 env HOME=/home/other XDG_DATA_HOME=/other";
@@ -35,16 +36,16 @@ fn output_after(launch: &str, directory: &Path, script: &str) -> String {
 #[needs(ptrace)]
 #[test]
 fn the_project_has_the_same_path_in_every_directory() {
-    let directories = [tempdir().unwrap(), tempdir().unwrap()];
+    let directories = [Project::new(), Project::new()];
     let outputs = |options| {
         directories.each_ref().map(|directory| {
-            fs::write(directory.path().join("probe.sh"), "pwd -P; readlink /proc/self/cwd; touch written").unwrap();
+            directory.write("probe.sh", "pwd -P; readlink /proc/self/cwd; touch written");
             output_of(directory.path(), &probe(options))
         })
     };
     let path = "/run/splitbrain/project\n".repeat(2);
     assert_eq!(outputs("folder={project}"), [(); 2].map(|()| format!("{path}ready\n{path}")));
-    assert!(directories.iter().all(|directory| directory.path().join("written").exists()));
+    assert!(directories.iter().all(|directory| directory.has("written")));
     let [first, second] = outputs("");
     assert_ne!(first, second);
 }
@@ -52,8 +53,8 @@ fn the_project_has_the_same_path_in_every_directory() {
 #[needs(getent, namespaces, ptrace, unshare)]
 #[test]
 fn the_user_is_the_same_whoever_runs_master() {
-    let directory = tempdir().unwrap();
-    fs::write(directory.path().join("probe.sh"), IDENTITY).unwrap();
+    let directory = Project::new();
+    directory.write("probe.sh", IDENTITY);
     let outputs =
         |options| ["exec", AS_OTHER_USER].map(|launch| output_after(launch, directory.path(), &probe(options)));
     let named = ["user=db", "user=root", "user=nobody"].map(|options| {
@@ -71,8 +72,8 @@ fn the_user_is_the_same_whoever_runs_master() {
 #[needs(namespaces, ptrace, root, setpriv)]
 #[test]
 fn supplementary_groups_are_hidden() {
-    let directory = tempdir().unwrap();
-    fs::write(directory.path().join("probe.sh"), "id -G; grep Groups /proc/self/status | xargs").unwrap();
+    let directory = Project::new();
+    directory.write("probe.sh", "id -G; grep Groups /proc/self/status | xargs");
     let output = output_after("exec setpriv --groups 7,8", directory.path(), &probe("user=db"));
     assert_eq!(output, "1000\nGroups:\nready\n1000\nGroups:\n");
 }
@@ -89,8 +90,8 @@ fn each_node_has_a_home_that_survives_kill() {
   - exec: s1 "sh -c 'cat ~/file'"
   - exec: s2 "sh -c 'ls -A ~'"
 "#;
-    let directory = tempdir().unwrap();
-    fs::write(directory.path().join("script.yaml"), script).unwrap();
+    let directory = Project::new();
+    directory.write("script.yaml", script);
     assert_eq!(stdout_of(&master_after("exec", directory.path()).arg("script.yaml").output().unwrap()), "kept\n");
 }
 

@@ -4,12 +4,12 @@ use std::fs;
 use std::path::Path;
 use std::process::Output;
 
-use tempfile::{TempDir, tempdir};
 use test_needs::needs;
 
-use super::setup::{master_after, stdout_of};
-use crate::support::binary::{Run, golden, kill, launcher_in};
+use super::setup::master_after;
+use crate::support::binary::{Run, golden, kill, launcher_in, stdout_of};
 use crate::support::hosts::{RESTRICT, master_on};
+use crate::support::project::Project;
 use crate::support::waiting::wait_until;
 
 const PROGRAMS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/supervisor/hosts");
@@ -138,12 +138,12 @@ fn doctor_names_what_a_host_lacks() {
 }
 
 /// Returns a directory with `scripts` and the submission `ada`.
-fn course() -> TempDir {
-    let directory = tempdir().unwrap();
+fn course() -> Project {
+    let directory = Project::new();
     let script = "run \"sh echo.sh\"\nnodes 1\nworkload echo rate=10 time=1s\nrequire availability == 1\n";
     for (path, text) in [("scripts/echo.txt", script), ("ada/echo.sh", include_str!("../maelstrom/echo.sh"))] {
-        fs::create_dir(directory.path().join(path).parent().unwrap()).unwrap();
-        fs::write(directory.path().join(path), text).unwrap();
+        fs::create_dir(directory.join(path).parent().unwrap()).unwrap();
+        directory.write(path, text);
     }
     directory
 }
@@ -172,8 +172,8 @@ fn without_ptrace_a_submission_gets_no_grade_instead_of_zero_points() {
 #[needs(namespaces, ptrace)]
 #[test]
 fn a_temporary_directory_with_noexec_is_not_blamed_on_the_program() {
-    let project = tempdir().unwrap();
-    fs::copy("/bin/sleep", project.path().join("server")).unwrap();
+    let project = Project::new();
+    fs::copy("/bin/sleep", project.join("server")).unwrap();
     let launch =
         r#"exec unshare -rm sh -c 'mount -t tmpfs -o noexec none "$TMPDIR" && SPLITBRAIN_KEEP_MB=0 exec "$@"' sh"#;
     let mut master = master_after(launch, project.path());

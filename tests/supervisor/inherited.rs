@@ -2,12 +2,13 @@
 
 use test_needs::needs;
 
-use crate::supervisor::setup::{directory_with, output_of};
+use crate::supervisor::setup::output_of;
+use crate::support::project::Project;
 
 #[needs(cc, ptrace)]
 #[test]
 fn program_and_command_inherit_the_same_process_state() {
-    let directory = directory_with(&["cc"], "inherited.c");
+    let directory = Project::with_program("program", "cc tests/supervisor/inherited.c");
     let script = r#"run "./program /tmp/inherited" network=ip env=A=1
 cluster servers=1
 exec s1 "cat /tmp/inherited"

@@ -7,6 +7,7 @@ use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
 use crate::support::messages::assert_output;
+use crate::support::project::Project;
 use crate::support::python::python_interpreter;
 
 /// Three servers that echo on the ports 7001 to 7003, and a client.
@@ -19,11 +20,11 @@ fn with_program(script: &str) -> String {
 
 /// Runs `master` in a directory with only the programs, because each node gets a copy of it.
 fn run(arguments: &[&str], script: &str) -> String {
-    let project = tempfile::tempdir().expect("a directory");
+    let project = Project::new();
     for name in ["localhost.py", "localhost_node.py"] {
-        fs::copy(format!("tests/supervisor/{name}"), project.path().join(name)).expect("it can be copied");
+        fs::copy(format!("tests/supervisor/{name}"), project.join(name)).expect("it can be copied");
     }
-    golden(&Run::start_in(project.path(), arguments, with_program(script)).end()).replace(&with_program("NODE"), "NODE")
+    golden(&project.run(arguments, with_program(script))).replace(&with_program("NODE"), "NODE")
 }
 
 /// Returns what a script prints that must pass.
@@ -67,10 +68,10 @@ exec c1 \"NODE names\"
 #[test]
 #[ignore = "slow"]
 fn java_finds_the_machine() {
-    let directory = tempfile::tempdir().expect("a directory");
+    let directory = Project::new();
     let source = "import java.net.*; class Own { public static void main(String[] words) throws Exception {
         System.out.println(new Socket(InetAddress.getLocalHost(), 7002).getRemoteSocketAddress()); } }";
-    let path = directory.path().join("Own.java");
+    let path = directory.join("Own.java");
     fs::write(&path, source).expect("it can be written");
     let script = format!("{ECHOES}exec c1 \"/usr/bin/java {}\" within 60s\n", path.display());
     assert_eq!(printed(&script), "localhost/127.0.0.1:7002\n");
@@ -166,8 +167,8 @@ fn a_run_repeats_and_its_record_shows_the_packets_of_a_dead_node() {
     let script =
         format!("{ECHOES}async w = exec c1 \"NODE watch 7001 hello read 1 bye\"\nwait 1s\nkill s1\nawait w\nwait 1s\n");
     let [first, second] = [(); 2].map(|()| {
-        let directory = tempfile::tempdir().expect("a directory");
-        let [capture, record] = ["pcap", "record"].map(|name| directory.path().join(name).display().to_string());
+        let directory = Project::new();
+        let [capture, record] = ["pcap", "record"].map(|name| directory.join(name).display().to_string());
         let output = run(&["--pcap", &capture, "--out", &record], &script);
         assert!(output.starts_with("exit code: 0\n"), "{output}");
         let diagram = golden(&Run::start(&["show", &record], "").end());
@@ -185,8 +186,8 @@ fn a_run_repeats_and_its_record_shows_the_packets_of_a_dead_node() {
 #[test]
 #[ignore = "slow"]
 fn a_search_partitions_and_kills_the_servers() {
-    let directory = tempfile::tempdir().expect("a directory");
-    let path = directory.path().join("echo.txt");
+    let directory = Project::new();
+    let path = directory.join("echo.txt");
     let check = "async w = exec c1 \"NODE watch 7001 1 a 1 b 1 c\" within 60s\n";
     fs::write(&path, with_program(&format!("{ECHOES}{check}"))).expect("it can be written");
     let output = run(&["explore", "--script", &path.display().to_string(), "--seeds", "1..4", "--faults", "all"], "");

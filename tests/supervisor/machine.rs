@@ -5,15 +5,15 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, UNIX_EPOCH};
 
-use tempfile::TempDir;
 use test_needs::needs;
 
-use super::setup::{IDLE_SERVERS, directory_with, master_after, output_of, stdout_of};
-use crate::support::binary::Run;
+use super::setup::{IDLE_SERVERS, master_after, output_of};
+use crate::support::binary::{Run, stdout_of};
 use crate::support::messages::assert_output;
+use crate::support::project::Project;
 
-fn with_program() -> TempDir {
-    directory_with(&["cc"], "machine.c")
+fn with_program() -> Project {
+    Project::with_program("program", "cc tests/supervisor/machine.c")
 }
 
 fn last_allowed_cpu() -> String {
@@ -61,8 +61,8 @@ exec s1 "./program age shared"
 #[needs(cc, ptrace, fixed_addresses)]
 #[test]
 fn files_locks_sockets_and_proc_behave_as_on_linux() {
-    let directory = directory_with(&["cc"], "like_linux.c");
-    let native = stdout_of(&Command::new(directory.path().join("program")).current_dir(&directory).output().unwrap());
+    let directory = Project::with_program("program", "cc tests/supervisor/like_linux.c");
+    let native = stdout_of(&Command::new(directory.join("program")).current_dir(&directory).output().unwrap());
     assert!(native.ends_with(": ok\n") && !native.contains("FAILED"), "{native}");
     let supervised = output_of(directory.path(), &format!("{IDLE_SERVERS}exec s1 \"./program\"\n"));
     assert!(supervised == native, "{supervised}");
@@ -77,9 +77,9 @@ fn write_dated(path: &Path, seconds: u64) {
 #[needs(ptrace)]
 #[test]
 fn files_of_the_host_keep_their_order_and_are_older_than_outputs() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Project::new();
     for (name, seconds) in [("source", 0), ("built", 1), ("edited", 2), ("later", 40_000_000), ("module.py", 0)] {
-        write_dated(&directory.path().join(name), seconds);
+        write_dated(&directory.join(name), seconds);
     }
     let list = "touch new; ls -t new source built edited later; stat -c %Y source later module.py";
     let output = output_of(directory.path(), &format!("{IDLE_SERVERS}exec s1 \"sh -c '{list}'\"\n"));
@@ -104,9 +104,9 @@ exec s1 "cat {data}/outcome"
 fn an_unknown_syscall_fails_and_warns_once() {
     let directory = with_program();
     let script = IDLE_SERVERS.to_owned() + &"exec s1 \"./program unknown\"\n".repeat(2);
-    let output = Run::start_in(directory.path(), &["--time", "virtual", "--out", "record"], script).end();
+    let output = directory.run(&["--time", "virtual", "--out", "record"], script);
     assert_eq!(stdout_of(&output), "ENOSYS\n".repeat(6));
-    let log = fs::read_to_string(directory.path().join("record/nodes/s1/log")).unwrap();
+    let log = directory.read("record/nodes/s1/log");
     assert_eq!(log, "warning: splitbrain does not know syscall 999, which fails with ENOSYS\n");
 }
 
@@ -124,10 +124,10 @@ fn rdrand_is_hidden_if_the_cpu_can_trap_cpuid() {
 #[needs(python3, ptrace, fixed_addresses)]
 #[test]
 fn the_first_run_of_a_python_module_equals_the_second() {
-    let directory = tempfile::tempdir().unwrap();
-    fs::write(directory.path().join("peer.py"), "class Peer: pass\n").unwrap();
+    let directory = Project::new();
+    directory.write("peer.py", "class Peer: pass\n");
     let program = "from peer import Peer\nprint([id(peer) for peer in [Peer() for _ in range(8)]])\n";
-    fs::write(directory.path().join("main.py"), program).unwrap();
+    directory.write("main.py", program);
     let script = format!("{IDLE_SERVERS}exec s1 \"python3 main.py\"\n");
     let first = output_of(directory.path(), &script);
     assert!(first.starts_with('['), "{first}");
@@ -137,7 +137,7 @@ fn the_first_run_of_a_python_module_equals_the_second() {
 #[needs(cc, ptrace)]
 #[test]
 fn an_undumpable_process_starts_children() {
-    let directory = directory_with(&["cc"], "undumpable.c");
+    let directory = Project::with_program("program", "cc tests/supervisor/undumpable.c");
     // With `user`, the supervisor has no privileges even if root runs the test.
     let script = "run \"sleep 9\" network=ip user=app\ncluster servers=1\nexec s1 \"./program\"\n";
     assert_eq!(output_of(directory.path(), script), "forked, SIGTERM blocked: 0\nspawned\n");

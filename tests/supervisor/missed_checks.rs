@@ -1,61 +1,45 @@
 //! Tests checks of user programs that must not pass without evidence, each beside a case that has to pass.
 
-use std::fs;
-use std::process::Command;
-
-use tempfile::TempDir;
 use test_needs::needs;
 
-use crate::support::binary::{Run, golden};
+use crate::support::binary::golden;
+use crate::support::compiler::compiled_from;
+use crate::support::project::Project;
 
 const IDLE: &str = "run \"sleep 1000\" network=ip\ncluster servers=1\n";
 /// Each line that is typed at these servers is a shell command, in which `$1` is the server's number.
 const SHELLS: &str = "run \"sh shell.sh {id}\" network=ip console=terminal\ncluster servers=2\n";
 const BANNER: &str = r#"printf 'Assertion output will be sent to: "%s"\n\n' "$ANTITHESIS_SDK_LOCAL_OUTPUT""#;
 
-struct Project(TempDir);
+fn shell_project() -> Project {
+    let project = Project::new();
+    project.write("shell.sh", "while printf '> '; read -r line; do eval \"$line\"; done\n");
+    project
+}
 
-impl Project {
-    fn new() -> Self {
-        let project = Self(tempfile::tempdir().unwrap());
-        project.write("shell.sh", "while printf '> '; read -r line; do eval \"$line\"; done\n");
-        project
-    }
+#[track_caller]
+fn check(project: &Project, options: &[&str], script: &str, code: i32) -> String {
+    let output = golden(&project.run(options, script));
+    assert!(output.starts_with(&format!("exit code: {code}\n")), "expected {code} for\n{script}\n{output:.3000}");
+    output
+}
 
-    fn write(&self, name: &str, text: &str) {
-        fs::write(self.0.path().join(name), text).unwrap();
+/// Runs each end of a script after `start`, and checks its exit code.
+#[track_caller]
+fn check_all(project: &Project, start: &str, rows: &[(&str, i32)]) {
+    for (end, code) in rows {
+        check(project, &[], &format!("{start}{end}\n"), *code);
     }
+}
 
-    /// Builds the program `./p`.
-    fn compile(&self, source: &str) {
-        self.write("p.c", source);
-        assert!(Command::new("cc").args(["-o", "p", "p.c"]).current_dir(self.0.path()).status().unwrap().success());
+/// Checks a server that copies the file `line` to the file of assertions, and then sleeps.
+fn check_buffered_writer(project: &Project, command: &str) {
+    let start = format!("run \"{command}\" network=ip");
+    for (condition, code) in [("true", 0), ("false", 1)] {
+        project.write("line", assertion(condition));
+        check(project, &[], &format!("{start}\ncluster servers=1\nwait 2s\ncrash s1\n"), code);
     }
-
-    #[track_caller]
-    fn check(&self, options: &[&str], script: &str, code: i32) -> String {
-        let output = golden(&Run::start_in(self.0.path(), options, script).end());
-        assert!(output.starts_with(&format!("exit code: {code}\n")), "expected {code} for\n{script}\n{output:.3000}");
-        output
-    }
-
-    /// Runs each end of a script after `start`, and checks its exit code.
-    #[track_caller]
-    fn check_all(&self, start: &str, rows: &[(&str, i32)]) {
-        for (end, code) in rows {
-            self.check(&[], &format!("{start}{end}\n"), *code);
-        }
-    }
-
-    /// Checks a server that copies the file `line` to the file of assertions, and then sleeps.
-    fn check_buffered_writer(&self, command: &str) {
-        let start = format!("run \"{command}\" network=ip");
-        for (condition, code) in [("true", 0), ("false", 1)] {
-            self.write("line", &assertion(condition));
-            self.check(&[], &format!("{start}\ncluster servers=1\nwait 2s\ncrash s1\n"), code);
-        }
-        self.check(&[], &format!("{start} console=terminal\ncluster servers=1\nwait 2s\n"), 1);
-    }
+    check(project, &[], &format!("{start} console=terminal\ncluster servers=1\nwait 2s\n"), 1);
 }
 
 fn assertion(condition: &str) -> String {
@@ -73,75 +57,77 @@ fn an_assertion_is_true_as_in_python_or_else_undecided() {
         (&["null", "0", "-0.0", "\"\"", "[]", "{}", odd, &deep], 1),
         (&["\"false\"", "False"], 5),
     ];
-    let project = Project::new();
+    let project = shell_project();
     let script = format!("{IDLE}exec s1 \"sh -c 'cat line > $ANTITHESIS_SDK_LOCAL_OUTPUT'\"\nkill s1\nrestart s1\n");
     for (conditions, code) in conditions {
         for condition in conditions {
-            project.write("line", &assertion(condition));
-            project.check(&[], &script, code);
+            project.write("line", assertion(condition));
+            check(&project, &[], &script, code);
         }
     }
     project.write("line", &assertion("true")[..30]);
-    project.check(&[], &script, 5);
+    check(&project, &[], &script, 5);
     project.write("line", "");
-    assert!(project.check(&[], &script, 0).contains("wrote nothing"));
+    assert!(check(&project, &[], &script, 0).contains("wrote nothing"));
 }
 
 #[needs(ptrace, cc)]
 #[test]
 fn stdio_flushes_each_assertion() {
-    let project = Project::new();
-    project.compile(
-        r#"#include <stdio.h>
+    let project = shell_project();
+    let source = r#"#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 int main(void) {
     char line[999];
     fputs(fgets(line, sizeof line, fopen("line", "r")), fopen(getenv("ANTITHESIS_SDK_LOCAL_OUTPUT"), "w"));
     pause();
-}"#,
-    );
-    project.check_buffered_writer("./p");
+}"#;
+    project.install("p", &compiled_from("cc p.c", &[("p.c", source)]));
+    check_buffered_writer(&project, "./p");
 }
 
 #[needs(ptrace, perl)]
 #[test]
 fn a_runtime_that_calls_isatty_flushes_each_assertion() {
-    let project = Project::new();
+    let project = shell_project();
     project.write("p.pl", "open I, 'line'; open O, '>>', $ENV{ANTITHESIS_SDK_LOCAL_OUTPUT}; print O <I>; sleep 99");
-    project.check_buffered_writer("perl p.pl");
+    check_buffered_writer(&project, "perl p.pl");
 }
 
 #[needs(namespaces, tun)]
 #[test]
 fn assertions_in_real_time_cause_a_warning() {
-    let project = Project::new();
+    let project = shell_project();
     project.write("p.sh", ": $ANTITHESIS_SDK_LOCAL_OUTPUT; sleep 99");
-    let output = project.check(&["--time", "wall"], "run \"sh p.sh\" network=ip\ncluster servers=1\n", 0);
+    let output = check(&project, &["--time", "wall"], "run \"sh p.sh\" network=ip\ncluster servers=1\n", 0);
     assert!(output.contains("were not checked"), "{output}");
 }
 
 #[needs(ptrace)]
 #[test]
 fn the_banner_of_the_sdk_is_no_response() {
-    let project = Project::new();
-    project.write("b.sh", &format!("test $ANTITHESIS_OUTPUT_DIR && {BANNER}; exec \"$@\""));
+    let project = shell_project();
+    project.write("b.sh", format!("test $ANTITHESIS_OUTPUT_DIR && {BANNER}; exec \"$@\""));
     let reply = r#"s/"src"/"to"/; s/"dest"/"src"/; s/"to"/"dest"/; s/msg_id/in_reply_to/; s/"type":"[a-z]*/&_ok/"#;
-    project.write("echo.sed", &format!("{reply}; s/lockstep/ignored/"));
+    project.write("echo.sed", format!("{reply}; s/lockstep/ignored/"));
     let (echo, workload) = ("sh b.sh sed -uf echo.sed", "cluster servers=1\nworkload echo time=1s\n");
-    project.check(&[], &format!("run \"{echo}\"\n{workload}"), 0);
-    project.check(&[], &format!("run \"sleep 1000\" network=ip adapter=\"{echo}\"\n{workload}"), 0);
+    check(&project, &[], &format!("run \"{echo}\"\n{workload}"), 0);
+    check(&project, &[], &format!("run \"sleep 1000\" network=ip adapter=\"{echo}\"\n{workload}"), 0);
     let commands = r#"read="sh b.sh cat {data}/{key}" write="sh -c 'echo {value} > {data}/{key}'""#;
-    project.check(
+    check(
+        &project,
         &[],
         &format!("run \"sleep 1000\" network=ip {commands}\n{}", workload.replace("echo", "durable")),
         0,
     );
-    project.check_all(
+    check_all(
+        &project,
         IDLE,
         &[("expect exec s1 \"sh b.sh echo a\" == a", 0), ("expect not exec s1 \"sh b.sh echo a\" == a", 1)],
     );
-    project.check_all(
+    check_all(
+        &project,
         SHELLS,
         &[("s1: sh b.sh echo a\nexpect output s1 == a", 0), ("all: sh b.sh true\nexpect outputs equal", 5)],
     );
@@ -150,13 +136,15 @@ fn the_banner_of_the_sdk_is_no_response() {
 #[needs(ptrace)]
 #[test]
 fn a_snapshot_needs_state_or_output() {
-    let project = Project::new();
-    project.check_all(IDLE, &[("snapshot a", 5), ("snapshot a parts=output", 5), ("kill s1\nsnapshot a", 5)]);
-    project.check_all(
+    let project = shell_project();
+    check_all(&project, IDLE, &[("snapshot a", 5), ("snapshot a parts=output", 5), ("kill s1\nsnapshot a", 5)]);
+    check_all(
+        &project,
         SHELLS,
         &[("all: sleep 1; echo a\nsnapshot a", 5), ("all: true\nsnapshot a", 0), ("s1: echo a\nsnapshot a", 0)],
     );
-    project.check_all(
+    check_all(
+        &project,
         "cluster servers=1 protocol=raft\n",
         &[
             ("snapshot a", 0),
@@ -170,7 +158,8 @@ fn a_snapshot_needs_state_or_output() {
 #[needs(ptrace)]
 #[test]
 fn equal_outputs_are_whole_responses() {
-    Project::new().check_all(
+    check_all(
+        &shell_project(),
         SHELLS,
         &[
             ("all: true\nexpect outputs equal", 5),
@@ -191,11 +180,11 @@ fn equal_outputs_are_whole_responses() {
 #[needs(ptrace)]
 #[test]
 fn equal_banners_are_no_evidence() {
-    let project = Project::new();
+    let project = shell_project();
     project.write("server.sh", "echo started; while read -r line; do echo \"$line\"; done");
     let start = "run \"sh server.sh\" network=localhost\ncluster servers=2\n";
     for (lines, code) in [("", 1), ("exec s1 \"true\"\nwait 1s\n", 1), ("all: state\n", 0)] {
-        project.check(&["--deny-warnings"], &format!("{start}{lines}expect outputs equal\n"), code);
+        check(&project, &["--deny-warnings"], &format!("{start}{lines}expect outputs equal\n"), code);
     }
 }
 
@@ -215,7 +204,7 @@ while line := udp.recv(99):
 #[test]
 #[ignore = "slow"]
 fn only_output_that_an_action_has_caused_is_evidence() {
-    let project = Project::new();
+    let project = shell_project();
     project.write("server.py", LATE_BANNER);
     let start = "run \"python3 server.py {name}\" network=ip\ncluster servers=2 clients=1\nwait 500ms\n";
     let send = |node, line, host| format!("exec {node} \"bash -c 'printf {line} > /dev/udp/{host}/7000'\"");
@@ -226,18 +215,18 @@ fn only_output_that_an_action_has_caused_is_evidence() {
         (send("s1", "shared", "127.0.0.1"), 0),
         (send("all", "own", "127.0.0.1"), 0),
     ] {
-        project.check(&["--deny-warnings"], &format!("{start}{action}\nwait 2s\nexpect outputs equal\n"), code);
+        check(&project, &["--deny-warnings"], &format!("{start}{action}\nwait 2s\nexpect outputs equal\n"), code);
     }
 }
 
 #[needs(ptrace)]
 #[test]
 fn a_late_banner_is_no_evidence() {
-    let project = Project::new();
+    let project = shell_project();
     project.write("server.sh", "sleep 1; echo started; exec sleep 99");
     let start = "run \"sh server.sh\" network=ip\ncluster servers=2\n";
     for action in ["exec s1 \"true\"", "exec all \"true\"", "pause s1\nwait 1ms\nresume s1"] {
-        let output = project.check(&[], &format!("{start}{action}\nwait 2s\nexpect outputs equal\n"), 0);
+        let output = check(&project, &[], &format!("{start}{action}\nwait 2s\nexpect outputs equal\n"), 0);
         assert!(output.contains("only what the servers printed when they started"), "{action}: {output}");
     }
 }
@@ -245,22 +234,23 @@ fn a_late_banner_is_no_evidence() {
 #[needs(ptrace)]
 #[test]
 fn a_command_that_never_ran_is_no_expected_failure() {
-    let project = Project::new();
+    let project = shell_project();
     project.write("fails.sh", "cat no-such-data");
     project.write("broken.sh", "if true; then");
-    project.check_all(
+    check_all(
+        &project,
         IDLE,
         &[("! exec s1 \"sh fails.sh\"", 0), ("! exec s1 \"sh missing.sh\"", 5), ("! exec s1 \"sh broken.sh\"", 5)],
     );
-    project.check(&["--deny-warnings"], &format!("{IDLE}kill s1\n! exec s1 \"true\"\n"), 1);
+    check(&project, &["--deny-warnings"], &format!("{IDLE}kill s1\n! exec s1 \"true\"\n"), 1);
 }
 
 #[needs(ptrace)]
 #[test]
 fn agreement_is_not_ignored_silently() {
     let script = "run \"sleep 1000\" agreement consensus network=ip\ncluster servers=1\nexpect alive s1\n";
-    Project::new().check(&[], script, 0);
-    Project::new().check(&["--deny-warnings"], script, 1);
+    check(&shell_project(), &[], script, 0);
+    check(&shell_project(), &["--deny-warnings"], script, 1);
 }
 
 #[needs(ptrace)]
@@ -270,18 +260,19 @@ fn doubtful_passes_on_consoles_are_warnings() {
         ["all: echo a; (sleep 0.5; echo $1) &\nexpect outputs equal\nwait 5s", "s1: kill -SEGV $$\nexpect exit s1"]
     {
         let script = format!("{SHELLS}{lines}\n");
-        Project::new().check(&[], &script, 0);
-        Project::new().check(&["--deny-warnings"], &script, 1);
+        check(&shell_project(), &[], &script, 0);
+        check(&shell_project(), &["--deny-warnings"], &script, 1);
     }
     let silent = "run \"sleep 9\" network=ip\ncluster servers=1\nexpect not output s1 contains PANIC\n";
-    Project::new().check(&[], silent, 0);
-    Project::new().check(&["--deny-warnings"], silent, 1);
+    check(&shell_project(), &[], silent, 0);
+    check(&shell_project(), &["--deny-warnings"], silent, 1);
 }
 
 #[test]
 fn a_get_does_not_pass_because_of_quotes() {
-    let project = Project::new();
-    project.check_all(
+    let project = shell_project();
+    check_all(
+        &project,
         "cluster servers=1 clients=1\nput c1 k red\n",
         &[
             ("expect not get c1 k == \"red\"", 5),
@@ -298,14 +289,15 @@ fn a_get_does_not_pass_because_of_quotes() {
     );
     for (step, code) in [("not get c1 k == \"red\"", 5), ("[not, get, c1, k, ==, \"red\"]", 1)] {
         let script = format!("cluster: {{servers: 1, clients: 1}}\nsteps:\n- put: c1 k red\n- expect: {step}\n");
-        project.check(&["--format", "yaml"], &script, code);
+        check(&project, &["--format", "yaml"], &script, code);
     }
 }
 
 #[needs(ptrace)]
 #[test]
 fn a_negation_does_not_pass_because_of_quotes_or_a_missing_program() {
-    Project::new().check_all(
+    check_all(
+        &shell_project(),
         SHELLS,
         &[
             ("expect not exec s1 \"echo red\" == 'red'", 5),
@@ -326,9 +318,10 @@ fn a_negation_does_not_pass_because_of_quotes_or_a_missing_program() {
 #[needs(ptrace)]
 #[test]
 fn long_output_is_undecided_only_if_the_rest_matters() {
-    let project = Project::new();
-    project.write("long", &format!("first\n{}last\n", "x".repeat(1 << 20)));
-    project.check_all(
+    let project = shell_project();
+    project.write("long", format!("first\n{}last\n", "x".repeat(1 << 20)));
+    check_all(
+        &project,
         IDLE,
         &[
             ("expect not exec s1 \"cat long\" contains last", 5),
@@ -339,7 +332,8 @@ fn long_output_is_undecided_only_if_the_rest_matters() {
             ("expect not exec s1 \"cat long\" == first", 0),
         ],
     );
-    project.check_all(
+    check_all(
+        &project,
         &format!("{}all: cat long\n", SHELLS.replace("terminal", "log")),
         &[("expect output s1 contains last", 0), ("expect output s1 contains first", 5), ("expect outputs equal", 5)],
     );
@@ -348,11 +342,12 @@ fn long_output_is_undecided_only_if_the_rest_matters() {
 #[needs(ptrace)]
 #[test]
 fn writes_alone_prove_no_consistency() {
-    let project = Project::new();
+    let project = shell_project();
     let start = "run \"sleep 1000\" network=ip read=\"false {key}\" write=\"true {key} {value}\"\ncluster servers=1\n";
     // The pending fault excuses that the last requests fail.
-    project.check_all(start, &[("workload lin-kv time=2s\nwait 2s\npause s1", 5)]);
-    project.check_all(
+    check_all(&project, start, &[("workload lin-kv time=2s\nwait 2s\npause s1", 5)]);
+    check_all(
+        &project,
         "cluster servers=1 clients=1\nput c1 k 1\n",
         &[("cut c1 s1\nget c1 k\nverify linearizable", 5), ("get c1 k\nverify linearizable", 0)],
     );
@@ -360,7 +355,7 @@ fn writes_alone_prove_no_consistency() {
 
 /// Checks servers that raise a signal some time after SIGTERM.
 fn check_shutdowns(time: &str) {
-    let project = Project::new();
+    let project = shell_project();
     project.write("p.sh", "ulimit -c 0; trap 'sleep 0.05; kill -$1 $$; exit 3' TERM; echo $$ > $2/pid; echo up; while :; do sleep 0.05; done");
     project.write("wrap.sh", "sh p.sh \"$@\"; true");
     for (server, end, code) in [
@@ -374,7 +369,7 @@ fn check_shutdowns(time: &str) {
         ("p.sh 0", "exec s1 \"sh -c 'kill -SEGV $(cat {data}/pid)'\"\nexpect exit s1 within 9s", 0),
     ] {
         let script = format!("run \"sh {server} {{data}}\" network=ip ready=\"up\"\ncluster servers=1\n{end}\n");
-        project.check(&["--time", time], &script, code);
+        check(&project, &["--time", time], &script, code);
     }
 }
 
@@ -394,7 +389,8 @@ fn a_crash_during_a_shutdown_fails_a_run_in_real_time() {
 #[needs(ptrace)]
 #[test]
 fn random_stalls_do_not_vouch_for_processes_that_they_cannot_hold() {
-    Project::new().check_all(
+    check_all(
+        &shell_project(),
         &IDLE.replace("=ip", "=ip threads=random"),
         &[
             ("exec s1 \"sh -c 'echo > {data}/a & echo > {data}/a & wait'\"", 5),

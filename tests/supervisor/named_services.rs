@@ -2,8 +2,9 @@
 
 use test_needs::needs;
 
-use crate::support::binary::{Run, golden};
+use crate::support::binary::golden;
 use crate::support::messages::assert_output;
+use crate::support::project::Project;
 
 const SERVICES: &str = r#"run "sh -c 'echo {db:NAME} {servers:NAME} > /tmp/peers; echo up; exec sleep 999'" network=ip ready=up
 cluster service=api servers=1 clients=1
@@ -17,9 +18,9 @@ fn output(arguments: &[&str], lines: &str) -> String {
 }
 
 fn output_of_script(arguments: &[&str], script: &str) -> String {
-    let directory = tempfile::tempdir().unwrap();
-    std::fs::write(directory.path().join("app.txt"), script).unwrap();
-    golden(&Run::start_in(directory.path(), &[arguments, &["app.txt"]].concat(), "").end())
+    let directory = Project::new();
+    directory.write("app.txt", script);
+    golden(&directory.run(&[arguments, &["app.txt"]].concat(), ""))
 }
 
 #[needs(getent, ptrace)]
@@ -202,9 +203,9 @@ exec db1 "sh -c 'echo s3; false'""#;
 #[needs(ptrace)]
 #[test]
 fn the_run_directory_links_members_to_their_nodes() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Project::new();
     let out = directory.path().to_str().unwrap();
-    let target = |name| std::fs::read_link(directory.path().join("nodes").join(name)).ok();
+    let target = |name| std::fs::read_link(directory.join("nodes").join(name)).ok();
     output(&["--out", out], "");
     assert_eq!(target("db1"), Some("s2".into()));
     output_of_script(&["--out", out, "--force"], "run \"sleep 9\" network=ip\ncluster service=db servers=1");

@@ -6,6 +6,7 @@ use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
 use crate::support::messages::assert_output;
+use crate::support::project::Project;
 
 #[needs(ptrace)]
 #[test]
@@ -107,9 +108,9 @@ log c1
 #[needs(ptrace)]
 #[test]
 fn supervisor_events_reach_no_trace_and_cannot_come_from_the_output_of_a_program() {
-    let folder = tempfile::tempdir().expect("a directory");
+    let folder = Project::new();
     let event = r#"event {"program_exited":{"wait_status":0,"is_expected":true}}"#;
-    fs::write(folder.path().join("serve.sh"), format!("echo '{event}'\nexec sleep 60\n")).expect("a new file");
+    folder.write("serve.sh", format!("echo '{event}'\nexec sleep 60\n"));
     let script = r#"run "sh serve.sh" network=ip
 cluster servers=1 clients=1
 expect exec c1 "echo hello" == hello
@@ -117,9 +118,9 @@ expect alive s1
 stop s1
 expect not alive s1
 "#;
-    let output = Run::start_in(folder.path(), &["--time", "virtual", "--out", "record"], script).end();
+    let output = folder.run(&["--time", "virtual", "--out", "record"], script);
     assert!(output.status.success(), "{}", golden(&output));
-    let read = |name| fs::read_to_string(folder.path().join("record").join(name)).expect("a file of the record");
+    let read = |name| fs::read_to_string(folder.join("record").join(name)).expect("a file of the record");
     assert!(read("nodes/s1/log").contains(event));
     let trace = read("trace.jsonl");
     assert!(trace.contains("hello") && !trace.contains("command_exited"), "{trace}");

@@ -1,12 +1,10 @@
 //! Ends of programs that talk TCP, on machines that live on: by `stop`, by a command of the script, and by themselves.
 
-use std::fs;
-
-use tempfile::TempDir;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
 use crate::support::messages::assert_output;
+use crate::support::project::Project;
 
 /// Needs a moment to end after SIGTERM, ends with 3 when it is told to, and keeps a connection open when it is told to.
 const SERVER: &str = r#"
@@ -52,10 +50,10 @@ for process in filter(str.isdigit, os.listdir("/proc")):
     if b"\0serve.py" in open(f"/proc/{process}/cmdline", "rb").read(): os.kill(int(process), signal.SIGTERM)
 "#;
 
-fn folder() -> TempDir {
-    let folder = tempfile::tempdir().expect("a folder");
+fn folder() -> Project {
+    let folder = Project::new();
     for (name, text) in [("serve.py", SERVER), ("ask.py", CLIENT), ("kill.py", KILL)] {
-        fs::write(folder.path().join(name), text).expect("a folder of our own");
+        folder.write(name, text);
     }
     folder
 }
@@ -68,7 +66,7 @@ fn output_in_both_times(script: &str) -> String {
 /// Like [`output_in_both_times`], but `normalize` first removes from each output what may differ in real time.
 fn output_in_both_times_after(script: &str, normalize: fn(String) -> String) -> String {
     let folder = folder();
-    let output_for = |time| normalize(golden(&Run::start_in(folder.path(), &["--time", time], script).end()));
+    let output_for = |time| normalize(golden(&folder.run(&["--time", time], script)));
     let (first, in_real_time) = (output_for("auto"), output_for("wall"));
     assert_eq!(first.replace(" --time auto", ""), in_real_time.replace(" --time wall", ""));
     first

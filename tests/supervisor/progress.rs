@@ -3,9 +3,9 @@
 use std::fs;
 use std::process::Command;
 
-use tempfile::TempDir;
 use test_needs::needs;
 
+use crate::support::project::Project;
 use crate::support::pseudo_terminal::seen::Seen;
 
 const ERASE: &str = "\r\u{1b}[K";
@@ -14,16 +14,16 @@ const SCRIPT: &str = "run \"sleep 1000\" network=ip\ncluster servers=2\nwait 150
                       exec s2 \"sh -c 'until [ -e go ]; do sleep 0.001; done; echo finished'\" within 100min\n";
 
 /// Starts a line of the shell in which `$0` is `master`.
-fn start(terminal: &str, line: &str) -> (Seen, TempDir) {
-    let directory = tempfile::tempdir().unwrap();
-    fs::write(directory.path().join("s.txt"), SCRIPT).unwrap();
+fn start(terminal: &str, line: &str) -> (Seen, Project) {
+    let directory = Project::new();
+    directory.write("s.txt", SCRIPT);
     let mut shell = Command::new("sh");
     shell.args(["-c", &format!("stty cols 200 rows 24; {line}; echo THE-END"), env!("CARGO_BIN_EXE_master")]);
     (Seen::start(terminal, shell.current_dir(&directory).env("TMPDIR", directory.path())), directory)
 }
 
-fn release(directory: &TempDir) {
-    fs::write(directory.path().join("go"), "").unwrap();
+fn release(directory: &Project) {
+    directory.write("go", "");
 }
 
 #[needs(ptrace)]

@@ -1,12 +1,12 @@
 //! Tests that a run starts again when it meets a spin loop that changes memory, and that users do not notice.
 
-use std::fs;
 use std::process::Command;
 
-use tempfile::TempDir;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden, master_in};
+use crate::support::compiler::compiled;
+use crate::support::project::Project;
 use crate::support::pseudo_terminal::seen::Seen;
 use crate::support::waiting::wait_until;
 
@@ -15,43 +15,29 @@ const SPIN: &str = "exec s1 \"./counter\"\n";
 const ECHO: &str = "run \"python3 echo.py\"\nnodes 2\nworkload echo rate=20 time=2s\n";
 const RERUN: &str = "the run starts again";
 
-/// A directory with the programs of `reruns/`, and the script `s.txt`.
-struct Project(TempDir);
-
-impl Project {
-    fn new(script: &str) -> Self {
-        let project = Self(tempfile::tempdir().unwrap());
-        let sources = [("counter.c", include_str!("reruns/counter.c")), ("echo.py", include_str!("reruns/echo.py"))];
-        for (name, text) in sources.into_iter().chain([("s.txt", script)]) {
-            fs::write(project.0.path().join(name), text).unwrap();
-        }
-        project.shell("cc -O2 -pthread -o counter counter.c");
-        project
+/// Returns a project with the programs of `reruns/`, and the script `s.txt`.
+fn project_with(script: &str) -> Project {
+    let project = Project::new();
+    let sources = [("counter.c", include_str!("reruns/counter.c")), ("echo.py", include_str!("reruns/echo.py"))];
+    for (name, text) in sources.into_iter().chain([("s.txt", script)]) {
+        project.write(name, text);
     }
+    project.install("counter", &compiled("cc -O2 -pthread tests/supervisor/reruns/counter.c"));
+    project
+}
 
-    /// Returns a project whose script runs a line of the shell before the loop.
-    fn spinning_after(line: &str) -> Self {
-        Self::new(&format!("{CLUSTER}exec s2 \"sh -c '{line}'\"\n{SPIN}"))
-    }
+/// Returns a project whose script runs a line of the shell before the loop.
+fn spinning_after(line: &str) -> Project {
+    project_with(&format!("{CLUSTER}exec s2 \"sh -c '{line}'\"\n{SPIN}"))
+}
 
-    fn shell(&self, line: &str) -> String {
-        let output = Command::new("sh").args(["-ec", line]).current_dir(&self.0).output().unwrap();
-        assert!(output.status.success(), "{output:?}");
-        String::from_utf8(output.stdout).unwrap()
-    }
-
-    fn master(&self, arguments: &str) -> String {
-        golden(&Run::start_in(self.0.path(), &Vec::from_iter(arguments.split(' ')), "").end())
-    }
-
-    /// Runs a command that must pass and repeat. Returns its output with the diagnostic log.
-    fn logged(&self, arguments: &str) -> String {
-        let mut master = master_in(self.0.path());
-        master.args(arguments.split(' ')).env("SPLITBRAIN_LOG", "master::script=info");
-        let output = golden(&Run::begin(&mut master, "").end());
-        assert!(output.starts_with("exit code: 0\n") && !output.contains("may not repeat"), "{output}");
-        output
-    }
+/// Runs a command that must pass and repeat. Returns its output with the diagnostic log.
+fn logged(project: &Project, arguments: &str) -> String {
+    let mut master = master_in(project.path());
+    master.args(arguments.split(' ')).env("SPLITBRAIN_LOG", "master::script=info");
+    let output = golden(&Run::begin(&mut master, "").end());
+    assert!(output.starts_with("exit code: 0\n") && !output.contains("may not repeat"), "{output}");
+    output
 }
 
 fn assert_once(output: &str, parts: &[&str]) {
@@ -63,30 +49,29 @@ fn assert_once(output: &str, parts: &[&str]) {
 #[needs(cc, namespaces, ptrace)]
 #[test]
 fn everything_before_the_loop_happens_once_and_records_are_equal() {
-    let project = Project::new(&format!(
+    let project = project_with(&format!(
         "run \"sh -c 'echo up; exec sleep 1000'\" network=ip\ncluster servers=2\n\
          exec s1 \"sh -c 'mkdir /tmp/d {{data}}/d {{data}}.d && echo created'\"\nexec s2 \"false\"\n\
          crash s1\nrestart s1\n{SPIN}kill s2\nrestart s2\nexec s2 \"./counter\"\n"
     ));
     for record in ["a", "b"] {
-        let output = project.master(&format!("--out {record} s.txt"));
+        let output = golden(&project.run_line(&format!("--out {record} s.txt")));
         assert_once(&output, &["exit code: 1\n", "created\n", "failed: "]);
         assert!(!output.contains("may not repeat"), "{output}");
     }
     assert_eq!(project.shell("diff -r a b; cat a/nodes/s1/log"), "up\nup\n");
     assert_once(&project.shell("cat a/nodes/spin-loops.json"), &["finder"]);
-    project.master("--out a --force");
+    golden(&project.run_line("--out a --force"));
     project.shell("test ! -e a/nodes/spin-loops.json");
 }
 
 #[needs(cc, namespaces, ptrace)]
 #[test]
 fn files_in_the_working_directory_are_restored() {
-    let project = Project::spinning_after(
-        "mkdir d && echo new >> d/f; echo new >> log; sed -i s/1/11/ state; cp -p log d; ln d/f d/g",
-    );
+    let project =
+        spinning_after("mkdir d && echo new >> d/f; echo new >> log; sed -i s/1/11/ state; cp -p log d; ln d/f d/g");
     project.shell("echo old > log; echo 1 > state");
-    assert_once(&project.logged("--out a s.txt"), &[RERUN]);
+    assert_once(&logged(&project, "--out a s.txt"), &[RERUN]);
     assert_eq!(project.shell("test ! -e a/nodes/changed-files; cat d/f log state"), "new\nold\nnew\n11\n");
 }
 
@@ -94,10 +79,10 @@ fn files_in_the_working_directory_are_restored() {
 #[test]
 fn a_change_that_cannot_be_undone_leaves_all_files_and_a_warning() {
     for line in ["mv mine copy", "cp mine copy; echo > mine"] {
-        let project = Project::spinning_after(line);
+        let project = spinning_after(line);
         project.shell("seq 200000 > mine");
         let warning = ["this run may not repeat: s1", "because a program has changed `mine`"];
-        assert_once(&project.master("--out a s.txt"), &warning);
+        assert_once(&golden(&project.run_line("--out a s.txt")), &warning);
         assert_once(&project.shell("seq 200000 | cmp - copy; cat a/trace.jsonl"), &warning);
     }
 }
@@ -106,11 +91,10 @@ fn a_change_that_cannot_be_undone_leaves_all_files_and_a_warning() {
 #[test]
 #[ignore = "slow"]
 fn a_file_that_another_program_has_changed_is_left_alone() {
-    let project =
-        Project::spinning_after("echo 1 >> log; touch asked; until test -e done; do sleep 0.001; done; echo 2 >> log");
+    let project = spinning_after("echo 1 >> log; touch asked; until test -e done; do sleep 0.001; done; echo 2 >> log");
     project.shell("echo old > log");
-    let run = Run::start_in(project.0.path(), &["s.txt"], "");
-    wait_until("the node asks", || project.0.path().join("asked").exists());
+    let run = Run::start_in(project.path(), &["s.txt"], "");
+    wait_until("the node asks", || project.has("asked"));
     project.shell("echo theirs >> log; touch done");
     assert_once(&golden(&run.end()), &["exit code: 0\n", "a program outside the run may have changed `log`"]);
     assert_eq!(project.shell("test -e asked; cat log"), "old\n1\ntheirs\n2\n");
@@ -119,18 +103,18 @@ fn a_file_that_another_program_has_changed_is_left_alone() {
 #[needs(cc, namespaces, ptrace)]
 #[test]
 fn an_attempt_that_differs_is_reported() {
-    let output = Project::spinning_after("./counter counter.c").master("s.txt");
+    let output = golden(&spinning_after("./counter counter.c").run_line("s.txt"));
     assert_once(&output, &["exit code: 0\n", "the nodes wrote other bytes"]);
-    let output = Project::spinning_after("sleep $(./counter counter.c)").master("s.txt");
+    let output = golden(&spinning_after("sleep $(./counter counter.c)").run_line("s.txt"));
     assert_once(&output, &["exit code: 4\n", "the nodes behaved differently the second time"]);
 }
 
 #[needs(cc, namespaces, ptrace)]
 #[test]
 fn the_prompt_repeats_its_commands_silently() {
-    let project = Project::spinning_after("expr 4000 + 321");
+    let project = spinning_after("expr 4000 + 321");
     let mut master = Command::new(env!("CARGO_BIN_EXE_master"));
-    let mut seen = Seen::start("dumb", master.args(["--out", "a"]).current_dir(&project.0));
+    let mut seen = Seen::start("dumb", master.args(["--out", "a"]).current_dir(&project));
     for line in project.shell("cat s.txt").lines() {
         seen.wait_for("> ");
         seen.press(&format!("{line}\r"));
@@ -148,21 +132,21 @@ fn the_prompt_repeats_its_commands_silently() {
 #[test]
 #[ignore = "slow"]
 fn replay_and_debug_reuse_the_loops_of_a_record() {
-    let project = Project::new(ECHO);
-    assert_once(&project.logged("--out a s.txt"), &[RERUN]);
-    assert_once(&project.logged("replay a"), &["identical output"]);
-    assert!(!project.logged("debug a/script.txt --core core").contains(RERUN));
-    assert_once(&project.logged("debug s.txt --core core2"), &[RERUN]);
+    let project = project_with(ECHO);
+    assert_once(&logged(&project, "--out a s.txt"), &[RERUN]);
+    assert_once(&logged(&project, "replay a"), &["identical output"]);
+    assert!(!logged(&project, "debug a/script.txt --core core").contains(RERUN));
+    assert_once(&logged(&project, "debug s.txt --core core2"), &[RERUN]);
     project.shell("rm a/nodes/spin-loops.json");
-    assert_once(&project.master("replay a"), &["exit code: 1\n"]);
+    assert_once(&golden(&project.run_line("replay a")), &["exit code: 1\n"]);
 }
 
 #[needs(cc, python3, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn each_schedule_of_a_search_finds_the_loop_itself() {
-    let project = Project::new(ECHO);
-    let output = project.logged("explore --script s.txt --seeds 1..2 --jobs 1");
+    let project = project_with(ECHO);
+    let output = logged(&project, "explore --script s.txt --seeds 1..2 --jobs 1");
     assert!(output.matches(RERUN).count() >= 2, "{output}");
 }
 
@@ -170,11 +154,11 @@ fn each_schedule_of_a_search_finds_the_loop_itself() {
 #[test]
 #[ignore = "slow"]
 fn syscall_logs_and_sandboxes_start_empty() {
-    let project = Project::spinning_after("mkdir made /tmp/made");
+    let project = spinning_after("mkdir made /tmp/made");
     project.shell(
         "echo 'expect exec s2 \"ls\" contains made' >> s.txt; mkdir scripts ada; cp s.txt scripts; cp counter ada",
     );
-    let output = project.logged("grade --scripts scripts --seeds 1..1 --out grades ada");
+    let output = logged(&project, "grade --scripts scripts --seeds 1..1 --out grades ada");
     assert_once(&Vec::from_iter(output.split_whitespace()).join(" "), &[RERUN, "ada 1 of 1"]);
-    assert_once(&project.logged("show --syscalls s.txt"), &[RERUN, "mkdir(\"made\""]);
+    assert_once(&logged(&project, "show --syscalls s.txt"), &[RERUN, "mkdir(\"made\""]);
 }

@@ -4,6 +4,7 @@ use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
 use crate::support::hosts::master_on;
+use crate::support::project::Project;
 
 const PROGRAM: &str =
     r#"run "sh -c 'echo $A $PWD > /tmp/seen; echo up; read l && echo $l > /tmp/typed; sleep 99'" network=ip"#;
@@ -35,8 +36,8 @@ fn an_option_is_neither_lost_nor_gained() {
 #[needs(cc, ptrace)]
 #[test]
 fn a_binary_for_another_host_does_not_run_in_the_shell() {
-    let directory = tempfile::tempdir().unwrap();
-    let program = directory.path().join("program");
+    let directory = Project::new();
+    let program = directory.join("program");
     // The header of macOS. A shell that does not look at it would go on to the second line.
     std::fs::write(&program, b"\xcf\xfa\xed\xfe\x0c\0\0\x01\nexit 0\n").unwrap();
     std::fs::set_permissions(&program, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
@@ -64,5 +65,5 @@ exec s1 "sh -c 'echo echo ran \\$1 >{data}/script; chmod +x {data}/script'"
 exec s1 "{data}/script once"
 "#;
     let script = format!("{}{commands}", super::setup::IDLE_SERVERS);
-    assert_eq!(super::setup::output_of(tempfile::tempdir().unwrap().path(), &script), "ran once\n");
+    assert_eq!(super::setup::output_of(Project::new().path(), &script), "ran once\n");
 }

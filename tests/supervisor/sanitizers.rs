@@ -1,12 +1,10 @@
 //! Programs that are built with a sanitizer or with Go's race detector.
 
-use std::fs;
-use std::process::Command;
-
-use tempfile::TempDir;
 use test_needs::needs;
 
-use crate::support::binary::{Run, golden};
+use crate::support::binary::golden;
+use crate::support::compiler::compiled_from;
+use crate::support::project::Project;
 
 const IDLE: &str = "run \"sleep 1000\" network=ip\ncluster servers=1\n";
 const WRITE: &str = r#"call s1 {"type":"write","key":1,"value":1}"#;
@@ -18,51 +16,45 @@ echo '{"src":"n0","dest":"c0","body":{"type":"init_ok","in_reply_to":1}}'
 cat > /dev/null
 "#;
 
-/// A directory with the executable `p`.
-struct Program(TempDir);
+const SOURCES: [(&str, &str); 3] = [
+    ("sanitized.c", include_str!("sanitizers/sanitized.c")),
+    ("racy.go", include_str!("sanitizers/racy.go")),
+    ("options.c", "const char *__asan_default_options(void) { return \"detect_leaks=1\"; }"),
+];
 
-impl Program {
-    fn build(command: &str) -> Self {
-        let directory = tempfile::tempdir().unwrap();
-        for (name, text) in [
-            ("sanitized.c", include_str!("sanitizers/sanitized.c")),
-            ("racy.go", include_str!("sanitizers/racy.go")),
-            ("options.c", "const char *__asan_default_options(void) { return \"detect_leaks=1\"; }"),
-            ("node.sh", NODE),
-        ] {
-            fs::write(directory.path().join(name), text).unwrap();
-        }
-        assert!(Command::new("sh").args(["-c", command]).current_dir(&directory).status().unwrap().success());
-        Self(directory)
-    }
+/// Returns a project with the executable `p`.
+fn project_with(command: &str) -> Project {
+    let project = Project::with_files(&[("node.sh", NODE)]);
+    project.install("p", &compiled_from(command, &SOURCES));
+    project
+}
 
-    fn sanitized(flags: &str) -> Self {
-        Self::build(&format!("gcc -g -w -pthread -o p sanitized.c -fsanitize={flags}"))
-    }
+fn sanitized(flags: &str) -> Project {
+    project_with(&format!("gcc -g -w -pthread sanitized.c -fsanitize={flags}"))
+}
 
-    #[track_caller]
-    fn check(&self, arguments: &str, script: &str, code: i32, parts: &[&str]) -> String {
-        fs::write(self.0.path().join("s.txt"), script).unwrap();
-        let arguments: Vec<_> = arguments.split_whitespace().chain(["s.txt"]).collect();
-        let output = golden(&Run::start_in(self.0.path(), &arguments, "").end());
-        assert!(output.starts_with(&format!("exit code: {code}\n")), "{script}\n{output}");
-        for part in parts {
-            assert!(output.contains(part), "`{part}` is missing:\n{script}\n{output}");
-        }
-        output
+#[track_caller]
+fn check(project: &Project, arguments: &str, script: &str, code: i32, parts: &[&str]) -> String {
+    project.write("s.txt", script);
+    let arguments: Vec<_> = arguments.split_whitespace().chain(["s.txt"]).collect();
+    let output = golden(&project.run(&arguments, ""));
+    assert!(output.starts_with(&format!("exit code: {code}\n")), "{script}\n{output}");
+    for part in parts {
+        assert!(output.contains(part), "`{part}` is missing:\n{script}\n{output}");
     }
+    output
 }
 
 #[needs(gcc, ptrace)]
 #[test]
 fn a_clean_program_exits_cleanly_and_options_stay_in_force() {
     for flags in ["address,undefined", "address -static-libasan"] {
-        let program = Program::sanitized(flags);
+        let project = sanitized(flags);
         let clean = "exec s1 \"./p none\"\nexec s1 \"env ASAN_OPTIONS=detect_leaks=1:detect_leaks=0 ./p none\"\n\
                      ! exec s1 \"grep -q detect_leaks /proc/self/environ\"";
-        program.check("--deny-warnings", &format!("{IDLE}{clean}"), 0, &[]);
+        check(&project, "--deny-warnings", &format!("{IDLE}{clean}"), 0, &[]);
         let script = format!("{IDLE}exec s1 \"env ASAN_OPTIONS=exitcode=42:symbolize=0 ./p freed\"");
-        program.check("", &script, 1, &["code 42; last output: AddressSanitizer: heap-use-after-free"]);
+        check(&project, "", &script, 1, &["code 42; last output: AddressSanitizer: heap-use-after-free"]);
     }
 }
 
@@ -70,22 +62,22 @@ fn a_clean_program_exits_cleanly_and_options_stay_in_force() {
 #[test]
 fn a_request_for_leak_detection_is_explained() {
     for (flags, variable) in [("address", "ASAN_OPTIONS=detect_leaks=1"), ("address options.c", ""), ("leak", "")] {
-        let program = Program::sanitized(flags);
+        let project = sanitized(flags);
         let script = |remedy| format!("{IDLE}exec s1 \"env {variable} {remedy} ./p none\"");
-        program.check("", &script(""), 1, &["asks for leak detection"]);
-        program.check("--deny-warnings", &script("LSAN_OPTIONS=detect_leaks=0"), 0, &[]);
+        check(&project, "", &script(""), 1, &["asks for leak detection"]);
+        check(&project, "--deny-warnings", &script("LSAN_OPTIONS=detect_leaks=0"), 0, &[]);
     }
 }
 
 #[needs(gcc, ptrace)]
 #[test]
 fn a_failure_shows_the_head_of_a_report_once_and_no_legend() {
-    let program = Program::sanitized("address");
+    let project = sanitized("address");
     for (script, code) in [
         ("run \"./p freed stay\" network=ip\ncluster servers=2\nwait 1s", 1),
         ("run \"sh node.sh './p freed'\"\nnodes 1", 3),
     ] {
-        let output = program.check("", script, code, &["sanitized.c:10 in apply_entry", "sanitized.c:18"]);
+        let output = check(&project, "", script, code, &["sanitized.c:10 in apply_entry", "sanitized.c:18"]);
         assert_eq!(output.matches("WRITE of size 4").count(), 1, "{output}");
         assert!(!output.contains("redzone") && !output.contains("warning"), "{output}");
     }
@@ -94,7 +86,7 @@ fn a_failure_shows_the_head_of_a_report_once_and_no_legend() {
 #[needs(gcc, ptrace)]
 #[test]
 fn a_report_from_any_process_is_a_warning() {
-    let program = Program::sanitized("undefined");
+    let project = sanitized("undefined");
     let with_clients = |options| format!("run \"sleep 1000\" network=ip {options}\ncluster servers=1 clients=1\n");
     for script in [
         "run \"sh -c './p overflow; seq 300000; sleep 9'\" network=ip\ncluster servers=1\nwait 1s\nkill s1".to_owned(),
@@ -105,19 +97,19 @@ fn a_report_from_any_process_is_a_warning() {
         with_clients("adapter=\"./p overflow stay\"") + WRITE,
         "run \"sh node.sh './p overflow'\"\nnodes 1".to_owned(),
     ] {
-        let output = program.check("", &script, 0, &["warning: "]);
+        let output = check(&project, "", &script, 0, &["warning: "]);
         assert_eq!(output.matches(OVERFLOW).count(), 1, "{script}\n{output}");
     }
-    program.check("--time wall", "run \"sh node.sh './p overflow'\"\nnodes 1", 0, &[OVERFLOW]);
+    check(&project, "--time wall", "run \"sh node.sh './p overflow'\"\nnodes 1", 0, &[OVERFLOW]);
 }
 
 #[needs(gcc, ptrace, fixed_addresses)]
 #[test]
 fn a_race_in_a_server_that_keeps_running_is_shown() {
-    let program = Program::sanitized("thread");
+    let project = sanitized("thread");
     let script = "run \"./p race stay\" network=ip\ncluster servers=1\nwait 1s\n";
-    program.check("--deny-warnings", script, 1, &["ThreadSanitizer: data race", "sanitized.c:12 in reset_term"]);
-    program.check("", &format!("{script}exec s1 \"false\""), 1, &["Previous write of size 4"]);
+    check(&project, "--deny-warnings", script, 1, &["ThreadSanitizer: data race", "sanitized.c:12 in reset_term"]);
+    check(&project, "", &format!("{script}exec s1 \"false\""), 1, &["Previous write of size 4"]);
 }
 
 #[needs(gcc, go, ptrace)]
@@ -126,26 +118,24 @@ fn a_race_in_a_server_that_keeps_running_is_shown() {
 fn a_race_in_go_is_a_warning() {
     let script = "run \"./p\" network=ip\ncluster servers=1\nwait 1s\n";
     let parts = ["Go race detector: data race", "racy.go:8 in main.nextTerm"];
-    Program::build("go build -race -o p racy.go").check("", script, 0, &parts);
+    check(&project_with("go -race racy.go"), "", script, 0, &parts);
 }
 
 #[needs(ptrace)]
 #[test]
 fn a_report_that_the_failure_quotes_is_not_repeated() {
-    let program = Program::build(r"printf 'WARNING: DATA RACE\nRead at 0x1\n==================\n' > report");
+    let project = Project::with_files(&[("report", "WARNING: DATA RACE\nRead at 0x1\n==================\n")]);
     let script = "run \"sh -c 'cat report; sleep 9'\" network=ip\ncluster servers=1\n\
                   expect output s1 contains done within 1s";
-    let output = program.check("", script, 1, &["s1 logged a report of Go race detector"]);
+    let output = check(&project, "", script, 1, &["s1 logged a report of Go race detector"]);
     assert_eq!(output.matches("Read at 0x1").count(), 1, "{output}");
 }
 
 #[needs(gcc, ptrace)]
 #[test]
 fn a_program_that_is_overwritten_is_read_again() {
-    let program = Program::build(
-        "gcc -w -pthread -fsanitize=address -o p sanitized.c && \
-         gcc -w -pthread -fsanitize=address -o q sanitized.c options.c",
-    );
+    let project = sanitized("address");
+    project.install("q", &sanitized("address options.c").join("p"));
     let script = format!("{IDLE}exec s1 \"./p none\"\nexec s1 \"cp q p\"\n! exec s1 \"./p none\"");
-    program.check("", &script, 0, &["asks for leak detection"]);
+    check(&project, "", &script, 0, &["asks for leak detection"]);
 }

@@ -2,14 +2,14 @@
 
 use test_needs::needs;
 
-use super::setup::{directory_with, stdout_of};
-use crate::support::binary::Run;
+use crate::support::binary::{Run, stdout_of};
 use crate::support::hosts::master_on;
+use crate::support::project::Project;
 
 #[needs(cc, ptrace)]
 #[test]
 fn only_root_enlarges_socket_buffers() {
-    let directory = directory_with(&["cc"], "socket_buffers.c");
+    let directory = Project::with_program("program", "cc tests/supervisor/socket_buffers.c");
     let largest = "2147483646\n".repeat(4) + &"425984\n".repeat(4);
     for host in ["plain", "docker"] {
         for (user, argument, expected) in

@@ -8,7 +8,9 @@ use std::process::Command;
 use test_needs::needs;
 use test_series::one_of;
 
-use super::setup::{IDLE_SERVERS, directory_with, output_of, stdout_of};
+use super::setup::{IDLE_SERVERS, output_of};
+use crate::support::binary::stdout_of;
+use crate::support::project::Project;
 
 const SEPARATOR: &str = "; ";
 const REPORTED_SEEDS: usize = 5;
@@ -16,7 +18,7 @@ const REPORTED_SEEDS: usize = 5;
 #[needs(cc, namespaces, ptrace)]
 #[test]
 fn socket_calls_have_the_results_of_linux() {
-    let directory = directory_with(&["cc"], "socket_sequences.c");
+    let directory = Project::with_program("program", "cc tests/supervisor/socket_sequences.c");
     assert_seeds_agree(directory.path(), 0, 300);
 }
 
@@ -26,7 +28,7 @@ fn socket_calls_have_the_results_of_linux() {
 #[test]
 #[ignore = "slow"]
 fn a_thousand_sequences_have_the_results_of_linux() {
-    let directory = directory_with(&["cc"], "socket_sequences.c");
+    let directory = Project::with_program("program", "cc tests/supervisor/socket_sequences.c");
     for first in (0..1_000).step_by(250) {
         assert_seeds_agree(directory.path(), first, 250);
     }
@@ -39,7 +41,7 @@ fn socket_calls_have_the_results_of_linux_for_many_seeds() {
     const SEEDS: usize = 100_000;
     /// Keeps each run of `master` within the time limit of a test.
     const BATCH: usize = 2_500;
-    let directory = directory_with(&["cc"], "socket_sequences.c");
+    let directory = Project::with_program("program", "cc tests/supervisor/socket_sequences.c");
     for first in (0..SEEDS).step_by(BATCH * one_of(4)) {
         assert_seeds_agree(directory.path(), first, BATCH);
     }

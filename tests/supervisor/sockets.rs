@@ -5,8 +5,10 @@ use std::process::Command;
 
 use test_needs::needs;
 
-use super::setup::{IDLE_SERVERS, directory_with, output_of, stdout_of};
+use super::setup::{IDLE_SERVERS, output_of};
+use crate::support::binary::stdout_of;
 use crate::support::messages::assert_output;
+use crate::support::project::Project;
 use crate::support::python::python_interpreter;
 
 fn programs() -> &'static Path {
@@ -64,6 +66,6 @@ fn a_packet_for_a_node_that_has_not_started_is_lost() {
 #[test]
 #[ignore = "slow"]
 fn go_reads_a_socket_beside_a_busy_goroutine() {
-    let directory = directory_with(&["go", "build"], "busy_reader.go");
+    let directory = Project::with_program("program", "go tests/supervisor/busy_reader.go");
     assert_eq!(output_of(directory.path(), &format!("{IDLE_SERVERS}exec s1 \"./program\" within 5s\n")), "hello\n");
 }

@@ -4,12 +4,12 @@
 //! number of rounds. Equal trace hashes show that this has no effect.
 
 use std::path::Path;
-use std::process::Command;
 
-use tempfile::TempDir;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
+use crate::support::compiler::compiled;
+use crate::support::project::quoted;
 use crate::support::python::python_interpreter;
 
 const PROGRAMS: &str = "tests/supervisor/spin";
@@ -34,19 +34,13 @@ fn each(program: &str, kinds: &str) -> String {
     std::iter::once(ONE_NODE.to_owned()).chain(commands).collect()
 }
 
-/// Compiles a source of [`PROGRAMS`]. Returns the directory of the program, and its path.
-fn build(compiler: &str, source: &str) -> (TempDir, String) {
-    let directory = tempfile::tempdir().unwrap();
-    let program = directory.path().join("loops").display().to_string();
-    let mut words = compiler.split(' ');
-    let mut command = Command::new(words.next().unwrap());
-    command.args(words).args([&program, source]).current_dir(PROGRAMS);
-    assert!(command.status().unwrap().success());
-    (directory, program)
+/// Compiles a source of [`PROGRAMS`]. Returns the quoted path of the program.
+fn build(compiler: &str, source: &str) -> String {
+    quoted(compiled(&format!("{compiler} {PROGRAMS}/{source}")))
 }
 
-fn build_c() -> (TempDir, String) {
-    build("cc -O2 -pthread -o", "loops.c")
+fn build_c() -> String {
+    build("cc -O2 -pthread", "loops.c")
 }
 
 fn python_loops() -> String {
@@ -65,7 +59,7 @@ fn whole_seconds(printed: &str) -> Vec<&str> {
 #[needs(cc, ptrace)]
 #[test]
 fn a_loop_ends_at_the_time_at_which_another_thread_sets_its_flag() {
-    let (_directory, program) = build_c();
+    let program = build_c();
     assert_eq!(repeated(&each(&program, "flag")), "flag: 5.000, phase 0\n");
 }
 
@@ -73,7 +67,7 @@ fn a_loop_ends_at_the_time_at_which_another_thread_sets_its_flag() {
 #[test]
 #[ignore = "slow"]
 fn a_cycle_of_several_states_is_always_parked_at_the_same_one() {
-    let (_directory, program) = build_c();
+    let program = build_c();
     let printed = repeated(&each(&program, "phase phase phase phase_in_memory phase_in_memory"));
     let lines: Vec<_> = printed.lines().collect();
     assert!(lines[0] == lines[1] && lines[1] == lines[2] && lines[3] == lines[4], "{printed}");
@@ -83,7 +77,7 @@ fn a_cycle_of_several_states_is_always_parked_at_the_same_one() {
 #[test]
 #[ignore = "slow"]
 fn threads_signals_timers_and_other_processes_end_loops() {
-    let (_directory, program) = build_c();
+    let program = build_c();
     let printed =
         repeated(&each(&program, "spinlock mutex blocked_signals ping_pong alarm cpu_timer shared job_control"));
     let expected = "spinlock: 5|mutex: 5|blocked_signals: 5|ping_pong: 1|alarm: 2|cpu_timer: 0|shared: 2|\
@@ -95,7 +89,7 @@ fn threads_signals_timers_and_other_processes_end_loops() {
 #[test]
 #[ignore = "slow"]
 fn atomic_operations_in_a_loop_keep_their_results() {
-    let (_directory, program) = build_c();
+    let program = build_c();
     let printed = repeated(&each(&program, "atomic_counter atomic_pair"));
     assert_eq!(whole_seconds(&printed), ["lost 0, atomic_counter: 5", "pair 2 3, atomic_pair: 5"]);
 }
@@ -104,7 +98,7 @@ fn atomic_operations_in_a_loop_keep_their_results() {
 #[test]
 #[ignore = "slow"]
 fn a_computation_whose_registers_recur_is_not_parked() {
-    let (_directory, program) = build_c();
+    let program = build_c();
     let printed = repeated(&each(&program, "compute_in_memory compute_in_vectors"));
     assert_eq!(printed, "compute_in_memory: 0.000, phase 0\ncompute_in_vectors: 0.000, phase 0\n");
     assert_eq!(repeated(&each(&python_loops(), "compute")), "compute: 0.000\n");
@@ -146,7 +140,7 @@ fn typed_lines_and_packets_reach_servers_that_spin_also_after_a_pause_and_a_rest
 #[test]
 #[ignore = "slow"]
 fn loops_in_go_end_and_repeat() {
-    let (_directory, program) = build("go build -o", "loops.go");
+    let program = build("go", "loops.go");
     for kind in ["flag", "mutex", "select"] {
         assert_eq!(repeated(&each(&program, kind)), format!("{kind}: 1\n"));
     }
@@ -156,7 +150,7 @@ fn loops_in_go_end_and_repeat() {
 #[test]
 #[ignore = "slow"]
 fn a_loop_that_selects_among_closed_channels_ends_and_repeats() {
-    let (_directory, program) = build("go build -o", "loops.go");
+    let program = build("go", "loops.go");
     assert_eq!(repeated(&each(&program, "closed")), "closed: 1\n");
 }
 
@@ -164,7 +158,7 @@ fn a_loop_that_selects_among_closed_channels_ends_and_repeats() {
 #[test]
 #[ignore = "slow"]
 fn a_loop_in_rust_ends_and_repeats() {
-    let (_directory, program) = build("rustc --edition 2021 -o", "loops.rs");
+    let program = build("rustc --edition 2021", "loops.rs");
     assert_eq!(repeated(&each(&program, "channel")), "rust: 1\n");
 }
 
@@ -172,7 +166,7 @@ fn a_loop_in_rust_ends_and_repeats() {
 #[test]
 #[ignore = "slow"]
 fn loops_in_java_end_and_repeat() {
-    let (_directory, classes) = build("javac -d", "Loops.java");
+    let classes = build("javac", "Loops.java");
     assert_eq!(repeated(&each(&format!("java -cp {classes}"), "Loops")), "java: 3\n");
 }
 
@@ -195,7 +189,7 @@ fn loops_that_count_in_python_repeat_with_their_counts() {
 #[test]
 #[ignore = "slow"]
 fn loops_that_change_memory_repeat_with_their_results() {
-    let (_directory, program) = build("cc -O2 -pthread -o", "counting.c");
+    let program = build("cc -O2 -pthread", "counting.c");
     for kind in ["register", "float", "random", "rand", "ring", "backoff", "mutex", "large"] {
         let printed = repeated(&each(&program, kind));
         assert!(printed.starts_with(&format!("{kind}: 1.000, ")), "{printed}");
@@ -207,7 +201,7 @@ fn loops_that_change_memory_repeat_with_their_results() {
 #[test]
 #[ignore = "slow"]
 fn long_computations_take_no_time_and_are_not_taken_for_waits() {
-    let (_directory, program) = build("cc -O2 -pthread -o", "counting.c");
+    let program = build("cc -O2 -pthread", "counting.c");
     for (program, kinds) in [
         (program, "bound unsigned nested quotient search recursion limit"),
         (python_counting(), "bound masked counted mining"),
@@ -233,7 +227,7 @@ fn a_course_project_that_counts_while_it_waits_repeats() {
 #[needs(cc, ptrace)]
 #[test]
 fn loops_that_time_growing_work_or_round_their_timeouts_down_are_brief() {
-    let (_directory, program) = build("cc -O2 -pthread -o", "brief.c");
+    let program = build("cc -O2 -pthread", "brief.c");
     let kinds = "doubling tenfold long syscall date cpu_time reads benchmark timers";
     let printed = repeated(&each(&program, kinds));
     assert_eq!(printed.lines().count(), kinds.split(' ').count(), "{printed}");
@@ -243,7 +237,7 @@ fn loops_that_time_growing_work_or_round_their_timeouts_down_are_brief() {
 #[test]
 #[ignore = "slow"]
 fn cycles_are_distinguished_from_computations_in_a_process_of_any_size() {
-    let (_directory, program) = build("cc -O2 -pthread -o", "brief.c");
+    let program = build("cc -O2 -pthread", "brief.c");
     assert_eq!(repeated(&each(&program, "large")), "large: 0.000\n");
 }
 
@@ -266,11 +260,11 @@ fn a_loop_that_may_be_a_search_is_preempted_with_one_warning() {
 #[test]
 #[ignore = "slow"]
 fn a_command_that_never_leaves_its_loop_times_out() {
-    let (_directory, program) = build_c();
+    let program = build_c();
     for (kind, is_preempted) in [("flag", false), ("counter", false), ("search", true)] {
         let output = run(&["--step-limit", "6"], &format!("{ONE_NODE}exec s1 \"{program} {kind}\" within 2s\n"));
         assert!(output.starts_with("exit code: 1\n") && output.contains("within 2"), "{output}");
-        assert_eq!(output.contains("never blocks, in search_until_done of loops;"), is_preempted, "{output}");
+        assert_eq!(output.contains("never blocks, in search_until_done of program;"), is_preempted, "{output}");
     }
 }
 
@@ -279,7 +273,7 @@ fn a_command_that_never_leaves_its_loop_times_out() {
 #[test]
 #[ignore = "slow"]
 fn a_thread_that_polls_the_tsc_lets_others_wake_in_time() {
-    let (_directory, program) = build("cc -O2 -pthread -o", "tsc.c");
+    let program = build("cc -O2 -pthread", "tsc.c");
     let output = run(&[], &format!("{ONE_NODE}exec s1 \"{program}\" within 3s\n"));
     assert!(output.starts_with("exit code: 0") && output.contains("work took 6 ms"), "{output}");
 }

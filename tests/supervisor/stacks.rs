@@ -6,18 +6,17 @@ use std::process::{Command, Output};
 use std::sync::LazyLock;
 
 use regex::{Captures, Regex};
-use tempfile::TempDir;
 use test_needs::needs;
 
-use super::setup::{directory_with, stdout_of};
-use crate::support::binary::{Run, kill, master_in, record_of};
+use crate::support::binary::{Run, kill, master_in, record_of, stdout_of};
+use crate::support::project::Project;
 use crate::support::text::assert_in_order;
 use crate::support::waiting::wait_until;
 
 const FAILS: &str = "expect output s1 contains done within 3s";
 
-fn faulty() -> TempDir {
-    directory_with(&["cc", "-g", "-pthread"], "stacks/faulty.c")
+fn faulty() -> Project {
+    Project::with_program("program", "cc -g -pthread tests/supervisor/stacks/faulty.c")
 }
 
 fn script(fault: &str, commands: &str) -> String {
@@ -25,8 +24,8 @@ fn script(fault: &str, commands: &str) -> String {
 }
 
 /// Returns the standard error of a run that fails. Its record is in `out`.
-fn failure(directory: &TempDir, options: &[&str], script: &str) -> String {
-    errors_of(&Run::start_in(directory.path(), &[&["--out", "out", "--force"], options].concat(), script).end())
+fn failure(directory: &Project, options: &[&str], script: &str) -> String {
+    errors_of(&directory.run(&[&["--out", "out", "--force"], options].concat(), script))
 }
 
 fn errors_of(output: &Output) -> String {
@@ -91,14 +90,14 @@ fn many_crashes_of_commands_displace_neither_the_latest_nor_that_of_a_server() {
     let directory = faulty();
     let commands = "! exec s1 \"./program overflow\"\n".repeat(33) + "exec s1 \"./program callback\"";
     assert_in_order(&failure(&directory, &[], &script("child", &commands)), &["main [callback]", "store [store]"]);
-    assert!(saved(&directory.path().join("out")).matches("stack overflow").count() < 33);
+    assert!(saved(&directory.join("out")).matches("stack overflow").count() < 33);
 }
 
 #[needs(cc, ptrace)]
 #[test]
 fn a_handled_signal_is_no_crash_if_the_name_is_cut_within_a_character() {
     let directory = faulty();
-    fs::rename(directory.path().join("program"), directory.path().join("серверсервер")).unwrap();
+    fs::rename(directory.join("program"), directory.join("серверсервер")).unwrap();
     let errors = failure(&directory, &[], &script("handler", FAILS).replace("program", "серверсервер"));
     assert!(errors.contains("crashed with SIGABRT") && !errors.contains("SIGSEGV"), "{errors}");
 }
@@ -124,7 +123,7 @@ fn debug_information_may_be_compressed_and_separate() {
                  objcopy --strip-all --add-gnu-debuglink=program.debug program";
     stdout_of(&Command::new("sh").args(["-c", split]).current_dir(&directory).output().unwrap());
     assert_in_order(&failure(&directory, &[], &script("null", FAILS)), &["store [store]", "main [main]"]);
-    fs::write(directory.path().join("program.debug"), "damaged").unwrap();
+    directory.write("program.debug", "damaged");
     assert_in_order(&failure(&directory, &[], &script("null", FAILS)), &["? in program+0x"]);
 }
 
@@ -134,14 +133,14 @@ fn a_deadlock_shows_its_cycle_everywhere_but_in_the_trace() {
     let (directory, script) = (faulty(), script("deadlock", FAILS));
     let parts = ["deadlocked", "thread 1001000 holds", "compact [compact]", "thread 10100 holds", "flush [flush]"];
     assert_in_order(&failure(&directory, &[], &script), &parts);
-    let read = |name| with_labels(&fs::read_to_string(directory.path().join(name)).unwrap());
+    let read = |name| with_labels(&directory.read(name));
     for name in ["out/trace.jsonl", "out/transcript.txt", "out/nodes/s1/log"] {
         assert!(!read(name).contains("compact"), "{name}");
     }
-    stdout_of(&Run::start_in(directory.path(), &["show", "out", "--html", "page.html"], "").end());
+    stdout_of(&directory.run(&["show", "out", "--html", "page.html"], ""));
     assert_in_order(&read("page.html"), &parts);
-    fs::create_dir(directory.path().join("scripts")).unwrap();
-    fs::write(directory.path().join("scripts/locks.txt"), script).unwrap();
+    fs::create_dir(directory.join("scripts")).unwrap();
+    directory.write("scripts/locks.txt", script);
     let test = Run::begin(master_in(directory.path()).arg("test").env("SPLITBRAIN_KEEP_MB", "0"), "").end();
     assert_in_order(&with_labels(&String::from_utf8_lossy(&test.stdout)), &parts);
 }
@@ -150,7 +149,7 @@ fn a_deadlock_shows_its_cycle_everywhere_but_in_the_trace() {
 #[test]
 fn the_stacks_of_an_idle_server_are_only_saved() {
     let directory = faulty();
-    let record = directory.path().join("out");
+    let record = directory.join("out");
     let errors = failure(&directory, &[], &script("serve", &format!("{FAILS}\n{FAILS}")));
     assert!(!errors.contains("threads:") && errors.contains("stacks: cat out/nodes/s[0-9]/stacks"), "{errors}");
     assert_in_order(&saved(&record), &["# s1 at 3.0", "waits in accept for fd 3 (TCP port 80)", "serve [serve]"]);
@@ -163,8 +162,8 @@ fn the_stacks_of_an_idle_server_are_only_saved() {
 #[test]
 fn a_run_that_passes_has_no_stacks() {
     let directory = faulty();
-    stdout_of(&Run::start_in(directory.path(), &["--out", "out"], script("child", "wait 2s")).end());
-    for entry in fs::read_dir(directory.path().join("out/nodes/s1")).unwrap() {
+    stdout_of(&directory.run(&["--out", "out"], script("child", "wait 2s")));
+    for entry in fs::read_dir(directory.join("out/nodes/s1")).unwrap() {
         assert!(!entry.unwrap().file_name().to_string_lossy().starts_with("stacks"));
     }
 }
@@ -194,7 +193,7 @@ fn limits_of_real_time_show_where_a_program_computes() {
 fn an_interrupted_run_keeps_its_stacks() {
     let directory = faulty();
     let run = Run::start_in(directory.path(), &[], script("compute", FAILS));
-    wait_until("the program computes", || directory.path().join("computes").exists());
+    wait_until("the program computes", || directory.has("computes"));
     kill(run.process(), "INT");
     let output = run.end();
     assert_in_order(&errors_of(&output), &["interrupted", "is running", "[compute]"]);
@@ -220,7 +219,7 @@ fn a_refused_syscall_is_named_unless_the_program_has_carried_on() {
 #[needs(ptrace)]
 #[test]
 fn a_rust_thread_that_waits_for_a_lock_is_shown() {
-    let directory = directory_with(&["rustc", "-g"], "stacks/locks.rs");
+    let directory = Project::with_program("program", "rustc -g tests/supervisor/stacks/locks.rs");
     assert_in_order(
         &failure(&directory, &[], &script("", FAILS)),
         &["waits for a lock", "Mutex", "locks::main [again]"],
@@ -231,9 +230,9 @@ fn a_rust_thread_that_waits_for_a_lock_is_shown() {
 #[test]
 fn go_has_goroutines_and_keeps_its_lines_when_stripped() {
     // On arm64, `syscall.Pause` would be inlined.
-    let directory = directory_with(&["go", "build", "-gcflags=-l"], "stacks/locks.go");
+    let directory = Project::with_program("program", "go -gcflags=-l tests/supervisor/stacks/locks.go");
     assert_in_order(&failure(&directory, &[], &script("", FAILS)), &["waits for a lock", "main.compact [again]"]);
     stdout_of(&Command::new("strip").arg("program").current_dir(&directory).output().unwrap());
     failure(&directory, &[], &script("", FAILS));
-    assert_in_order(&saved(&directory.path().join("out")), &["syscall.Pause", "main.main [pause]", "runtime.main"]);
+    assert_in_order(&saved(&directory.join("out")), &["syscall.Pause", "main.main [pause]", "runtime.main"]);
 }

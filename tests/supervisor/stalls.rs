@@ -1,47 +1,38 @@
 //! Tests stalls of threads: `threads=`, `stall`, and `master explore --faults threads`.
 
 use std::fs;
-use std::path::Path;
-use std::process::Command;
 
-use tempfile::TempDir;
 use test_needs::needs;
 
-use crate::support::binary::{Run, golden};
+use crate::support::binary::golden;
+use crate::support::compiler::compiled;
 use crate::support::messages::assert_output;
+use crate::support::project::Project;
 
 const BANK: &str = include_str!("../../examples/races/bank.txt");
 
-/// Returns a directory in which a shell command has built a file of the repository, which it gets as `$0`.
-fn built(command: &str, source: &str) -> TempDir {
-    let (directory, source) = (tempfile::tempdir().unwrap(), Path::new(env!("CARGO_MANIFEST_DIR")).join(source));
-    let status = Command::new("sh").args(["-c", command]).arg(source).current_dir(directory.path()).status().unwrap();
-    assert!(status.success());
-    directory
+fn bank() -> Project {
+    Project::with_program("bank", "cc -pthread examples/races/bank.c")
 }
 
-fn bank() -> TempDir {
-    built("cc -pthread -o bank \"$0\"", "examples/races/bank.c")
+fn master(directory: &Project, arguments: &[&str]) -> String {
+    golden(&directory.run(arguments, ""))
 }
 
-fn master(directory: &TempDir, arguments: &[&str]) -> String {
-    golden(&Run::start_in(directory.path(), arguments, "").end())
-}
-
-fn run(directory: &TempDir, arguments: &[&str], script: &str) -> String {
-    fs::write(directory.path().join("script.txt"), script).unwrap();
+fn run(directory: &Project, arguments: &[&str], script: &str) -> String {
+    directory.write("script.txt", script);
     master(directory, &[arguments, &["script.txt"]].concat())
 }
 
-fn search(directory: &TempDir, script: &str, seeds: &str) -> String {
+fn search(directory: &Project, script: &str, seeds: &str) -> String {
     run(directory, &["explore", "--faults", "threads", "--jobs", "1", "--seeds", seeds, "--script"], script)
 }
 
 /// Searches for the overdraft, and returns the transcript of the saved script, which must have few stalls.
-fn transcript_of_finding(directory: &TempDir) -> String {
+fn transcript_of_finding(directory: &Project) -> String {
     let output = search(directory, BANK, "1..100");
     assert!(output.starts_with("exit code: 1"), "{output}");
-    let saved = fs::read_dir(directory.path().join("scripts/found")).unwrap().next().unwrap().unwrap().path();
+    let saved = fs::read_dir(directory.join("scripts/found")).unwrap().next().unwrap().unwrap().path();
     let script = fs::read_to_string(&saved).unwrap();
     let stalls = script.lines().filter(|line| line.starts_with("stall s1 for ")).count();
     assert!(script.contains(" threads=scripted\n") && (1..=3).contains(&stalls), "{script}");
@@ -57,7 +48,7 @@ fn a_search_finds_a_gap_between_two_locks_and_names_its_function() {
     assert!(run(&directory, &[], BANK).starts_with("exit code: 0"));
     let transcript = transcript_of_finding(&directory);
     assert!(transcript.contains(" in withdraw, before "), "{transcript}");
-    let saved = fs::read_dir(directory.path().join("scripts/found")).unwrap().next().unwrap().unwrap().path();
+    let saved = fs::read_dir(directory.join("scripts/found")).unwrap().next().unwrap().unwrap().path();
     let shown = master(&directory, &["show", saved.to_str().unwrap(), "--html", "run.html"]);
     assert!(shown.contains("written: run.html") && !shown.contains("warning"), "{shown}");
 }
@@ -67,7 +58,7 @@ fn a_search_finds_a_gap_between_two_locks_and_names_its_function() {
 fn a_stall_that_misses_or_meets_other_code_is_undecided() {
     let directory = bank();
     transcript_of_finding(&directory);
-    let saved = fs::read_dir(directory.path().join("scripts/found")).unwrap().next().unwrap().unwrap().path();
+    let saved = fs::read_dir(directory.join("scripts/found")).unwrap().next().unwrap().unwrap().path();
     let script = fs::read_to_string(saved).unwrap();
     let stall = script.lines().find(|line| line.starts_with("stall ") && line.contains("withdraw")).unwrap();
     let hash = stall.rsplit_once(" code ").unwrap().1;
@@ -104,7 +95,7 @@ fn stalls_need_no_fault_period_but_other_faults_do() {
 #[needs(ptrace, cc)]
 #[test]
 fn stripped_program_has_stall_locations() {
-    let transcript = transcript_of_finding(&built("cc -s -pthread -o bank \"$0\"", "examples/races/bank.c"));
+    let transcript = transcript_of_finding(&Project::with_program("bank", "cc -s -pthread examples/races/bank.c"));
     assert!(transcript.contains(" in bank:0x"), "{transcript}");
 }
 
@@ -112,7 +103,7 @@ fn stripped_program_has_stall_locations() {
 #[test]
 #[ignore = "slow"]
 fn a_search_finds_a_gap_between_channel_operations_of_a_stripped_go_program() {
-    let directory = built("go build -ldflags=-s -o bank \"$0\"", "tests/supervisor/stalls/bank.go");
+    let directory = Project::with_program("bank", "go -ldflags=-s tests/supervisor/stalls/bank.go");
     let transcript = transcript_of_finding(&directory);
     assert!(transcript.contains(" in main.withdraw, before a "), "{transcript}");
 }
@@ -121,7 +112,7 @@ fn a_search_finds_a_gap_between_channel_operations_of_a_stripped_go_program() {
 #[test]
 #[ignore = "slow"]
 fn a_search_finds_a_gap_in_the_c_code_of_a_go_program() {
-    let transcript = transcript_of_finding(&built("go build -o bank \"$0\"", "tests/supervisor/stalls/bank_cgo.go"));
+    let transcript = transcript_of_finding(&Project::with_program("bank", "go tests/supervisor/stalls/bank_cgo.go"));
     assert!(transcript.contains(" in withdraw, before pthread_mutex_"), "{transcript}");
 }
 
@@ -130,10 +121,10 @@ fn a_search_finds_a_gap_in_the_c_code_of_a_go_program() {
 #[test]
 #[ignore = "slow"]
 fn node_runs_with_random_stalls() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Project::new();
     let program = "const { readFile } = require('fs/promises');\n\
                    Promise.all([1, 2, 3].map(() => readFile(__filename))).then((all) => console.log('read', all.length));";
-    fs::write(directory.path().join("read.js"), program).unwrap();
+    directory.write("read.js", program);
     let script = "run \"sleep 1000\" network=ip threads=random\ncluster servers=1\nexec s1 \"/usr/bin/node read.js\"\n";
     for seed in ["1", "2", "3", "4"] {
         let transcript = run(&directory, &["-v", "--seed", seed], script);
@@ -159,7 +150,7 @@ exec s1 "sh -c 'exec ./bank'"
 #[needs(ptrace, cc)]
 #[test]
 fn random_stalls_repeat_and_leave_a_correct_program_correct() {
-    let directory = built("cc -O1 -pthread -o neighbours \"$0\" -ldl", "tests/supervisor/stalls/neighbours.c");
+    let directory = Project::with_program("neighbours", "cc -O1 -pthread tests/supervisor/stalls/neighbours.c -ldl");
     let script = "run \"sleep 1000\" network=ip threads=random\ncluster servers=1\nexec s1 \"./neighbours\"\n";
     let transcripts: Vec<_> = (1..=6)
         .map(|seed| {
@@ -175,13 +166,13 @@ fn random_stalls_repeat_and_leave_a_correct_program_correct() {
 #[needs(ptrace)]
 #[test]
 fn recorded_stalls_repeat_a_run_whose_node_starts_several_times_at_one_instant() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Project::new();
     let start = "run \"sh -c 'while cat /etc/passwd; do sleep 1; done >/dev/null'\" network=ip";
     let rest = format!("cluster servers=1\n{}wait 3s\n", "kill s1\nrestart s1\n".repeat(6));
     let stalls_of = |name: &str, seed: &str, options: &str| -> Vec<(u64, String)> {
         let output = run(&directory, &["--seed", seed, "--out", name], &format!("{start} {options}{rest}"));
         assert!(output.starts_with("exit code: 0") && !output.contains("warning"), "{output}");
-        let trace = fs::read_to_string(directory.path().join(name).join("trace.jsonl")).unwrap();
+        let trace = fs::read_to_string(directory.join(name).join("trace.jsonl")).unwrap();
         let events = trace.lines().map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap());
         let stalls = events.filter(|event| event["kind"] == "stalled");
         stalls.map(|event| (event["at"].as_u64().unwrap(), event["command"].as_str().unwrap().to_owned())).collect()
@@ -199,7 +190,7 @@ fn recorded_stalls_repeat_a_run_whose_node_starts_several_times_at_one_instant()
 #[needs(ptrace, cc)]
 #[test]
 fn a_signal_without_a_handler_leaves_a_held_thread_intact() {
-    let directory = built("cc -O1 -pthread -o neighbours \"$0\" -ldl", "tests/supervisor/stalls/neighbours.c");
+    let directory = Project::with_program("neighbours", "cc -O1 -pthread tests/supervisor/stalls/neighbours.c -ldl");
     let script = "run \"sleep 1000\" network=ip threads=scripted
 stall s1 for 2s at \"after_fork+0x00\"
 cluster servers=1
@@ -220,8 +211,8 @@ for line in sys.stdin:
     reply = {'type': body['type'] + '_ok', 'in_reply_to': body['msg_id'], 'echo': body.get('echo')}
     print(json.dumps({'src': message['dest'], 'dest': message['src'], 'body': reply}), flush=True)
 ";
-    let directory = tempfile::tempdir().unwrap();
-    fs::write(directory.path().join("echo.py"), program).unwrap();
+    let directory = Project::new();
+    directory.write("echo.py", program);
     let script = "run \"python3 echo.py\" threads=scripted
 stall n0 for 70ms at \"syscall read\" after 100ms
 nodes 1
@@ -236,7 +227,7 @@ workload echo rate=20 time=1s
 #[needs(linux)]
 #[test]
 fn stalls_that_could_have_no_effect_are_refused() {
-    let (directory, start) = (tempfile::tempdir().unwrap(), "run \"true\" network=ip threads=scripted\n");
+    let (directory, start) = (Project::new(), "run \"true\" network=ip threads=scripted\n");
     let scripts = [
         "run \"true\" network=ip\nstall s1 for 1ms at \"f\"\ncluster servers=1\n".to_owned(),
         format!("{start}cluster servers=1\nstall s1 for 1ms at \"f\"\n"),
@@ -259,7 +250,7 @@ fn stalls_that_could_have_no_effect_are_refused() {
 #[needs(ptrace, python3)]
 #[test]
 fn a_program_that_accepts_lockstep_is_refused() {
-    let directory = built("cp \"$0\" .", "examples/register.py");
+    let directory = Project::with_files(&[("register.py", include_str!("../../examples/register.py"))]);
     let script = "run \"python3 register.py\"\njoinServer 0\nnemesis for 1ms\n";
     let output = run(&directory, &[], &script.replace("py\"", "py\" threads=random"));
     assert!(output.starts_with("exit code: 3") && output.contains("s0 cannot have stalls"), "{output}");
@@ -272,16 +263,17 @@ fn a_program_that_accepts_lockstep_is_refused() {
 fn a_console_waits_for_a_held_thread() {
     let script = "run \"cat\" network=ip console=terminal threads=scripted\n\
                   stall s1 for 124ms at \"syscall write\"\ncluster servers=2\nall: hello\nexpect outputs equal\n";
-    let transcript = run(&tempfile::tempdir().unwrap(), &["-v"], script);
+    let transcript = run(&Project::new(), &["-v"], script);
     assert!(transcript.starts_with("exit code: 0") && transcript.contains("held for 124 ms"), "{transcript}");
 }
 
 #[needs(ptrace, cc)]
 #[test]
 fn a_library_that_is_loaded_again_has_its_breakpoints_again() {
-    let build = "cc -shared -fPIC -DLIBRARY -o plugin.so \"$0\" && cc -pthread -o reload \"$0\" -ldl";
+    let project = Project::with_program("reload", "cc -pthread tests/supervisor/stalls/reload.c -ldl");
+    project.install("plugin.so", &compiled("cc -shared -fPIC -DLIBRARY tests/supervisor/stalls/reload.c"));
     let script = "run \"sleep 1000\" network=ip threads=scripted\nstall s1 for 1ms at \"plug\" hit 3\n\
                   cluster servers=1\nexec s1 \"./reload\"\n";
-    let transcript = run(&built(build, "tests/supervisor/stalls/reload.c"), &["-v"], script);
+    let transcript = run(&project, &["-v"], script);
     assert!(transcript.starts_with("exit code: 0") && transcript.contains("held for 1 ms in plug"), "{transcript}");
 }

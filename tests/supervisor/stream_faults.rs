@@ -4,26 +4,26 @@
 use std::fs;
 use std::process::Output;
 
-use tempfile::TempDir;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
 use crate::support::messages::assert_output;
+use crate::support::project::Project;
 use crate::support::python::python_interpreter;
 
 const START: &str = "run \"python3 streams.py serve\" port=80\ncluster servers=1 clients=1\n";
 const AWAIT_CLIENT: &str = "exec c1 \"sh -c 'until rm /tmp/ready 2>/dev/null; do sleep 0.05; done'\" within 30s";
 const HOSTS: [&str; 2] = ["s1", "fd00::10.0.0.1"];
 
-fn directory() -> TempDir {
-    let directory = tempfile::tempdir().unwrap();
-    fs::write(directory.path().join("streams.py"), include_str!("streams.py")).unwrap();
-    fs::write(directory.path().join("counter.py"), include_str!("replicated_counter.py")).unwrap();
+fn directory() -> Project {
+    let directory = Project::new();
+    directory.write("streams.py", include_str!("streams.py"));
+    directory.write("counter.py", include_str!("replicated_counter.py"));
     directory
 }
 
-fn run(directory: &TempDir, options: &[&str], script: &str) -> Output {
-    Run::start_in(directory.path(), options, script).end()
+fn run(directory: &Project, options: &[&str], script: &str) -> Output {
+    directory.run(options, script)
 }
 
 /// Returns what a script prints, which must pass and find connections to reset.
@@ -155,7 +155,7 @@ fn a_reset_that_cannot_work_is_refused() {
     ];
     let directory = directory();
     let yaml = "steps:\n  - run: {command: sleep 1000, network: ip}\n  - cluster: {servers: 2}\n  - reset: {between: [s1, s2]}\n";
-    fs::write(directory.path().join("reset.yaml"), yaml).unwrap();
+    directory.write("reset.yaml", yaml);
     let outputs =
         scripts.iter().map(|script| run(&directory, &[], script)).chain([run(&directory, &["reset.yaml"], "")]);
     assert_output!(outputs.map(|output| golden(&output)).collect::<Vec<_>>().join("\n"));
@@ -169,7 +169,7 @@ fn explore_finds_a_blind_retry_only_with_resets() {
     let python = python_interpreter();
     let explore = |backup: &str, faults: &str| {
         let script = format!("run \"{python} -S counter.py {{name}} {backup}\" network=ip\ncluster servers=2\n");
-        fs::write(directory.path().join("counter.txt"), script + "async a = exec s1 \"sleep 9\" within 60s\n").unwrap();
+        directory.write("counter.txt", script + "async a = exec s1 \"sleep 9\" within 60s\n");
         let options = ["--script", "counter.txt", "--faults", faults, "--seeds", "1..3", "--out", "found"];
         run(&directory, &[&["explore"], &options[..]].concat(), "")
     };
@@ -179,7 +179,7 @@ fn explore_finds_a_blind_retry_only_with_resets() {
     }
     let output = explore("blind", "resets");
     assert_eq!(output.status.code(), Some(1), "{}", golden(&output));
-    let found = fs::read_dir(directory.path().join("found")).unwrap().next().unwrap().unwrap().path();
+    let found = fs::read_dir(directory.join("found")).unwrap().next().unwrap().unwrap().path();
     let script = fs::read_to_string(found).unwrap();
     assert!((1..=3).contains(&script.matches("reset s1 s2\n").count()), "not shrunk: {script}");
     assert!(golden(&run(&directory, &[], &script)).contains("an increment was applied twice"), "{script}");

@@ -1,25 +1,25 @@
 //! A run is the same whether or not programs answer their socket syscalls from a buffer.
 
-use std::fs;
 use std::path::Path;
 
 use test_needs::needs;
 use test_series::one_of;
 
-use super::setup::{IDLE_SERVERS, directory_with, stdout_of};
-use crate::support::binary::{Run, master_in};
+use super::setup::IDLE_SERVERS;
+use crate::support::binary::{Run, master_in, stdout_of};
+use crate::support::project::Project;
 
-const COMPILERS: [&[&str]; 2] = [&["cc", "-pthread"], &["cc", "-pthread", "-static"]];
+const BUILD: &str = "cc -pthread tests/supervisor/syscall_buffer.c";
 
 /// Returns the output and the trace of a script, which must pass, and how many sites were patched.
 fn run(directory: &Path, script: &str, no_patching: &str) -> (String, String, usize) {
-    let record = tempfile::tempdir().unwrap();
+    let record = Project::new();
     let mut master = master_in(directory);
     master.args(["--time", "virtual", "--out"]).arg(record.path());
     master.env("SPLITBRAIN_LOG", "supervisor::scheduler=debug").env("SPLITBRAIN_NO_PATCHING", no_patching);
     let output = Run::begin(&mut master, script).end();
     let printed = stdout_of(&output);
-    let trace = fs::read_to_string(record.path().join("trace.jsonl")).unwrap();
+    let trace = record.read("trace.jsonl");
     (printed, trace, String::from_utf8_lossy(&output.stderr).matches(" is patched").count())
 }
 
@@ -41,9 +41,9 @@ fn assert_same_with_patches(directory: &Path, script: &str) -> String {
 #[test]
 #[ignore = "slow"]
 fn awkward_calls_have_the_same_results() {
-    for compiler in COMPILERS {
-        let directory = directory_with(compiler, "syscall_buffer.c");
-        let cases = std::process::Command::new(directory.path().join("program")).arg("--list").output().unwrap();
+    for linking in ["", "-static"] {
+        let directory = Project::with_program("program", &format!("{BUILD} {linking}"));
+        let cases = std::process::Command::new(directory.join("program")).arg("--list").output().unwrap();
         // A seccomp filter turns the buffer off for the whole node, so each case has its own run.
         for case in stdout_of(&cases).lines() {
             assert_same_with_patches(directory.path(), &format!("{IDLE_SERVERS}exec s1 \"./program {case}\"\n"));
@@ -54,7 +54,7 @@ fn awkward_calls_have_the_same_results() {
 #[needs(cc, ptrace)]
 #[test]
 fn random_calls_on_local_connections_have_the_same_results() {
-    let directory = directory_with(COMPILERS[0], "syscall_buffer.c");
+    let directory = Project::with_program("program", BUILD);
     for seed in (1..=40).step_by(one_of(20)) {
         let script = format!("{IDLE_SERVERS}exec s1 \"./program random {seed}\" within 1000s\n");
         assert!(assert_same_with_patches(directory.path(), &script).contains("digest"));
@@ -65,7 +65,7 @@ fn random_calls_on_local_connections_have_the_same_results() {
 #[test]
 #[ignore = "slow"]
 fn random_calls_between_nodes_send_the_same_packets() {
-    let directory = directory_with(COMPILERS[0], "syscall_buffer.c");
+    let directory = Project::with_program("program", BUILD);
     assert_same_with_patches(directory.path(), "run \"./program peer {id}\" network=ip\ncluster servers=2\nwait 3s\n");
 }
 
@@ -73,6 +73,6 @@ fn random_calls_between_nodes_send_the_same_packets() {
 #[test]
 #[ignore = "slow"]
 fn etcd_sends_the_same_packets() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Project::new();
     assert_same_with_patches(directory.path(), include_str!("../../examples/etcd.yaml"));
 }

@@ -4,13 +4,12 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use tempfile::TempDir;
 use test_needs::needs;
 
-use super::setup::directory_with;
 use crate::support::binary::{Run, master_in};
 use crate::support::hosts::master_on;
 use crate::support::messages::assert_output;
+use crate::support::project::Project;
 
 const IDLE_SERVER: &str = "run \"sleep 1000\" network=ip\ncluster servers=1\n";
 const REQUEST: &str = "run \"./program serve\" network=ip\ncluster servers=1 clients=1\nclock s1 rate 2\n\
@@ -19,8 +18,8 @@ const THREADS: &str = "run \"sleep 1000\" network=ip threads=scripted\n\
                        stall s1 for 5ms at \"syscall write\"\nstall s1 for 2ms at \"count\" hit 2\n\
                        cluster servers=1\nexec s1 \"./program threads\" within 100s\n";
 
-fn program() -> TempDir {
-    directory_with(&["cc", "-pthread", "-w"], "syscall_log/program.c")
+fn program() -> Project {
+    Project::with_program("program", "cc -pthread -w tests/supervisor/syscall_log/program.c")
 }
 
 fn show(directory: &Path, script: &str, options: &str) -> Output {
@@ -29,8 +28,8 @@ fn show(directory: &Path, script: &str, options: &str) -> Output {
 }
 
 /// Returns the log of a script, after checking that it repeats and does not change the run.
-fn checked_log(master: impl Fn(&Path) -> Command, directory: &TempDir, script: &str, code: i32) -> String {
-    fs::write(directory.path().join("script.txt"), script).unwrap();
+fn checked_log(master: impl Fn(&Path) -> Command, directory: &Project, script: &str, code: i32) -> String {
+    directory.write("script.txt", script);
     let run = |words: &[&str]| {
         let output = Run::begin(master(directory.path()).args(words).args(["script.txt", "--trace-hash"]), "").end();
         let errors = String::from_utf8(output.stderr).unwrap();
@@ -133,7 +132,8 @@ fn the_log_repeats_without_namespaces_and_with_random_addresses() {
 #[ignore = "slow"]
 fn go_runs_as_without_the_log() {
     let script = format!("{IDLE_SERVER}exec s1 \"sh -c 'sleep 1 | ./program'\" within 30s\n");
-    let log = checked_log(master_in, &directory_with(&["go", "build"], "blocked_read.go"), &script, 0);
+    let log =
+        checked_log(master_in, &Project::with_program("program", "go tests/supervisor/blocked_read.go"), &script, 0);
     assert!(log.contains("] epoll_pwait("), "{log}");
 }
 
@@ -145,7 +145,7 @@ fn etcd_runs_as_without_the_log() {
                   --listen-peer-urls http://{address}:2380 --initial-advertise-peer-urls http://{name}:2380 \
                   --listen-client-urls http://{address}:2379 --advertise-client-urls http://{name}:2379\" gateway=etcd\n\
                   cluster servers=3\nworkload lin-kv rate=20 time=2s\nwait 1s\npartition s1 | s2 s3\nwait 500ms\nheal\n";
-    let log = checked_log(master_in, &tempfile::tempdir().unwrap(), script, 0);
+    let log = checked_log(master_in, &Project::new(), script, 0);
     assert!(log.contains("] fdatasync(") && log.contains("->s2:2380]>"));
 }
 
@@ -189,8 +189,8 @@ fn filters_select_lines_and_logs_can_be_added() {
 #[needs(ptrace)]
 #[test]
 fn unsupported_usage_is_rejected_with_a_working_command() {
-    let (directory, mut text) = (tempfile::tempdir().unwrap(), String::new());
-    fs::write(directory.path().join("trace.jsonl"), "").unwrap();
+    let (directory, mut text) = (Project::new(), String::new());
+    directory.write("trace.jsonl", "");
     let lockstep = format!(
         "run \"sh -c '. {}/tests/nodes/speak.sh; begin; take; true'\"\ncluster servers=1\n",
         env!("CARGO_MANIFEST_DIR")

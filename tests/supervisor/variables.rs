@@ -1,24 +1,24 @@
 //! The variables of `env=` reach the program, and none of splitbrain's own processes.
 
-use std::fs;
 use std::os::unix::fs::symlink;
 
 use test_needs::needs;
 
-use super::setup::{directory_with, output_of, stdout_of};
-use crate::support::binary::Run;
+use super::setup::output_of;
+use crate::support::binary::{Run, stdout_of};
 use crate::support::hosts::master_on;
+use crate::support::project::Project;
 
 /// Returns the executables that load a library. Only the script's `PATH` leads to the server.
 fn preloaded_on(host: &str, time: &str) -> String {
-    let directory = directory_with(&["cc", "-shared", "-fPIC"], "preloaded.c");
-    symlink("/bin/sh", directory.path().join("own-shell")).unwrap();
+    let directory = Project::with_program("program", "cc -shared -fPIC tests/supervisor/preloaded.c");
+    symlink("/bin/sh", directory.join("own-shell")).unwrap();
     let script = r#"run "own-shell -c 'echo up; read line'" network=ip ready=up env="LD_PRELOAD=./program LOADED=loaded PATH=."
 cluster servers=1
 exec s1 "/bin/true"
 "#;
     stdout_of(&Run::begin(master_on(host, directory.path()).args(["--time", time]), script).end());
-    fs::read_to_string(directory.path().join("loaded")).unwrap()
+    directory.read("loaded")
 }
 
 #[needs(cc, ptrace)]
@@ -41,7 +41,7 @@ fn variables_override_defaults_and_are_sorted() {
     let given = "A=1 GOMAXPROCS=2 PYTHONDONTWRITEBYTECODE= SPLITBRAIN_ENV_TZ=x TMPDIR=/nowhere TZ=CET";
     let script =
         format!("run \"sleep 9\" network=ip threads=random env=\"{given}\"\ncluster servers=1\nexec s1 \"env\"\n");
-    let output = output_of(tempfile::tempdir().unwrap().path(), &script);
+    let output = output_of(Project::new().path(), &script);
     let is_of_script = |line: &&str| given.contains(line) || line.starts_with("SPLITBRAIN_ENV_");
     assert_eq!(output.lines().filter(is_of_script).collect::<Vec<_>>().join(" "), given);
 }

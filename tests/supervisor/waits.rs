@@ -4,14 +4,15 @@ use std::process::Command;
 
 use test_needs::needs;
 
-use super::setup::{IDLE_SERVERS, directory_with, master_after, output_of, stdout_of};
-use crate::support::binary::Run;
+use super::setup::{IDLE_SERVERS, master_after, output_of};
+use crate::support::binary::{Run, stdout_of};
+use crate::support::project::Project;
 
 #[needs(cc, ptrace)]
 #[test]
 fn blocking_syscalls_end_as_on_linux() {
-    let directory = directory_with(&["cc"], "waits.c");
-    let native = stdout_of(&Command::new(directory.path().join("program")).current_dir(&directory).output().unwrap());
+    let directory = Project::with_program("program", "cc tests/supervisor/waits.c");
+    let native = stdout_of(&Command::new(directory.join("program")).current_dir(&directory).output().unwrap());
     assert!(native.contains("\n  sigsuspend: EINTR\n") && !native.contains("FAILED"), "{native}");
     let supervised = output_of(directory.path(), &format!("{IDLE_SERVERS}exec s1 \"./program\" within 900s\n"));
     for (supervised_line, native_line) in supervised.lines().zip(native.lines()) {
@@ -27,7 +28,7 @@ fn idle_tasks_do_not_run_when_another_thread_does() {
     const SLEEPS: u64 = 500;
     /// As in `idle.c`. To repeat the syscalls of either kind of task takes at least this many switches per sleep.
     const IDLE_TASKS: u64 = 40;
-    let directory = directory_with(&["cc", "-pthread"], "idle.c");
+    let directory = Project::with_program("program", "cc -pthread tests/supervisor/idle.c");
     let script = format!("{IDLE_SERVERS}exec s1 \"./program {SLEEPS}\" within 60s\n");
     let output = Run::begin(&mut master_after("exec ./program", directory.path()), script).end();
     let switches: u64 = stdout_of(&output).trim().parse().unwrap();
@@ -38,7 +39,7 @@ fn idle_tasks_do_not_run_when_another_thread_does() {
 #[test]
 #[ignore = "slow"]
 fn go_timers_expire_beside_a_blocked_read() {
-    let directory = directory_with(&["go", "build"], "blocked_read.go");
+    let directory = Project::with_program("program", "go tests/supervisor/blocked_read.go");
     let script = format!("{IDLE_SERVERS}exec s1 \"sh -c 'sleep 5 | ./program'\" within 30s\n");
     assert_eq!(output_of(directory.path(), &script), "0\n");
 }

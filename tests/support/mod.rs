@@ -1,6 +1,7 @@
 //! Code that several groups of tests share. `needs` and `series` are crates, because unit tests use them too.
 
 pub mod binary;
+pub mod compiler;
 pub mod consensus;
 pub mod files;
 pub mod generated;
@@ -9,6 +10,7 @@ pub mod in_memory;
 pub mod manual;
 pub mod messages;
 pub mod ports;
+pub mod project;
 pub mod pseudo_terminal;
 pub mod python;
 pub mod text;

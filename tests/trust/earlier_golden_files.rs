@@ -9,9 +9,8 @@ use std::path::Path;
 use serde_json::{Value, json};
 use test_needs::needs;
 
-use crate::golden::folder::Folder;
-use crate::support::binary::Run;
 use crate::support::files::files_below;
+use crate::support::project::Project;
 
 const NOTICE: &str = "the golden files match only under the protocol rules of an earlier release";
 const LEADER: &str = "scripts/e520f5e6/leader.txt";
@@ -19,8 +18,8 @@ const EXPECTATION: &str = "scripts/e520f5e6/expectation.txt";
 const SNAPSHOT: &str = "scripts/e520f5e6/snapshot.txt";
 const SNAPSHOT_DIRECTORY: &str = "snapshots/e520f5e6/snapshot";
 
-fn released() -> Folder {
-    let (folder, source) = (Folder::with(&[]), Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/golden"));
+fn released() -> Project {
+    let (folder, source) = (Project::new(), Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/golden"));
     for path in files_below(&source) {
         folder.write(path.to_str().unwrap(), fs::read(source.join(&path)).unwrap());
     }
@@ -28,8 +27,8 @@ fn released() -> Folder {
 }
 
 /// Runs `master` with a script on standard input. Returns the exit code and standard error.
-fn master(folder: &Folder, arguments: &[&str], script: &str) -> (i32, String) {
-    let output = Run::start_in(folder.path(), arguments, script).end();
+fn master(folder: &Project, arguments: &[&str], script: &str) -> (i32, String) {
+    let output = folder.run(arguments, script);
     (output.status.code().unwrap(), String::from_utf8(output.stderr).unwrap())
 }
 
@@ -62,7 +61,7 @@ fn a_rerun_without_the_crash_does_not_hide_a_difference_of_a_users_program() {
 fn assert_added_crash_fails(setup: &str, checks: &str) {
     let script = |fault: &str| format!("{setup}\n{fault}wait 2s\n{checks}printLeader\nsnapshot end\n");
     for kind in ["expectations", "printed", "transcript"] {
-        let folder = Folder::with(&[("a.txt", &script(""))]);
+        let folder = Project::with_scripts(&[("a.txt", &script(""))]);
         assert_eq!(folder.test(&["--accept", "--golden", kind]).code, 0);
         folder.write("scripts/a.txt", script("crash leader\n"));
         let output = folder.test(&[]);
@@ -90,7 +89,7 @@ fn every_report_has_the_notice() {
 fn accept_writes_what_a_new_golden_file_would_hold() {
     let folder = released();
     assert_eq!(folder.test(&[LEADER, "--accept"]).code, 0);
-    let new = Folder::accepted(&[("e520f5e6/leader.txt", &folder.read(LEADER))]);
+    let new = Project::accepted(&[("e520f5e6/leader.txt", &folder.read(LEADER))]);
     let transcript = "snapshots/e520f5e6/leader/transcript.txt";
     assert_eq!(folder.read(transcript), new.read(transcript));
     let output = folder.test(&[LEADER]);
@@ -117,7 +116,7 @@ fn a_failed_expectation_passes_only_with_a_golden_file_of_an_earlier_release() {
     let transcript = "snapshots/e520f5e6/expectation/transcript.txt";
     folder.write(transcript, "# expectations only\n");
     assert_eq!(folder.test(&[EXPECTATION]).code, 1);
-    fs::remove_file(folder.path().join(transcript)).unwrap();
+    fs::remove_file(folder.join(transcript)).unwrap();
     assert_eq!(folder.test(&[EXPECTATION]).code, 1);
 }
 
@@ -144,7 +143,7 @@ fn both_commands_follow_one_rule_for_a_failed_expectation() {
 
 #[test]
 fn a_run_that_falls_back_to_real_time_is_not_retried() {
-    let folder = Folder::with(&[]);
+    let folder = Project::new();
     let server = r#"read -r line
 id=${line#*'"msg_id":'}
 echo '{"src":"s2","dest":"master","body":{"type":"init_ok","in_reply_to":'"${id%%[!0-9]*}"'}}'
@@ -154,13 +153,13 @@ exec cat > /dev/null
     let may_be_retried = |record: &str, more: &str| {
         folder.write("a.txt", format!("cluster servers=1 protocol=raft\n{more}"));
         folder.write(
-            &format!("{record}/request.json"),
+            format!("{record}/request.json"),
             json!({"parent": std::process::id(), "revision": "2"}).to_string(),
         );
         // `shims` is `auto` on a machine without the supervisor.
         let (code, error) = master(&folder, &["--time", "shims", "--for-test", record, "a.txt"], "");
         assert_eq!(code, 0, "{error}");
-        let report: Value = serde_json::from_str(&folder.read(&format!("{record}/report.json"))).unwrap();
+        let report: Value = serde_json::from_str(&folder.read(format!("{record}/report.json"))).unwrap();
         report["Executed"]["outcome"]["depends_on_revision"].as_bool().unwrap()
     };
     assert!(may_be_retried("virtual", ""));
@@ -171,8 +170,8 @@ exec cat > /dev/null
 fn a_program_of_a_user_runs_once() {
     let server = format!("echo >> starts; exec {} --protocol raft", env!("CARGO_BIN_EXE_server"));
     let script = "run \"sh server.sh\" agreement consensus\ncluster servers=1\nsnapshot end\n";
-    let folder = Folder::with(&[("a.txt", script)]);
-    folder.write("server.sh", server.replace("starts", &folder.path().join("starts").display().to_string()));
+    let folder = Project::with_scripts(&[("a.txt", script)]);
+    folder.write("server.sh", server.replace("starts", &folder.join("starts").display().to_string()));
     folder.write("snapshots/a/transcript.txt", "other\n");
     folder.write("snapshots/a/end.txt", "s1: dead\n");
     assert!(folder.test(&[]).out.contains("1 differs"));
@@ -200,7 +199,7 @@ fn the_snapshots_option_passes_with_a_notice_until_accept() {
 
 #[test]
 fn the_snapshots_option_says_what_it_did_not_compare() {
-    let folder = Folder::with(&[]);
+    let folder = Project::new();
     folder.write("golden/script.txt", "# No snapshot.\ncluster servers=1\n");
     let run = |more: &[&str], script: &str| {
         let (code, error) = master(&folder, &[&["--in-process", "--snapshots", "golden"], more].concat(), script);
@@ -226,7 +225,7 @@ fn the_snapshots_option_says_what_it_did_not_compare() {
 #[test]
 fn a_program_that_must_start_and_a_command_that_must_succeed_are_checks() {
     let script = "run \"sleep 60\" network=ip\ncluster servers=1\nexec s1 \"test -d {data}\"\n";
-    let folder = Folder::with(&[("a.txt", script)]);
+    let folder = Project::with_scripts(&[("a.txt", script)]);
     folder.write("snapshots/a/transcript.txt", "# printed lines only\n");
     assert_eq!(folder.test(&[]).code, 0);
     folder.write("scripts/a.txt", script.replace("-d", "-f"));
@@ -235,7 +234,7 @@ fn a_program_that_must_start_and_a_command_that_must_succeed_are_checks() {
 
 #[test]
 fn printed_lines_check_nothing_if_the_script_prints_and_expects_nothing() {
-    let folder = Folder::with(&[("a.txt", "cluster servers=1\n")]);
+    let folder = Project::with_scripts(&[("a.txt", "cluster servers=1\n")]);
     let checks_nothing = |arguments: &[&str]| {
         let output = folder.test(arguments);
         output.code == 1 && output.out.contains("`# printed lines only` checks nothing here")

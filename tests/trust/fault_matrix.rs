@@ -5,14 +5,13 @@ mod links;
 mod nodes;
 
 use std::fs;
-use std::process::Command;
 
 use serde_json::Value as Json;
 use splitbrain_commands::TABLE;
 use splitbrain_script::{Syntax, Topic};
-use tempfile::TempDir;
 
-use crate::support::binary::{golden, master_in};
+use crate::support::binary::golden;
+use crate::support::project::Project;
 
 const NODE_PROTOCOL: &str = concat!("run \"", env!("CARGO_BIN_EXE_server"), "\"");
 const MAELSTROM: &str = "run \"./probe json\"";
@@ -28,9 +27,6 @@ fn port_of(node: &str) -> String {
     node.replace('s', "700").replace('c', "800")
 }
 
-/// A working directory.
-struct Bench(TempDir);
-
 /// The result of a script.
 struct Outcome {
     code: i32,
@@ -39,33 +35,24 @@ struct Outcome {
     trace: Vec<Json>,
 }
 
-impl Bench {
-    /// Builds the probe if this `run` line needs it.
-    fn new(run: &str) -> Self {
-        let directory = tempfile::tempdir().unwrap();
-        if run.contains("./probe") {
-            let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/trust/programs/probe.c");
-            assert!(
-                Command::new("cc").args(["-o", "probe", source]).current_dir(&directory).status().unwrap().success()
-            );
-        }
-        Self(directory)
+/// Builds the probe if this `run` line needs it.
+fn project_for(run: &str) -> Project {
+    if run.contains("./probe") {
+        Project::with_program("probe", "cc tests/trust/programs/probe.c")
+    } else {
+        Project::new()
     }
+}
 
-    fn run(&self, options: &[&str], script: &str) -> Outcome {
-        let parent = tempfile::tempdir().unwrap();
-        let record = parent.path().join("run");
-        let arguments = [options, &["--wall-limit", "120", "--out", record.to_str().unwrap()]].concat();
-        let output = master_in(self.0.path()).args(arguments).arg(self.write(script)).output().unwrap();
-        let trace = fs::read_to_string(record.join("trace.jsonl")).unwrap_or_default();
-        let trace = trace.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-        Outcome { code: output.status.code().unwrap(), text: golden(&output), trace }
-    }
-
-    fn write(&self, script: &str) -> &'static str {
-        fs::write(self.0.path().join("s.txt"), script).unwrap();
-        "s.txt"
-    }
+fn outcome_of(project: &Project, options: &[&str], script: &str) -> Outcome {
+    let parent = Project::new();
+    let record = parent.join("run");
+    let arguments = [options, &["--wall-limit", "120", "--out", record.to_str().unwrap()]].concat();
+    project.write("s.txt", script);
+    let output = project.master(&arguments).arg("s.txt").output().unwrap();
+    let trace = fs::read_to_string(record.join("trace.jsonl")).unwrap_or_default();
+    let trace = trace.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    Outcome { code: output.status.code().unwrap(), text: golden(&output), trace }
 }
 
 impl Outcome {

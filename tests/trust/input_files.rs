@@ -12,12 +12,13 @@ use test_needs::needs;
 
 use crate::support::binary::{Run, golden, master_in};
 use crate::support::messages::{assert_output, message};
+use crate::support::project::Project;
 use crate::support::python::python_interpreter;
 
 /// Returns the exit code of `master check` for a history, and what it prints.
 fn check(history: impl AsRef<[u8]>) -> (i32, String) {
-    let folder = tempfile::tempdir().unwrap();
-    fs::write(folder.path().join("history"), history).unwrap();
+    let folder = Project::new();
+    folder.write("history", history);
     let output = master_in(folder.path()).args(["check", "history"]).output().unwrap();
     (output.status.code().unwrap(), String::from_utf8([output.stderr, output.stdout].concat()).unwrap())
 }
@@ -186,13 +187,13 @@ fn contradictions_and_ambiguities_are_reported_with_their_line() {
 
 #[test]
 fn yaml_on_standard_input_behaves_as_in_a_file() {
-    let folder = tempfile::tempdir().unwrap();
+    let folder = Project::new();
     let script = "cluster: {servers: 1, clients: 1}\nsteps:\n  - put: [c1, a, 1]\n  - get: [c1, a]\n";
     let starts = ["protocol: raft\n", "\u{feff}", "# steps\n\n", "%YAML 1.2\n---\n", "my title: a\n", "c1: a\n"];
     let others = ["- heal\n", "[heal]", "{\"steps\": [\"heal\"]}", "title: |\n  exit\n  more\nsteps: 1\n"];
     for text in starts.map(|start| format!("{start}{script}")).into_iter().chain(others.map(str::to_owned)) {
-        fs::write(folder.path().join("script.yaml"), &text).unwrap();
-        let run = |arguments: &[&str]| golden(&Run::start_in(folder.path(), arguments, text.clone()).end());
+        folder.write("script.yaml", &text);
+        let run = |arguments: &[&str]| golden(&folder.run(arguments, text.clone()));
         let from_file = run(&["--in-process", "script.yaml"]).replace("script.yaml", "standard input");
         assert_eq!(run(&["--in-process"]), from_file);
     }
@@ -201,12 +202,12 @@ fn yaml_on_standard_input_behaves_as_in_a_file() {
 #[needs(python3)]
 #[test]
 fn reports_and_diagrams_are_well_formed_xml() {
-    let folder = tempfile::tempdir().unwrap();
+    let folder = Project::new();
     let odd = "\u{ffff}\u{fffe}]]><&";
     let name = format!("scripts/a{odd}.txt");
-    fs::create_dir(folder.path().join("scripts")).unwrap();
+    fs::create_dir(folder.join("scripts")).unwrap();
     let script = format!("cluster servers=1 clients=1\nput c1 {odd} {odd}\nexpect get c1 {odd} == b \"{odd}\"\n");
-    fs::write(folder.path().join(&name), script).unwrap();
+    folder.write(&name, script);
     for (arguments, file) in [(["test", &name, "--junit"], "report.xml"), (["show", &name, "--svg"], "run.svg")] {
         master_in(folder.path()).args(arguments).arg(file).env("TMPDIR", folder.path()).output().unwrap();
         let parse = "import sys, xml.etree.ElementTree as tree; tree.parse(sys.argv[1])";
@@ -225,12 +226,12 @@ for count, message in enumerate(map(json.loads, sys.stdin)):
     reply = {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"], "id": f"{message['dest']}-{count}"}
     print(json.dumps({"src": message["dest"], "dest": message["src"], "body": reply}), flush=True)
 "#;
-    let folder = tempfile::tempdir().unwrap();
-    fs::write(folder.path().join("ids.py"), server).unwrap();
+    let folder = Project::new();
+    folder.write("ids.py", server);
     let options =
         "maelstrom test -w unique-ids --bin python3 ids.py --node-count 2 --time-limit 20 --nemesis-interval 3";
     let arguments: Vec<_> = options.split(' ').chain(["--nemesis", nemesis]).collect();
-    golden(&Run::start_in(folder.path(), &arguments, "").end())
+    golden(&folder.run(&arguments, ""))
 }
 
 #[needs(python3)]
@@ -252,8 +253,8 @@ fn within(megabytes: u32, folder: &Path, arguments: &str) -> String {
 
 #[test]
 fn a_trace_with_a_huge_line_is_refused() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("trace.jsonl");
+    let folder = Project::new();
+    let path = folder.join("trace.jsonl");
     let header = "{\"format\":\"splitbrain trace\",\"version\":1}\n";
     let too_large = "line 2 does not fit into the available memory";
     for (start, code, error) in [("", 2, "the first line is not"), (header, 4, too_large)] {
@@ -269,9 +270,8 @@ fn a_trace_with_a_huge_line_is_refused() {
 #[test]
 #[ignore = "slow"]
 fn a_long_script_runs_in_little_memory_or_is_refused() {
-    let folder = tempfile::tempdir().unwrap();
-    let write =
-        |lines: String| fs::write(folder.path().join("long.txt"), format!("cluster servers=1 clients=1\n{lines}"));
+    let folder = Project::new();
+    let write = |lines: String| fs::write(folder.join("long.txt"), format!("cluster servers=1 clients=1\n{lines}"));
     write("heal\n".repeat(1_500_000)).unwrap();
     let printed = within(400, folder.path(), "--in-process long.txt");
     assert!(printed.starts_with("exit code: 0\n"), "{printed}");

@@ -5,22 +5,21 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use test_needs::needs;
 
-use crate::golden::folder::Folder;
+use crate::support::compiler::compiled;
 use crate::support::files::files_below;
+use crate::support::project::Project;
 
 #[needs(cc, ptrace)]
 #[test]
 fn released_transcripts_still_match() {
-    let (folder, source) = (Folder::with(&[]), Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/supervised"));
+    let (folder, source) = (Project::new(), Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/supervised"));
     for path in files_below(&source) {
         folder.write(path.to_str().unwrap(), fs::read(source.join(&path)).unwrap());
     }
-    let compiled = Command::new("cc").args(["-pthread", "-o", "probe", "probe.c"]).current_dir(folder.path()).status();
-    assert!(compiled.unwrap().success());
+    folder.install("probe", &compiled("cc -pthread tests/released/supervised/probe.c"));
     let scripts = files_below(&source.join("scripts")).len();
     assert_eq!(files_below(&source.join("snapshots")).len(), scripts, "each script needs its transcript");
     let output = folder.test(&[]);

@@ -13,37 +13,17 @@ mod roles;
 mod searches;
 mod table;
 
-use std::fs;
+use crate::support::binary::golden;
+use crate::support::project::Project;
 
-use tempfile::TempDir;
+/// Returns a project with the script `s.txt` and the server `idle.py`.
+fn project_with(script: &str) -> Project {
+    Project::with_files(&[("s.txt", script), ("idle.py", include_str!("programs/idle.py"))])
+}
 
-use crate::support::binary::{Run, golden};
-
-/// A working directory with the script `s.txt` and the server `idle.py`.
-struct Directory(TempDir);
-
-impl Directory {
-    fn with_script(script: &str) -> Self {
-        let directory = Self(tempfile::tempdir().expect("a directory"));
-        directory.write("s.txt", script);
-        directory.write("idle.py", include_str!("programs/idle.py"));
-        directory
-    }
-
-    fn write(&self, name: &str, text: &str) {
-        let path = self.0.path().join(name);
-        fs::create_dir_all(path.parent().expect("a parent")).expect("our directory");
-        fs::write(path, text).expect("our directory");
-    }
-
-    fn read(&self, name: &str) -> String {
-        fs::read_to_string(self.0.path().join(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
-    }
-
-    /// Runs `master` with arguments that are separated by spaces. Returns its exit code and all its output.
-    fn master(&self, arguments: &str) -> String {
-        golden(&Run::start_in(self.0.path(), &arguments.split(' ').collect::<Vec<_>>(), "").end())
-    }
+/// Runs `master` with arguments that are separated by spaces. Returns its exit code and all its output.
+fn master(project: &Project, arguments: &str) -> String {
+    golden(&project.run_line(arguments))
 }
 
 #[track_caller]

@@ -5,19 +5,18 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
-use tempfile::TempDir;
-
 use super::client::Client;
 use super::console::{Console, ended};
 use super::plan::Plan;
 use crate::support::ports::Ports;
+use crate::support::project::Project;
 
 /// The ports that a cluster reserves. Some tests name more servers than its plan has.
 const MAX_SERVERS: u16 = 9;
 
 pub struct Cluster {
     pub(super) plan: Plan,
-    folder: TempDir,
+    folder: Project,
     /// The servers that run.
     servers: BTreeMap<u32, Console>,
     /// Declared last, so that they are released after the servers have ended.
@@ -27,7 +26,7 @@ pub struct Cluster {
 impl Cluster {
     /// A cluster without running servers.
     pub fn planned(plan: Plan) -> Self {
-        let folder = tempfile::tempdir().expect("there is room for temporary files");
+        let folder = Project::new();
         Self { plan, folder, servers: BTreeMap::new(), ports: Ports::reserve(MAX_SERVERS) }
     }
 
@@ -52,7 +51,7 @@ impl Cluster {
 
     /// A file in the cluster's folder.
     pub fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.folder.join(name)
     }
 
     /// The folder with a server's data.

@@ -3,13 +3,17 @@
 use splitbrain_core::base::Draw;
 use test_needs::needs;
 
-use super::{Subject, assert_in_order, batch, run};
+use crate::support::text::assert_in_order;
+use super::{batch, c_project, gdb, master, project_with, run};
 
 #[needs(cc, gdb, ptrace, fixed_addresses)]
 #[test]
 fn a_watchpoint_leads_from_a_segfault_to_the_write() {
-    let output = Subject::of_c("\"./p crash\"", "wait 2s")
-        .gdb("", "watch slot; reverse-continue; monitor when; continue; continue");
+    let output = gdb(
+        &c_project("\"./p crash\"", "wait 2s"),
+        "",
+        "watch slot; reverse-continue; monitor when; continue; continue",
+    );
     assert_in_order(&output, &["evict", "// clears", "New value = (long *) 0x0", "SIGSEGV", "\n1.10"]);
 }
 
@@ -18,7 +22,7 @@ fn a_watchpoint_leads_from_a_segfault_to_the_write() {
 #[ignore = "slow"]
 fn the_writer_may_be_a_syscall_or_a_repeated_instruction() {
     let commands = "watch buffer[4096]; reverse-continue; reverse-continue; bt; reverse-continue";
-    let output = Subject::of_c("\"./p fragile\"", "wait 1s").gdb("", commands);
+    let output = gdb(&c_project("\"./p fragile\"", "wait 1s"), "", commands);
     assert_in_order(&output, &["New value = 120", "// fills", "New value = 0", "in fragile", "No more reverse"]);
 }
 
@@ -27,7 +31,7 @@ fn the_writer_may_be_a_syscall_or_a_repeated_instruction() {
 fn a_watchpoint_stops_next_to_the_write_in_both_directions() {
     let commands = "watch slot; reverse-continue; delete; print slot == 0; stepi; print slot == 0; \
                     reverse-stepi 2; watch slot; continue; delete; print slot == 0; reverse-stepi; print slot == 0";
-    let output = Subject::of_c("\"./p crash\"", "wait 2s").gdb("", commands);
+    let output = gdb(&c_project("\"./p crash\"", "wait 2s"), "", commands);
     assert_in_order(&output, &["$1 = 0", "$2 = 1", "$3 = 1", "$4 = 0"]);
 }
 
@@ -35,13 +39,13 @@ fn a_watchpoint_stops_next_to_the_write_in_both_directions() {
 #[test]
 fn conditions_and_steps_work_backwards() {
     let commands = "break tick if count == 16; reverse-continue; print count; delete; reverse-finish";
-    assert_in_order(&Subject::of_c("\"./p tick\"", "wait 1s").gdb("", commands), &["$1 = 16", "tick();"]);
+    assert_in_order(&gdb(&c_project("\"./p tick\"", "wait 1s"), "", commands), &["$1 = 16", "tick();"]);
 }
 
 #[needs(cc, gdb, ptrace, fixed_addresses)]
 #[test]
 fn changes_lists_each_write_with_its_own_line_and_stays() {
-    let output = Subject::of_c("\"./p crash\"", "wait 2s").gdb("--at 800ms", "changes other; continue; changes slot");
+    let output = gdb(&c_project("\"./p crash\"", "wait 2s"), "--at 800ms", "changes other; continue; changes slot");
     assert_in_order(
         &output,
         &["SIGSEGV", "\n0.25", "sets 1 in crash", "sets 3", "point: 3", "sets 0 in evict", "subject.c:27"],
@@ -52,7 +56,7 @@ fn changes_lists_each_write_with_its_own_line_and_stays() {
 #[test]
 #[ignore = "slow"]
 fn frequent_writes_are_searched_from_the_present() {
-    let output = Subject::of_c("\"./p often\"", "wait 2s").gdb("", "watch count; reverse-continue");
+    let output = gdb(&c_project("\"./p often\"", "wait 2s"), "", "watch count; reverse-continue");
     assert_in_order(&output, &["New value = 99999", "there are many hits"]);
 }
 
@@ -61,18 +65,25 @@ fn frequent_writes_are_searched_from_the_present() {
 #[test]
 #[ignore = "slow"]
 fn steps_go_backwards_through_lazy_binding() {
-    let subject = Subject::of_c("\"./p family\"", "wait 1s").built("cc -g -w -pthread -Wl,-z,lazy", "subject.c");
+    let project = project_with(
+        "run \"./p family\" network=ip\ncluster servers=1\nwait 1s\n",
+        "cc -g -w -pthread -Wl,-z,lazy",
+        "subject.c",
+    );
     let commands = "tbreak main; continue; set $main = $pc; stepi 14; reverse-stepi 14; print $pc == $main";
-    assert_in_order(&subject.gdb("--at start", commands), &["$1 = 1"]);
+    assert_in_order(&gdb(&project, "--at start", commands), &["$1 = 1"]);
 }
 
 #[needs(cc, gdb, ptrace, fixed_addresses)]
 #[test]
 fn a_rebuilt_program_ends_the_session() {
-    let subject = Subject::of_c("\"./p crash\"", "wait 1s");
-    let other = Subject::of_script("").built("cc -O1 -w -pthread", "subject.c");
+    let project = c_project("\"./p crash\"", "wait 1s");
+    let other = project_with("", "cc -O1 -w -pthread", "subject.c");
     let commands = format!("shell mv {}/p p; reverse-continue", other.path().display());
-    assert_in_order(&run(subject.master("debug s.txt --").args(batch(&commands))), &["was rebuilt", "exit status: 4"]);
+    assert_in_order(
+        &run(master(&project, "debug s.txt --").args(batch(&commands))),
+        &["was rebuilt", "exit status: 4"],
+    );
 }
 
 /// Two threads count to 18 in turns. The model is the counter, and whether a thread stands before its increment.
@@ -98,16 +109,18 @@ fn random_walks_agree_with_a_model() {
                 &format!("; delete; {point}; {}continue; print count", if is_forward { "" } else { "reverse-" });
             expected.push(format!("${index} = {count}\n"));
         }
-        let subject =
-            Subject::of_c(if seed % 2 == 0 { "\"./p tick\"" } else { "\"./p tick\" threads=random" }, "wait 60s");
-        assert_in_order(&subject.gdb("--at start", &commands), &Vec::from_iter(expected.iter().map(String::as_str)));
+        let project = c_project(if seed % 2 == 0 { "\"./p tick\"" } else { "\"./p tick\" threads=random" }, "wait 60s");
+        assert_in_order(&gdb(&project, "--at start", &commands), &Vec::from_iter(expected.iter().map(String::as_str)));
     }
 }
 
 fn assert_panic_is_debugged(compiler: &str, source: &str, function: &str, variable: &str) {
-    let subject = Subject::of_script("run \"./p\" network=ip\ncluster servers=1\nwait 1s\n").built(compiler, source);
-    let output = subject
-        .gdb("", &format!("bt; break {function}; reverse-continue; reverse-continue; next; next; changes {variable}"));
+    let project = project_with("run \"./p\" network=ip\ncluster servers=1\nwait 1s\n", compiler, source);
+    let output = gdb(
+        &project,
+        "",
+        &format!("bt; break {function}; reverse-continue; reverse-continue; next; next; changes {variable}"),
+    );
     assert_in_order(
         &output,
         &["deposit (", "account=3", "account=3", "account=2", "// panics", "on s1 panics", "sets 1 in "],
@@ -125,5 +138,5 @@ fn gdb_starts_at_a_rust_panic() {
 #[test]
 #[ignore = "slow"]
 fn gdb_starts_at_a_go_panic() {
-    assert_panic_is_debugged("go build -gcflags=-N", "subject.go", "subject.go:10", "'main.balances'.array[1]");
+    assert_panic_is_debugged("go -gcflags=-N", "subject.go", "subject.go:10", "'main.balances'.array[1]");
 }

@@ -2,8 +2,10 @@
 
 use test_needs::needs;
 
-use super::{Subject, assert_in_order, batch, run};
+use crate::support::text::assert_in_order;
+use super::{batch, c_project, debug, gdb, master, run};
 use crate::support::hosts::master_on;
+use crate::support::project::Project;
 use crate::support::pseudo_terminal::seen::Seen;
 
 #[needs(cc, gdb, ptrace)]
@@ -15,7 +17,7 @@ fn gdb_starts_at_the_crash_wherever_the_process_is() {
         ("\"./p child\" folder={copy}", "wait 2s\nexec s1 \"false\""),
         ("\"sleep 9\"", "exec s1 \"./p crash\""),
     ] {
-        let output = Subject::of_c(program, lines).gdb("", "bt; print other");
+        let output = gdb(&c_project(program, lines), "", "bt; print other");
         assert_in_order(&output, &["// crashes", " in main ", "$1 = 4", "is about to die of SIGSEGV, at 1.25"]);
     }
 }
@@ -23,58 +25,61 @@ fn gdb_starts_at_the_crash_wherever_the_process_is() {
 #[needs(cc, ptrace)]
 #[test]
 fn an_expected_crash_of_an_earlier_command_is_not_the_failure() {
-    let subject = Subject::of_c("\"./p tick\"", "! exec s1 \"./p crash\"\nexpect output s1 contains done within 1s");
-    assert_in_order(&subject.debug("--core core", &[]), &["p (pid 10100) on s1 has been idle"]);
+    let project = c_project("\"./p tick\"", "! exec s1 \"./p crash\"\nexpect output s1 contains done within 1s");
+    assert_in_order(&debug(&project, "--core core", &[]), &["p (pid 10100) on s1 has been idle"]);
 }
 
 #[needs(cc, gdb, ptrace)]
 #[test]
 fn a_time_or_a_line_selects_the_state() {
-    let subject = Subject::of_c("\"./p crash\"", "wait 600ms\nwait 200ms\nkill s1\nwait 1s");
+    let project = c_project("\"./p crash\"", "wait 600ms\nwait 200ms\nkill s1\nwait 1s");
     for (point, value) in [("249ms", 0), ("251ms", 1), ("4", 2), ("5", 3), ("1.5s", 3)] {
-        assert_in_order(&subject.gdb(&format!("s1 --at {point}"), "print other"), &[&format!("$1 = {value}\n")]);
+        assert_in_order(&gdb(&project, &format!("s1 --at {point}"), "print other"), &[&format!("$1 = {value}\n")]);
     }
 }
 
 #[needs(cc, gdb, ptrace)]
 #[test]
 fn single_steps_change_nothing_that_the_program_can_see() {
-    let subject = Subject::of_c("\"./p fragile\"", "wait 1s\nlog s1");
-    let output = subject.gdb("--at start", "break fragile; continue; stepi 700; bt; break spin; continue; next");
+    let project = c_project("\"./p fragile\"", "wait 1s\nlog s1");
+    let output = gdb(&project, "--at start", "break fragile; continue; stepi 700; bt; break spin; continue; next");
     assert_in_order(&output, &["// reads", "dprintf", "// has spun"]);
 }
 
 #[needs(cc, gdb, ptrace)]
 #[test]
 fn a_breakpoint_on_a_syscall_that_blocks_hides_no_other_thread() {
-    let subject = Subject::of_c("\"./p fragile\"", "wait 1s");
-    std::fs::write(subject.path().join("to-syscall"), "while *(short *)$pc != 0x050f\nstepi\nend\n").unwrap();
+    let project = c_project("\"./p fragile\"", "wait 1s");
+    project.write("to-syscall", "while *(short *)$pc != 0x050f\nstepi\nend\n");
     let commands = "tbreak fragile; continue; source to-syscall; break *$pc; ignore 2 9; break tick; continue";
-    assert_in_order(&subject.gdb("--at start", commands), &["Thread 2 hit Breakpoint 3, tick"]);
+    assert_in_order(&gdb(&project, "--at start", commands), &["Thread 2 hit Breakpoint 3, tick"]);
 }
 
 #[needs(cc, gdb, ptrace)]
 #[test]
 fn breakpoints_reach_a_loaded_library_and_no_child() {
-    let subject = Subject::of_c("\"./p family\"", "wait 1s\nexpect output s1 contains \"3 1792 0\"");
+    let project = c_project("\"./p family\"", "wait 1s\nexpect output s1 contains \"3 1792 0\"");
     let commands = "set breakpoint pending on; break cbrt; break tick; continue; print $xmm0.v2_double[0]; continue";
-    assert_in_order(&subject.gdb("--at start", commands), &["Breakpoint 1, ", "$1 = 27", "Breakpoint 2, tick"]);
+    assert_in_order(&gdb(&project, "--at start", commands), &["Breakpoint 1, ", "$1 = 27", "Breakpoint 2, tick"]);
 }
 
 #[needs(cc, gdb, ptrace, fixed_addresses)]
 #[test]
 fn every_hit_counts_among_stalls() {
-    let subject = Subject::of_c("\"./p tick\" threads=random", "wait 60s");
-    let output = subject.gdb("--at start", "break tick; ignore 1 99; continue; info breakpoints; print count");
+    let project = c_project("\"./p tick\" threads=random", "wait 60s");
+    let output = gdb(&project, "--at start", "break tick; ignore 1 99; continue; info breakpoints; print count");
     assert_in_order(&output, &["already hit 18 times", "$1 = 18", "the process does not run after this point"]);
 }
 
 #[needs(cc, gdb, ptrace, fixed_addresses)]
 #[test]
 fn a_session_follows_restarts_in_both_directions() {
-    let subject = Subject::of_c("\"./p recover {data}/file\"", "wait 1s\ncrash s1\nrestart s1\nkill s1\nrestart s1");
-    let output =
-        subject.gdb("--at start", "break recovered; continue; continue; continue; reverse-continue; reverse-continue");
+    let project = c_project("\"./p recover {data}/file\"", "wait 1s\ncrash s1\nrestart s1\nkill s1\nrestart s1");
+    let output = gdb(
+        &project,
+        "--at start",
+        "break recovered; continue; continue; continue; reverse-continue; reverse-continue",
+    );
     assert_in_order(&output, &["starts=1", "starts=2", "starts=4", "starts=2", "starts=1"]);
 }
 
@@ -83,7 +88,7 @@ fn a_session_follows_restarts_in_both_directions() {
 fn whatever_would_change_the_run_is_refused() {
     let commands = "print other = 9; print $rax = 9; call tick(); signal SIGUSR1; rwatch other; continue; delete; \
                     watch buffer; continue; print other";
-    let output = Subject::of_c("\"./p crash\"", "wait 1s").gdb("--at 300ms", commands);
+    let output = gdb(&c_project("\"./p crash\"", "wait 1s"), "--at 300ms", commands);
     let reasons =
         ["$1 = 1", "read-only", "read-only", "may-call-functions", "a signal would", "only changes", "2 aligned"];
     assert_in_order(&output, &reasons);
@@ -93,17 +98,20 @@ fn whatever_would_change_the_run_is_refused() {
 #[test]
 #[ignore = "slow"]
 fn time_in_the_debugger_does_not_count_towards_the_step_limit() {
-    let subject = Subject::of_c("\"./p tick\"", "wait 1s");
-    let output = subject
-        .gdb("--at start --step-limit 4", "break tick; continue; shell sleep 5 && echo slept; continue; print count");
+    let project = c_project("\"./p tick\"", "wait 1s");
+    let output = gdb(
+        &project,
+        "--at start --step-limit 4",
+        "break tick; continue; shell sleep 5 && echo slept; continue; print count",
+    );
     assert_in_order(&output, &["slept", "$1 = 1"]);
 }
 
 #[needs(cc, gdb, ptrace)]
 #[test]
 fn ctrl_c_stops_a_program_that_computes_and_not_the_session() {
-    let subject = Subject::of_c("\"./p compute\"", "wait 500ms\nwait 1s");
-    let mut terminal = Seen::start("dumb", &subject.master("debug s.txt --at 4 -- -nx"));
+    let project = c_project("\"./p compute\"", "wait 500ms\nwait 1s");
+    let mut terminal = Seen::start("dumb", &master(&project, "debug s.txt --at 4 -- -nx"));
     terminal.wait_for("(gdb) ");
     terminal.press("watch count\ncontinue\n");
     terminal.wait_for("New value = 1");
@@ -123,8 +131,8 @@ fn ctrl_c_stops_a_program_that_computes_and_not_the_session() {
 #[needs(cc, gdb, ptrace)]
 #[test]
 fn a_default_container_lacks_only_going_backwards() {
-    let subject = Subject::of_c("\"./p crash\" folder={copy}", "wait 2s");
-    let mut master = master_on("docker", subject.path());
+    let project = c_project("\"./p crash\" folder={copy}", "wait 2s");
+    let mut master = master_on("docker", project.path());
     master.args(["debug", "s.txt", "--at", "1s", "--"]).args(batch("watch slot; continue; continue; reverse-continue"));
     assert_in_order(&run(&mut master), &["evict", "SIGSEGV", "// crashes", "going backwards needs the same addresses"]);
 }
@@ -132,9 +140,9 @@ fn a_default_container_lacks_only_going_backwards() {
 #[needs(gdb, ptrace)]
 #[test]
 fn a_maelstrom_program_can_be_stopped_before_init() {
-    let subject = Subject::of_script("run \"sh echo.sh\"\ncluster servers=2\nworkload echo time=100ms\n");
-    std::fs::copy("tests/maelstrom/echo.sh", subject.path().join("echo.sh")).unwrap();
-    let output = subject.gdb("s2 --at start", "set breakpoint pending on; break write; continue; x/s $rsi");
+    let project = Project::with_script("run \"sh echo.sh\"\ncluster servers=2\nworkload echo time=100ms\n");
+    std::fs::copy("tests/maelstrom/echo.sh", project.join("echo.sh")).unwrap();
+    let output = gdb(&project, "s2 --at start", "set breakpoint pending on; break write; continue; x/s $rsi");
     assert_in_order(&output, &["init_ok", "on s2 starts"]);
 }
 
@@ -142,14 +150,14 @@ fn a_maelstrom_program_can_be_stopped_before_init() {
 #[test]
 #[ignore = "slow"]
 fn a_member_of_a_partitioned_etcd_cluster_runs_as_without_gdb() {
-    let subject = Subject::of_script(include_str!("../../../examples/etcd.yaml"));
+    let project = Project::with_script(include_str!("../../../examples/etcd.yaml"));
     // The program has no symbols, but each thread waits in code that it will come back to.
     let commands =
         "info threads; thread apply all -q break *$pc; continue; continue; stepi 50; reverse-continue; monitor when";
     assert_in_order(
-        &subject.gdb("s1 --at 5s", commands),
+        &gdb(&project, "s1 --at 5s", commands),
         &["waits", "hit Breakpoint", "hit Breakpoint", "hit Breakpoint"],
     );
-    subject.debug("s1 --at 5s --core core", &[]);
-    assert!(subject.path().join("core").metadata().unwrap().len() < 1 << 30);
+    debug(&project, "s1 --at 5s --core core", &[]);
+    assert!(project.join("core").metadata().unwrap().len() < 1 << 30);
 }

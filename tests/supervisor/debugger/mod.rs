@@ -4,62 +4,41 @@ mod backwards;
 mod forwards;
 mod tools;
 
-use std::fs;
-use std::path::Path;
 use std::process::{Command, Output};
 
-use tempfile::TempDir;
-
 use crate::support::binary::{Run, master_in};
-use crate::support::text::assert_in_order;
+use crate::support::project::Project;
 
-/// A directory with a script, `s.txt`.
-struct Subject(TempDir);
+/// Returns a project with the script `s.txt` and the program `p`.
+fn project_with(script: &str, compiler: &str, source: &str) -> Project {
+    let project = Project::with_program("p", &format!("{compiler} tests/supervisor/debugger/{source}"));
+    project.write("s.txt", script);
+    project
+}
 
-impl Subject {
-    fn of_script(script: &str) -> Self {
-        let subject = Self(tempfile::tempdir().unwrap());
-        fs::write(subject.path().join("s.txt"), script).unwrap();
-        subject
-    }
+/// `run` is what follows that word, and `lines` begin at line 3.
+fn c_project(run: &str, lines: &str) -> Project {
+    let script = format!("run {run} network=ip\ncluster servers=1\n{lines}\n");
+    project_with(&script, "cc -g -w -pthread -Wl,-z,now", "subject.c")
+}
 
-    /// Builds the program `p`.
-    fn built(self, compiler: &str, source: &str) -> Self {
-        let words: Vec<_> = compiler.split(' ').collect();
-        let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/supervisor/debugger").join(source);
-        let mut build = Command::new(words[0]);
-        assert!(build.args(&words[1..]).arg("-o").arg(self.path().join("p")).arg(source).status().unwrap().success());
-        self
-    }
+fn master(project: &Project, words: &str) -> Command {
+    let mut command = master_in(project.path());
+    command.args(words.split_whitespace()).env("SHELL", "/bin/sh").env_remove("DEBUGINFOD_URLS");
+    command
+}
 
-    /// `run` is what follows that word, and `lines` begin at line 3.
-    fn of_c(run: &str, lines: &str) -> Self {
-        Self::of_script(&format!("run {run} network=ip\ncluster servers=1\n{lines}\n"))
-            .built("cc -g -w -pthread -Wl,-z,now", "subject.c")
-    }
+/// Returns standard output, followed by standard error.
+fn debug(project: &Project, options: &str, arguments: &[&str]) -> String {
+    let output = run(master(project, &format!("debug s.txt --trace-hash {options}")).args(arguments));
+    let plain = run(&mut master(project, "s.txt --trace-hash"));
+    let hash = plain.lines().find(|line| line.starts_with("trace hash: ")).unwrap();
+    assert!(output.contains(hash) && !output.contains("differs from"), "{output}\n{plain}");
+    output
+}
 
-    fn path(&self) -> &Path {
-        self.0.path()
-    }
-
-    fn master(&self, words: &str) -> Command {
-        let mut command = master_in(self.path());
-        command.args(words.split_whitespace()).env("SHELL", "/bin/sh").env_remove("DEBUGINFOD_URLS");
-        command
-    }
-
-    /// Returns standard output, followed by standard error.
-    fn debug(&self, options: &str, arguments: &[&str]) -> String {
-        let output = run(self.master(&format!("debug s.txt --trace-hash {options}")).args(arguments));
-        let plain = run(&mut self.master("s.txt --trace-hash"));
-        let hash = plain.lines().find(|line| line.starts_with("trace hash: ")).unwrap();
-        assert!(output.contains(hash) && !output.contains("differs from"), "{output}\n{plain}");
-        output
-    }
-
-    fn gdb(&self, options: &str, commands: &str) -> String {
-        self.debug(&format!("{options} --"), &batch(commands))
-    }
+fn gdb(project: &Project, options: &str, commands: &str) -> String {
+    debug(project, &format!("{options} --"), &batch(commands))
 }
 
 /// Returns the arguments of gdb for commands that are separated by semicolons.

@@ -99,7 +99,10 @@ pub fn master_in(folder: &Path) -> Command {
 /// Returns the command for a program that starts `master`, with the environment of [`master_in`].
 pub fn launcher_in(program: impl AsRef<Path>, folder: &Path) -> Command {
     let mut command = Command::new(program.as_ref());
-    command.current_dir(folder).env_remove("CI").env_remove("TF_BUILD");
+    command.current_dir(folder);
+    for variable in ["CI", "TF_BUILD", "GITHUB_STEP_SUMMARY", "NO_COLOR", "CLICOLOR", "CLICOLOR_FORCE"] {
+        command.env_remove(variable);
+    }
     // Behind a pipe, `master` would take the width of the terminal in which the tests run.
     command.env("COLUMNS", "0");
     command.envs(common_variables());
@@ -137,6 +140,13 @@ pub fn record_of(output: &Output) -> Option<PathBuf> {
 
 /// How the line begins that shows the record of a run.
 const RECORD: &str = "show: master show ";
+
+/// Returns the standard output of a process, which must have succeeded.
+#[track_caller]
+pub fn stdout_of(output: &Output) -> String {
+    assert!(output.status.success(), "{}", golden(output));
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
 
 /// Sends a signal to one process.
 pub fn kill(process: i32, signal: &str) {

@@ -3,7 +3,8 @@
 use test_needs::needs;
 
 use self::Fate::{Blocked, Late, Prompt, Reset, Twice};
-use super::{Bench, CLIENT_PROGRAM, MAELSTROM, NODE_PROTOCOL, Outcome, REAL_TIME, hosts, port_of};
+use super::{CLIENT_PROGRAM, MAELSTROM, NODE_PROTOCOL, Outcome, REAL_TIME, hosts, outcome_of, port_of, project_for};
+use crate::support::project::Project;
 
 /// What a fault does to a word.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -124,13 +125,13 @@ impl Link<'_> {
         }
     }
 
-    fn assert_obeys_every_fault(&self, bench: &Bench) {
+    fn assert_obeys_every_fault(&self, project: &Project) {
         let Self { run, to, .. } = self;
         let mut script = format!("{run}\ncluster servers=2 clients=2\n");
         let mut cases = CASES.to_vec();
         if !self.has_sockets() {
-            assert_eq!(bench.run(self.options, &format!("{script}reset s1 s2\n")).code, 2, "{self:?}");
-            assert_eq!(bench.run(self.options, &format!("{script}cut c1 c2\n")).code, 2, "{self:?}");
+            assert_eq!(outcome_of(project, self.options, &format!("{script}reset s1 s2\n")).code, 2, "{self:?}");
+            assert_eq!(outcome_of(project, self.options, &format!("{script}cut c1 c2\n")).code, 2, "{self:?}");
             cases.retain(|(_, fate)| *fate != Reset);
         } else if to.starts_with('c') && !run.contains(CLIENT_PROGRAM) {
             script += &format!("exec {to} \"./probe daemon {} {{data}}\"\n", port_of(to));
@@ -144,7 +145,7 @@ impl Link<'_> {
             script += &format!("expect exec {to} \"cat {{data}}/arrivals\" contains last within 20s\n");
             script += &format!("exec {to} \"cat {{data}}/arrivals\"\n");
         }
-        let outcome = bench.run(self.options, &script);
+        let outcome = outcome_of(project, self.options, &script);
         assert_eq!(outcome.code, 0, "{self:?}: {}", outcome.text);
         let mut wrong = Vec::new();
         for (index, (case, fate)) in cases.into_iter().enumerate() {
@@ -161,10 +162,10 @@ impl Link<'_> {
 }
 
 fn assert_hosts_obey(run: &str, options: &[&str], transports: &[Transport]) {
-    let bench = Bench::new(run);
+    let project = project_for(run);
     for &transport in transports {
         for (from, to) in [("s1", "s2"), ("c1", "s1"), ("c1", "c2")] {
-            Link { run, options, transport, from, to }.assert_obeys_every_fault(&bench);
+            Link { run, options, transport, from, to }.assert_obeys_every_fault(&project);
         }
     }
 }
@@ -173,7 +174,7 @@ fn assert_hosts_obey(run: &str, options: &[&str], transports: &[Transport]) {
 fn link_faults_apply_to_built_in_and_node_protocol_servers() {
     for (run, options) in [("", &[][..]), ("", &["--in-process"]), (NODE_PROTOCOL, &[])] {
         for (from, to) in [("s1", "s2"), ("c1", "s1")] {
-            Link { run, options, transport: Transport::Put, from, to }.assert_obeys_every_fault(&Bench::new(run));
+            Link { run, options, transport: Transport::Put, from, to }.assert_obeys_every_fault(&project_for(run));
         }
     }
 }
@@ -181,9 +182,9 @@ fn link_faults_apply_to_built_in_and_node_protocol_servers() {
 #[needs(cc, ptrace)]
 #[test]
 fn link_faults_apply_to_maelstrom_programs() {
-    let bench = Bench::new(MAELSTROM);
+    let project = project_for(MAELSTROM);
     for (transport, from, to) in [(Transport::Json, "s1", "s2"), (Transport::Put, "c1", "s1")] {
-        Link { run: MAELSTROM, options: &[], transport, from, to }.assert_obeys_every_fault(&bench);
+        Link { run: MAELSTROM, options: &[], transport, from, to }.assert_obeys_every_fault(&project);
     }
 }
 
@@ -224,7 +225,7 @@ fn in_real_time_a_cut_stops_tcp_between_clients_and_reorder_needs_a_delay() {
         "{run}\ncluster servers=1 clients=2\nreorder c1 c2 100%\nexec c2 \"./probe daemon 8002 {{data}}\"\n{send}\n\
          cut c1 c2\n! {send} within 300ms\n"
     );
-    let outcome = Bench::new(&run).run(REAL_TIME, &script);
+    let outcome = outcome_of(&project_for(&run), REAL_TIME, &script);
     assert!(outcome.code == 0 && outcome.warns_at(3), "{}", outcome.text);
 }
 
@@ -232,7 +233,7 @@ fn in_real_time_a_cut_stops_tcp_between_clients_and_reorder_needs_a_delay() {
 #[needs(cc, ptrace)]
 #[test]
 fn a_service_takes_delays_and_rates_after_nodes_and_all_else_is_reported() {
-    let bench = Bench::new(MAELSTROM);
+    let project = project_for(MAELSTROM);
     let paces = ["delay * * 70ms", "rate $a * 3kbit"];
     let others =
         ["cut $a *", "isolate $a", "drop * *", "hold * *", "loss * * 100%", "duplicate * * 100%", "reorder * * 100%"];
@@ -241,7 +242,7 @@ fn a_service_takes_delays_and_rates_after_nodes_and_all_else_is_reported() {
         let link = Link { run: MAELSTROM, options: &[], transport: Transport::Json, from, to: "lin-kv" };
         for fault in [&paces[..], &others, &of_servers].concat() {
             let lines = format!(r#"{fault}; call $a {{"type":"send","to":"{peer}","word":"other"}}; $send"#);
-            let outcome = bench.run(&[], &format!("{MAELSTROM}\n{start}\n{}", link.lines(&lines, "probed")));
+            let outcome = outcome_of(&project, &[], &format!("{MAELSTROM}\n{start}\n{}", link.lines(&lines, "probed")));
             let applies = from == "n1" && paces.contains(&fault);
             let fate = if applies { Late } else { Prompt };
             assert!(link.shows(fate, &link.latencies_ms(&outcome, "probed")), "{start}, {fault}: {}", outcome.text);
@@ -259,11 +260,11 @@ fn a_service_takes_delays_and_rates_after_nodes_and_all_else_is_reported() {
 #[test]
 fn links_between_clients_are_listed_once_they_are_used() {
     let run = hosts("network=ip");
-    let bench = Bench::new(&run);
+    let project = project_for(&run);
     for (line, is_listed) in [("", false), ("exec c1 \"./probe udp c2 8002 word\"", true), ("delay c1 c2 5ms", true)] {
         let script =
             format!("{run}\ncluster servers=1 clients=2\nisolate c1\n{line}\nprintNetwork\nprintBrokenLinks c1\n");
-        let text = bench.run(&[], &script).text;
+        let text = outcome_of(&project, &[], &script).text;
         assert_eq!([text.contains("\nc1 -> c2: cut"), text.contains("\nc1 c2\n")], [is_listed; 2], "{text}");
     }
 }
@@ -271,6 +272,7 @@ fn links_between_clients_are_listed_once_they_are_used() {
 #[needs(ptrace)]
 #[test]
 fn leave_cannot_disconnect_a_host() {
-    let outcome = Bench::new("").run(&[], "run \"sleep 100\" network=ip\ncluster servers=1 clients=1\nleave c1\n");
+    let outcome =
+        outcome_of(&project_for(""), &[], "run \"sleep 100\" network=ip\ncluster servers=1 clients=1\nleave c1\n");
     assert!(outcome.warns_at(3), "{}", outcome.text);
 }

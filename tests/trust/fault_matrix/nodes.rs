@@ -3,7 +3,7 @@
 use test_needs::needs;
 
 use self::Cell::{Exits, Warns, Works};
-use super::{Bench, CLIENT_PROGRAM, MAELSTROM, NODE_PROTOCOL, REAL_TIME, hosts, port_of};
+use super::{CLIENT_PROGRAM, MAELSTROM, NODE_PROTOCOL, REAL_TIME, hosts, outcome_of, port_of, project_for};
 
 /// The kinds of nodes, in the order of a case's cells.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -120,11 +120,11 @@ impl Kind {
 
     fn assert_takes_or_refuses_every_fault(self, run: &str, options: &[&str]) {
         const HOUR_US: u64 = 3_600_000_000;
-        let (bench, mut wrong) = (Bench::new(run), Vec::new());
+        let (project, mut wrong) = (project_for(run), Vec::new());
         for case in CASES {
             let script = self.script(run, case);
             // With this seed, a torn crash keeps a part of the log.
-            let outcome = bench.run(&[options, &["--seed", "2"]].concat(), &script);
+            let outcome = outcome_of(&project, &[options, &["--seed", "2"]].concat(), &script);
             // A stall is refused where it stands, or else when its node starts.
             let line = if self == Self::Machine && case.fault.starts_with("stall") { 2 } else { 3 };
             let is_right = match case.cells[self as usize] {

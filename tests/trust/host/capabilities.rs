@@ -4,7 +4,7 @@ use std::fs;
 
 use test_needs::needs;
 
-use super::{GRADE, Workspace};
+use super::{GRADE, master, master_under, open_project};
 
 /// `CHOWN`, `DAC_OVERRIDE`, `FOWNER`, `FSETID`, `KILL`, `SETGID`, `SETUID`, `SETPCAP`, `NET_BIND_SERVICE`, `IPC_LOCK`,
 /// `SYS_CHROOT` and `AUDIT_WRITE`.
@@ -52,8 +52,8 @@ fn assert_within(case: &str, user: &str, text: &str, allowed: u64) {
 
 fn assert_starts(starts: &[(&str, &str, &str, u64)], user: &str) {
     for (name, time, script, allowed) in starts {
-        let workspace = Workspace::with(&[("probe.sh", PROBE), ("script.txt", script)]);
-        assert_within(name, user, &workspace.master_under(user, &["--time", time, "script.txt"]).text, *allowed);
+        let project = open_project(&[("probe.sh", PROBE), ("script.txt", script)]);
+        assert_within(name, user, &master_under(&project, user, &["--time", time, "script.txt"]).text, *allowed);
     }
 }
 
@@ -74,20 +74,20 @@ fn programs_with_a_network_device_also_keep_raw_sockets() {
 #[test]
 fn graded_builds_and_servers_keep_no_more() {
     for (user, sandbox, allowed) in [(ROOT, "on", 0), (ROOT, "off", SERVER), (USER, "on", 0), (USER, "off", 0)] {
-        let workspace = Workspace::with(&[
+        let project = open_project(&[
             ("ada/probe.sh", PROBE),
             ("hw/lockstep.txt", &format!("{}\nworkload echo rate=5 time=1s", STARTS[0].2)),
             ("hw/supervisor.txt", &format!("{}\nworkload echo rate=5 time=1s", STARTS[1].2)),
             ("hw/network.txt", &format!("{}\nexpect exec s1 \"echo a\" == a", STARTS[4].2)),
         ]);
         let arguments = [&GRADE[..], &["--box", sandbox, "--seeds", "1"]].concat();
-        let graded = workspace.master_under(user, &arguments);
+        let graded = master_under(&project, user, &arguments);
         for log in ["lockstep/seed-1/s1.log", "supervisor/seed-1/n0.log", "network/seed-1/s1.log"] {
-            let text = fs::read_to_string(workspace.path().join("out/ada").join(log));
+            let text = fs::read_to_string(project.join("out/ada").join(log));
             let text = text.unwrap_or_else(|error| panic!("{log}, {user}, box {sandbox}: {error}\n{}", graded.text));
             assert_within(log, user, &text, allowed);
         }
-        let built = workspace.master_under(user, &[&arguments[..], &["--resume", "--build", "sh probe.sh"]].concat());
+        let built = master_under(&project, user, &[&arguments[..], &["--resume", "--build", "sh probe.sh"]].concat());
         assert_within("build", user, &built.text, allowed);
     }
 }
@@ -101,7 +101,7 @@ fn a_server_binds_a_low_port_and_drops_to_another_user() {
     let script = "run \"/usr/bin/python3 server.py\" port=81\ncluster servers=1";
     for time in ["virtual", "wall"] {
         let outcome =
-            Workspace::with(&[("server.py", server), ("script.txt", script)]).master(&["--time", time, "script.txt"]);
+            master(&open_project(&[("server.py", server), ("script.txt", script)]), &["--time", time, "script.txt"]);
         assert_eq!(outcome.code, Some(0), "{time}: {}", outcome.text);
     }
 }

@@ -5,7 +5,7 @@
 
 use test_needs::needs;
 
-use super::Workspace;
+use super::{master_under, open_project};
 
 const PROGRAM: &str = include_str!("set_clock.py");
 const WITHOUT_CLOCK: &str = "--bounding-set -sys_time --inh-caps -sys_time";
@@ -23,8 +23,8 @@ restart s1
 expect exec s1 "date +%Y" == 2000
 "#;
     for user in ["", "--reuid 65534 --regid 65534 --clear-groups"] {
-        let workspace = Workspace::with(&[("set_clock.py", PROGRAM), ("script.txt", script)]);
-        let outcome = workspace.master_under(&format!("{WITHOUT_CLOCK} {user}"), &["--time", "virtual", "script.txt"]);
+        let project = open_project(&[("set_clock.py", PROGRAM), ("script.txt", script)]);
+        let outcome = master_under(&project, &format!("{WITHOUT_CLOCK} {user}"), &["--time", "virtual", "script.txt"]);
         assert!(outcome.code == Some(0) && outcome.text.contains("all checks have passed"), "{}", outcome.text);
     }
 }
@@ -33,8 +33,8 @@ expect exec s1 "date +%Y" == 2000
 #[test]
 fn the_python_shim_sets_the_date_of_its_node() {
     let script = "run \"python3 set_clock.py shim\"\nnodes 1\n";
-    let workspace = Workspace::with(&[("set_clock.py", PROGRAM), ("script.txt", script)]);
-    let outcome = workspace.master_under(WITHOUT_CLOCK, &["--time", "shims", "script.txt"]);
+    let project = open_project(&[("set_clock.py", PROGRAM), ("script.txt", script)]);
+    let outcome = master_under(&project, WITHOUT_CLOCK, &["--time", "shims", "script.txt"]);
     // The program exits without answering `init`, so the error shows its exit status and its log.
     assert_eq!(outcome.code, Some(3), "{}", outcome.text);
     assert!(

@@ -2,7 +2,7 @@
 
 use test_needs::needs;
 
-use super::{Outcome, Workspace};
+use super::{Outcome, master, open_project};
 
 const CORRECT: &str = "import json, sys
 for m in map(json.loads, sys.stdin):
@@ -12,7 +12,7 @@ for m in map(json.loads, sys.stdin):
 
 fn run(command: &str, rest: &str) -> Outcome {
     let script = format!("run \"{command}\"\njoinServer 1\n{rest}\n");
-    Workspace::with(&[("correct.py", CORRECT), ("script.txt", &script)]).master(&["--time", "wall", "script.txt"])
+    master(&open_project(&[("correct.py", CORRECT), ("script.txt", &script)]), &["--time", "wall", "script.txt"])
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use test_needs::needs;
 
-use super::{ORDINARY_USER, Workspace};
+use super::{ORDINARY_USER, give_to_ordinary_user, master_under, open_project};
 use crate::support::waiting::wait_until;
 
 /// What must be true of a file after the run.
@@ -61,32 +61,32 @@ fn flips() -> String {
 
 /// Runs a script in which `bring.sh` uses every way, from the working directory and from one that no command names.
 fn assert_spares_files(setpriv: &str, arguments: &[&str], script: &str) {
-    let workspace = Workspace::with(&[("script.txt", script), ("node.sh", NODE), ("ada/log", "mine")]);
-    let elsewhere = Workspace::with(&[]);
+    let project = open_project(&[("script.txt", script), ("node.sh", NODE), ("ada/log", "mine")]);
+    let elsewhere = open_project(&[]);
     let (mut commands, mut files) = ("mkdir brought || exit 0\nset -e\n".to_owned(), Vec::new());
     for (way, fate) in WAYS {
-        for (place, is_listed) in [(&workspace, true), (&elsewhere, false)] {
+        for (place, is_listed) in [(&project, true), (&elsewhere, false)] {
             let number = files.len();
-            let (from, content) = (place.path().join(format!("ada/{number}")), format!("{number}: {way}"));
+            let (from, content) = (place.join(format!("ada/{number}")), format!("{number}: {way}"));
             fs::create_dir(&from).unwrap();
             fs::write(from.join("f"), &content).unwrap();
             commands += &format!("FROM={} TO=$SPLITBRAIN_DATA/{number}; mkdir $TO; {way}\n", from.display());
             files.push((from.join("f"), content, fate, is_listed));
         }
     }
-    workspace.write("bring.sh", &commands);
+    project.write("bring.sh", &commands);
     if setpriv == ORDINARY_USER {
-        workspace.give_to_ordinary_user();
-        elsewhere.give_to_ordinary_user();
+        give_to_ordinary_user(&project);
+        give_to_ordinary_user(&elsewhere);
     }
     // Birth times are only as exact as the kernel's tick.
     let file_time = || tempfile::tempfile().unwrap().metadata().unwrap().modified().unwrap();
     let written = std::time::SystemTime::now();
     wait_until("new files are younger than these", || file_time() > written);
-    let outcome = workspace.master_under(setpriv, &[arguments, &["script.txt"]].concat());
+    let outcome = master_under(&project, setpriv, &[arguments, &["script.txt"]].concat());
     let context = format!("{setpriv} {arguments:?}\n{script}\n{}", outcome.text);
     assert!(matches!(outcome.code, Some(0 | 5)), "{context}");
-    let saved = contents_below(&workspace.path().join("tmp"));
+    let saved = contents_below(project.temporary());
     for (path, content, fate, is_listed) in files {
         if fate == Fate::Untouched {
             assert_eq!(fs::read_to_string(path).unwrap(), content, "{context}");
@@ -94,7 +94,7 @@ fn assert_spares_files(setpriv: &str, arguments: &[&str], script: &str) {
             assert!(!path.exists() && saved.contains(&content), "{content}\n{context}");
         }
     }
-    assert_eq!(fs::read_to_string(workspace.path().join("ada/log")).unwrap(), "mine", "{context}");
+    assert_eq!(project.read("ada/log"), "mine", "{context}");
 }
 
 #[needs(root, setpriv, ptrace, namespaces)]
@@ -137,9 +137,9 @@ fn a_crash_undoes_nothing_behind_a_link() {
             "run \"sleep 60\" network=ip\ncluster servers=1\nexec s1 \"sh -c '{link}; sync'\"\nkill s1\nrestart s1\n\
              exec s1 \"sh -c 'echo new > {{data}}/f'\"\ncrash s1\nrestart s1\nexec s1 \"grep -q {left} {{data}}/f\"\n"
         );
-        let workspace = Workspace::with(&[("script.txt", &script), ("ada/f", "old\n")]);
-        let outcome = workspace.master_under(WITHOUT_NAMESPACES, &["script.txt"]);
+        let project = open_project(&[("script.txt", &script), ("ada/f", "old\n")]);
+        let outcome = master_under(&project, WITHOUT_NAMESPACES, &["script.txt"]);
         assert!(matches!(outcome.code, Some(0 | 5)), "{outcome:?}");
-        assert_eq!(fs::read_to_string(workspace.path().join("ada/f")).unwrap(), "new\n");
+        assert_eq!(project.read("ada/f"), "new\n");
     }
 }

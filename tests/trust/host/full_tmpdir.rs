@@ -2,7 +2,7 @@
 
 use test_needs::needs;
 
-use super::{GRADE, MASTER, Outcome, Workspace};
+use super::{GRADE, MASTER, Outcome, master_under, open_project};
 
 const SCRIPT: &str = "run \"sleep 60\" network=ip\ncluster servers=1\nexpect exec s1 \"echo a\" == a";
 
@@ -15,10 +15,11 @@ fn assert_no_advice(outcome: &Outcome) {
 
 /// Runs `master` with a TMPDIR of 64 KiB, of which `filled` KiB are in use.
 fn with_small_tmpdir(filled: u32, arguments: &[&str]) -> Outcome {
-    let line =
-        format!(r#"mount -t tmpfs -o size=64k none tmp && head -c {filled}k /dev/zero > tmp/fill && exec "$0" "$@""#);
-    let workspace = Workspace::with(&[("hw/a.txt", SCRIPT), ("ada/file", "")]);
-    Outcome::of(workspace.command("unshare").args(["--mount", "sh", "-c", &line, MASTER]).args(arguments))
+    let line = format!(
+        r#"mount -t tmpfs -o size=64k none "$TMPDIR" && head -c {filled}k /dev/zero > "$TMPDIR/fill" && exec "$0" "$@""#
+    );
+    let project = open_project(&[("hw/a.txt", SCRIPT), ("ada/file", "")]);
+    Outcome::of(project.command("unshare").args(["--mount", "sh", "-c", &line, MASTER]).args(arguments))
 }
 
 #[needs(root, namespaces)]
@@ -42,6 +43,6 @@ fn a_build_is_not_blamed_for_a_tmpdir_that_fills_up() {
 #[needs(root, setpriv)]
 #[test]
 fn a_refused_sandbox_still_brings_the_advice() {
-    let outcome = Workspace::with(&[("hw/a.txt", SCRIPT)]).master_under("--bounding-set -sys_admin", &GRADE);
+    let outcome = master_under(&open_project(&[("hw/a.txt", SCRIPT)]), "--bounding-set -sys_admin", &GRADE);
     assert!(outcome.code == Some(4) && outcome.text.contains("--privileged`. With --box off"), "{outcome:?}");
 }

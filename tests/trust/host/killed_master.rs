@@ -5,7 +5,7 @@ use std::process::Stdio;
 
 use test_needs::needs;
 
-use super::{GRADE, MASTER, Workspace};
+use super::{GRADE, MASTER, open_project};
 use crate::support::waiting::{TIMEOUT, holds_within};
 
 /// Returns the processes whose command line is `sleep SECONDS`.
@@ -32,10 +32,9 @@ fn no_process_outlives_a_killed_command() {
         let seconds = format!("100.{}{index}", std::process::id());
         let stall = format!("(setsid sleep {seconds} &); sleep {seconds}");
         let script = "run \"sh stall.sh\"\ncluster servers=1\nworkload echo rate=5 time=1s";
-        let workspace = Workspace::with(&[("stall.sh", &stall), ("ada/stall.sh", &stall), ("hw/a.txt", script)]);
-        let mut command = workspace.command(MASTER);
-        let mut master =
-            command.args(arguments).env_remove("CI").stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+        let project = open_project(&[("stall.sh", &stall), ("ada/stall.sh", &stall), ("hw/a.txt", script)]);
+        let mut command = project.command(MASTER);
+        let mut master = command.args(arguments).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
         let has_started = holds_within(TIMEOUT, || sleepers(&seconds) >= 2);
         master.kill().unwrap();
         master.wait().unwrap();

@@ -2,7 +2,7 @@
 
 use test_needs::needs;
 
-use super::{GRADE, Outcome, Workspace};
+use super::{GRADE, Outcome, master, open_project};
 
 const TCP: &str = "import socket\ns = socket.create_server(('127.0.0.1', 0))\ns.accept()\n";
 const UDP: &str = "import socket\ns = socket.socket(type=socket.SOCK_DGRAM)\ns.bind(('127.0.0.1', 0))\ns.recv(1)\n";
@@ -35,7 +35,7 @@ fn run(program: &str, time: &str, start: &str) -> Outcome {
 fn run_with(options: &[&str], program: &str, start: &str) -> Outcome {
     // The shell makes the program a child process.
     let script = format!("run \"sh -c 'python3 server.py; exit'\"\n{start}\n");
-    Workspace::with(&[("server.py", program), ("script.txt", &script)]).master(&[options, &["script.txt"]].concat())
+    master(&open_project(&[("server.py", program), ("script.txt", &script)]), &[options, &["script.txt"]].concat())
 }
 
 fn assert_advised(outcome: &Outcome, transport: &str) {
@@ -69,10 +69,10 @@ fn a_server_that_only_listens_is_stopped_before_the_limit() {
 #[ignore = "slow"]
 fn explore_and_grade_name_the_option() {
     let script = "run \"/usr/bin/python3 server.py\"\ncluster servers=1\nworkload echo rate=5 time=1s";
-    let workspace = Workspace::with(&[("ada/server.py", TCP), ("hw/a.txt", script)]);
-    assert_advised(&workspace.master(&[&GRADE[..], &["--seeds", "1"]].concat()), "TCP");
+    let project = open_project(&[("ada/server.py", TCP), ("hw/a.txt", script)]);
+    assert_advised(&master(&project, &[&GRADE[..], &["--seeds", "1"]].concat()), "TCP");
     let explore = ["explore", "--jobs", "1", "--seeds", "1", "--run", "/usr/bin/python3 ada/server.py"];
-    assert_advised(&workspace.master(&explore), "TCP");
+    assert_advised(&master(&project, &explore), "TCP");
 }
 
 #[needs(python3, ptrace)]
@@ -104,9 +104,9 @@ fn a_server_that_polls_gets_a_warning_and_an_error_at_the_limit() {
 #[test]
 fn a_dead_node_is_not_blamed_for_the_listener_of_another_program() {
     let script = "run \"python3 server.py\"\njoinServer 1\nrun \"python3 missing.py\"\njoinServer 2\n";
-    let workspace = Workspace::with(&[("server.py", &METRICS.replace("START", "")), ("script.txt", script)]);
+    let project = open_project(&[("server.py", &METRICS.replace("START", "")), ("script.txt", script)]);
     for time in ["virtual", "wall"] {
-        let outcome = workspace.master(&["--time", time, "script.txt"]);
+        let outcome = master(&project, &["--time", time, "script.txt"]);
         let error = outcome.text.split_once("s2 died").unwrap_or_else(|| panic!("{outcome:?}")).1;
         assert!(outcome.code == Some(3) && !error.contains("listens"), "{outcome:?}");
     }

@@ -6,22 +6,23 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use test_needs::needs;
 
-use super::{Outcome, Workspace};
+use super::{Outcome, master, open_project};
+use crate::support::project::Project;
 
-fn workspace(commands: &str) -> Workspace {
+fn prepared_project(commands: &str) -> Project {
     let script = format!("run \"sleep 60\" network=ip\ncluster servers=1\n{commands}\n");
-    let workspace = Workspace::with(&[("ada/notes", "only copy\n"), ("ada/old", "of 2000\n"), ("script.txt", &script)]);
+    let project = open_project(&[("ada/notes", "only copy\n"), ("ada/old", "of 2000\n"), ("script.txt", &script)]);
     let start_of_virtual_time = UNIX_EPOCH + Duration::from_secs(946_684_800);
     let times = FileTimes::new().set_modified(start_of_virtual_time).set_accessed(start_of_virtual_time);
-    File::open(workspace.path().join("ada/old")).unwrap().set_times(times).unwrap();
-    workspace
+    File::open(project.join("ada/old")).unwrap().set_times(times).unwrap();
+    project
 }
 
-fn run(time: &str, commands: &str) -> (Workspace, Outcome) {
-    let workspace = workspace(commands);
-    let outcome = workspace.master(&["--time", time, "script.txt"]);
+fn run(time: &str, commands: &str) -> (Project, Outcome) {
+    let project = prepared_project(commands);
+    let outcome = master(&project, &["--time", time, "script.txt"]);
     assert_eq!(outcome.code, Some(0), "{}", outcome.text);
-    (workspace, outcome)
+    (project, outcome)
 }
 
 fn saved_file(outcome: &Outcome, path: &str) -> String {
@@ -47,7 +48,7 @@ fn a_moved_file_is_saved() {
                 "only copy\n",
             ),
         ] {
-            let (_workspace, outcome) = run(time, commands);
+            let (_project, outcome) = run(time, commands);
             assert!(outcome.text.starts_with("warning: s1 moved"), "{}", outcome.text);
             assert_eq!(saved_file(&outcome, saved), content);
         }
@@ -71,7 +72,7 @@ fn a_moved_file_is_saved_before_a_tool_replaces_it() {
         for (tool, fault) in
             [("sed -i s/only/a/ notes", "crash s1\nrestart s1"), ("tr o a < notes > new; rm notes", "")]
         {
-            let (_workspace, outcome) =
+            let (_project, outcome) =
                 run("virtual", &format!("exec s1 \"sh -c '{way}; cd {{data}}; {tool}'\"\n{fault}"));
             assert_eq!(outcome.text.matches("moved 1 file").count(), 1, "{way}; {tool}: {outcome:?}");
             assert_eq!(saved_file(&outcome, "{data}.removed/notes"), "only copy\n");
@@ -84,15 +85,15 @@ fn a_moved_file_is_saved_before_a_tool_replaces_it() {
 fn deleted_scratch_files_and_copies_bring_no_warning() {
     let commands = "exec s1 \"sh -c 'rm ada/old; cp -p ada/notes {data}; ln ada/notes {data}/link; cd {data}; \
                     echo scratch > own; sync; sed -i s/c/b/ *; rm *'\"\ncrash s1\nrestart s1\nexec s1 \"sh -c 'rm {data}/*'\"";
-    let (_workspace, outcome) = run("virtual", commands);
+    let (_project, outcome) = run("virtual", commands);
     assert!(!outcome.text.contains("moved"), "{outcome:?}");
 }
 
 #[needs(ptrace)]
 #[test]
 fn a_file_from_outside_the_working_directory_is_saved() {
-    let outside = Workspace::with(&[("far away", "only copy\n")]);
-    let (_workspace, outcome) = run("virtual", &format!("exec s1 \"mv '{}/far away' /run\"", outside.path().display()));
+    let outside = open_project(&[("far away", "only copy\n")]);
+    let (_project, outcome) = run("virtual", &format!("exec s1 \"mv '{}/far away' /run\"", outside.path().display()));
     assert_eq!(saved_file(&outcome, "run/far away"), "only copy\n");
 }
 
@@ -101,9 +102,9 @@ fn a_file_from_outside_the_working_directory_is_saved() {
 fn a_moved_file_fails_a_run_that_denies_warnings() {
     for (command, code) in [("mv ada/notes /run", 1), ("mv ada/notes {data}", 1), ("cp ada/notes {data}", 0)] {
         for arguments in [&["script.txt"][..], &["test", "--scripts", "hw"]] {
-            let workspace = workspace(&format!("exec s1 \"{command}\"\nexpect exec s1 \"echo a\" == a"));
-            fs::copy(workspace.path().join("script.txt"), workspace.path().join("hw/a.txt")).unwrap();
-            let outcome = workspace.master(&[arguments, &["--deny-warnings"]].concat());
+            let project = prepared_project(&format!("exec s1 \"{command}\"\nexpect exec s1 \"echo a\" == a"));
+            fs::copy(project.join("script.txt"), project.join("hw/a.txt")).unwrap();
+            let outcome = master(&project, &[arguments, &["--deny-warnings"]].concat());
             assert_eq!(outcome.code, Some(code), "{command}: {outcome:?}");
             assert_eq!(outcome.text.contains("files that s1 took away"), code == 1, "{command}: {outcome:?}");
         }
@@ -113,9 +114,9 @@ fn a_moved_file_fails_a_run_that_denies_warnings() {
 #[needs(ptrace)]
 #[test]
 fn a_passing_test_names_the_saved_file() {
-    let workspace = workspace("exec s1 \"mv ada/notes /run\"\nexpect exec s1 \"echo a\" == a");
-    fs::copy(workspace.path().join("script.txt"), workspace.path().join("hw/a.txt")).unwrap();
-    let outcome = workspace.master(&["test", "--scripts", "hw"]);
+    let project = prepared_project("exec s1 \"mv ada/notes /run\"\nexpect exec s1 \"echo a\" == a");
+    fs::copy(project.join("script.txt"), project.join("hw/a.txt")).unwrap();
+    let outcome = master(&project, &["test", "--scripts", "hw"]);
     assert!(outcome.code == Some(0) && outcome.text.contains("notice: s1 moved 1 file"), "{outcome:?}");
     assert_eq!(saved_file(&outcome, "run/notes"), "only copy\n");
 }

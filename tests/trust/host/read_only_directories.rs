@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use test_needs::needs;
 
-use super::{GRADE, ORDINARY_USER, Workspace};
+use super::{GRADE, ORDINARY_USER, give_to_ordinary_user, master_under, open_project};
 
 const LOCK: &str = "run \"sleep 60\" network=ip\ncluster servers=1\nexec s1 \"sh -c 'ln -s $PWD/ada {data}/link; \
                     cd {data}; mkdir -p a/b; echo x > a/b/f; chmod 0 a/b/f a/b; chmod 555 a .'\"\n";
@@ -31,16 +31,16 @@ fn locked_directories_are_changed_and_removed() {
     ];
     for (arguments, lines) in cases {
         let script = format!("{LOCK}{lines}\nexpect exec s1 \"echo a\" == a\n");
-        let workspace = Workspace::with(&[("hw/a.txt", &script), ("ada/mine", "")]);
-        let linked = workspace.path().join("ada");
-        workspace.give_to_ordinary_user();
+        let project = open_project(&[("hw/a.txt", &script), ("ada/mine", "")]);
+        let linked = project.join("ada");
+        give_to_ordinary_user(&project);
         fs::set_permissions(&linked, fs::Permissions::from_mode(0o555)).unwrap();
         // The second run replaces the record of the first.
         for _ in 0..=usize::from(arguments.contains(&"--force")) {
-            let outcome = workspace.master_under(ORDINARY_USER, arguments);
+            let outcome = master_under(&project, ORDINARY_USER, arguments);
             assert_eq!(outcome.code, Some(0), "{arguments:?} {lines}\n{}", outcome.text);
         }
-        assert_eq!(fs::read_dir(workspace.path().join("tmp")).unwrap().count(), 0, "{arguments:?} {lines}");
+        assert_eq!(fs::read_dir(project.temporary()).unwrap().count(), 0, "{arguments:?} {lines}");
         assert!(linked.join("mine").exists() && linked.metadata().unwrap().permissions().readonly());
     }
 }

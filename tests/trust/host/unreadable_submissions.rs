@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use test_needs::needs;
 
-use super::{GRADE, Workspace};
+use super::{GRADE, master_under, open_project};
 
 #[needs(root, setpriv)]
 #[test]
@@ -17,14 +17,14 @@ fn the_reason_has_the_path_within_the_submission() {
         ("ada/notes/todo", 0o000, "`./notes/todo`"),
         ("ada", 0o111, "`./`"),
     ] {
-        let workspace = Workspace::with(&[("hw/a.txt", "run \"sh a.sh\"\nnodes 1\nworkload echo\n"), ("ada/a.sh", "")]);
-        fs::create_dir(workspace.path().join("ada/notes")).unwrap();
-        workspace.write("ada/notes/todo", "");
-        fs::set_permissions(workspace.path().join(path), Permissions::from_mode(mode)).unwrap();
+        let project = open_project(&[("hw/a.txt", "run \"sh a.sh\"\nnodes 1\nworkload echo\n"), ("ada/a.sh", "")]);
+        fs::create_dir(project.join("ada/notes")).unwrap();
+        project.write("ada/notes/todo", "");
+        fs::set_permissions(project.join(path), Permissions::from_mode(mode)).unwrap();
         let arguments = [&GRADE[..], &["--box", "off"]].concat();
-        let outcome = workspace.master_under("--reuid 65534 --regid 65534 --clear-groups", &arguments);
+        let outcome = master_under(&project, "--reuid 65534 --regid 65534 --clear-groups", &arguments);
         assert_eq!(outcome.code, Some(4), "{outcome:?}");
-        let grades = fs::read_to_string(workspace.path().join("out/grades.csv")).unwrap();
+        let grades = project.read("out/grades.csv");
         assert!(grades.contains("\nada,,1,") && grades.contains(named), "{path} {mode:o}: {grades}");
     }
 }

@@ -6,10 +6,11 @@ use std::fs;
 use serde_json::Value as Json;
 
 use super::changes::INCLUDED_FILE;
-use super::project::Project;
+use super::project::{create_project, has_bug_shown, master, resolve, select_bug};
 use super::subcommands::{OUT, Subcommand, Twin};
 use super::subjects::Program;
 use super::variants::Variant;
+use crate::support::project::Project;
 
 /// How many of the last lines of a run's output a failure shows.
 const MAX_OUTPUT_LINES: usize = 25;
@@ -43,7 +44,7 @@ pub enum Verdict {
 
 impl Trial {
     pub fn run(variant: Variant) -> Self {
-        let project = Project::create();
+        let project = create_project();
         let path = write_script(&project, &variant);
         let mut correct = attempt(&project, &variant, path, Twin::Correct, "--deny-warnings");
         if correct.verdict == Verdict::Failed {
@@ -55,9 +56,9 @@ impl Trial {
         let broken = attempt(&project, &variant, path, Twin::Broken, "--deny-warnings");
         let has_shown = match &variant.subject.program {
             Program::Planted { symptom } => broken.output.lines().any(|line| line.ends_with(symptom)),
-            Program::Lockstep | Program::Maelstrom | Program::Console => project.has_bug_shown(),
+            Program::Lockstep | Program::Maelstrom | Program::Console => has_bug_shown(&project),
         };
-        Self { variant, script: fs::read_to_string(project.path(path)).unwrap(), correct, broken, has_shown }
+        Self { variant, script: fs::read_to_string(resolve(&project, path)).unwrap(), correct, broken, has_shown }
     }
 
     /// Returns the rule that the verdicts violate, if any.
@@ -106,26 +107,26 @@ impl Trial {
 /// Writes the files of the script, and returns its path.
 fn write_script(project: &Project, variant: &Variant) -> &'static str {
     let lines = "../scripts/subject.txt";
-    project.write(lines, &variant.script.text());
+    project.write(resolve(project, lines), variant.script.text());
     if let Some(included) = &variant.script.included {
-        project.write(&format!("../scripts/{INCLUDED_FILE}"), included);
+        project.write(resolve(project, &format!("../scripts/{INCLUDED_FILE}")), included);
     }
     if !variant.script.is_yaml {
         return lines;
     }
-    let converted = project.master(&format!("fmt --to yaml {lines}"));
+    let converted = master(project, &format!("fmt --to yaml {lines}"));
     let errors = String::from_utf8_lossy(&converted.stderr);
     assert!(converted.status.success(), "variant {}:\n{}{errors}", variant.number, variant.script.text());
     let yaml = "../scripts/subject.yaml";
-    project.write(yaml, &String::from_utf8_lossy(&converted.stdout));
-    fs::remove_file(project.path(lines)).unwrap();
+    project.write(resolve(project, yaml), &converted.stdout);
+    fs::remove_file(resolve(project, lines)).unwrap();
     yaml
 }
 
 fn attempt(project: &Project, variant: &Variant, script: &str, twin: Twin, option: &str) -> Attempt {
-    project.select_bug(if twin == Twin::Broken { &variant.subject.bug } else { "none" });
-    if project.path(OUT).exists() {
-        fs::remove_dir_all(project.path(OUT)).unwrap();
+    select_bug(project, if twin == Twin::Broken { &variant.subject.bug } else { "none" });
+    if resolve(project, OUT).exists() {
+        fs::remove_dir_all(resolve(project, OUT)).unwrap();
     }
     let mut commands = variant.subcommand.command_lines(variant.subject, script, twin);
     // A replay has no warnings, and no such option.
@@ -135,7 +136,7 @@ fn attempt(project: &Project, variant: &Variant, script: &str, twin: Twin, optio
     let mut output = String::new();
     let mut code = None;
     for command in &commands {
-        let ended = project.master(command);
+        let ended = master(project, command);
         output += &String::from_utf8_lossy(&ended.stdout);
         output += &String::from_utf8_lossy(&ended.stderr);
         code = ended.status.code();
@@ -152,7 +153,7 @@ fn attempt(project: &Project, variant: &Variant, script: &str, twin: Twin, optio
 
 /// Reads the verdict from the grades, which do not affect the exit code, and adds the run's entry to `output`.
 fn grade(project: &Project, output: &mut String) -> Verdict {
-    let grades: Json = serde_json::from_slice(&fs::read(project.path(OUT).join("grades.json")).unwrap()).unwrap();
+    let grades: Json = serde_json::from_slice(&fs::read(resolve(project, OUT).join("grades.json")).unwrap()).unwrap();
     let run = &grades["submissions"][0]["scripts"][0]["runs"][0];
     writeln!(output, "{run}").unwrap();
     let is_undecided = run["gaps"].as_array().into_iter().flatten().any(|gap| gap["impact"] == "undecided");

@@ -1,6 +1,6 @@
 //! A check after `exit` never runs, and the run says so.
 
-use super::{Directory, assert_says};
+use super::{assert_says, master, project_with};
 
 #[test]
 fn a_check_after_exit_is_a_warning() {
@@ -14,16 +14,15 @@ fn a_check_after_exit_is_a_warning() {
         ("s.txt", "param n = 1\ncluster servers=$n\nexit\ninclude checks.txt\n", "s.txt:4: `include` never runs"),
         ("s.yaml", "steps:\n- joinServer: 1\n- exit\n- verify: all\n", "s.yaml:4: `verify` never runs"),
     ] {
-        let directory = Directory::with_script("");
+        let directory = project_with("");
         directory.write(name, script);
-        assert_says(&directory.master(name), 0, warning);
-        assert_says(&directory.master(&format!("{name} --deny-warnings")), 1, warning);
+        assert_says(&master(&directory, name), 0, warning);
+        assert_says(&master(&directory, &format!("{name} --deny-warnings")), 1, warning);
     }
 }
 
 #[test]
 fn other_text_after_exit_is_no_warning() {
-    let directory =
-        Directory::with_script("cluster servers=1\nexpect alive s1\nexit\n# expect leader\nkill s1\nnotes\n");
-    assert_says(&directory.master("s.txt --deny-warnings"), 0, "");
+    let directory = project_with("cluster servers=1\nexpect alive s1\nexit\n# expect leader\nkill s1\nnotes\n");
+    assert_says(&master(&directory, "s.txt --deny-warnings"), 0, "");
 }

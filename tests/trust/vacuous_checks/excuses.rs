@@ -4,13 +4,13 @@ use splitbrain::base::Verdict;
 use splitbrain::{GapKind, Options};
 use test_needs::needs;
 
-use super::{Directory, assert_says};
+use super::{assert_says, master, project_with};
 
 fn run_with_mute_servers(lines: &str) -> String {
     let script = format!("run \"python3 mute.py\" agreement consensus\ncluster servers=2 clients=1\n{lines}\n");
-    let directory = Directory::with_script(&script);
+    let directory = project_with(&script);
     directory.write("mute.py", include_str!("../programs/mute_after_restart.py"));
-    directory.master("s.txt")
+    master(&directory, "s.txt")
 }
 
 fn verify_dead_cluster(fault: &str) -> String {

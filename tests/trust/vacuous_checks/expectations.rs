@@ -2,7 +2,7 @@
 
 use test_needs::needs;
 
-use super::{Directory, assert_says};
+use super::{assert_says, master, project_with};
 
 const RAFT: &str = "cluster servers=3 clients=1 protocol=raft\nput c1 a 1\nlet old = leader\nlet other = follower\n";
 const GOSSIP: &str = "cluster servers=2 clients=1\nput c1 a 1\n";
@@ -12,7 +12,7 @@ const NETWORKED: &str = "run \"sleep infinity\" network=ip\ncluster servers=2\n"
 #[track_caller]
 fn assert_cases(start: &str, cases: &[(&str, i32, &str)]) {
     for (lines, code, part) in cases {
-        let output = Directory::with_script(&format!("{start}{lines}\n")).master("s.txt");
+        let output = master(&project_with(&format!("{start}{lines}\n")), "s.txt");
         assert_says(&format!("{output}\n{lines}"), *code, part);
     }
 }
@@ -186,10 +186,10 @@ fn yaml_has_for_in_each_notation() {
         "[store, s2, a, ==, ERR_KEY, for, 1s, mine]",
     ];
     for step in steps {
-        let directory = Directory::with_script("");
+        let directory = project_with("");
         let start = "- delay: c1 s1 10ms\n- when: \"s1 sends write to s2: kill s2\"\n- async: b = put c1 a 2";
-        directory.write("s.yaml", &format!("cluster: {{servers: 2, clients: 1}}\nsteps:\n{start}\n- expect: {step}\n"));
-        assert_says(&directory.master("s.yaml"), 1, "for 1s` failed (\"mine\")");
+        directory.write("s.yaml", format!("cluster: {{servers: 2, clients: 1}}\nsteps:\n{start}\n- expect: {step}\n"));
+        assert_says(&master(&directory, "s.yaml"), 1, "for 1s` failed (\"mine\")");
     }
 }
 

@@ -1,13 +1,13 @@
 //! Tests that `! verify` passes only on a real violation, and that this violation fails nothing else.
 
-use super::{Directory, assert_says};
+use super::{assert_says, master, project_with};
 
 /// A read of `c2` misses an acknowledged write of `c1`.
 const STALE_READ: &str = "cluster servers=2 clients=2\nput c1 a 1\nstabilize\ncut s1 s2\nput c1 a 2\nget c2 a\n";
 const RAFT: &str = "cluster servers=3 clients=1 protocol=raft\n";
 
 fn run(script: &str) -> String {
-    Directory::with_script(script).master("s.txt")
+    master(&project_with(script), "s.txt")
 }
 
 #[test]
@@ -39,8 +39,8 @@ fn an_excused_violation_is_undecided() {
 
 #[test]
 fn the_expected_violation_fails_nothing_else() {
-    let directory = Directory::with_script(&format!("{STALE_READ}! verify linearizable\n"));
-    directory.write("scripts/s.txt", &directory.read("s.txt"));
+    let directory = project_with(&format!("{STALE_READ}! verify linearizable\n"));
+    directory.write("scripts/s.txt", directory.read("s.txt"));
     for arguments in [
         "s.txt --strict --deny-warnings --fail-fast --out record",
         "test --accept --strict --deny-warnings",
@@ -48,7 +48,7 @@ fn the_expected_violation_fails_nothing_else() {
         "replay record",
         "show s.txt",
     ] {
-        assert_says(&directory.master(arguments), 0, "");
+        assert_says(&master(&directory, arguments), 0, "");
     }
     assert!(directory.read("snapshots/s/transcript.txt").contains("linearizable: violated, as expected"));
 }
@@ -56,7 +56,7 @@ fn the_expected_violation_fails_nothing_else() {
 #[test]
 fn a_search_accepts_the_expected_violation() {
     let script = format!("{STALE_READ}heal\nnemesis for 1s\n! verify linearizable\n");
-    assert_says(&Directory::with_script(&script).master("explore --script s.txt --seeds 1..3 --faults network"), 0, "");
+    assert_says(&master(&project_with(&script), "explore --script s.txt --seeds 1..3 --faults network"), 0, "");
 }
 
 #[test]

@@ -3,7 +3,7 @@
 
 use test_needs::needs;
 
-use super::{Directory, assert_says};
+use super::{assert_says, master, project_with};
 
 const MAELSTROM: &str = "run \"python3 idle.py probe\"\ncluster servers=1\n";
 /// A program with a network that logs what its `{data}` directory holds, and then adds a file.
@@ -27,7 +27,7 @@ const NEED_REPORTS: [&str; 11] = [
 ];
 
 fn run(script: &str, time: &str) -> String {
-    Directory::with_script(script).master(&format!("--time {time} s.txt"))
+    master(&project_with(script), &format!("--time {time} s.txt"))
 }
 
 /// Sets each fault while the server runs, and again while it is dead.
@@ -120,10 +120,9 @@ fn a_fault_is_refused_when_the_server_changes_to_a_program_that_it_cannot_reach(
 #[test]
 fn an_error_code_that_a_program_defines_does_not_prove_that_a_write_failed() {
     for (code, outcome) in [(11, "fail"), (1001, "info")] {
-        let directory = Directory::with_script(&format!(
-            "run \"python3 idle.py errors {code}\"\nnodes 1\njoinClient c1 n0\nput c1 x 1\n"
-        ));
-        directory.master("--out run s.txt");
+        let directory =
+            project_with(&format!("run \"python3 idle.py errors {code}\"\nnodes 1\njoinClient c1 n0\nput c1 x 1\n"));
+        master(&directory, "--out run s.txt");
         let history = directory.read("run/history.jsonl");
         assert!(history.contains(&format!("\"{outcome}\"")), "{code}: {history}");
     }

@@ -4,9 +4,10 @@ use splitbrain::base::Verdict;
 use splitbrain::{GapKind, Options};
 use test_needs::needs;
 
-use super::{Directory, assert_says};
+use super::{assert_says, master, project_with};
 use crate::support::binary::{Run, golden, launcher_in};
 use crate::support::hosts::RESTRICT;
+use crate::support::project::Project;
 
 /// A way to get a gap from a program.
 struct Row {
@@ -113,9 +114,9 @@ const COLUMNS: [(&str, &[&str]); 10] = [
 ];
 
 impl Row {
-    fn directory(&self) -> Directory {
+    fn directory(&self) -> Project {
         let Self { options, before, after, .. } = self;
-        let directory = Directory::with_script("");
+        let directory = project_with("");
         let script = format!(
             "run \"sh server.sh\" network=ip {options}\ncluster servers=1\nwait 1s\n\
              exec s1 \"sh -c 'echo a >{{data}}/a'\"\n{before}\ncrash s1\nrestart s1\nwait 1s\n{after}\n\
@@ -127,8 +128,8 @@ impl Row {
         directory
     }
 
-    fn master(&self, directory: &Directory, arguments: &str) -> String {
-        let mut command = launcher_in("env", directory.0.path());
+    fn master(&self, directory: &Project, arguments: &str) -> String {
+        let mut command = launcher_in("env", directory.path());
         if self.kind == GapKind::HostFallback {
             command.arg(&*RESTRICT).arg("aslr").env_remove("SPLITBRAIN_ALLOW_ASLR");
         }
@@ -213,7 +214,7 @@ fn the_table_has_every_kind_and_every_subcommand() {
         "completions",
         "man",
     ];
-    let help = Directory::with_script("").master("--help");
+    let help = master(&project_with(""), "--help");
     let list = help.split_once("Commands:\n").unwrap().1.split_once("\n\n").unwrap().0;
     for name in list.lines().filter(|it| !it.starts_with("   ")).filter_map(|it| it.split_whitespace().next()) {
         assert!(others.contains(&name) || COLUMNS.iter().any(|(it, _)| it.starts_with(name)), "{name}");
@@ -235,70 +236,70 @@ fn gaps_of_built_in_servers_reach_compare_the_html_report_and_the_library() {
         let denied = outcome.deny_warnings().verdict;
         assert_eq!(denied, if verdict == Verdict::Passed { Verdict::Failed } else { verdict });
 
-        let (directory, name) = (Directory::with_script(&script), serde_json::json!(kind).to_string());
+        let (directory, name) = (project_with(&script), serde_json::json!(kind).to_string());
         for (option, expected) in [("", verdict), (" --deny-warnings", denied)] {
-            let output = directory.master(&format!("compare s.txt --protocols raft --format json{option}"));
+            let output = master(&directory, &format!("compare s.txt --protocols raft --format json{option}"));
             assert_says(&output, expected.exit_code().into(), &name);
         }
-        directory.master("show s.txt --html s.html");
+        master(&directory, "show s.txt --html s.html");
         assert_eq!(directory.read("s.html").contains("? no verdict"), verdict == Verdict::Undecided, "{lines}");
     }
 }
 
 #[test]
 fn check_denies_warnings_about_a_history() {
-    let directory = Directory::with_script("");
+    let directory = project_with("");
     let event = |kind| format!("{{:index 1, :process 0, :type :{kind}, :f :write, :value 1}}\n");
-    directory.write("h.edn", &["invoke", "ok"].map(event).concat());
-    assert_says(&directory.master("check h.edn"), 0, "warning: ");
-    assert_says(&directory.master("check h.edn --deny-warnings"), 1, "warning: ");
+    directory.write("h.edn", ["invoke", "ok"].map(event).concat());
+    assert_says(&master(&directory, "check h.edn"), 0, "warning: ");
+    assert_says(&master(&directory, "check h.edn --deny-warnings"), 1, "warning: ");
 }
 
 #[needs(ptrace)]
 #[test]
 fn maelstrom_denies_warnings() {
-    let directory = Directory::with_script("");
+    let directory = project_with("");
     let reply = r#"s/"src"/"from"/; s/"dest"/"src"/; s/"from"/"dest"/; s/msg_id/in_reply_to/; s/"type":"[a-z]*/&_ok/"#;
     directory.write("echo.sed", reply);
     let test = "maelstrom test -w echo --node-count 1 --time-limit 1 --key-count 2 --bin /bin/sed";
-    assert_says(&directory.master(&format!("{test} -- -uf echo.sed")), 0, "has no effect");
-    assert_says(&directory.master(&format!("{test} --deny-warnings -- -uf echo.sed")), 1, "has no effect");
+    assert_says(&master(&directory, &format!("{test} -- -uf echo.sed")), 0, "has no effect");
+    assert_says(&master(&directory, &format!("{test} --deny-warnings -- -uf echo.sed")), 1, "has no effect");
 }
 
 #[test]
 fn merged_shards_name_the_seeds_of_a_gap_and_need_the_same_script() {
-    let directory = Directory::with_script("");
+    let directory = project_with("");
     let search = |shard: &str, first_line: &str| {
         let rest = "cluster servers=1 clients=1\nput c1 x 1\nnemesis for 1s\nexpect alive s1\n";
-        directory.write("s.txt", &format!("{first_line}\n{rest}"));
+        directory.write("s.txt", format!("{first_line}\n{rest}"));
         let arguments = format!("explore --script s.txt --faults network --seeds 1..2 --format json --shard {shard}/2");
-        let output = Run::start_in(directory.0.path(), &arguments.split(' ').collect::<Vec<_>>(), "").end();
-        directory.write(&format!("shards/{shard}.json"), &String::from_utf8_lossy(&output.stdout));
+        let output = directory.run_line(&arguments);
+        directory.write(format!("shards/{shard}.json"), &output.stdout);
     };
     search("1", "");
     search("2", "# a comment");
-    assert_says(&directory.master("explore merge shards"), 0, "(seeds 1, 2): no fault had an effect");
-    assert_says(&directory.master("explore merge shards --deny-warnings"), 1, "no fault had an effect");
+    assert_says(&master(&directory, "explore merge shards"), 0, "(seeds 1, 2): no fault had an effect");
+    assert_says(&master(&directory, "explore merge shards --deny-warnings"), 1, "no fault had an effect");
     search("2", "protocol raft");
-    assert_says(&directory.master("explore merge shards"), 2, "different versions of the script");
+    assert_says(&master(&directory, "explore merge shards"), 2, "different versions of the script");
 }
 
 #[needs(ptrace)]
 #[test]
 fn a_power_search_warns_if_nothing_was_on_the_disk() {
     let script = "run \"sleep 99\" network=ip\ncluster servers=1\nnemesis for 2s\nexec s1 \"true\"\n";
-    let output = Directory::with_script(script).master("explore --script s.txt --faults power --seeds 1..2");
+    let output = master(&project_with(script), "explore --script s.txt --faults power --seeds 1..2");
     assert_says(&output, 0, "a crash could lose nothing");
 }
 
 #[needs(ptrace)]
 #[test]
 fn truncated_output_is_not_accepted_as_a_golden_file() {
-    let directory = Directory::with_script("");
+    let directory = project_with("");
     let print = "exec s1 \"seq -f %01000g 1100\"";
-    directory.write("scripts/s.txt", &format!("run \"sleep 9\" network=ip\ncluster servers=1\n{print}\n"));
-    let mut master = crate::support::binary::master_in(directory.0.path());
+    directory.write("scripts/s.txt", format!("run \"sleep 9\" network=ip\ncluster servers=1\n{print}\n"));
+    let mut master = crate::support::binary::master_in(directory.path());
     let output = Run::begin(master.args(["test", "--accept"]).env("SPLITBRAIN_KEEP_MB", "0"), "").end();
     assert_says(&golden(&output), 5, "undecided");
-    assert!(!directory.0.path().join("snapshots/s").exists());
+    assert!(!directory.has("snapshots/s"));
 }

@@ -2,7 +2,7 @@
 
 use test_needs::needs;
 
-use super::{Directory, assert_says};
+use super::{assert_says, master, project_with};
 use crate::support::messages::message;
 
 const WORKLOAD: &str = "nodes 1\nworkload lin-kv rate=20 time=1s\n";
@@ -21,30 +21,30 @@ fn only_the_services_that_a_script_allows_can_be_used() {
         ("services none lin-kv\n", 2, "cannot be combined"),
         ("services lin-vk\n", 2, &message("suggestion", &["`lin-kv`"])),
     ] {
-        assert_says(&Directory::with_script(&format!("{PROXY}{services}{WORKLOAD}")).master("s.txt"), code, part);
+        assert_says(&master(&project_with(&format!("{PROXY}{services}{WORKLOAD}")), "s.txt"), code, part);
     }
-    let directory = Directory::with_script("");
+    let directory = project_with("");
     directory.write(
         "s.yaml",
         "steps:\n- run: python3 idle.py lin-kv\n- services: [seq-kv, lin-tso]\n- nodes: 1\n- workload: lin-kv\n",
     );
-    assert_says(&directory.master("s.yaml"), 3, FORBIDDEN);
+    assert_says(&master(&directory, "s.yaml"), 3, FORBIDDEN);
 }
 
 #[needs(python3, ptrace)]
 #[test]
 fn every_report_names_a_service_that_implements_the_workload() {
     const NOTE: &str = "uses the built-in service lin-kv, which implements what the script tests";
-    let directory = Directory::with_script("");
-    directory.write("eve/idle.py", &directory.read("idle.py"));
-    directory.write("hw/raft.txt", &format!("{PROXY}{WORKLOAD}"));
-    directory.write("hw/puts.txt", &format!("{PROXY}nodes 1\njoinClient c1 n0\nmust put c1 x 1\n"));
+    let directory = project_with("");
+    directory.write("eve/idle.py", directory.read("idle.py"));
+    directory.write("hw/raft.txt", format!("{PROXY}{WORKLOAD}"));
+    directory.write("hw/puts.txt", format!("{PROXY}nodes 1\njoinClient c1 n0\nmust put c1 x 1\n"));
     // A counter may be built on a store.
-    directory.write("hw/counter.txt", &format!("{PROXY}nodes 1\nworkload g-counter time=1s\n"));
+    directory.write("hw/counter.txt", format!("{PROXY}nodes 1\nworkload g-counter time=1s\n"));
     for arguments in [GRADE.to_owned(), format!("{GRADE} --resume")] {
-        assert_says(&directory.master(&arguments), 0, &format!("puts: {NOTE}; raft: {NOTE}; counter 0/1"));
+        assert_says(&master(&directory, &arguments), 0, &format!("puts: {NOTE}; raft: {NOTE}; counter 0/1"));
         for file in ["grades.csv", "index.html", "eve/report.txt", "eve/results.json"] {
-            assert_eq!(directory.read(&format!("out/{file}")).matches(NOTE).count(), 2, "{file}");
+            assert_eq!(directory.read(format!("out/{file}")).matches(NOTE).count(), 2, "{file}");
         }
         let grades: serde_json::Value = serde_json::from_str(&directory.read("out/grades.json")).unwrap();
         let services = [0, 2].map(|script| grades["submissions"][0]["scripts"][script]["services"].to_string());
@@ -55,19 +55,19 @@ fn every_report_names_a_service_that_implements_the_workload() {
 #[needs(python3, ptrace)]
 #[test]
 fn a_service_is_named_if_the_requests_come_from_verify() {
-    let directory = Directory::with_script("");
-    directory.write("eve/idle.py", &directory.read("idle.py"));
-    directory.write("hw/probe.txt", &format!("{PROXY}nodes 1\njoinClient c1 n0\nverify progress\n"));
-    assert_says(&directory.master(GRADE), 0, "probe: uses the built-in service lin-kv");
+    let directory = project_with("");
+    directory.write("eve/idle.py", directory.read("idle.py"));
+    directory.write("hw/probe.txt", format!("{PROXY}nodes 1\njoinClient c1 n0\nverify progress\n"));
+    assert_says(&master(&directory, GRADE), 0, "probe: uses the built-in service lin-kv");
 }
 
 #[needs(python3, ptrace)]
 #[test]
 fn a_storm_is_named_before_the_limit_that_ends_it() {
-    let directory = Directory::with_script("");
+    let directory = project_with("");
     directory.write("eve/storm.py", include_str!("../programs/storm.py"));
     directory.write("hw/echo.txt", "run \"python3 storm.py\"\nnodes 2\nworkload echo\n");
-    let output = directory.master(&format!("{GRADE} --output-limit 1"));
+    let output = master(&directory, &format!("{GRADE} --output-limit 1"));
     assert_says(&output, 0, "echo 0/1: message storm: n");
     assert_says(&output, 0, "; then a server ");
 }
@@ -91,11 +91,11 @@ expect alive s1
 "#;
     let other = TRANSCRIPT.replace("0 lost", "1 lost");
     for (golden, passed) in [(TRANSCRIPT, 1), (other.as_str(), 0), ("# printed lines only\n", 0)] {
-        let directory = Directory::with_script("");
+        let directory = project_with("");
         directory.write("eve/a.sh", "sleep 0.2; touch $1/leads; sleep 99\n");
         directory.write("hw/a.txt", SCRIPT);
         directory.write("golden/a/transcript.txt", golden);
-        let output = directory.master(&format!("{GRADE} --snapshots golden"));
+        let output = master(&directory, &format!("{GRADE} --snapshots golden"));
         assert_says(&output, 0, &format!("{passed} of 1 run passed"));
     }
 }

@@ -7,27 +7,26 @@ use splitbrain_core::base::{Time, Verdict};
 use splitbrain_core::machine::{Input, Machine, Outputs, Violation};
 use test_needs::needs;
 
-use super::{Directory, assert_says};
-use crate::support::binary::Run;
+use super::{assert_says, master, project_with};
 
 #[test]
 fn shards_that_have_checked_nothing_merge_to_undecided() {
-    let directory = Directory::with_script("cluster servers=2 clients=1\nput c1 x 1\nverify linearizable\n");
+    let directory = project_with("cluster servers=2 clients=1\nput c1 x 1\nverify linearizable\n");
     for shard in ["1/2", "2/2"] {
         let arguments = ["explore", "--script", "s.txt", "--seeds", "1..2", "--format", "json", "--shard", shard];
-        let output = Run::start_in(directory.0.path(), &arguments, "").end();
-        directory.write(&format!("shards/{}.json", &shard[..1]), &String::from_utf8_lossy(&output.stdout));
+        let output = directory.run(&arguments, "");
+        directory.write(format!("shards/{}.json", &shard[..1]), &output.stdout);
     }
-    assert_says(&directory.master("explore merge shards"), 5, "undecided: nothing was checked");
-    let json = directory.master("explore merge shards --format json");
+    assert_says(&master(&directory, "explore merge shards"), 5, "undecided: nothing was checked");
+    let json = master(&directory, "explore merge shards --format json");
     assert_says(&json, 5, r#""unjudged":2,"#);
     assert_says(&json, 5, r#""undecided":"nothing_judged""#);
 }
 
 #[test]
 fn a_workload_that_succeeds_during_the_faults_is_checked() {
-    let directory = Directory::with_script("cluster servers=1 protocol=raft\nworkload lin-kv rate=20 time=2s\n");
-    let json = directory.master("explore --script s.txt --seeds 1 --faults network --format json");
+    let directory = project_with("cluster servers=1 protocol=raft\nworkload lin-kv rate=20 time=2s\n");
+    let json = master(&directory, "explore --script s.txt --seeds 1 --faults network --format json");
     assert!(json.starts_with("exit code: 0\n") && !json.contains("judged"), "{json}");
 }
 
@@ -46,8 +45,8 @@ fn every_check_after_the_faults_counts_as_evidence() {
     ] {
         let start =
             format!("cluster servers=1 clients=1 protocol={protocol}\nput c1 x 1\nworkload lin-kv rate=0 time=1s\n");
-        let directory = Directory::with_script(&format!("{start}{line}\n"));
-        assert_says(&directory.master("explore --script s.txt --seeds 1 --faults network"), code, "found: 0");
+        let directory = project_with(&format!("{start}{line}\n"));
+        assert_says(&master(&directory, "explore --script s.txt --seeds 1 --faults network"), code, "found: 0");
     }
 }
 
@@ -56,7 +55,7 @@ fn every_check_after_the_faults_counts_as_evidence() {
 fn command_that_ends_after_the_faults_counts_as_evidence() {
     let script = "run \"sh -c 'echo ready; exec sleep 1000'\" network=ip ready=\"ready\"\ncluster servers=1\n\
                   async a = exec s1 \"sleep 1\"\n";
-    let output = Directory::with_script(script).master("explore --script s.txt --seeds 1 --faults network");
+    let output = master(&project_with(script), "explore --script s.txt --seeds 1 --faults network");
     assert!(output.starts_with("exit code: 0\n") && !output.contains("nothing was checked"), "{output}");
 }
 

@@ -2,7 +2,7 @@
 
 use test_needs::needs;
 
-use super::Directory;
+use super::{master, project_with};
 
 /// The check, the case, the arguments of `master`, the content of `s.txt`, the exit code, and a part of the output.
 type Row = (&'static str, &'static str, &'static str, &'static str, i32, &'static str);
@@ -138,7 +138,7 @@ const ROWS: &[Row] = &[
 
 fn run(rows: impl Iterator<Item = &'static Row>) {
     let failures = rows.filter_map(|(check, case, arguments, input, code, says)| {
-        let output = Directory::with_script(input).master(arguments);
+        let output = master(&project_with(input), arguments);
         let is_right = output.starts_with(&format!("exit code: {code}\n")) && output.contains(says);
         (!is_right).then(|| format!("{check}, {case}: expected {code} and `{says}`\n{output}"))
     });
