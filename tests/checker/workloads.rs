@@ -319,17 +319,15 @@ fn tutorial_servers_in_other_languages_use_virtual_time() {
     let path = folder.join("broadcast.js");
     fs::write(&path, page.block("javascript", "^#!")).unwrap();
     takes_the_offer_of_virtual_time(&format!("node {}", quoted(&path)), "broadcast");
-    takes_the_offer_of_virtual_time(
-        &go_program( "broadcast", include_str!("../maelstrom/broadcast.go")),
-        "broadcast",
-    );
+    takes_the_offer_of_virtual_time(&go_program("broadcast", include_str!("../maelstrom/broadcast.go")), "broadcast");
 }
 
 /// Builds a program that uses `examples/maelstrom.go`, and returns its quoted path.
 fn go_program(name: &str, source: &str) -> String {
-let module = format!("module {name}\n\ngo 1.18\n");
-let library = include_str!("../../examples/maelstrom.go");
-quoted(compiled_from("go .", &[("go.mod", &module), ("main.go", source), ("maelstrom/maelstrom.go", library)])) }
+    let module = format!("module {name}\n\ngo 1.18\n");
+    let library = include_str!("../../examples/maelstrom.go");
+    quoted(compiled_from("go .", &[("go.mod", &module), ("main.go", source), ("maelstrom/maelstrom.go", library)]))
+}
 
 /// Checks that a program accepts virtual time where no process may trace others, and does the same in each run, and that it
 /// also passes by the wall clock.

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 use splitbrain_core::base::{ClockRate, Offset, Span};
 
-use crate::support::files::scripts;
 use super::{Record, assert_golden, recorded};
+use crate::support::files::scripts;
 use crate::support::manual::Page;
 use crate::support::project::Project;
 
@@ -67,7 +67,7 @@ fn the_files_of_all_records_are_sound() {
     let project = Project::new();
     let mut types = std::collections::BTreeSet::new();
     for (number, (path, script)) in scripts().into_iter().enumerate() {
-        let output = project.run(&["--in-process", "--out", &number.to_string()], &script);
+        let output = project.run(&["--in-process", "--out", &number.to_string()], script.as_str());
         assert!(output.status.code().is_some_and(|code| code <= 1), "{}", path.display());
         let record = Record::read(&project.join(number.to_string()));
         let (trace, history) = (record.objects("trace.jsonl"), record.objects("history.jsonl"));

@@ -2,8 +2,8 @@
 
 use test_series::one_of;
 
-use crate::support::files::scripts;
 use super::{Record, recorded};
+use crate::support::files::scripts;
 use crate::support::project::Project;
 
 /// Two servers, of which one is killed and comes back, and a client.

@@ -5,11 +5,11 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use tempfile::TempDir;
 use test_needs::needs;
 
 use crate::support::binary::{golden, master_in};
 use crate::support::hosts::master_on;
+use crate::support::project::Project;
 
 const HOSTS: [Option<&str>; 2] = [None, Some("docker")];
 const CLUSTER: &str = "run \"sleep 1000\" network=ip\ncluster servers=2\n";
@@ -34,40 +34,26 @@ const REMOVALS: [(&str, &str, &str); 14] = [
     ("! rmdir $1/top 2> /dev/null", "a/b/deep link top", ""),
 ];
 
-/// The working directory and the `$TMPDIR` of `master`.
-struct Bench {
-    host: Option<&'static str>,
-    work: TempDir,
-    temporary: TempDir,
+/// Runs a script that must pass, and returns all that `master` has printed.
+fn run(project: &Project, host: Option<&str>, arguments: &[&str], commands: &str) -> String {
+    project.write("script.txt", format!("{CLUSTER}{commands}\n"));
+    let mut master = host.map_or_else(|| master_in(project.path()), |host| master_on(host, project.path()));
+    master.args(arguments).arg("script.txt").env("TMPDIR", project.temporary());
+    let output = master.output().unwrap();
+    assert!(output.status.success(), "{host:?}: {}", golden(&output));
+    String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
 }
 
-impl Bench {
-    fn new(host: Option<&'static str>) -> Self {
-        Self { host, work: prepared_in("/tmp"), temporary: tempfile::tempdir_in("/tmp").unwrap() }
-    }
+fn saved_directories(project: &Project) -> Vec<PathBuf> {
+    let entries = fs::read_dir(project.temporary()).unwrap().map(|entry| entry.unwrap().path());
+    entries.filter(|path| path.to_string_lossy().contains("splitbrain-saved-")).collect()
+}
 
-    /// Runs a script that must pass, and returns all that `master` has printed.
-    fn run(&self, arguments: &[&str], commands: &str) -> String {
-        let work = self.work.path();
-        fs::write(work.join("script.txt"), format!("{CLUSTER}{commands}\n")).unwrap();
-        let mut master = self.host.map_or_else(|| master_in(work), |host| master_on(host, work));
-        master.args(arguments).arg("script.txt").env("TMPDIR", self.temporary.path());
-        let output = master.output().unwrap();
-        assert!(output.status.success(), "{:?}: {}", self.host, golden(&output));
-        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
-    }
-
-    fn saved_directories(&self) -> Vec<PathBuf> {
-        let entries = fs::read_dir(&self.temporary).unwrap().map(|entry| entry.unwrap().path());
-        entries.filter(|path| path.to_string_lossy().contains("splitbrain-saved-")).collect()
-    }
-
-    /// Returns the place for the backups of a directory. `printed` must name the only directory of backups.
-    fn backups_of(&self, original: &TempDir, printed: &str) -> PathBuf {
-        let [saved] = &self.saved_directories()[..] else { panic!("{:?}: {printed}", self.saved_directories()) };
-        assert_eq!(printed.matches(&format!("; saved in {}", saved.display())).count(), 1, "{printed}");
-        saved.join(original.path().strip_prefix("/").unwrap())
-    }
+/// Returns the place for the backups of a directory. `printed` must name the only directory of backups.
+fn backups_of(project: &Project, original: &Project, printed: &str) -> PathBuf {
+    let [saved] = &saved_directories(project)[..] else { panic!("{:?}: {printed}", saved_directories(project,)) };
+    assert_eq!(printed.matches(&format!("; saved in {}", saved.display())).count(), 1, "{printed}");
+    saved.join(original.path().strip_prefix("/").unwrap())
 }
 
 fn shell_in(directory: &Path, lines: &str) -> String {
@@ -76,9 +62,9 @@ fn shell_in(directory: &Path, lines: &str) -> String {
     String::from_utf8(output.stdout).unwrap().trim().to_owned()
 }
 
-fn prepared_in(parent: &str) -> TempDir {
-    let directory = tempfile::tempdir_in(parent).unwrap();
-    shell_in(directory.path(), PREPARE);
+fn prepared_in(parent: &str) -> Project {
+    let directory = Project::new_in(parent);
+    directory.shell(PREPARE);
     directory
 }
 
@@ -96,21 +82,21 @@ fn describe(directory: &Path, files: &str) -> Vec<String> {
 }
 
 fn assert_removals_are_saved(host: Option<&'static str>, first_commands: &str) {
-    let bench = Bench::new(host);
+    let project = prepared_in("/tmp");
     let mut commands = vec![first_commands.to_owned()];
     let mut cases = Vec::new();
     for (number, (lines, left, saved)) in REMOVALS.into_iter().enumerate() {
-        fs::write(bench.work.path().join(format!("{number}.sh")), lines).unwrap();
+        project.write(format!("{number}.sh"), lines);
         for original in ["/tmp", "/dev/shm"].map(prepared_in) {
             commands.push(format!("exec s1 \"sh -e {number}.sh {}\"", original.path().display()));
             cases.push((describe(original.path(), saved), original, lines, left, saved));
         }
     }
-    let printed = bench.run(&[], &commands.join("\n"));
+    let printed = run(&project, host, &[], &commands.join("\n"));
     assert!(printed.contains("note: s1 removed or replaced 30 files of yours, for example `/tmp/"), "{printed}");
     for (before, original, lines, left, saved) in cases {
         let case = format!("{host:?}, {original:?}: {lines}");
-        let backups = bench.backups_of(&original, &printed);
+        let backups = backups_of(&project, &original, &printed);
         assert_eq!(files_in(original.path()), left, "{case}");
         assert_eq!(files_in(&backups), saved, "{case}");
         assert_eq!(describe(&backups, saved), before, "{case}");
@@ -137,16 +123,17 @@ fn a_restarted_node_saves_originals_too() {
 #[needs(cc, ptrace)]
 #[test]
 fn files_of_nodes_and_of_the_project_and_failed_removals_leave_nothing() {
-    for bench in HOSTS.map(Bench::new) {
+    for host in HOSTS {
+        let project = prepared_in("/tmp");
         let shared = prepared_in("/tmp");
         let path = shared.path().display();
         let commands = format!(
             "exec s1 \"touch {path}/1 {path}/2\"\nexec s2 \"rm {path}/1 top\"\nkill s1\nrestart s1\n\
              exec s1 \"rm {path}/2\"\n! exec s1 \"rmdir {path}/top\""
         );
-        let printed = bench.run(&[], &commands);
+        let printed = run(&project, host, &[], &commands);
         assert_eq!(files_in(shared.path()), "a/b/deep link top");
-        assert!(bench.saved_directories().is_empty() && !printed.contains("of yours"), "{printed}");
+        assert!(saved_directories(&project,).is_empty() && !printed.contains("of yours"), "{printed}");
     }
 }
 
@@ -159,28 +146,29 @@ fn many_runs_deliver_their_results_and_save_only_the_first_original() {
         (&["test", "--accept", "--deny-warnings", "--repeat", "3"], "wait 1s"),
         (&["explore", "--seeds", "1..3", "--jobs", "1", "--script"], "nemesis for 5s"),
     ] {
-        let bench = Bench::new(None);
+        let project = prepared_in("/tmp");
         let results = prepared_in("/tmp");
         let top = results.path().join("top");
         let commands = format!(
             "exec s1 \"sh -c 'rm -f {0}; echo result > {0}'\"\n{pause}\nexpect exec s2 \"cat {0}\" == result",
             top.display()
         );
-        let printed = bench.run(arguments, &commands);
+        let printed = run(&project, None, arguments, &commands);
         assert_eq!(fs::read_to_string(top).unwrap(), "result\n");
-        assert_eq!(shell_in(&bench.backups_of(&results, &printed), "cat *"), "one", "{arguments:?}");
+        assert_eq!(shell_in(&backups_of(&project, &results, &printed), "cat *"), "one", "{arguments:?}");
     }
 }
 
 #[needs(cc, ptrace)]
 #[test]
 fn a_large_file_is_saved_without_copying() {
-    for bench in HOSTS.map(Bench::new) {
+    for host in HOSTS {
+        let project = prepared_in("/tmp");
         let original = prepared_in("/tmp");
         let large = File::create(original.path().join("large")).unwrap();
         large.set_len(100 << 20).unwrap();
-        let printed = bench.run(&[], &format!("exec s1 \"rm {}/large\"", original.path().display()));
-        let backup = bench.backups_of(&original, &printed).join("large");
+        let printed = run(&project, host, &[], &format!("exec s1 \"rm {}/large\"", original.path().display()));
+        let backup = backups_of(&project, &original, &printed).join("large");
         assert_eq!(backup.metadata().unwrap().ino(), large.metadata().unwrap().ino());
     }
 }
@@ -188,16 +176,17 @@ fn a_large_file_is_saved_without_copying() {
 #[needs(cc, ptrace)]
 #[test]
 fn a_file_that_cannot_be_saved_stays() {
-    for bench in HOSTS.map(Bench::new) {
+    for host in HOSTS {
+        let project = prepared_in("/tmp");
         let original = prepared_in("/tmp");
         let path = original.path().display();
         // A file takes the place of the directory that the backup of `deep` needs.
         let commands = format!(
             "exec s1 \"sh -ec 'rm {path}/link; cd {}/splitbrain-saved-*{path}; touch a'\"\n\
              ! exec s1 \"rm {path}/a/b/deep\"\n! exec s1 \"mv {path}/top {path}/a/b/deep\"",
-            bench.temporary.path().display()
+            project.temporary().display()
         );
-        let printed = bench.run(&[], &commands);
+        let printed = run(&project, host, &[], &commands);
         assert!(printed.contains("because it could not be saved first"), "{printed}");
         assert_eq!(shell_in(original.path(), "cat top a/b/deep"), "one\ntwo");
     }

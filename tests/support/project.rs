@@ -17,6 +17,7 @@ use crate::support::binary::{Run, launcher_in, stdout_of};
 use crate::support::compiler::compiled;
 
 /// A user's working directory. It is removed when it is dropped.
+#[derive(Debug)]
 pub struct Project {
     directory: TempDir,
     temporary: OnceLock<TempDir>,
@@ -60,9 +61,10 @@ impl Project {
         self.path().join(path)
     }
 
-    /// Returns the `TMPDIR` of [`Self::command`], which is outside the project.
+    /// Returns the `TMPDIR` of [`Self::command`], which is next to the project.
     pub fn temporary(&self) -> &Path {
-        self.temporary.get_or_init(|| tempfile::tempdir().expect("a temporary directory")).path()
+        let parent = self.path().parent().expect("it was created in one");
+        self.temporary.get_or_init(|| tempfile::tempdir_in(parent).expect("a temporary directory")).path()
     }
 
     /// Writes a file, and creates its directories.

@@ -3,8 +3,8 @@
 use splitbrain_core::base::Draw;
 use test_needs::needs;
 
-use crate::support::text::assert_in_order;
 use super::{batch, c_project, gdb, master, project_with, run};
+use crate::support::text::assert_in_order;
 
 #[needs(cc, gdb, ptrace, fixed_addresses)]
 #[test]

@@ -2,11 +2,11 @@
 
 use test_needs::needs;
 
-use crate::support::text::assert_in_order;
 use super::{batch, c_project, debug, gdb, master, run};
 use crate::support::hosts::master_on;
 use crate::support::project::Project;
 use crate::support::pseudo_terminal::seen::Seen;
+use crate::support::text::assert_in_order;
 
 #[needs(cc, gdb, ptrace)]
 #[test]

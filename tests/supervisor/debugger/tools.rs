@@ -5,11 +5,11 @@ use std::process::Command;
 
 use test_needs::needs;
 
-use crate::support::text::assert_in_order;
 use super::{batch, c_project, debug, master, run, text};
 use crate::support::binary::Run;
 use crate::support::messages::assert_output;
 use crate::support::project::Project;
+use crate::support::text::assert_in_order;
 
 #[needs(cc, gdb, ptrace)]
 #[test]
