@@ -195,17 +195,18 @@ fn a_file_that_cannot_be_saved_stays() {
 #[needs(cc, ptrace)]
 #[test]
 fn backups_survive_a_node_that_clears_the_temporary_directory() {
-    for bench in HOSTS.map(Bench::new) {
+    for host in HOSTS {
+        let project = prepared_in("/tmp");
         let original = prepared_in("/tmp");
-        fs::write(bench.temporary.path().join("old"), "three\n").unwrap();
+        fs::write(project.temporary().join("old"), "three\n").unwrap();
         let path = original.path().display();
-        let temporary = bench.temporary.path().display();
+        let temporary = project.temporary().display();
         let commands = format!("exec s1 \"sh -ec 'rm {path}/top; rm -r {temporary}/old {temporary}/*-saved-*'\"");
-        let printed = bench.run(&[], &commands);
+        let printed = run(&project, host, &[], &commands);
         let named = printed.lines().filter_map(|line| Some(Path::new(line.split_once("; saved in ")?.1)));
         let [saved] = named.filter(|directory| directory.exists()).collect::<Vec<_>>()[..] else { panic!("{printed}") };
         let contents = shell_in(saved, "find . -type f -exec cat {} + | sort");
         fs::remove_dir_all(saved).unwrap();
-        assert_eq!(contents, "one\nthree", "{:?}", bench.host);
+        assert_eq!(contents, "one\nthree", "{host:?}");
     }
 }
