@@ -107,7 +107,7 @@ install_test_programs() {
     python3:python3-venv perl:perl cc:gcc g++:g++ make:make npm:npm chromium:chromium
     /usr/bin/go:golang-go /usr/bin/node:nodejs /usr/bin/ruby:ruby /usr/bin/javac:default-jdk-headless
     redis-server:redis-server redis-cli:redis-tools etcd:etcd-server etcdctl:etcd-client
-    groff:groff-base openssl:openssl pgrep:procps setpriv:util-linux taskset:util-linux strace:strace gdb:gdb
+    groff:groff-base openssl:openssl /bin/ps:procps setpriv:util-linux taskset:util-linux strace:strace gdb:gdb
     serf:serf dqlite-demo:go-dqlite curl:curl redis-sentinel:redis-sentinel /usr/sbin/slapd:slapd ldapadd:ldap-utils
     /usr/sbin/nats-server:nats-server pg_ctlcluster:postgresql
   )

@@ -7,7 +7,9 @@ use test_needs::needs;
 
 use crate::support::binary::golden;
 use crate::support::messages::assert_output;
+use crate::support::process_state::limited;
 use crate::support::project::Project;
+use crate::support::waiting::with_sufficient_limit;
 
 /// Returns what `master check` prints about a history.
 fn output_of(history: &str, options: &[&str]) -> String {
@@ -258,21 +260,22 @@ fn the_wall_limit_ends_a_check_with_a_verdict() {
     let folder = Project::new();
     let write = "{:process 0, :type :invoke, :f :write, :value 1}\n{:process 0, :type :ok, :f :write, :value 1}\n";
     folder.write("history", write);
-    let (input, _open) = std::io::pipe().expect("a pipe");
-    let mut master = Command::new(env!("CARGO_BIN_EXE_master"));
-    master.args(["check", "-", "history", "--wall-limit", "2"]).current_dir(folder.path()).stdin(input);
-    let output = golden(&master.output().expect("the master"));
-    let verdict = "-: undecided: the check reached its limit of 2 s";
+    let (seconds, output) = with_sufficient_limit("history: holds: 1 operation", |seconds| {
+        let (input, _open) = std::io::pipe().expect("a pipe");
+        let mut master = Command::new(env!("CARGO_BIN_EXE_master"));
+        master.args(["check", "-", "history", "--wall-limit", seconds]).current_dir(folder.path()).stdin(input);
+        golden(&master.output().expect("the master"))
+    });
+    let verdict = &format!("-: undecided: the check reached its limit of {seconds} s");
     assert!(output.starts_with("exit code: 5\n") && output.contains(verdict), "{output}");
-    assert!(output.contains("history: holds: 1 operation"), "{output}");
 }
 
 #[needs(linux)]
 #[test]
 fn a_history_that_does_not_fit_into_memory_is_undecided() {
-    let mut master = Command::new("prlimit");
-    master.args(["--data=200000000", "--core=0", env!("CARGO_BIN_EXE_master"), "check", "/dev/zero"]);
-    let output = golden(&master.output().expect("the program prlimit, of util-linux"));
+    let mut master = limited("ulimit -d 200000", env!("CARGO_BIN_EXE_master"));
+    master.args(["check", "/dev/zero"]);
+    let output = golden(&master.output().expect("the master"));
     assert!(
         output.starts_with("exit code: 5\n") && output.contains("undecided: the check ran out of memory"),
         "{output}"

@@ -6,8 +6,8 @@ use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
 use crate::support::messages::{assert_output, message};
-use crate::support::project::Project;
-use crate::support::python::python_interpreter;
+use crate::support::project::{Project, quoted};
+use crate::support::python::python_word;
 
 const RESTART: &str = "workload durable rate=10 time=1s\nwait 500ms\nkill all\nwait 2s\nrestart all\n";
 
@@ -78,7 +78,7 @@ fn commands_are_retried_while_a_server_recovers() {
         "run \"sh STORE serve {{data}}\" network=ip read=\"sh STORE read {{data}} {{key}}\" \
          write=\"sh STORE write {{data}} {{key}} {{value}}\"\ncluster servers=1\n{RESTART}"
     );
-    let script = script.replace("STORE", store.to_str().expect("UTF-8"));
+    let script = script.replace("STORE", &quoted(&store));
     assert_verdict(&script, 0, "durable: valid");
     assert_verdict(&script.replace("{value}", "7{value}"), 1, "s1 returned 71000000");
 }
@@ -117,7 +117,7 @@ fn a_search_finds_a_store_that_forgets() {
     let folder = Project::new();
     let out = folder.path().to_str().expect("UTF-8");
     let search = "explore --gateway redis --workload durable --servers 1 --seeds 1".split(' ');
-    let program = format!("{} tests/sockets/store.py", python_interpreter());
+    let program = format!("{} tests/sockets/store.py", python_word());
     let search: Vec<_> = search.chain(["--run", &program, "--out", out]).collect();
     let found = golden(&Run::start(&search, "").end());
     assert!(found.starts_with("exit code: 1\n") && found.contains(": missing on s1"), "{found}");

@@ -7,7 +7,7 @@ use test_needs::needs;
 use crate::support::binary::{Run, golden};
 use crate::support::messages::assert_output;
 use crate::support::project::Project;
-use crate::support::python::python_interpreter;
+use crate::support::python::python_word;
 
 const STORE: &str = "run \"python3 tests/sockets/store.py {data}/store\" gateway=redis\n";
 
@@ -71,9 +71,9 @@ fn random_faults_are_injected_into_a_user_script() {
 fn a_store_that_forgets_is_found() {
     let folder = Project::new();
     let out = folder.path().to_str().expect("UTF-8");
-    let python = python_interpreter();
+    let python = python_word();
     let explore = |program: &str, seeds: &str| {
-        let program = &program.replacen("python3", python, 1);
+        let program = &program.replacen("python3", &python, 1);
         let search =
             ["explore", "--run", program, "--gateway", "redis", "--servers", "1", "--seeds", seeds, "--out", out];
         Run::start(&search, "").end()

@@ -282,7 +282,7 @@ fn built_in_stores_are_linearizable_under_a_workload() {
 }
 
 /// The documentation has a program with a bug, a command, its output, and the repaired program.
-#[needs(python3)]
+#[needs("python3 >= 3.10")]
 #[test]
 #[ignore = "slow"]
 fn documented_failing_run_matches_its_output() {
@@ -366,7 +366,7 @@ fn go_library_uses_virtual_time() {
     takes_the_offer_of_virtual_time(&program, "g-counter");
 }
 
-#[needs(javac)]
+#[needs(java, javac)]
 #[test]
 #[ignore = "slow"]
 fn java_library_uses_virtual_time() {

@@ -7,9 +7,9 @@ use std::thread;
 
 use test_needs::needs;
 
-use crate::support::binary::Run;
+use crate::support::binary::{Run, path_with_programs, record_named_in};
 use crate::support::messages::message;
-use crate::support::project::Project;
+use crate::support::project::{Project, quoted};
 use crate::support::pseudo_terminal::PseudoTerminal;
 use crate::support::pseudo_terminal::seen::Seen;
 
@@ -220,17 +220,19 @@ fn a_terminal_shows_a_warning_once() {
     let folder = Project::new();
     folder.write("a.txt", "cluster servers=1\nkill s1\nkill s1\n");
     for (command, shown, written) in [
-        ("$0 -v a.txt", 1, 0),
-        ("$0 a.txt", 1, 0),
-        ("$0 -v a.txt > out", 1, 1),
-        ("$0 -v a.txt 2> out", 1, 1),
-        ("$0 -v a.txt > out 2>&1", 0, 1),
+        ("master -v a.txt", 1, 0),
+        ("master a.txt", 1, 0),
+        ("master -v a.txt > out", 1, 1),
+        ("master -v a.txt 2> out", 1, 1),
+        ("master -v a.txt > out 2>&1", 0, 1),
     ] {
         folder.write("out", "");
         let mut shell = Command::new("sh");
         let command = format!("{command}; echo the end");
-        let mut seen =
-            Seen::start("xterm", shell.args(["-c", &command, env!("CARGO_BIN_EXE_master")]).current_dir(folder.path()));
+        let mut seen = Seen::start(
+            "xterm",
+            shell.args(["-c", &command]).env("PATH", path_with_programs()).current_dir(folder.path()),
+        );
         seen.wait_for("the end");
         let out = folder.read("out");
         assert_eq!((seen.text.matches(WARNING).count(), out.matches(WARNING).count()), (shown, written), "{command}");
@@ -278,7 +280,7 @@ fn the_transcript_can_be_switched_on_and_off() {
 fn only_what_commands_print_goes_into_a_file() {
     let folder = Project::new();
     let mut shell = Command::new("sh");
-    shell.args(["-c", "exec \"$0\" > out", env!("CARGO_BIN_EXE_master")]).current_dir(folder.path());
+    shell.args(["-c", "exec master > out"]).env("PATH", path_with_programs()).current_dir(folder.path());
     let mut seen = Seen::start("xterm", &shell);
     let lines =
         [("cluster servers=1 clients=1", "started s1 c1"), ("put c1 a 1", "success"), ("get c1 a", ""), ("exit", "")];
@@ -314,17 +316,17 @@ fn errors_and_transcripts_are_colored_only_on_a_terminal() {
     fs::write(&file, "cluster servers=1 clients=1\nput c1 a 1\nexpect stores equal\n").expect("our folder");
     let master = |command: &str, no_color: &str| {
         let mut shell = Command::new("sh");
-        shell.args(["-c", command, env!("CARGO_BIN_EXE_master")]).current_dir(folder.path());
+        shell.args(["-c", command]).env("PATH", path_with_programs()).current_dir(folder.path());
         shell.env("NO_COLOR", no_color).env("CLICOLOR_FORCE", "1");
         let mut seen = Seen::start("xterm", &shell);
         seen.wait_for("the end");
         seen.text.clone()
     };
-    let shown = master("$0 -v script.txt; echo gte | $0; echo the end", "");
+    let shown = master("master -v script.txt; echo gte | master; echo the end", "");
     assert!(shown.contains("\u{1b}[1mput c1 a 1\u{1b}[0m") && shown.contains(&format!("{RED}error:")), "{shown}");
-    let plain = master("$0 -v script.txt; echo gte | $0; echo the end", "1");
+    let plain = master("master -v script.txt; echo gte | master; echo the end", "1");
     assert!(!plain.contains('\u{1b}'), "{plain}");
-    master("$0 -v script.txt > out 2>&1; echo gte | $0 >> out 2>&1; echo the end", "");
+    master("master -v script.txt > out 2>&1; echo gte | master >> out 2>&1; echo the end", "");
     let out = folder.read("out");
     assert!(out.contains("put c1 a 1") && out.contains("error: ") && !out.contains('\u{1b}'), "{out}");
 }
@@ -491,8 +493,8 @@ fn the_record_holds_what_was_typed_as_a_script() {
 fn a_run_that_stops_at_the_prompt_leaves_its_record() {
     let (_, err, code) = type_at_the_prompt(&[], "run \"sh -c 'exit 7'\"\njoinServer 0\n");
     assert_eq!(code, Some(3), "{err}");
-    let folder = err.lines().last().and_then(|line| line.strip_prefix("show: master show ")).expect("it is named last");
-    let trace = fs::read_to_string(format!("{folder}/trace.jsonl")).expect("a trace");
+    let folder = record_named_in(&err).expect("it is named last");
+    let trace = fs::read_to_string(folder.join("trace.jsonl")).expect("a trace");
     let stopped = r#""kind":"stopped","text":"s0 died: exit status 7","stop":{"kind":"node_died","node":"s0"}}"#;
     assert!(trace.trim_end().ends_with(stopped), "{trace}");
     fs::remove_dir_all(folder).expect("it is ours");
@@ -510,18 +512,19 @@ fn consensus_servers_that_join_one_by_one_behave_as_in_a_script() {
     }
 }
 
+#[needs(sed)]
 #[test]
 fn all_consensus_servers_get_one_list_of_members_and_a_late_join_is_refused() {
-    let server = env!("CARGO_BIN_EXE_server");
+    let server = quoted(env!("CARGO_BIN_EXE_server"));
     let joins = "joinServer 1\njoinServer 2\njoinServer 3\nwait 1s";
     let declaring = r#"sed -u 's/"type":"init_ok"/&,"agreement":"consensus"/'"#;
     let directory = Project::new();
     let wrapper = directory.join("declaring.sh");
-    fs::write(&wrapper, format!("'{server}' | {declaring}")).unwrap();
+    fs::write(&wrapper, format!("{server} | {declaring}")).unwrap();
     let cases = [
         ("cluster servers=3 protocol=raft".to_owned(), 3),
         (format!("run \"{server}\" agreement consensus\n{joins}"), 3),
-        (format!("run \"sh {}\"\n{joins}", wrapper.display()), 1),
+        (format!("run \"sh {}\"\n{joins}", quoted(&wrapper)), 1),
     ];
     for (index, (start, count)) in cases.into_iter().enumerate() {
         let record = directory.join(index.to_string());

@@ -1,12 +1,12 @@
 //! Tests what `master` shows on a terminal that has a width: messages, progress, long waits, and Ctrl-C at the prompt.
 
-use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use regex::Regex;
 use test_needs::needs;
 
-use crate::support::binary::{Run, master_in};
+use crate::support::binary::{Run, master_in, path_with_programs};
 use crate::support::messages::message;
 use crate::support::project::Project;
 use crate::support::pseudo_terminal::seen::Seen;
@@ -15,12 +15,11 @@ const CTRL_C: &str = "\u{3}";
 /// Moves the cursor to the beginning of its line, and erases the line.
 const ERASE: &str = "\r\u{1b}[K";
 
-/// Starts a line of the shell on a terminal with so many columns. `$0` is `master`.
+/// Starts a line of the shell on a terminal with so many columns. `master` is on the `PATH`.
 fn on_a_terminal(columns: usize, folder: &Path, line: &str) -> Seen {
-    // A shell that starts the tests in the background lets them inherit an ignored SIGINT.
-    let mut shell = Command::new("env");
-    shell.args(["--default-signal=INT", "sh"]);
-    shell.args(["-c", &format!("stty cols {columns} rows 24; {line}"), env!("CARGO_BIN_EXE_master")]);
+    let mut shell = Command::new("sh");
+
+    shell.args(["-c", &format!("stty cols {columns} rows 24; {line}")]).env("PATH", path_with_programs());
     Seen::start("xterm", shell.current_dir(folder).env("TMPDIR", folder))
 }
 
@@ -28,17 +27,10 @@ fn on_a_terminal(columns: usize, folder: &Path, line: &str) -> Seen {
 fn shown(columns: usize, folder: &Path, line: &str) -> String {
     let mut seen = on_a_terminal(columns, folder, &format!("{line}; echo THE-END"));
     seen.wait_for("THE-END");
-    // On a busy machine, any run may show progress.
+    // On a busy machine, any run may show progress, and notes on what it waits for.
     let parts = seen.text.split("THE-END").next().unwrap_or_default().split(ERASE);
-    parts.filter(|part| !part.starts_with("running ")).collect::<String>().replace("\r\n", "\n")
-}
-
-fn folder_with(files: &[(&str, &str)]) -> Project {
-    let folder = Project::new();
-    for (name, text) in files {
-        folder.write(name, text);
-    }
-    folder
+    let text = parts.filter(|part| !part.starts_with("running ")).collect::<String>().replace("\r\n", "\n");
+    Regex::new(r"(?s)note: waiting.*?limit\)\n").unwrap().replace_all(&text, "").into_owned()
 }
 
 /// Types a line at the prompt, and waits for a part of its answer.
@@ -59,13 +51,10 @@ fn wait_for_words(seen: &mut Seen, phrase: &str) {
 fn messages_are_broken_between_words_on_a_terminal_and_nowhere_else() {
     const COLUMNS: usize = 50;
     let script = "cluster servers=3 clients=1 protocol=raft\npartition s1 | s2 | s3\nput c1 a 1\nstabilize\n";
-    let folder = folder_with(&[("fails.txt", script), ("mistake.txt", "cluster servers=1\nwait 1h\n")]);
+    let folder = Project::with_files(&[("fails.txt", script), ("mistake.txt", "cluster servers=1\nwait 1h\n")]);
     for arguments in ["--out record --force --trace-hash fails.txt", "mistake.txt", "explore --shard 0/3"] {
-        let seen = shown(COLUMNS, folder.path(), &format!("$0 {arguments}; $0 {arguments} 2> file"));
-        // A note on a slow run is shown on the terminal only.
-        if seen.contains("note: waiting") {
-            continue;
-        }
+        let seen = shown(COLUMNS, folder.path(), &format!("master {arguments}; master {arguments} 2> file"));
+
         let written = folder.read("file");
         let (commands, prose): (Vec<_>, Vec<_>) = seen.lines().partition(|line| line.starts_with("repeat: "));
         assert!(prose.iter().all(|line| line.chars().count() <= COLUMNS), "{seen}");
@@ -80,7 +69,7 @@ fn messages_are_broken_between_words_on_a_terminal_and_nowhere_else() {
 fn a_transcript_keeps_its_lines_except_for_warnings() {
     let value = "long".repeat(12);
     let script = format!("cluster servers=1 clients=1\nput c1 a {value}\nkill s1\nkill s1\n");
-    let seen = shown(30, folder_with(&[("a.txt", &script)]).path(), "$0 -v --in-process a.txt");
+    let seen = shown(30, Project::with_files(&[("a.txt", &script)]).path(), "master -v --in-process a.txt");
     assert!(seen.contains(&format!(" put c1 a {value}\n")), "{seen}");
     assert!(seen.contains("         ! server 1 is already\n             dead\n"), "{seen}");
 }
@@ -88,9 +77,12 @@ fn a_transcript_keeps_its_lines_except_for_warnings() {
 #[test]
 fn a_script_of_passing_checks_says_so_only_on_a_terminal() {
     let script = "cluster servers=1 clients=1\nput c1 a 1\nexpect get c1 a == 1\nverify linearizable\n";
-    let folder =
-        folder_with(&[("a", script), ("warns", &format!("{script}restart s1\n")), ("none", "cluster servers=1\n")]);
-    let shown = |line| shown(200, folder.path(), &format!("NO_COLOR=1 $0 --in-process {line}"));
+    let folder = Project::with_files(&[
+        ("a", script),
+        ("warns", &format!("{script}restart s1\n")),
+        ("none", "cluster servers=1\n"),
+    ]);
+    let shown = |line| shown(200, folder.path(), &format!("NO_COLOR=1 master --in-process {line}"));
     assert_eq!(shown("a > out"), "passed: 2 checks held\n");
     assert!(shown("warns > out").ends_with("\npassed: 2 checks held, with 1 warning\n"));
     assert!(!shown("--deny-warnings warns").contains("passed"));
@@ -105,8 +97,8 @@ fn progress_stays_in_one_line_and_is_erased_before_the_report() {
         ("--seeds 1..100000000", "schedules, found: 0", "no failure found in "),
         ("--scope servers=5,operations=4,faults=4", "so far: ", "scope "),
     ] {
-        let folder = folder_with(&[]);
-        let mut seen = on_a_terminal(COLUMNS, folder.path(), &format!("exec $0 explore --jobs 1 {arguments}"));
+        let folder = Project::new();
+        let mut seen = on_a_terminal(COLUMNS, folder.path(), &format!("exec master explore --jobs 1 {arguments}"));
         seen.wait_for(progress);
         seen.signal("INT");
         seen.wait_for(&format!("{ERASE}{report}"));
@@ -121,9 +113,9 @@ fn progress_stays_in_one_line_and_is_erased_before_the_report() {
 fn the_last_line_of_a_test_for_maelstrom_is_its_verdict() {
     let program = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/maelstrom/workloads.py");
     for (bug, verdict) in [("", "passed"), ("trims", "failed")] {
-        let folder = folder_with(&[]);
+        let folder = Project::new();
         let test =
-            format!("$0 maelstrom test -w echo --time-limit 2 --node-count 1 --bin python3 '{program}' echo {bug}");
+            format!("master maelstrom test -w echo --time-limit 2 --node-count 1 --bin python3 '{program}' echo {bug}");
         let seen = shown(80, folder.path(), &test);
         assert!(seen.ends_with(&format!("\n# verdict: {verdict}\n")), "{seen}");
         assert_eq!(seen.contains("\nshow: master show "), verdict == "failed", "{seen}");
@@ -136,19 +128,19 @@ fn the_last_line_of_a_test_for_maelstrom_is_its_verdict() {
 #[test]
 #[ignore = "slow"]
 fn a_long_wait_says_what_it_waits_for() {
-    let folder = folder_with(&[
+    let folder = Project::with_files(&[
         ("hangs.txt", "run \"sleep 1000\"\njoinServer s1\n"),
         ("deaf.txt", "run \"sleep 1000\"\nnodes 1\n"),
         ("long.txt", "cluster servers=3 protocol=raft\nwait 10000min\n"),
     ]);
     let waits = [
-        ("exec $0 --step-limit 900 hangs.txt", "s1 to finish a step; the limit is 900 s (--step-limit)"),
-        ("exec $0 --time wall deaf.txt", "n0 to respond to `init`; the limit is 60s"),
+        ("exec master --step-limit 900 hangs.txt", "s1 to finish a step; the limit is 900 s (--step-limit)"),
+        ("exec master --time wall deaf.txt", "n0 to respond to `init`; the limit is 60s"),
         (
-            "exec $0 --in-process --wall-limit 900 long.txt",
+            "exec master --in-process --wall-limit 900 long.txt",
             "`wait 600000s` (long.txt:2); the limit is 900 s (--wall-limit)",
         ),
-        ("mkfifo pipe; exec $0 <> pipe", "the end of the script from standard input (no time limit)"),
+        ("mkfifo pipe; exec master <> pipe", "the end of the script from standard input (no time limit)"),
     ];
     // All wait at the same time.
     for (mut seen, awaited) in waits.map(|(line, awaited)| (on_a_terminal(100, folder.path(), line), awaited)) {
@@ -161,8 +153,8 @@ fn a_long_wait_says_what_it_waits_for() {
 /// The recorded script waits for as long as the command did, and so repeats the run.
 #[test]
 fn ctrl_c_ends_a_wait_and_the_cluster_stays() {
-    let folder = folder_with(&[]);
-    let mut seen = on_a_terminal(80, folder.path(), "exec $0 --out typed");
+    let folder = Project::new();
+    let mut seen = on_a_terminal(80, folder.path(), "exec master --out typed");
     enter(&mut seen, "cluster servers=3 clients=1 protocol=raft", "started");
     enter(&mut seen, "put c1 a 1", "success");
     enter(&mut seen, "wait 10000min", "note: waiting for ");
@@ -183,8 +175,8 @@ fn ctrl_c_ends_a_wait_and_the_cluster_stays() {
 
 #[test]
 fn after_ctrl_c_in_another_command_the_script_says_that_it_does_not_repeat_the_run() {
-    let folder = folder_with(&[]);
-    let mut seen = on_a_terminal(80, folder.path(), "exec $0 --out typed");
+    let folder = Project::new();
+    let mut seen = on_a_terminal(80, folder.path(), "exec master --out typed");
     enter(&mut seen, "cluster servers=3 clients=1 protocol=raft", "started");
     enter(&mut seen, "workload lin-kv time=10000min", "ok\r\n");
     enter(&mut seen, "require ok > 1", "note: waiting for ");
@@ -207,10 +199,10 @@ echo '{"src":"s1","dest":"clock","body":{"type":"done","step":1}}'
 echo $$ > "$1"
 exec sleep 1000
 "#;
-    let folder = folder_with(&[("node.sh", HANGS_BEHIND_INIT)]);
-    let [node, process] = ["node.sh", "process"].map(|name| folder.join(name));
-    let mut seen = on_a_terminal(200, folder.path(), "exec $0 --out typed");
-    enter(&mut seen, &format!("run \"sh {} {}\"", node.display(), process.display()), "ok\r\n");
+    let folder = Project::with_files(&[("node.sh", HANGS_BEHIND_INIT)]);
+
+    let mut seen = on_a_terminal(200, folder.path(), "exec master --out typed");
+    enter(&mut seen, "run \"sh node.sh process\"", "ok\r\n");
     enter(&mut seen, "cluster servers=1 clients=1", "started");
     enter(&mut seen, "put c1 a 1", "note: waiting for s1 to finish a step");
     seen.press(CTRL_C);
@@ -218,7 +210,7 @@ exec sleep 1000
     seen.press(CTRL_C);
     seen.wait_for(&format!("error: {}", message("interrupted", &[])));
     seen.assert_left(130);
-    let process = fs::read_to_string(process).expect("the node has written it");
+    let process = folder.read("process");
     assert!(!Path::new("/proc").join(process.trim()).exists(), "the node is left");
     let script = folder.read("typed/script.txt");
     assert!(script.ends_with("\nput c1 a 1\n"), "{script}");
@@ -230,14 +222,14 @@ fn long_run_is_truncated_at_its_wrong_response_unless_piped() {
         "cluster servers=2 clients=2\n{}cut s1 s2\nput c1 a 2\nexpect get c2 a == 2\nwait 1s\n",
         "put c1 a 1\n".repeat(100)
     );
-    let folder = folder_with(&[("long.txt", &script)]);
+    let folder = Project::with_files(&[("long.txt", &script)]);
     let verdict =
         ["✗ `expect get c2 a == 2` failed: found the value `1` (at 0.204000)", "what led to it: --why 'c2 get a'"];
-    let excerpt = shown(80, folder.path(), "NO_COLOR=1 $0 show long.txt");
+    let excerpt = shown(80, folder.path(), "NO_COLOR=1 master show long.txt");
     let lines: Vec<_> = excerpt.lines().collect();
     assert!(lines.len() < 70 && lines.ends_with(&verdict) && excerpt.contains("✗ get a: 1"), "{excerpt}");
     // Nothing is written past the pager, whose first lines are the verdict.
-    let paged = shown(80, folder.path(), "$0 show long.txt | cat");
+    let paged = shown(80, folder.path(), "master show long.txt | cat");
     let lines: Vec<_> = paged.lines().collect();
     assert!(lines.len() > 500 && lines.starts_with(&verdict), "{paged}");
     assert!(lines.iter().all(|line| line.chars().count() <= 80), "{paged}");

@@ -143,7 +143,7 @@ fn a_crash_before_the_first_acknowledged_write_passes_unless_the_whole_load_has_
     assert_says(&crashes(r#"{"type": "error", "code": 11}"#), 5, "no write was acknowledged");
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(grep, namespaces, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn each_canonical_outcome_is_tried_and_its_script_fails_again() {

@@ -99,7 +99,7 @@ fn a_crash_at_a_call_excuses_no_command_that_had_failed_before() {
     assert!(output.starts_with("exit code: 1\n") && output.contains("`false` on c1"), "{output}");
 }
 
-#[needs(ptrace)]
+#[needs(bash, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn commands_that_miss_the_faults_are_a_warning() {

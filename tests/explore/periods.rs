@@ -7,15 +7,14 @@ use test_needs::needs;
 use crate::support::binary::golden;
 use crate::support::messages::assert_output;
 use crate::support::project::Project;
-use crate::support::python::python_interpreter;
 
 /// Runs `master` with a script in `s.txt`, in which `PYTHON` stands for the interpreter.
 fn master(directory: &Project, script: &str, arguments: &str) -> String {
-    let python = format!("{} -S", python_interpreter());
-    directory.write("s.txt", script.replace("PYTHON", &python));
+    let python = "python3 -S";
+    directory.write("s.txt", script.replace("PYTHON", python));
     directory.write("udp_counter.py", include_str!("udp_counter.py"));
     let output = directory.run_line(arguments);
-    golden(&output).replace(&python, "PYTHON")
+    golden(&output).replace(python, "PYTHON")
 }
 
 fn in_new_directory(script: &str, arguments: &str) -> String {

@@ -7,10 +7,10 @@ use test_needs::needs;
 
 use crate::support::binary::golden;
 use crate::support::project::Project;
-use crate::support::python::python_interpreter;
+use crate::support::python::python_word;
 
 fn project_with_store(mode: &str) -> Project {
-    let run = format!("run \"{} log_store.py {mode}\"", python_interpreter());
+    let run = format!("run \"{} log_store.py {mode}\"", python_word());
     let project = Project::with_script(&format!("{run}\nnodes 1\nworkload durable rate=5 time=8s\n"));
     project.write("log_store.py", include_str!("log_store.py"));
     project

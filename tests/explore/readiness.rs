@@ -6,7 +6,7 @@ use test_needs::needs;
 
 use crate::support::binary::golden;
 use crate::support::project::Project;
-use crate::support::python::python_interpreter;
+use crate::support::python::python_word;
 
 /// The ways in which a script can say when faults happen.
 const ENDINGS: [&str; 2] = ["", "nemesis for 3s\nexpect alive s1\n"];
@@ -22,7 +22,7 @@ fn master(script: &str, arguments: &str) -> (String, Vec<String>) {
 }
 
 fn script(variant: &str, ending: &str) -> String {
-    let command = format!("{} -S quorum.py {{id}} {{data}} {variant}", python_interpreter());
+    let command = format!("{} -S quorum.py {{id}} {{data}} {variant}", python_word());
     format!("run \"{command}\" network=ip ready=\"ready\"\ncluster servers=3\n{ending}")
 }
 

@@ -29,7 +29,7 @@ use splitbrain_script::LineParser;
 use test_series::one_of;
 
 use crate::support::binary::{Run, golden};
-use crate::support::project::Project;
+use crate::support::project::{Project, quoted};
 
 const fn scope(servers: u8, operations: u8, faults: u8) -> Scope {
     Scope { servers, operations, faults }
@@ -363,7 +363,8 @@ fn a_fault_without_effect_is_no_endless_exchange() {
 }
 
 fn explored(arguments: &str) -> String {
-    let arguments: Vec<_> = ["explore"].into_iter().chain(arguments.split(' ')).collect();
+    let words = shlex::split(arguments).unwrap();
+    let arguments: Vec<_> = ["explore"].into_iter().chain(words.iter().map(String::as_str)).collect();
     golden(&Run::start(&arguments, "").end())
 }
 
@@ -398,7 +399,7 @@ fn planted_bugs_are_found_with_scripts_that_fail_only_with_them() {
 #[ignore = "slow"]
 fn a_failure_is_the_same_on_any_number_of_threads() {
     let folder = Project::new();
-    let out = folder.path().display();
+    let out = quoted(&folder);
     let with =
         |jobs| explored(&format!("--plant gossip-never-stabilizes --scope --format json --jobs {jobs} --out {out}"));
     let alone = with(1);

@@ -21,8 +21,8 @@ use test_needs::needs;
 use crate::support::binary::{Run, golden, kill};
 use crate::support::manual::Page;
 use crate::support::messages::assert_output;
-use crate::support::project::Project;
-use crate::support::python::python_interpreter;
+use crate::support::project::{Project, quoted};
+use crate::support::python::python_word;
 
 /// The first seed that finds each bug, as `cargo bench --profile release --bench explore -- planted` prints it. In a
 /// debug build an assertion may find a bug with an earlier seed.
@@ -293,7 +293,7 @@ fn resettable_process_is_reused_for_the_next_schedule() {
         let folder = Project::new();
         let explore = |way: &str| {
             let notes = folder.join(way);
-            let run = format!("{interpreter} tests/maelstrom/{program} {} {way}", notes.display());
+            let run = format!("{interpreter} tests/maelstrom/{program} {} {way}", quoted(&notes));
             let seeds = format!("1..{SCHEDULES}");
             let program = ["explore", "--run", &run, "--servers", "2", "--workload", "echo"];
             // A supervisor cannot set back what a program has drawn by chance, so it starts new processes.
@@ -358,7 +358,7 @@ fn a_script_that_shows_the_bug_of_a_program_is_saved() {
 }
 
 /// By the wall clock a script may fail in one run and not in the next, so the report says how often it failed.
-#[needs(perl)]
+#[needs(sed, perl)]
 #[test]
 #[ignore = "slow"]
 fn failure_rate_is_reported_in_real_time() {
@@ -373,7 +373,7 @@ fn failure_rate_is_reported_in_real_time() {
         "perl -e '{call}'\nread -r line\nprintf '{answer}' $(echo \"$line\" | sed -E '{pattern}')\nread -r line\nexit 3\n"
     );
     fs::write(&program, text).expect("it is saved");
-    let program = format!("sh {}", program.display());
+    let program = format!("sh {}", quoted(&program));
     let search = ["explore", "--run", &program, "--workload", "echo", "--seeds", "1", "--out"];
     let output = Run::start(&[&search[..], &[out.to_str().expect("UTF-8")]].concat(), "").end();
     assert_eq!(output.status.code(), Some(1), "{}", golden(&output));
@@ -437,7 +437,7 @@ fn a_search_that_finds_nothing_says_what_it_has_tried_with_any_number_of_jobs() 
 fn a_program_that_saves_nothing_is_found_and_one_that_saves_passes_the_script() {
     let folder = Project::new();
     let out = folder.path().to_str().expect("UTF-8");
-    let program = format!("{} tests/maelstrom/raft.py saves-nothing", python_interpreter());
+    let program = format!("{} tests/maelstrom/raft.py saves-nothing", python_word());
     let explore = |more: &[&str]| {
         let search = ["explore", "--run", &program, "--servers", "1", "--out", out];
         Run::start(&[&search, more].concat(), "").end()

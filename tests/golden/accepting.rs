@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::os::unix::fs::symlink;
-use std::process::{Child, Command};
+use std::process::Child;
 
 use nix::fcntl::{Flock, FlockArg};
 use nix::sys::signal::{Signal, kill};
@@ -11,7 +11,6 @@ use nix::unistd::Pid;
 use test_needs::needs;
 
 use super::SMALL;
-use super::termination::WaitingScript;
 use crate::support::messages::message;
 use crate::support::project::Project;
 use crate::support::waiting::wait_until;
@@ -112,18 +111,23 @@ fn in_ci_nothing_is_written_and_nothing_is_run() {
 }
 
 /// The runner dies while it writes: a limit on the length of files ends it at the hundredth byte.
+#[cfg(target_os = "linux")]
 #[needs(linux)]
 #[test]
 fn a_crash_while_a_golden_file_is_written_leaves_the_old_one() {
+    use rustix::process::{Pid, Resource, Rlimit, prlimit};
+
+    use super::termination::WaitingScript;
+
     let waiting = WaitingScript::new(SMALL.replace("joinServer 0\n", ""));
     let folder = &waiting.folder;
     folder.write("snapshots/waits/transcript.txt", "old\n");
     let mut runner = folder.test_command(&["--accept"]).spawn().unwrap();
     waiting.until_started();
-    let process = runner.id().to_string();
-    // No call of the standard library sets a limit of a process that runs already.
-    let limited = Command::new("prlimit").args(["--pid", &process, "--fsize=100", "--core=0"]).status();
-    assert!(limited.expect("the program prlimit, of util-linux").success());
+    for (resource, bytes) in [(Resource::Fsize, 100), (Resource::Core, 0)] {
+        let limit = Rlimit { current: Some(bytes), maximum: Some(bytes) };
+        prlimit(Some(Pid::from_child(&runner)), resource, limit).unwrap();
+    }
     waiting.go_on();
     let status = runner.wait().unwrap();
     assert_eq!(status.code(), None, "it was killed");

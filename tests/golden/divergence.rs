@@ -26,7 +26,7 @@ fn divergence(folder: &Project, repeat: &str) -> Value {
     serde_json::from_str::<Value>(out.lines().next().unwrap()).unwrap()["divergence"].take()
 }
 
-#[needs(ptrace)]
+#[needs(bash, ptrace)]
 #[test]
 fn a_packet_is_shown_with_its_node_and_the_log_that_differs_earlier() {
     let s2 = r#"echo starting; sleep 1; printf 'drew \033[1m%s\377\n' $n
@@ -43,7 +43,7 @@ fn a_packet_is_shown_with_its_node_and_the_log_that_differs_earlier() {
     }
 }
 
-#[needs(ptrace)]
+#[needs(bash, ptrace)]
 #[test]
 fn other_events_are_a_notice_if_the_golden_files_match() {
     // Only the third run wakes earlier. Its log differs too, and that of the second run.
@@ -53,7 +53,7 @@ fn other_events_are_a_notice_if_the_golden_files_match() {
     assert!(folder.read("report.xml").contains("<system-out>run 1 and run 3 first differ in event"));
 }
 
-#[needs(ptrace)]
+#[needs(bash, ptrace)]
 #[test]
 fn a_log_line_has_its_time_after_a_restart_and_a_long_output() {
     let s1 = "test -e $SPLITBRAIN_DATA/mark || { touch $SPLITBRAIN_DATA/mark; echo first; exec sleep 100; }
@@ -66,7 +66,7 @@ fn a_log_line_has_its_time_after_a_restart_and_a_long_output() {
     assert_eq!(found["records"].as_array().unwrap().len(), 2);
 }
 
-#[needs(ptrace)]
+#[needs(bash, ptrace)]
 #[test]
 fn the_output_of_a_command_is_compared_even_if_the_trace_omits_it() {
     let folder = cluster("", "", "wait 1s\nexpect exec c1 \"sh -c 'wc -l count >&2; echo ok'\" == ok\n");
@@ -79,7 +79,7 @@ fn the_output_of_a_command_is_compared_even_if_the_trace_omits_it() {
     assert!(found["text"].as_str().unwrap().ends_with("  | 300000\n> | 2 count\n  | 1\n  | 2\n"), "{found}");
 }
 
-#[needs(ptrace)]
+#[needs(bash, ptrace)]
 #[test]
 fn equal_runs_leave_no_notice_and_no_record() {
     let folder = cluster("echo hello", "", "wait 1s\n");
@@ -87,7 +87,7 @@ fn equal_runs_leave_no_notice_and_no_record() {
     assert!(output.code == 0 && !output.out.contains("notice") && !folder.has_temporary(), "{output:?}");
 }
 
-#[needs(namespaces, tun)]
+#[needs(bash, namespaces, tun)]
 #[test]
 fn events_in_real_time_are_not_compared() {
     let folder = cluster("", "", "");

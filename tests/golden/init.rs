@@ -82,6 +82,7 @@ fn the_first_test_passes_and_the_workflow_is_that_of_the_guide() {
     assert_eq!(workflow.replace(&format!("_REV: '{commit}'"), "_REV: ''"), in_guide);
 }
 
+#[needs(bash)]
 #[test]
 fn without_a_source_both_init_and_the_workflow_name_the_line() {
     let folder = repository(&[]);
@@ -94,7 +95,7 @@ fn without_a_source_both_init_and_the_workflow_name_the_line() {
     assert_eq!(stdout(&output), format!("::error::Fill in the line SPLITBRAIN_SOURCE in {path}\n"));
 }
 
-#[needs(curl)]
+#[needs(gzip, tar, bash, curl)]
 #[test]
 fn the_workflow_is_green_and_then_red_with_a_diff() {
     let folder = repository(&[]);
@@ -105,7 +106,9 @@ fn the_workflow_is_green_and_then_red_with_a_diff() {
     assert!(
         Command::new("tar").args(["-czf", archive, "release"]).current_dir(folder.path()).status().unwrap().success()
     );
-    let url = format!("file://{}/{archive}", folder.path().display());
+    let encode = |byte: u8| if byte == b'/' { "/".to_owned() } else { format!("%{byte:02X}") };
+    let directory: String = folder.path().to_str().unwrap().bytes().map(encode).collect();
+    let url = format!("file://{directory}/{archive}");
     assert_eq!(init(&folder, &["tests/it's: #1", "--source", &url]), 0);
     let path = ".github/workflows/splitbrain-tests-it-s---1.yml";
     let green = run_workflow(&folder, path);
@@ -120,6 +123,7 @@ fn the_workflow_is_green_and_then_red_with_a_diff() {
     }
 }
 
+#[needs(bash)]
 #[test]
 fn a_git_source_reaches_cargo_with_its_revision() {
     let folder = repository(&[]);

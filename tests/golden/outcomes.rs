@@ -4,7 +4,7 @@ use test_needs::needs;
 
 use super::SMALL;
 use crate::support::messages::message;
-use crate::support::project::Project;
+use crate::support::project::{Project, quoted};
 use crate::support::waiting::with_sufficient_limit;
 
 #[test]
@@ -185,7 +185,7 @@ fn a_run_that_hangs_ends_at_its_limit() {
         ),
     ] {
         let (seconds, output) = with_sufficient_limit("ok.txt --accept", |seconds| folder.test(&[option, seconds]).out);
-        let words = &words.replace("{}", seconds);
+        let words = &words.replace("{}", &seconds);
         assert!(output.contains(&format!("\n{status}: scripts/hangs.txt\n")) && output.contains(words), "{output}");
         assert!(output.contains(&format!("  repeat: master -v {option} {seconds} scripts/hangs.txt\n")), "{output}");
         assert!(
@@ -201,9 +201,8 @@ fn runs_that_differ_from_each_other_are_not_deterministic() {
     let folder = Project::accepted(&[("a.txt", SMALL)]);
     assert_eq!(folder.test(&["--repeat", "3"]).code, 0);
     folder.write("scripts/b.txt", "run \"sh once.sh\"\njoinServer 0\n");
-    let server = format!("exec {} --protocol gossip\n", env!("CARGO_BIN_EXE_server"));
-    folder
-        .write("once.sh", format!("if [ -e {0} ]; then exit 1; fi\n: > {0}\n{server}", folder.join("mark").display()));
+    let server = format!("exec {} --protocol gossip\n", quoted(env!("CARGO_BIN_EXE_server")));
+    folder.write("once.sh", format!("if [ -e {0} ]; then exit 1; fi\n: > {0}\n{server}", quoted(folder.join("mark"))));
     let output = folder.test(&["--repeat", "2", "--accept"]);
     assert_eq!(output.code, 1, "{output:?}");
     assert!(
@@ -218,13 +217,12 @@ fn runs_that_differ_from_each_other_are_not_deterministic() {
 }
 
 /// Each run passes against its golden, whatever the node draws.
-#[needs(node)]
 #[test]
 fn passing_runs_are_not_reported_as_nondeterministic() {
     let draws = "echo \"node $$\" >&2; exec \"$1\" --protocol gossip";
     let folder = Project::new();
     folder.write("node.sh", draws);
-    let script = format!("run \"sh node.sh {}\"\njoinServer 0\nlog 0\n", env!("CARGO_BIN_EXE_server"));
+    let script = format!("run \"sh node.sh {}\"\njoinServer 0\nlog 0\n", quoted(env!("CARGO_BIN_EXE_server")));
     folder.write("scripts/a.txt", script);
     assert_eq!(folder.test(&["--accept", "--golden", "printed"]).code, 0);
     let differs = folder.test(&["--repeat", "2"]);
@@ -277,7 +275,7 @@ fn accept_is_not_suggested_if_it_would_lose_wildcards() {
 }
 
 /// The node of the second script looks at what the first has left in the runner's folder.
-#[needs(ptrace)]
+#[needs(grep, ptrace)]
 #[test]
 fn a_script_that_has_passed_leaves_no_file_to_later_ones() {
     let folder =

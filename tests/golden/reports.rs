@@ -3,11 +3,11 @@
 use std::os::unix::fs::symlink;
 
 use serde_json::Value;
-use test_needs::needs;
+use splitbrain_core::base::shell_word;
 
 use super::SMALL;
 use crate::support::messages::message;
-use crate::support::project::Project;
+use crate::support::project::{Project, quoted};
 
 /// Three scripts: one passes, one differs, one is a mistake; and a golden that is nobody's.
 fn mixed() -> Project {
@@ -109,7 +109,7 @@ fn an_annotation_says_why_first_and_has_room_for_the_commands() {
     let folder = Project::accepted(&[("a.txt", SMALL)]);
     folder.write("scripts/a.txt", format!("{SMALL}expect get 1 a == x\n"));
     folder.write("server.sh", "seq -f '%0500g' 1000 >&2\necho 'SyntaxError: no' >&2\nexit 1\n");
-    folder.write("scripts/b.txt", format!("run \"sh {}\"\n{SMALL}", folder.join("server.sh").display()));
+    folder.write("scripts/b.txt", format!("run \"sh server.sh\"\n{SMALL}"));
     let output = folder.test(&["--format", "github"]).out;
     for (begin, command) in [
         (
@@ -132,7 +132,6 @@ fn an_annotation_says_why_first_and_has_room_for_the_commands() {
 }
 
 /// A submission that does not even begin: readers that show one line show why.
-#[needs(node)]
 #[test]
 fn the_message_of_junit_is_the_cause_in_the_log_of_a_node() {
     let folder = Project::accepted(&[("a.txt", SMALL)]);
@@ -140,7 +139,7 @@ fn the_message_of_junit_is_the_cause_in_the_log_of_a_node() {
         "server.sh",
         "echo 'Traceback (most recent call last):\n  File \"server.py\"\nSyntaxError: no' >&2\nexit 1\n",
     );
-    folder.write("scripts/a.txt", format!("run \"sh {}\"\n{SMALL}", folder.join("server.sh").display()));
+    folder.write("scripts/a.txt", format!("run \"sh server.sh\"\n{SMALL}"));
     folder.test(&["--junit", "report.xml", "--suite", "team 7"]);
     let xml = folder.read("report.xml");
     assert!(xml.contains("<failure message=\"node fault: SyntaxError: no (s0 died: exit status 1)\""), "{xml}");
@@ -155,15 +154,15 @@ fn a_failure_is_reported_with_the_end_of_the_logs_and_the_command_that_shows_it(
     let folder = Project::new();
     let words = "::error::mine\\n]]><b>&amp;\\033[31m%%0A\\n";
     let log = format!("seq -f '%0500g' 1000 >&2\nprintf '{words}' >&2\n");
-    folder.write("server.sh", format!("{log}exec {} --protocol gossip\n", env!("CARGO_BIN_EXE_server")));
+    folder.write("server.sh", format!("{log}exec {} --protocol gossip\n", quoted(env!("CARGO_BIN_EXE_server"))));
     folder.write("scripts/a.txt", format!("run \"sh server.sh\"\n{SMALL}expect get 1 a == 2\n"));
     for format in ["human", "github", "json"] {
         let output = folder.test_command(&["--format", format, "--junit", "report.xml"]).output().unwrap();
         let (out, xml) = (String::from_utf8(output.stdout.clone()).unwrap(), folder.read("report.xml"));
         let [record] = folder.records().try_into().expect("one run failed");
-        let show = format!("show {}", record.display());
+        let show = format!("show {}", shell_word(&record));
         for report in [&out, &xml] {
-            assert!(report.contains("::error::mine") && report.contains(&show), "{report}");
+            assert!(report.contains("::error::mine") && report.replace("&apos;", "'").contains(&show), "{report}");
             assert!(report.len() < LONGEST && !report.contains('\x1b'), "{report}");
         }
         assert!(!out.lines().any(|line| line.starts_with("::error::")), "{out}");

@@ -1,24 +1,22 @@
 //! `master test --review`, on a pseudo-terminal.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 
 use super::SMALL;
+use crate::support::binary::path_with_programs;
 use crate::support::files::files_below;
 use crate::support::manual::Page;
 use crate::support::project::Project;
 use crate::support::pseudo_terminal::seen::Seen;
-use crate::support::python::search_path;
 
 const QUESTION_END: &str = "[q]uit: ";
 
 fn on_a_terminal(folder: &Project, line: &str) -> Seen {
-    let programs = Path::new(env!("CARGO_BIN_EXE_master")).parent().unwrap();
-    // A shell that starts the tests in the background lets them inherit an ignored SIGINT.
-    let mut shell = Command::new("env");
-    shell.args(["--default-signal=INT", "sh", "-c", &format!("exec {line}")]).current_dir(folder.path());
-    shell.env("PATH", format!("{}:{}", programs.display(), search_path()));
+    let mut shell = Command::new("sh");
+    shell.args(["-c", &format!("exec {line}")]).current_dir(folder.path());
+    shell.env("PATH", path_with_programs());
     Seen::start("xterm", shell.env("CI", "false").env("TMPDIR", folder.path()))
 }
 

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::support::project::Project;
+use crate::support::project::{Project, quoted};
 use crate::support::waiting::wait_until;
 
 /// A script whose server starts when it is told to, and a folder with nothing else.
@@ -14,16 +14,15 @@ impl WaitingScript {
     /// Joins server 0, waits, and then does the rest.
     pub fn new(rest: impl std::fmt::Display) -> Self {
         let folder = Project::new();
-        let at = |name: &str| folder.join(name).display().to_string();
-        folder.write("scripts/waits.txt", format!("run \"sh {}\"\njoinServer 0\n{rest}", at("waits.sh")));
-        let server = env!("CARGO_BIN_EXE_server");
-        let (started, go) = (at("started"), at("go"));
+
+        folder.write(
+            "scripts/waits.txt",
+            format!("run \"sh {}\"\njoinServer 0\n{rest}", quoted(folder.join("waits.sh"))),
+        );
+        let server = quoted(env!("CARGO_BIN_EXE_server"));
         folder.write(
             "waits.sh",
-            format!(
-                ": > {started}\nuntil [ -e {go} ]; do sleep 0.01; done\n\
-                 exec {server} --protocol gossip\n"
-            ),
+            format!(": > started\nuntil [ -e go ]; do sleep 0.01; done\nexec {server} --protocol gossip\n"),
         );
         Self { folder }
     }
@@ -32,6 +31,7 @@ impl WaitingScript {
         wait_until("the server is started", || self.folder.has("started"));
     }
 
+    #[cfg(target_os = "linux")]
     pub fn go_on(&self) {
         self.folder.write("go", "");
     }

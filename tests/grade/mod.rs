@@ -339,7 +339,7 @@ fn sandboxes_share_the_ports_of_localhost() {
 }
 
 /// The supervisor invents some files, such as `/dev/urandom`, and threads and processes have to work too.
-#[needs(python3, make, "/usr/bin/ruby", "/usr/bin/node", "/usr/bin/go", "/usr/bin/javac", namespaces, ptrace)]
+#[needs(java, python3, make, "/usr/bin/ruby", "/usr/bin/node", "/usr/bin/go", "/usr/bin/javac", namespaces, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn other_languages_run_in_sandboxes() {

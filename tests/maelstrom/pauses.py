@@ -2,11 +2,11 @@
 import json, sys, threading, time
 
 longest = 0.0
+last = 0.0
 
 
 def watch():
-    global longest
-    last = time.monotonic()
+    global longest, last
     while True:
         time.sleep(0.01)
         now = time.monotonic()
@@ -17,9 +17,11 @@ for line in sys.stdin:
     message = json.loads(line)
     body = message["body"]
     if body["type"] == "init":
+        last = time.monotonic()
         threading.Thread(target=watch, daemon=True).start()
         answer = {"type": "init_ok"}
     else:
-        answer = {"type": "stood_still", "value": longest > 0.8}
+        # The other thread may not have run since the pause.
+        answer = {"type": "stood_still", "value": max(time.monotonic() - last, longest) > 0.8}
     answer["in_reply_to"] = body["msg_id"]
     print(json.dumps({"src": message["dest"], "dest": message["src"], "body": answer}), flush=True)

@@ -26,5 +26,5 @@ kill_sibling() {
         read -r number name state parent rest <"$process/stat" && [ "$name $parent" = "($1) $master" ] && sibling=$process
     done 2>/dev/null
     kill -KILL "${sibling#/proc/}"
-    until grep -q '^State:.Z' "$sibling/status"; do :; done
+    until read -r number name state rest <"$sibling/stat" && [ "$state" = Z ]; do :; done
 }

@@ -7,7 +7,7 @@ use splitbrain_script::{Notation, Source, Syntax, print};
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
-use crate::support::project::Project;
+use crate::support::project::{Project, quoted};
 
 const FRESH: &str = "cluster servers=5 clients=2 protocol=raft\n";
 /// s1 leads, and `old` stands for it.
@@ -223,7 +223,7 @@ fn roles_wait_until_the_command_of_role_succeeds() {
 
 #[test]
 fn a_program_that_reports_its_role_is_awaited_too() {
-    let program = format!("run \"{} --protocol raft\" agreement consensus", env!("CARGO_BIN_EXE_server"));
+    let program = format!("run \"{} --protocol raft\" agreement consensus", quoted(env!("CARGO_BIN_EXE_server")));
     let script = format!("{program}\ncluster servers=3\nlet old = leader\nkill old\nexpect not alive old\n");
     let output = Run::start(&["--deny-warnings"], script).end();
     assert!(output.status.success(), "{}", golden(&output));

@@ -14,7 +14,7 @@ use test_needs::needs;
 use crate::support::binary::{Run, golden};
 use crate::support::in_memory;
 use crate::support::messages::{assert_output, message};
-use crate::support::project::Project;
+use crate::support::project::{Project, quoted};
 
 /// Returns how a run ended, and what it printed.
 fn run(script: &str, protocol: &'static Protocol) -> (Verdict, String) {
@@ -138,7 +138,7 @@ fn converged_finds_a_write_that_was_replaced_by_nothing() {
         golden(&Run::start(&[], format!("run \"python3 {program}\"\n{BOTH_SIDES}verify converged\n").as_str()).end())
     };
     assert!(output_for("examples/register.py").contains("converged: holds: 1 connected group"));
-    assert_output!(output_for(wrong.to_str().unwrap()));
+    assert_output!(output_for(&quoted(&wrong)));
 }
 
 #[test]
@@ -205,7 +205,7 @@ fn script_without_checks_is_warned_of_anomalies() {
     let (_folder, wrong) = wrong_server("        if after and (", "        if False and (");
     let script = format!(
         "run \"python3 {}\"\ncluster servers=2 clients=1\nput c1 x 1\ncut s1 s2\nput c1 x 2\njoinClient c1 s2\nget c1 x\n",
-        wrong.display()
+        quoted(&wrong)
     );
     let output_for = |options: &[&str]| golden(&Run::start(options, script.as_str()).end());
     assert_output!(output_for(&[]));

@@ -13,9 +13,9 @@ use splitbrain_container::END;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden, kill};
-use crate::support::messages::assert_output;
+use crate::support::messages::{assert_output, message};
 use crate::support::project::Project;
-use crate::support::waiting::wait_until;
+use crate::support::waiting::{wait_until, with_sufficient_limit};
 
 /// A script in which the node under test is s0. The put is its second step.
 const PUT: &str = "joinServer 0\njoinClient 1 0\nput 1 a 1\n";
@@ -58,6 +58,16 @@ impl Case<'_> {
         let output = run.end();
         wait_until("no process is left", || !is_anything_left(parent, &self.mark()));
         output
+    }
+
+    /// Returns what `master` reports when the client's request reaches the step limit, with `N` for that limit.
+    fn hangs_in_put(&self) -> String {
+        let (seconds, output) = with_sufficient_limit(r#"input: {"src":"c1""#, |seconds| {
+            Case { options: &["--step-limit", seconds], ..*self }.fails()
+        });
+        output
+            .replace(&message("step-limit", &["s0", &seconds]), &message("step-limit", &["s0", "N"]))
+            .replace(&format!("--step-limit {seconds}"), "--step-limit N")
     }
 
     /// Returns what `master` reports. The run must end with the exit code for a failed node.
@@ -409,19 +419,19 @@ fn speaks_late(text: &str) -> String {
 #[ignore = "slow"]
 fn unread_long_line_is_reported() {
     let script = format!("joinServer 0\njoinClient 1 0\nput 1 a {}\n", "x".repeat(1_000_000));
-    let output = Case { node: "deaf", script: &script, options: &["--step-limit", "3"], ..Case::default() }.fails();
+    let output = Case { node: "deaf", script: &script, ..Case::default() }.hangs_in_put();
     assert_output!(output);
 }
 
 /// After the node is killed, its child still holds the pipe open. The master must not wait for space in the pipe then.
+#[needs(setsid)]
 #[test]
 #[ignore = "slow"]
 fn child_holding_stdin_open_is_reported() {
     let folder = Project::new();
     let file = folder.join("begun").display().to_string();
     let script = format!("joinServer 0\njoinClient 1 0\nput 1 a {}\n", "x".repeat(1_000_000));
-    let options = &["--step-limit", "3"];
-    let output = Case { node: "keeps_input", arguments: &[&file], script: &script, options }.fails();
+    let output = Case { node: "keeps_input", arguments: &[&file], script: &script, options: &[] }.hangs_in_put();
     assert_output!(output);
 }
 
@@ -471,6 +481,7 @@ fn closed_stdin_is_reported() {
 }
 
 /// The log of the node has 100,000 lines, of which the last 20 are shown.
+#[needs(sed)]
 #[test]
 fn exit_during_a_step_is_reported() {
     assert_output!(fails("dies"));
@@ -540,6 +551,7 @@ fn failure_at_shutdown_is_reported() {
 }
 
 /// This is no violation. The process is ended, and the master does not wait for the end of its output.
+#[needs(setsid)]
 #[test]
 fn child_holding_stdout_open_is_reported() {
     let folder = Project::new();

@@ -4,8 +4,11 @@
 use std::fs;
 use std::path::Path;
 
+use test_needs::needs;
+
 use crate::support::binary::{Run, golden};
 use crate::support::messages::assert_output;
+use crate::support::project::quoted;
 
 /// Returns what `master` prints for a script that has to pass.
 fn passes(script: String) -> String {
@@ -17,6 +20,7 @@ fn passes(script: String) -> String {
 /// A correct server, written in shell, that stores its writes in a file.
 const KEEPS: &str = "run \"sh tests/nodes/keeps.sh\"\n";
 
+#[needs(grep)]
 #[test]
 fn shell_server_recovers_synced_data() {
     let script = "joinServer 0\njoinClient 2 0\nput 2 a 1\ncrash 0\nrestart 0\nprintStore 0\njoinClient 2 0\nput 2 b 2\n\
@@ -25,6 +29,7 @@ fn shell_server_recovers_synced_data() {
     assert_output!(passes(KEEPS.to_owned() + script));
 }
 
+#[needs(grep)]
 #[test]
 fn shell_server_truncates_torn_writes_and_loses_falsely_synced_data() {
     let script = "joinServer 0\njoinClient 2 0\nput 2 a 1\ndisk 0 torn\ncrash 0 after 1 output\nput 2 torn 2\nrestart 0\n\
@@ -34,6 +39,7 @@ fn shell_server_truncates_torn_writes_and_loses_falsely_synced_data() {
     assert_output!(passes(KEEPS.to_owned() + script));
 }
 
+#[needs(grep)]
 #[test]
 fn slow_disk_delays_shell_server_responses() {
     let script = "joinServer 0\njoinClient 2 0\ndisk 0 slow 50ms\nput 2 a 1\ndisk 0 heal\nput 2 b 2\nprintStore 0\n";
@@ -45,8 +51,10 @@ fn slow_disk_delays_shell_server_responses() {
 #[ignore = "slow"]
 fn external_server_with_a_disk_matches_the_built_in_one() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts/process");
-    let run =
-        format!("run \"sh -c 'exec \\\"$0\\\" --data \\\"$SPLITBRAIN_DATA\\\"' {}\"\n", env!("CARGO_BIN_EXE_server"));
+    let run = format!(
+        "run \"sh -c 'exec \\\"$0\\\" --data \\\"$SPLITBRAIN_DATA\\\"' {}\"\n",
+        quoted(env!("CARGO_BIN_EXE_server"))
+    );
     // The line `run` is only in one transcript, and shifts the numbers of later lines by one.
     let run_line = |transcript: &str| {
         let lines = transcript.lines().filter(|line| !line.contains(" run \""));

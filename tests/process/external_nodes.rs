@@ -17,7 +17,8 @@ use crate::support::binary::{self, golden};
 use crate::support::files::scripts;
 use crate::support::manual::Page;
 use crate::support::messages::message;
-use crate::support::project::Project;
+use crate::support::process_state::restore_signals_for_children;
+use crate::support::project::{Project, quoted};
 use crate::support::waiting::with_sufficient_limit;
 
 const SERVER: &str = env!("CARGO_BIN_EXE_server");
@@ -101,6 +102,7 @@ fn external_server_output_matches_the_built_in_one() {
     }
 }
 
+#[needs(sed)]
 #[test]
 fn a_node_that_flips_one_value_shows_in_the_output() {
     let script = read("scripts/cs380d/partition.txt");
@@ -432,6 +434,7 @@ fn rename_is_immediate_on_a_slow_disk() {
     assert_eq!(files_after(&write, "", script), "vote:1\nvote.tmp:\n");
 }
 
+#[needs(sed)]
 #[test]
 fn a_server_without_a_chain_is_a_warning() {
     let no_chain =
@@ -441,6 +444,7 @@ fn a_server_without_a_chain_is_a_warning() {
     assert_eq!(run.out, "a:1\nb:2\n");
 }
 
+#[needs(sed)]
 #[test]
 fn a_forged_chain_fails_the_run_and_names_the_block() {
     let script = format!("{TWO_SERVERS}printBlockchain 0\nprintStore 0\n");
@@ -450,6 +454,7 @@ fn a_forged_chain_fails_the_run_and_names_the_block() {
     assert!(run.out.ends_with("a:1\nb:2\n"), "the run goes on: {run:?}");
 }
 
+#[needs(sed)]
 #[test]
 fn servers_that_report_no_digest_do_not_converge() {
     let run = run(&edited(r#"s/"digest":"[0-9a-f]*",\{0,1\}//"#, &format!("{TWO_SERVERS}printStore 1\n")));
@@ -567,7 +572,7 @@ fn server_with_a_changed_clock_replays() {
 }
 
 /// A program that is started inherits which signals are blocked or ignored, so the master has to reset them.
-#[needs(ptrace)]
+#[needs(sed, ptrace)]
 #[test]
 fn a_node_gets_every_signal_that_it_may_want_to_catch() {
     let tells = r#"sed -n "s/Sig\(Blk\|Ign\):\t/\1 /p" /proc/self/status >&2; exit 1"#;
@@ -581,7 +586,7 @@ fn a_node_gets_every_signal_that_it_may_want_to_catch() {
     assert_eq!((mask("Blk"), mask("Ign") & wanted), (0, 0));
 }
 
-#[needs(linux)]
+#[needs(sed, linux)]
 #[test]
 fn a_node_gets_the_documented_environment_and_nothing_else() {
     let page = read("docs/reference/node-protocol.md");
@@ -613,6 +618,7 @@ fn a_node_gets_the_documented_environment_and_nothing_else() {
 }
 
 /// Programs in Go exit with "neither $XDG_CACHE_HOME nor $HOME are defined" if there is no home folder.
+#[needs(sed)]
 #[test]
 fn a_program_has_a_home_where_master_has_none() {
     let script = run_line(&["sh", "tests/nodes/environment.sh"]) + "joinServer 0\nprintStore 0\n";
@@ -625,6 +631,7 @@ fn a_program_has_a_home_where_master_has_none() {
 #[needs(linux)]
 #[test]
 fn a_run_under_nohup_continues_when_its_terminal_is_closed() {
+    restore_signals_for_children();
     let hangs_up = r#"kill -HUP "$(cut -d" " -f4 "/proc/$PPID/stat")"; exec "$0""#;
     let script = run_line(&["sh", "-c", hangs_up, SERVER]) + "joinServer 0\njoinClient 1 0\nput 1 a 1\nget 1 a\n";
     for (command, code, expected) in [("nohup", 0, "a:1\n"), ("env", 130, "")] {
@@ -673,6 +680,7 @@ fn program_receives_its_server_id() {
 }
 
 /// The example in the documentation is compared with the lines that are really exchanged.
+#[needs(sed)]
 #[test]
 fn documented_messages_match_the_wire() {
     let documentation = read("docs/reference/node-protocol.md");
@@ -682,13 +690,13 @@ fn documented_messages_match_the_wire() {
     let file = folder.join("lines");
     let words = ["sh", "tests/nodes/record.sh", SERVER, file.to_str().expect("a path in UTF-8")];
     // Only the first server is recorded. Later servers run without the recorder.
-    let recorded = script.replacen("joinServer 1\n", &format!("run \"{SERVER}\"\njoinServer 1\n"), 1);
+    let recorded = script.replacen("joinServer 1\n", &(run_line(&[SERVER]) + "joinServer 1\n"), 1);
     let run = run(&(run_line(&words) + &recorded));
     assert_eq!(run.code, Some(0), "{run:?}");
     assert_eq!(fs::read_to_string(file).expect("what was recorded"), lines);
 }
 
-#[needs(python3)]
+#[needs("python3 >= 3.10")]
 #[test]
 fn the_documentation_begins_with_a_server_that_works() {
     let documentation = read("docs/reference/node-protocol.md");
@@ -750,7 +758,7 @@ fn protocol_violation_is_rejected_with_its_line() {
 #[test]
 #[ignore = "slow"]
 fn node_failure_is_reported_with_its_cause() {
-    let leave = format!("{SERVER}; exit 4");
+    let leave = format!("{}; exit 4", quoted(SERVER));
     let cases = [
         ("exit 3", "s0 died: exit status 3\n  while handling: {\"src\":\"master\""),
         ("kill -9 $$", "s0 died: killed by signal 9 (SIGKILL)"),
@@ -799,9 +807,10 @@ fn a_node_that_falls_silent_is_found_after_another_has_ended_because_of_its_disk
     let silent = run_line(&["sleep", "600"]);
     let script = format!("joinServer 0\njoinClient 1 0\ndisk 0 full\nput 1 a 1\n{silent}joinServer 2\n");
     let (seconds, output) = with_sufficient_limit("joinServer 2", |seconds| fails_at_step_limit(seconds, &script));
-    assert!(output.contains(&message("step-limit", &["s2", seconds])), "{output}");
+    assert!(output.contains(&message("step-limit", &["s2", &seconds])), "{output}");
 }
 
+#[needs(sed)]
 #[test]
 fn an_answer_to_inspect_without_the_part_that_was_asked_for_is_no_empty_store() {
     let script = format!("{TWO_SERVERS}printStore 0\n");
@@ -810,6 +819,7 @@ fn an_answer_to_inspect_without_the_part_that_was_asked_for_is_no_empty_store() 
 }
 
 /// The client is an included one, so the node that sent the line is to blame.
+#[needs(sed)]
 #[test]
 fn a_node_that_dies_of_a_line_is_reported_with_the_line() {
     let no_value = r#"s/\("type":"read_ok",.*"value":\)"1"/\1null/"#;
@@ -852,6 +862,7 @@ fn node_that_ignores_eof_is_killed() {
 }
 
 /// The master keeps a store as a list of entries. A map would hide that a key occurs twice.
+#[needs(sed)]
 #[test]
 fn a_store_with_a_key_twice_is_not_equal_to_one_that_has_it_once() {
     let twice = r#"s/"store":\[\(\["a","1"\]\)\],"more"/"store":[\1,\1],"more"/"#;

@@ -8,7 +8,7 @@ use test_needs::needs;
 use test_series::one_of;
 
 use crate::support::binary::{Run, golden};
-use crate::support::project::Project;
+use crate::support::project::{Project, quoted};
 
 /// After a partition both sides have the write of the smaller one, and a server that was killed gets what it has
 /// missed.
@@ -190,7 +190,7 @@ fn clients_fail_over_to_the_leader() {
     let path = folder.join("server.py");
     std::fs::write(&path, program).expect("a file");
     let script = |output: &str, agreement: &str| {
-        let command = format!("python3 {} '{output}'", path.display()).replace('"', "\\\"");
+        let command = format!("python3 {} '{output}'", quoted(&path)).replace('"', "\\\"");
         format!("run \"{command}\"{agreement}\ncluster servers=3 clients=1\nget c1 a\n")
     };
     assert!(printed(&script("{}", "")).contains("stdout:\na:ERR_CODE_11\n"));

@@ -8,7 +8,6 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::thread;
-use std::time::Duration;
 use std::{fs, process};
 
 use nix::sys::signal::{self, Signal};
@@ -19,10 +18,7 @@ use crate::support::binary::{Run, golden, kill, master_in};
 use crate::support::files::repository_view;
 use crate::support::hosts::master_on;
 use crate::support::project::Project;
-use crate::support::waiting::{holds_within, wait_until};
-
-/// How long processes may take to end after the master was killed.
-const DEATH_WALL_LIMIT: Duration = Duration::from_secs(5);
+use crate::support::waiting::{TIMEOUT, holds_within, wait_until};
 
 /// A run that has started all its nodes, and has not ended.
 struct Midway {
@@ -80,7 +76,7 @@ impl Midway {
         let _held_open: Vec<_> = self.cluster.known.keys().filter_map(|&process| hold_input_open(process)).collect();
         kill(self.cluster.master, "KILL");
         assert_eq!(self.run.end().status.code(), None);
-        holds_within(DEATH_WALL_LIMIT, || self.cluster.left().is_empty());
+        holds_within(TIMEOUT, || self.cluster.left().is_empty());
         self.cluster.assert_nothing_left();
     }
 
@@ -234,19 +230,19 @@ fn a_child_of_a_node_dies_with_the_master() {
     Midway::with("starts_a_child", "").kill();
 }
 
-#[needs(linux)]
+#[needs(setsid, linux)]
 #[test]
 fn a_process_in_a_session_of_its_own_dies_with_the_master() {
     Midway::with("starts_a_session", "").kill();
 }
 
-#[needs(linux)]
+#[needs(setsid, linux)]
 #[test]
 fn a_daemon_dies_with_the_master() {
     Midway::with("starts_a_daemon", "").kill();
 }
 
-#[needs(linux)]
+#[needs(setsid, linux)]
 #[test]
 fn processes_that_go_on_starting_others_die_with_the_master() {
     Midway::with("starts_many", "").kill();
@@ -260,7 +256,7 @@ fn a_node_that_ignores_sigterm_and_the_end_of_its_input_dies_with_the_master() {
 
 // Other ends.
 
-#[needs(linux)]
+#[needs(setsid, linux)]
 #[test]
 fn a_server_that_is_killed_leaves_nothing_while_the_run_continues() {
     let midway = Midway::with("starts_a_daemon", "killServer 2\n");
@@ -270,7 +266,7 @@ fn a_server_that_is_killed_leaves_nothing_while_the_run_continues() {
     assert!(!left.values().any(is_its), "it lived on: {left:#?}");
 }
 
-#[needs(linux)]
+#[needs(setsid, linux)]
 #[test]
 fn an_interrupted_master_leaves_nothing() {
     for signal in ["INT", "TERM", "HUP"] {
@@ -280,7 +276,7 @@ fn an_interrupted_master_leaves_nothing() {
     }
 }
 
-#[needs(linux)]
+#[needs(setsid, linux)]
 #[test]
 fn a_run_that_fails_leaves_nothing() {
     let midway = Midway::with("starts_a_daemon", "");
@@ -289,7 +285,7 @@ fn a_run_that_fails_leaves_nothing() {
 }
 
 /// The processes below a killed guard become children of the master, which ends them with the run.
-#[needs(linux)]
+#[needs(setsid, linux)]
 #[test]
 fn a_guard_that_is_killed_leaves_nothing() {
     let midway = Midway::with("starts_a_daemon", "");
@@ -299,7 +295,7 @@ fn a_guard_that_is_killed_leaves_nothing() {
 }
 
 /// A guard can end its processes only while it runs, so the master continues a stopped one.
-#[needs(linux)]
+#[needs(setsid, linux)]
 #[test]
 fn a_guard_that_is_stopped_leaves_nothing() {
     let midway = Midway::with("starts_a_daemon", "");
@@ -308,7 +304,7 @@ fn a_guard_that_is_stopped_leaves_nothing() {
     midway.end(130);
 }
 
-#[needs(linux)]
+#[needs(setsid, linux)]
 #[test]
 fn the_end_of_a_run_leaves_nothing() {
     for node in ["starts_a_session", "starts_a_daemon", "starts_many"] {
@@ -322,7 +318,7 @@ fn the_end_of_a_run_leaves_nothing() {
 
 // Without a subreaper and a parent-death signal, as on macOS.
 
-#[needs(cc, ptrace, "/bin/ps")]
+#[needs(setsid, cc, ptrace, "/bin/ps")]
 #[test]
 fn on_the_portable_platform_nothing_outlives_a_killed_master() {
     for node in ["starts_a_child", "starts_a_session", "starts_a_daemon", "starts_many", "stubborn"] {
@@ -330,7 +326,7 @@ fn on_the_portable_platform_nothing_outlives_a_killed_master() {
     }
 }
 
-#[needs(cc, ptrace, "/bin/ps")]
+#[needs(setsid, cc, ptrace, "/bin/ps")]
 #[test]
 fn on_the_portable_platform_the_master_ends_what_a_killed_guard_has_left() {
     let Midway { run, cluster, _folder } =
@@ -338,6 +334,6 @@ fn on_the_portable_platform_the_master_ends_what_a_killed_guard_has_left() {
     kill(cluster.process("master s2 "), "KILL");
     kill(cluster.process("master s3 "), "KILL");
     assert_eq!(run.end().status.code(), Some(3));
-    holds_within(DEATH_WALL_LIMIT, || cluster.left().is_empty());
+    holds_within(TIMEOUT, || cluster.left().is_empty());
     cluster.assert_nothing_left();
 }

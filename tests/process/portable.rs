@@ -24,7 +24,7 @@ fn passing(command: &mut Command, script: &str) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
-#[needs(cc, namespaces, ptrace)]
+#[needs(mount, unshare, cc, namespaces, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn all_golden_files_pass() {
@@ -32,7 +32,7 @@ fn all_golden_files_pass() {
     assert!(report.contains(" passed"), "{report}");
 }
 
-#[needs(cc, namespaces, ptrace)]
+#[needs(mount, unshare, cc, namespaces, ptrace)]
 #[test]
 fn a_transcript_is_the_same_as_on_linux() {
     let script = include_str!("../../scripts/failover.yaml");

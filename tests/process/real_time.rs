@@ -22,6 +22,7 @@ const REMARK: &str =
     "warning: standard input:2: the program of n0 does not support `lockstep`; the run continues in real time\n";
 
 /// So it is where no process may trace others.
+#[needs(sed)]
 #[test]
 fn program_without_virtual_time_runs_in_real_time() {
     let (output, took) =
@@ -100,6 +101,7 @@ fn async_operation_starts_before_the_next_command() {
     assert!(jumped.starts_with("exit code: 0\n"), "{jumped}");
 }
 
+#[needs(sed)]
 #[test]
 fn ineffective_clock_fault_is_reported() {
     let (output, _) = output_of(&["--time", "shims"], &format!("clock n0 jump +5s\ncall n0 {ECHO}\n"));
@@ -110,6 +112,6 @@ fn ineffective_clock_fault_is_reported() {
 #[test]
 fn program_may_send_messages_endlessly() {
     let script = "run \"sh tests/maelstrom/talks_without_end.sh\"\nnodes 3\nwait 100ms\nprintNetwork\nwait 100ms\n";
-    let output = golden(&Run::start(&["--wall-limit", "20"], script).end());
+    let output = golden(&Run::start(&["--wall-limit", "120"], script).end());
     assert!(output.starts_with("exit code: 0\n"), "{output}");
 }

@@ -4,7 +4,7 @@
 use std::process::Stdio;
 
 use crate::support::binary::{Run, golden, master_in};
-use crate::support::project::Project;
+use crate::support::project::{Project, quoted};
 use crate::support::waiting::{wait_for, with_sufficient_limit};
 
 /// A script that runs for much longer than the limit.
@@ -55,10 +55,13 @@ fn each_compared_run_has_its_own_limit() {
 fn wall_limit_applies_to_replay() {
     let folder = Project::new();
     let at = |name: &str| folder.join(name).display().to_string();
-    let server = format!("exec {} --protocol gossip\n", env!("CARGO_BIN_EXE_server"));
-    std::fs::write(at("once.sh"), format!("if [ -e {0} ]; then exec sleep 100; fi\n: > {0}\n{server}", at("mark")))
-        .expect("a file");
-    let script = format!("run \"sh {}\"\njoinServer 0\n", at("once.sh"));
+    let server = format!("exec {} --protocol gossip\n", quoted(env!("CARGO_BIN_EXE_server")));
+    std::fs::write(
+        at("once.sh"),
+        format!("if [ -e {0} ]; then exec sleep 100; fi\n: > {0}\n{server}", quoted(at("mark"))),
+    )
+    .expect("a file");
+    let script = format!("run \"sh {}\"\njoinServer 0\n", quoted(at("once.sh")));
     let output = Run::start(&["--out", &at("record")], script).end();
     assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
     let printed = limited("1", &["replay", &at("record")], "");

@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use crate::support::binary::path_with_programs;
 use crate::support::project::Project;
-use crate::support::python::search_path;
 
 const README: &str = include_str!("../../README.md");
 /// The file of the repository that the commands read.
@@ -20,8 +20,7 @@ fn sessions() -> Vec<(&'static str, &'static str)> {
 
 /// Returns the standard output of a command.
 fn run(command: &str, directory: &Path) -> String {
-    let programs = Path::new(env!("CARGO_BIN_EXE_master")).parent().unwrap();
-    let path = format!("{}:{}", programs.display(), search_path());
+    let path = path_with_programs();
     let mut shell = Command::new("sh");
     shell.args(["-c", command]).current_dir(directory).env("PATH", path).env("TMPDIR", directory);
     // In CI, `master test` refuses to write golden files.

@@ -1,13 +1,15 @@
 //! What a history says of operations that end in every way a run can bring about.
 
+use test_needs::needs;
+
 use super::{Record, assert_golden, recorded};
-use crate::support::project::Project;
+use crate::support::project::{Project, quoted};
 
 /// A script whose server 0 is a node of `tests/nodes/`.
 fn with_node(node: &str, script: &str) -> String {
-    let nodes = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes");
+    let root = quoted(env!("CARGO_MANIFEST_DIR"));
     // The nodes find what they share from the root of this repository.
-    format!("run \"sh -c 'cd {nodes}/../.. && exec sh {nodes}/{node}.sh record'\"\n{script}")
+    format!("run \"sh -c 'cd \\\"$0\\\" && exec sh tests/nodes/{node}.sh record' {root}\"\n{script}")
 }
 
 /// A put through client 1 at server 0.
@@ -85,6 +87,7 @@ fn a_put_that_is_refused_and_was_duplicated_is_unknown() {
     assert_eq!(count("sent") + count("duplicated"), count("delivered") + count("lost") + count("in_flight"));
 }
 
+#[needs(sed)]
 #[test]
 fn a_put_whose_server_dies_of_it_is_unknown() {
     let record = recorded(&Project::new(), "out", &[], &with_node("dies", PUT), 3);

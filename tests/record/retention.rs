@@ -2,7 +2,8 @@
 
 use std::fs;
 use std::fs::{File, Permissions};
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
+use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
@@ -11,6 +12,7 @@ use test_needs::needs;
 use super::{Record, assert_golden, recorded};
 use crate::support::binary::{Run, golden, kill, master_in, record_of};
 use crate::support::messages::message;
+use crate::support::process_state::limited;
 use crate::support::project::Project;
 use crate::support::waiting::wait_until;
 
@@ -270,19 +272,16 @@ fn process_limit_is_an_environment_error() {
     let folder = Project::new();
     fs::set_permissions(folder.path(), Permissions::from_mode(0o777)).expect("it is ours");
     let copy = folder.join("master");
-    fs::copy(env!("CARGO_BIN_EXE_master"), &copy).expect("a copy");
+    folder.install("master", Path::new(env!("CARGO_BIN_EXE_master")));
     let script = folder.join("script");
     fs::write(&script, "joinServer 0\n").expect("a file");
     for processes in 1..=3 {
-        let mut command = match fs::metadata(folder.path()).expect("it is there").uid() == 0 {
-            true => {
-                let mut command = Command::new("setpriv");
-                command.args(["--reuid=65533", "--regid=65533", "--clear-groups", "prlimit"]);
-                command
-            }
-            false => Command::new("prlimit"),
-        };
-        command.arg(format!("--nproc={processes}")).arg(&copy).arg(&script).env("TMPDIR", folder.path());
+        // dash calls this limit `-p`.
+        let mut command = limited(&format!("ulimit -u {processes} 2> /dev/null || ulimit -p {processes}"), &copy);
+        if rustix::process::geteuid().is_root() {
+            command.uid(65533).gid(65533);
+        }
+        command.current_dir(&folder).arg(&script).env("TMPDIR", folder.path());
         let output = command.output().expect("it ends");
         let printed = golden(&output);
         assert_eq!(output.status.code(), Some(4), "{printed}");
@@ -340,8 +339,8 @@ fn a_long_run_that_fails_leaves_its_beginning_and_its_end() {
 fn a_run_has_more_pipes_than_the_soft_limit_on_open_files() {
     let project = Project::new();
     project.write("script", "cluster servers=1 clients=40\n");
-    let mut command = Command::new("prlimit");
-    command.args(["--nofile=64:", env!("CARGO_BIN_EXE_master")]).arg(project.join("script"));
+    let mut command = limited("ulimit -Sn 64", env!("CARGO_BIN_EXE_master"));
+    command.arg(project.join("script"));
     let output = command.env("TMPDIR", project.path()).output().expect("it ends");
     assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
 }

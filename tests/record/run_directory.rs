@@ -4,7 +4,7 @@ use test_series::one_of;
 
 use super::{Record, recorded};
 use crate::support::files::scripts;
-use crate::support::project::Project;
+use crate::support::project::{Project, quoted};
 
 /// Two servers, of which one is killed and comes back, and a client.
 const SCRIPT: &str = "joinServer 0\njoinServer 1\njoinClient 2 0\nput 2 a 1\nget 2 a\nstabilize\nkillServer 1\n\
@@ -53,7 +53,8 @@ fn both_forms_of_output_are_kept_whichever_is_printed() {
 #[test]
 fn log_covers_all_incarnations() {
     let project = Project::new();
-    let talkative = format!("run \"sh -c 'echo begun >&2; exec {}'\"\n", env!("CARGO_BIN_EXE_server"));
+    let talkative =
+        format!("run \"sh -c 'echo begun >&2; exec \\\"$0\\\"' {}\"\n", quoted(env!("CARGO_BIN_EXE_server")));
     let record = recorded(&project, "out", &[], &(talkative + SCRIPT), 0);
     assert_eq!((record.text("nodes/s0/log"), record.text("nodes/s1/log")), ("begun\n", "begun\nbegun\n"));
 }

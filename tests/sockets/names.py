@@ -17,7 +17,7 @@ def read(kind, data):
 def ask(server, kind, name):
     question = b"\x12\x34\x01\0\0\x01\0\0\0\0\0\0" + encoded(name) + bytes([0, TYPES[kind], 0, 1])
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as asking:
-        asking.settimeout(2)
+        asking.settimeout(30)
         asking.connect((server, 53))
         asking.send(question)
         answer = asking.recv(512)

@@ -31,7 +31,7 @@ def ask(host, family):
     for kind in socket.SOCK_STREAM, socket.SOCK_DGRAM:
         family, _, _, _, address = socket.getaddrinfo(host, PORT, family, kind)[0]
         with socket.socket(family, kind) as asking:
-            asking.settimeout(2)
+            asking.settimeout(30)
             try:
                 asking.connect(address)
                 if kind == socket.SOCK_DGRAM:

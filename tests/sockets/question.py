@@ -21,7 +21,7 @@ for question in (b"question %d" % number for number in range(20)):
             # A doubled answer belongs to an earlier question.
             while answer != question:
                 answer = own.recv(99)
-        except TimeoutError:
+        except socket.timeout:
             pass
 
 for number in range(9):
@@ -30,5 +30,5 @@ answers = []
 try:
     while True:
         answers.append(own.recv(99).decode())
-except TimeoutError:
+except socket.timeout:
     print(f"20 answers to {asked} questions, then", *(answer for answer in answers if len(answer) == 1))

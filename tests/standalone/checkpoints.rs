@@ -1,15 +1,15 @@
 //! Servers whose old blocks are only on the disk: restarts, catching up, damage, recordings, and power failures.
 
+use std::fs;
 use std::fs::File;
 use std::path::Path;
 use std::process::Output;
-use std::{env, fs};
 
 use test_needs::needs;
 use test_series::one_of;
 
 use super::harness::{Cluster, Plan, ended, read_chain, under_both};
-use crate::support::binary::{Run, golden, master_in};
+use crate::support::binary::{Run, golden, master_in, path_with_programs};
 use crate::support::compiler::compiled;
 use crate::support::project::Project;
 use crate::support::waiting::wait_until;
@@ -158,9 +158,8 @@ fn run_example(name: &str, arguments: &[&str], skipped_sync: Option<&str>) -> Ou
         let planted = format!("run \"env LD_PRELOAD=./plant.so SKIP_SYNC_OF={file} server");
         directory.write(name, script.replace("run \"server", &planted));
     }
-    let path = Path::new(env!("CARGO_BIN_EXE_server")).parent().unwrap().display();
     let mut master = master_in(directory.path());
-    Run::begin(master.env("PATH", format!("{path}:{}", env::var("PATH").unwrap())).args(arguments).arg(name), "").end()
+    Run::begin(master.env("PATH", path_with_programs()).args(arguments).arg(name), "").end()
 }
 
 #[needs(cc, ptrace)]

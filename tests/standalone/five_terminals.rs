@@ -1,9 +1,9 @@
 //! A user who starts five servers without `--servers 5` is told the whole remedy, and it works when followed literally.
 
-use std::path::Path;
 use std::process::Command;
 
 use super::harness::{Cluster, Plan, WITH_SECRET, ended};
+use crate::support::binary::path_with_programs;
 use crate::support::messages::assert_output;
 
 /// Starts three servers as the course describes, and writes a key.
@@ -29,10 +29,9 @@ fn error_of(cluster: &Cluster, arguments: &[&str], code: i32) -> String {
 
 /// Returns a shell that runs a line as if the user had pasted it.
 fn pasted(cluster: &Cluster, line: &str) -> Command {
-    let programs = Path::new(env!("CARGO_BIN_EXE_server")).parent().unwrap();
     let mut shell = Command::new("sh");
     shell.args(["-c", &format!("exec {line}")]).current_dir(cluster.path(""));
-    shell.env("PATH", format!("{}:{}", programs.display(), std::env::var("PATH").unwrap()));
+    shell.env("PATH", path_with_programs());
     shell
 }
 

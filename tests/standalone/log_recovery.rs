@@ -179,7 +179,7 @@ fn torn_frame_is_discarded_on_recovery() {
     assert_eq!(bytes.len(), 4 * 512);
     fs::write(log_path(&project), &bytes[..bytes.len() - 300]).unwrap();
     assert_eq!(recovered(&project), 2);
-    assert_eq!(log_bytes(&project,)[..3 * 512], bytes[..3 * 512]);
+    assert_eq!(log_bytes(&project)[..3 * 512], bytes[..3 * 512]);
     assert_eq!(recovered(&project), 2, "and so it stays");
 }
 
@@ -255,7 +255,7 @@ fn full_disk_is_reported() {
     assert_eq!(output.status.code(), Some(1));
     let printed = String::from_utf8_lossy(&output.stdout);
     assert!(printed.contains(r#""in_reply_to":1,"stamp""#) && !printed.contains(r#""in_reply_to":2"#), "{printed}");
-    assert_eq!(log_bytes(&project,).len(), usize::try_from(blocks).unwrap() * block, "a part of the frame is there");
+    assert_eq!(log_bytes(&project).len(), usize::try_from(blocks).unwrap() * block, "a part of the frame is there");
     assert_output!(
         String::from_utf8_lossy(&output.stderr).replace(&project.join("data").display().to_string(), "[data]")
     );

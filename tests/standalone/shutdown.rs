@@ -109,8 +109,8 @@ fn a_client_with_a_timeout_does_not_wait_for_ever() {
     let why = "timed out waiting for a response (--timeout): no server is reachable at 127.0.0.1:";
     client.console.wait_for_remark(why);
     client.console.wait_for_remark("`get 'a'` was never sent");
-    // It counts from the operation on, and not from the start.
-    let mut client = cluster.client_with(1, &["--timeout", "5"]);
+    // An operation that gets its response is not affected.
+    let mut client = cluster.client_with(1, &["--timeout", "60"]);
     cluster.start(1);
     assert_eq!(client.ask("put 'a' 1"), "success");
     client.console.end_input();

@@ -104,8 +104,7 @@ fn wrong_uses_are_refused() {
     assert_output!(scripts.map(|script| run(&script.replace('\'', "\""))).join("\n"));
 }
 
-// `needs` cannot declare python3-psycopg2, which has no executable.
-#[needs("/usr/bin/python3", pg_ctlcluster, namespaces, ptrace)]
+#[needs("/usr/bin/python3 with psycopg2", pg_ctlcluster, namespaces, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn postgresql_has_write_skew_unless_it_is_serializable() {

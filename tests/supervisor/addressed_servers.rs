@@ -13,7 +13,7 @@ const STORE: &str =
 const WORKER: &str = "run \"sleep 1000\" network=ip";
 const MAELSTROM: &str =
     "run \"sed -u -E /members/d;s/lockstep/x/;s/dest/src/;s/src/dest/;s/msg_id/in_reply_to/;s/:.(echo|init)/&_ok/\"";
-const JSON: &str = concat!("run \"", env!("CARGO_BIN_EXE_server"), "\"");
+const JSON: &str = concat!("run \"'", env!("CARGO_BIN_EXE_server"), "'\"");
 
 #[track_caller]
 fn assert_exits(code: i32, lines: &[&str]) -> String {
@@ -24,7 +24,7 @@ fn assert_exits(code: i32, lines: &[&str]) -> String {
     output
 }
 
-#[needs(ptrace)]
+#[needs(sed, ptrace)]
 #[test]
 fn a_workload_skips_other_programs_in_either_order() {
     let cases = [
@@ -45,7 +45,7 @@ fn a_workload_skips_other_programs_in_either_order() {
     assert_exits(0, &[WORKER, "cluster servers=1", MIRROR, "joinClient 1 1", at_clients]);
 }
 
-#[needs(ptrace)]
+#[needs(sed, ptrace)]
 #[test]
 fn checks_and_roles_skip_other_programs() {
     let checks = "joinClient 4 2\nput 4 a 1\nstabilize\nexpect stores equal\nverify converged\nverify progress";
@@ -56,12 +56,13 @@ fn checks_and_roles_skip_other_programs() {
     }
 }
 
-#[needs(ptrace)]
+#[needs(sed, ptrace)]
 #[test]
 fn a_server_that_loses_its_adapter_is_not_accused() {
     assert_exits(5, &[MIRROR, "joinServer 1", "workload echo time=2s", "wait 1s", "kill 1", WORKER, "joinServer 1"]);
 }
 
+#[needs(sed)]
 #[test]
 fn a_request_that_no_server_takes_is_a_script_error() {
     assert_exits(2, &[WORKER, "joinServer 1", MIRROR, "workload echo"]);
@@ -72,7 +73,7 @@ fn a_request_that_no_server_takes_is_a_script_error() {
     assert_exits(2, &[WORKER, "cluster servers=1 clients=1", JSON, "joinServer 2", "put c1 a 1"]);
 }
 
-#[needs(ptrace)]
+#[needs(sed, ptrace)]
 #[test]
 fn no_request_or_reply_is_mistaken_for_a_message_of_the_harness() {
     let kinds = ["init", "execute", "end", "signal", "input", "timer", "init_ok", "done", "give_up", "tcp:80", "icmp"];

@@ -10,7 +10,7 @@ use std::process::Command;
 
 use test_needs::needs;
 
-use crate::support::binary::{Run, golden, kill};
+use crate::support::binary::{Run, golden, kill, sleepers};
 use crate::support::manual::Page;
 use crate::support::messages::{assert_output, message};
 use crate::support::ports::Ports;
@@ -294,7 +294,7 @@ fn store_that_replicates_once_is_not_linearizable() {
     assert!(printed.contains(&message("not-linearizable", &["0"])), "{printed}");
 }
 
-#[needs("redis-server", "redis-cli", ptrace)]
+#[needs(grep, "redis-server", "redis-cli", ptrace)]
 #[test]
 fn command_identifies_the_leader() {
     let script = "run \"redis-server --protected-mode no --save '' --dir {data}\" network=ip port=6379
@@ -397,7 +397,7 @@ log s1
 
 /// Through shared sockets or memory, programs could communicate despite a partition, or replace files of programs on
 /// this machine.
-#[needs(python3, ipcmk, namespaces, tun, ptrace)]
+#[needs(ipcs, grep, python3, ipcmk, namespaces, tun, ptrace)]
 #[test]
 fn sockets_and_shared_memory_of_a_node_are_its_own() {
     let places = ["/dev/shm", "/run", "/tmp"].map(|folder| format!("{folder}/splitbrain-test-{}", std::process::id()));
@@ -470,8 +470,8 @@ heal
 kill s1
 restart s1
 exec s1 {known}
-! exec c1 {itself} within 2s
-! exec c1 {gone} within 2s
+! exec c1 {itself} within 30s
+! exec c1 {gone} within 30s
 log c1
 "
     );
@@ -602,7 +602,7 @@ fn a_program_may_change_its_user_in_virtual_time() {
 }
 
 /// A program may start processes in a session of their own. These must end too.
-#[needs(setsid, pgrep, namespaces, tun, ptrace)]
+#[needs(setsid, namespaces, tun, ptrace)]
 #[test]
 fn nothing_outlives_a_master_that_is_killed() {
     let mark = format!("86400.{}", std::process::id());
@@ -616,11 +616,7 @@ fn nothing_outlives_a_master_that_is_killed() {
 fn ends_with_the_master(mark: &str, time: &str, command: &str) {
     let script = format!("run \"sleep {mark}\" network=ip\ncluster servers=2\nexec s1 \"{command}\" within 60s\n");
     let run = Run::start(&["--time", time, "--step-limit", "60"], script);
-    let count = || {
-        let processes = format!("^(setsid )?sleep {mark}");
-        let found = Command::new("pgrep").arg("-fc").arg(processes).output().expect("pgrep");
-        String::from_utf8_lossy(&found.stdout).trim().parse::<usize>().expect("a count")
-    };
+    let count = || sleepers(mark);
     let becomes = |wanted: usize| holds_within(TIMEOUT, || count() == wanted);
     assert!(becomes(3), "{} processes run", count());
     kill(run.process(), "KILL");

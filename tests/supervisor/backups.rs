@@ -51,7 +51,7 @@ fn saved_directories(project: &Project) -> Vec<PathBuf> {
 
 /// Returns the place for the backups of a directory. `printed` must name the only directory of backups.
 fn backups_of(project: &Project, original: &Project, printed: &str) -> PathBuf {
-    let [saved] = &saved_directories(project)[..] else { panic!("{:?}: {printed}", saved_directories(project,)) };
+    let [saved] = &saved_directories(project)[..] else { panic!("{:?}: {printed}", saved_directories(project)) };
     assert_eq!(printed.matches(&format!("; saved in {}", saved.display())).count(), 1, "{printed}");
     saved.join(original.path().strip_prefix("/").unwrap())
 }
@@ -103,7 +103,7 @@ fn assert_removals_are_saved(host: Option<&'static str>, first_commands: &str) {
     }
 }
 
-#[needs(cc, ptrace)]
+#[needs(xargs, sed, find, cc, ptrace)]
 #[test]
 fn a_removal_reaches_the_host_after_the_original_is_saved() {
     for host in HOSTS {
@@ -111,7 +111,7 @@ fn a_removal_reaches_the_host_after_the_original_is_saved() {
     }
 }
 
-#[needs(cc, ptrace)]
+#[needs(xargs, sed, find, cc, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn a_restarted_node_saves_originals_too() {
@@ -120,7 +120,7 @@ fn a_restarted_node_saves_originals_too() {
     }
 }
 
-#[needs(cc, ptrace)]
+#[needs(xargs, find, cc, ptrace)]
 #[test]
 fn files_of_nodes_and_of_the_project_and_failed_removals_leave_nothing() {
     for host in HOSTS {
@@ -133,7 +133,7 @@ fn files_of_nodes_and_of_the_project_and_failed_removals_leave_nothing() {
         );
         let printed = run(&project, host, &[], &commands);
         assert_eq!(files_in(shared.path()), "a/b/deep link top");
-        assert!(saved_directories(&project,).is_empty() && !printed.contains("of yours"), "{printed}");
+        assert!(saved_directories(&project).is_empty() && !printed.contains("of yours"), "{printed}");
     }
 }
 
@@ -192,7 +192,7 @@ fn a_file_that_cannot_be_saved_stays() {
     }
 }
 
-#[needs(cc, ptrace)]
+#[needs(find, cc, ptrace)]
 #[test]
 fn backups_survive_a_node_that_clears_the_temporary_directory() {
     for host in HOSTS {

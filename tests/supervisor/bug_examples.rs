@@ -72,7 +72,7 @@ fn etcd_does_not_start_after_a_torn_first_write() {
     assert_passes(&script("etcd-16596.txt").replace("9 torn", "9"));
 }
 
-#[needs("/usr/bin/python3", ptrace)]
+#[needs("/usr/bin/python3 >= 3.10", "/usr/bin/python3 with plyvel", ptrace)]
 #[test]
 #[ignore = "slow"]
 fn leveldb_needs_ordered_names() {
@@ -96,7 +96,7 @@ fn postgres_loses_rows_if_it_retries_a_failed_sync() {
     assert_passes(&script("postgres-fsync-retry.txt").replace("retry=on", "retry=off"));
 }
 
-#[needs("/usr/bin/python3", ptrace)]
+#[needs("/usr/bin/python3 >= 3.10", "/usr/bin/python3 with pysyncobj", ptrace)]
 #[test]
 #[ignore = "slow"]
 fn pysyncobj_loses_writes_after_a_crash_and_after_a_restart() {
@@ -104,7 +104,7 @@ fn pysyncobj_loses_writes_after_a_crash_and_after_a_restart() {
     assert_fails("pysyncobj-201.txt", &message("lost-writes", &[]));
 }
 
-#[needs("/usr/bin/python3", ptrace)]
+#[needs("/usr/bin/python3 >= 3.11", ptrace)]
 #[test]
 #[ignore = "slow"]
 fn python_timeouts_ignore_the_date() {
@@ -141,7 +141,7 @@ fn debians_redis_syncs_before_its_io_threads_reply() {
     assert_passes(&script("redis-io-threads.txt"));
 }
 
-#[needs("redis-server", "/usr/bin/python3", ptrace)]
+#[needs("redis-server", "/usr/bin/python3 >= 3.10", "/usr/bin/python3 with redis", ptrace)]
 #[test]
 #[ignore = "slow"]
 fn debians_redis_py_neither_mixes_up_replies_nor_repeats_commands() {

@@ -9,6 +9,7 @@ use splitbrain_container::{SUPERVISOR_COMMAND, SupervisorConfig, encode_config};
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden, master_in};
+use crate::support::waiting::with_limit_from;
 
 const PROGRAM: &str = "tests/maelstrom/wrong.py";
 const WORKLOAD: &str = "nodes 2\nworkload echo time=2s\n";
@@ -96,10 +97,12 @@ fn a_loop_is_ended_by_cpu_time_and_its_line_is_named() {
 #[test]
 #[ignore = "slow"]
 fn a_loop_that_nothing_can_end_is_the_first_line_of_the_error() {
-    for (limit, bug) in [("60", "loops-in-echo --one-thread"), ("8", "counts-in-echo --one-thread")] {
-        let output = run(&["--step-limit", limit], bug, "nodes 1\ncall n0 {\"type\":\"echo\"}\n");
+    for (limit, bug) in [(60, "loops-in-echo --one-thread"), (8, "counts-in-echo --one-thread")] {
         let first_line = "stderr:\nerror: n0 is computing without ever blocking, at wrong.py:18 in handle\n";
-        assert!(output.starts_with("exit code: 3\n") && output.contains(first_line), "{output}");
+        let (_, output) = with_limit_from(limit, first_line, |seconds| {
+            run(&["--step-limit", seconds], bug, "nodes 1\ncall n0 {\"type\":\"echo\"}\n")
+        });
+        assert!(output.starts_with("exit code: 3\n"), "{output}");
     }
 }
 

@@ -143,7 +143,7 @@ fn go_program_is_deterministic() {
     gives_unique_ids_that_repeat(&quoted(compiled("go tests/maelstrom/ids.go")));
 }
 
-#[needs(javac, ptrace)]
+#[needs(java, javac, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn java_program_is_deterministic() {

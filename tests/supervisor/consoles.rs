@@ -153,7 +153,7 @@ fn each_read_returns_one_line_and_commands_get_no_input() {
     assert_eq!(stdout(&format!("{SHELLS}{script}")), "s1: 1\ns1: b\n0\n");
 }
 
-#[needs(ptrace)]
+#[needs(grep, ptrace)]
 #[test]
 fn the_terminal_has_a_name_a_size_and_settings() {
     let script = "s1: tty; stty size; stty rows 50 -icanon; stty size; stty -a | grep -o -- -icanon; echo $TERM\n\
@@ -263,7 +263,7 @@ fn node_reads_lines() {
     greets("node a.js", &[("a.js", program)]);
 }
 
-#[needs(javac, namespaces, ptrace)]
+#[needs(java, javac, namespaces, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn java_reads_lines() {

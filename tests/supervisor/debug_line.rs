@@ -2,10 +2,12 @@
 
 use std::fs;
 
+use splitbrain_core::base::shell_word;
 use test_needs::needs;
 
 use crate::support::binary::{Run, master_in, record_of};
 use crate::support::project::Project;
+use crate::support::waiting::with_limit_from;
 
 const START: &str = "run \"sleep 1000\" network=ip\ncluster servers=1\n";
 
@@ -22,7 +24,7 @@ fn debugged(arguments: &str, script: &str) -> Vec<String> {
     let mut text = String::from_utf8([&output.stdout[..], &output.stderr].concat()).unwrap();
     assert_ne!(output.status.code(), Some(2), "{text}");
     if let Some(record) = record_of(&output) {
-        text = text.replace(record.to_str().unwrap(), "RECORD");
+        text = text.replace(&shell_word(record.join("script.txt")), "RECORD/script.txt");
     }
     text.lines().filter_map(|line| line.trim().strip_prefix("debug: master debug ")).map(str::to_owned).collect()
 }
@@ -57,11 +59,12 @@ fn there_is_no_line_without_a_failure_or_without_a_supervised_program() {
     }
 }
 
-#[needs(ptrace)]
+#[needs(awk, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn after_the_wall_limit_the_line_has_the_time_that_was_reached() {
     let script = format!("{START}wait 1500ms\nexec s1 \"awk 'BEGIN {{ for (;;) i++ }}'\"\n");
-    let lines = debugged("--wall-limit 4 scripts/a.txt", &script);
-    assert!(lines[0].starts_with("scripts/a.txt --at 15"), "{lines:?}");
+    with_limit_from(4, "scripts/a.txt --at 15", |seconds| {
+        debugged(&format!("--wall-limit {seconds} scripts/a.txt"), &script).concat()
+    });
 }

@@ -11,9 +11,11 @@ import threading
 import time
 from pathlib import Path
 
+# Depending on its version and its build, `os` lacks the newer syscalls.
 libc = ctypes.CDLL(None, use_errno=True)
 libc.mmap.restype = ctypes.c_void_p
 long = ctypes.c_long
+RWF_HIPRI, RWF_DSYNC, RWF_APPEND = 1, 2, 16
 AIO_READ, AIO_WRITE, AIO_SYNC = 0, 1, 2
 IO_SETUP, IO_SUBMIT, IO_GETEVENTS = {"x86_64": (206, 209, 208), "aarch64": (0, 2, 4)}[os.uname().machine]
 
@@ -21,6 +23,11 @@ IO_SETUP, IO_SUBMIT, IO_GETEVENTS = {"x86_64": (206, 209, 208), "aarch64": (0, 2
 def check(result):
     if result < 0:
         raise OSError(ctypes.get_errno(), "")
+
+
+def with_flags(function, fd, content, flags):
+    data = ctypes.create_string_buffer(content)
+    check(function(fd, (long * 2)(ctypes.addressof(data), len(content)), 1, long(0), flags))
 
 
 def aio(fd, opcode, flags=0, eventfd=0):
@@ -36,7 +43,7 @@ def aio(fd, opcode, flags=0, eventfd=0):
 
 
 def source():
-    fd = os.memfd_create("source")
+    fd = libc.memfd_create(b"source", 0)
     os.pwrite(fd, b"new", 0)
     return fd
 
@@ -84,13 +91,13 @@ WRITES = {
     "writev": lambda fd: os.writev(fd, [b"n", b"ew"]),
     "pwrite": lambda fd: os.pwrite(fd, b"new", 2),
     "pwritev": lambda fd: os.pwritev(fd, [b"new"], 5),
-    "rwf-append": lambda fd: os.pwritev(fd, [b"new"], 0, os.RWF_APPEND),
+    "rwf-append": lambda fd: with_flags(libc.pwritev2, fd, b"new", RWF_APPEND),
     "o-append": lambda fd: os.pwrite(reopened(fd, os.O_APPEND), b"new", 0),
     "o-direct": lambda fd: os.write(reopened(fd, os.O_DIRECT), b"new"),
     "o-trunc": lambda fd: os.write(reopened(fd, os.O_TRUNC), b"n"),
     "dup": lambda fd: os.write(os.dup(fd), b"new"),
     "sendfile": lambda fd: os.sendfile(fd, source(), 0, 1 << 30),
-    "copy-file-range": lambda fd: os.copy_file_range(fd, fd, 1 << 30, 0, 3),
+    "copy-file-range": lambda fd: check(libc.copy_file_range(fd, (long * 1)(0), fd, (long * 1)(3), long(1 << 30), 0)),
     "splice": splice,
     "aio": lambda fd: aio(fd, AIO_WRITE),
     "mmap": store,
@@ -107,8 +114,8 @@ SYNCS = {
     "another-fd": lambda fd: (os.write(fd, b"new"), os.fsync(os.open(f"/proc/self/fd/{fd}", os.O_RDONLY))),
     "o-sync": lambda fd: os.write(reopened(fd, os.O_SYNC), b"new"),
     "o-dsync": lambda fd: os.sendfile(reopened(fd, os.O_DSYNC), source(), 0, 3),
-    "rwf-dsync": lambda fd: os.pwritev(fd, [b"new"], 0, os.RWF_DSYNC),
-    "aio-dsync": lambda fd: aio(fd, AIO_WRITE, os.RWF_DSYNC),
+    "rwf-dsync": lambda fd: with_flags(libc.pwritev2, fd, b"new", RWF_DSYNC),
+    "aio-dsync": lambda fd: aio(fd, AIO_WRITE, RWF_DSYNC),
     "aio-fsync": lambda fd: (aio(fd, AIO_WRITE), aio(fd, AIO_SYNC)),
     "msync": lambda fd: store(fd).flush(),
     "msync-without-a-name": msync_without_a_name,
@@ -168,7 +175,7 @@ def attempt_all():
     calls = {
         "read": lambda fd: os.read(fd, 1),
         "pread": lambda fd: os.pread(fd, 1, 0),
-        "preadv2": lambda fd: os.preadv(fd, [bytearray(1)], 0, os.RWF_HIPRI),
+        "preadv2": lambda fd: with_flags(libc.preadv2, fd, b"?", RWF_HIPRI),
         "aio-read": lambda fd: aio(fd, AIO_READ),
         "copy": lambda fd: os.sendfile(source(), fd, 0, 1),
         "overwrite": lambda fd: os.pwrite(fd, b"new", 0),
@@ -206,7 +213,7 @@ def sync_slowly():
     threading.Timer(0.4, report, ["synced b", lambda: os.write(reopened(fds["b"], os.O_DSYNC), b"3")]).start()
     signal.setitimer(signal.ITIMER_REAL, 0.5)
     report("synced a", lambda: check(libc.fsync(fds["a"])))
-    done = os.eventfd(0)
+    done = libc.eventfd(0, 0)
     threading.Thread(target=report, args=["completed", lambda: os.read(done, 8)]).start()
     aio(fds["b"], AIO_SYNC, eventfd=done)
 

@@ -39,7 +39,7 @@ fn assert_passes_until_changed(name: &str, (old, new): (&str, &str), symptom: &s
     assert!(changed.status.code() == Some(1) && text.contains(symptom), "{text}");
 }
 
-#[needs("/usr/bin/python3", ptrace)]
+#[needs("/usr/bin/python3 >= 3.10", ptrace)]
 #[test]
 #[ignore = "slow"]
 fn sqlite_and_renamed_files_need_their_syncs() {
@@ -48,8 +48,7 @@ fn sqlite_and_renamed_files_need_their_syncs() {
     assert_passes_until_changed("rename.txt", ("file,directory", "directory"), "k0 is lost");
 }
 
-// `needs` cannot declare python3-lmdb, which has no executable.
-#[needs("/usr/bin/python3", ptrace)]
+#[needs("/usr/bin/python3 >= 3.10", "/usr/bin/python3 with lmdb", ptrace)]
 #[test]
 #[ignore = "slow"]
 fn lmdb_needs_its_syncs() {

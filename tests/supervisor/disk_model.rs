@@ -47,7 +47,7 @@ fn a_sync_saves_only_what_it_covers() {
     }
 }
 
-#[needs(ptrace)]
+#[needs(find, ptrace)]
 #[test]
 fn a_file_is_created_where_its_links_lead() {
     let script = [
@@ -63,7 +63,7 @@ fn a_file_is_created_where_its_links_lead() {
     assert_eq!(output_of(Project::new().path(), &script.concat()).trim(), "./kept");
 }
 
-#[needs(cc, ptrace)]
+#[needs(fallocate, cc, ptrace)]
 #[test]
 fn a_full_disk_accepts_writes_only_into_allocated_pages() {
     let script = [
@@ -138,7 +138,7 @@ fn only_data_that_a_server_reads_back_leaves_checks_undecided() {
     assert_server("echo 1 > server.log", CRASH, "true", Clean);
 }
 
-#[needs(ptrace)]
+#[needs(grep, ptrace)]
 #[test]
 fn commands_may_keep_records_outside_the_disk_but_not_the_store() {
     for (file, crash, expected) in [("db", "", Clean), ("db", " at call 1", Clean), ("db.lock", "", Undecided)] {
@@ -175,7 +175,7 @@ fn an_unsynced_file_with_random_access_is_not_a_record() {
     assert_outcome(directory.path(), &script.concat(), Warning);
 }
 
-#[needs(ptrace)]
+#[needs(grep, ptrace)]
 #[test]
 fn an_unsynced_file_of_the_server_that_a_command_reads_back_is_a_warning() {
     for (write, expected) in [("echo 1 > /tmp/keys", Warning), ("echo 1 > /tmp/keys; sync /tmp/keys /tmp", Clean)] {

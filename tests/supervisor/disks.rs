@@ -124,7 +124,7 @@ fn the_seed_chooses_the_sectors_of_a_torn_crash() {
     assert!(results.contains(&sectors(1)));
 }
 
-#[needs(ptrace)]
+#[needs(grep, ptrace)]
 #[test]
 fn unsynced_data_outlives_kill_and_stop_but_not_a_later_crash() {
     let (first, second) = (shell("echo 1 > a; sync; echo 2 >> a"), shell("echo 3 >> a; mv a b"));
@@ -133,7 +133,7 @@ fn unsynced_data_outlives_kill_and_stop_but_not_a_later_crash() {
     assert_output!(transcript(&script));
 }
 
-#[needs(ptrace)]
+#[needs(grep, ptrace)]
 #[test]
 fn lying_disk_failed_sync_flip_and_wipe_take_effect() {
     let script = [
@@ -152,7 +152,7 @@ fn lying_disk_failed_sync_flip_and_wipe_take_effect() {
     assert_output!(transcript(&script.concat()));
 }
 
-#[needs(ptrace)]
+#[needs(grep, ptrace)]
 #[test]
 fn only_the_posix_model_needs_a_sync_of_the_directory() {
     for (model, expected) in [("journal", "./a:1\n./b:2\n"), ("posix", "./a:1\n")] {

@@ -9,7 +9,7 @@ use test_needs::needs;
 
 use crate::support::binary::{Run, golden, master_in};
 use crate::support::hosts::master_on;
-use crate::support::project::Project;
+use crate::support::project::{Project, quoted};
 
 /// Creates the directory `$1`, the file `$1.file` and the link `$1.link`.
 const PREPARE: &str = "mkdir -p $1/a/b/c/d/e $1/empty; echo one > $1/top; echo two > $1/a/b/c/d/e/deep; \
@@ -52,7 +52,8 @@ impl Entries {
     }
 
     fn on_host(&self, lines: &str) -> String {
-        let empty = Project::new();
+        // The lines do not quote their arguments, and TMPDIR may have spaces.
+        let empty = Project::new_in("/tmp");
         let mut shell = Command::new("sh");
         let output = shell.args(["-c", lines, "sh"]).args([self.directory.path(), empty.path()]).output().unwrap();
         String::from_utf8(output.stdout).unwrap()
@@ -84,7 +85,7 @@ impl Drop for Entries {
     }
 }
 
-#[needs(cc, tar, ptrace)]
+#[needs(find, cc, tar, ptrace)]
 #[test]
 fn programs_see_the_real_types() {
     let entries = Entries::new("/tmp");
@@ -95,7 +96,7 @@ fn programs_see_the_real_types() {
     }
 }
 
-#[needs(cc, tar, ptrace)]
+#[needs(grep, xargs, find, cc, tar, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn a_removed_tree_stays_on_the_host() {
@@ -109,7 +110,7 @@ fn a_removed_tree_stays_on_the_host() {
     }
 }
 
-#[needs(ptrace)]
+#[needs(find, ptrace)]
 #[test]
 fn directories_in_shared_memory_are_treated_alike() {
     let entries = Entries::new("/dev/shm");
@@ -118,7 +119,7 @@ fn directories_in_shared_memory_are_treated_alike() {
     assert_eq!(entries.on_host(DESCRIBE), original);
 }
 
-#[needs(ptrace)]
+#[needs(sed, ptrace)]
 #[test]
 fn a_file_that_a_node_has_edited_in_place_survives_a_recursive_removal() {
     let entries = Entries::new("/tmp");
@@ -127,7 +128,7 @@ fn a_file_that_a_node_has_edited_in_place_survives_a_recursive_removal() {
     assert_eq!(entries.on_host("cat $1/top"), "two\n");
 }
 
-#[needs(ptrace)]
+#[needs(find, ptrace)]
 #[test]
 fn new_files_that_stay_private_cause_a_warning() {
     let entries = Entries::new("/tmp");
@@ -139,7 +140,7 @@ fn new_files_that_stay_private_cause_a_warning() {
     assert!(!warns("rm -r $1; mkdir $1; echo new > $1/new"));
 }
 
-#[needs(cc, ptrace)]
+#[needs(find, cc, ptrace)]
 #[test]
 fn writes_and_single_removals_still_reach_the_host() {
     for host in [None, Some("docker")] {
@@ -165,7 +166,7 @@ cp -r $2/own-r /tmp/own-c; echo again > /tmp/own-c/top; grep -q changed $2/own-r
 mv $1 $2/own-m; echo changed > $2/own-m/top
 ";
 
-#[needs(tar, namespaces, tun)]
+#[needs(grep, find, tar, namespaces, tun)]
 #[test]
 fn in_real_time_a_copied_link_leads_to_a_copy() {
     let entries = Entries::new("/tmp");
@@ -194,7 +195,7 @@ fn in_real_time_a_command_creates_links_while_the_node_is_paused() {
     assert!(output.status.success(), "{}", golden(&output));
 }
 
-#[needs(cc, tar, ptrace)]
+#[needs(grep, find, cc, tar, ptrace)]
 #[test]
 fn a_copied_link_in_the_copy_of_the_project_leads_to_a_copy() {
     let project = Project::new();
@@ -258,7 +259,7 @@ fn assert_originals_survive(host: Option<&str>, time: &str, folder: &str, kinds:
     }
 }
 
-#[needs(cc, tar, ptrace)]
+#[needs(grep, find, cc, tar, ptrace)]
 #[test]
 fn no_operation_harms_an_original_in_virtual_time() {
     for host in [None, Some("docker")] {
@@ -266,40 +267,40 @@ fn no_operation_harms_an_original_in_virtual_time() {
     }
 }
 
-#[needs(tar, namespaces, tun)]
+#[needs(grep, find, tar, namespaces, tun)]
 #[test]
 fn no_operation_harms_an_original_in_real_time() {
     assert_originals_survive(None, "wall", ".", &["/tmp/seed", "/dev/shm/seed"]);
 }
 
-#[needs(ptrace)]
+#[needs(grep, ptrace)]
 #[test]
 fn a_crash_undoes_copies_and_removals_of_shared_entries_but_keeps_output() {
     let project = Project::new();
-    shell_in(project.path(), "mkdir -p .seed/a .out; echo one | tee f .seed/a/top; ln -s ../f .seed/relative");
+    project.shell("mkdir -p .seed/a .out; echo one | tee f .seed/a/top; ln -s ../f .seed/relative");
     let script = format!(
         r#"run "sleep 1000" network=ip folder={{copy}}
 cluster servers=1
-exec s1 "sh -ec 'ln -s {}/.out logs; echo result > logs/r; cp -r .seed db; sync'"
+exec s1 "sh -ec 'ln -s \"$0\"/.out logs; echo result > logs/r; cp -r .seed db; sync' {}"
 exec s1 "sh -ec 'echo new > db/wal; cp -r db checkpoint; sync .; rm -r .seed/*; test ! -e .seed/a'"
 crash s1
 restart s1
 exec s1 "sh -ec 'test ! -s checkpoint/wal; grep one db/relative; grep one .seed/a/top; rm -r .seed/'"
 "#,
-        project.path().display()
+        quoted(&project)
     );
     let output = Run::begin(&mut master_in(project.path()), script).end();
     assert!(output.status.success(), "{}", golden(&output));
-    assert_eq!(shell_in(project.path(), "cat .out/r .seed/a/top"), "result\none\n");
+    assert_eq!(project.shell("cat .out/r .seed/a/top"), "result\none\n");
 }
 
-#[needs(cc, ptrace)]
+#[needs(xargs, find, cc, ptrace)]
 #[test]
 fn no_change_reaches_a_shared_entry_after_a_hidden_removal() {
     let project = Project::new();
-    shell_in(project.path(), "mkdir -p .db/a .db/b; cd .db; echo one | tee a/old b/1 b/2 b/3 b/4 b/5; ln -s b/5 link");
+    project.shell("mkdir -p .db/a .db/b; cd .db; echo one | tee a/old b/1 b/2 b/3 b/4 b/5; ln -s b/5 link");
     let describe = "find .db -printf '%p %m %s\\n' | sort";
-    let original = shell_in(project.path(), describe);
+    let original = project.shell(describe);
     let script = r#"run "sleep 1000" network=ip folder={copy}
 cluster servers=1
 exec s1 "sh -ec 'rm .db/a/old; cd .db/b; echo new > new; echo two >> 1; mv 2 ../a; chmod 600 3; echo two >> ../link'"
@@ -310,6 +311,6 @@ exec s1 "sh -ec 'cd .db/b; echo two >> 4; cat new 1 ../a/2 4 5 | xargs; stat -c 
     for mut master in [master_in(project.path()), master_on("docker", project.path())] {
         let output = Run::begin(&mut master, script).end();
         assert_eq!(output.stdout, b"new one two one one two one two\n600\n", "{}", golden(&output));
-        assert_eq!(shell_in(project.path(), describe), original);
+        assert_eq!(project.shell(describe), original);
     }
 }

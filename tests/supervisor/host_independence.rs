@@ -50,7 +50,7 @@ fn the_project_has_the_same_path_in_every_directory() {
     assert_ne!(first, second);
 }
 
-#[needs(getent, namespaces, ptrace, unshare)]
+#[needs(xargs, grep, getent, namespaces, ptrace, unshare)]
 #[test]
 fn the_user_is_the_same_whoever_runs_master() {
     let directory = Project::new();
@@ -69,7 +69,7 @@ fn the_user_is_the_same_whoever_runs_master() {
     assert_ne!(first, second);
 }
 
-#[needs(namespaces, ptrace, root, setpriv)]
+#[needs(xargs, grep, namespaces, ptrace, root, setpriv)]
 #[test]
 fn supplementary_groups_are_hidden() {
     let directory = Project::new();
@@ -96,7 +96,7 @@ fn each_node_has_a_home_that_survives_kill() {
 }
 
 /// Go's `glog` lists `/tmp`. With the host's entries, records would change whenever another program used it.
-#[needs(ptrace)]
+#[needs(find, ptrace)]
 #[test]
 fn private_directories_list_only_what_the_node_has_put_there() {
     let [project, temporary, memory] = ["/tmp", "/tmp", "/dev/shm"].map(|parent| tempdir_in(parent).unwrap());

@@ -148,7 +148,7 @@ fn course() -> Project {
     directory
 }
 
-#[needs(cc, root, setpriv, namespaces, ptrace)]
+#[needs(sed, cc, root, setpriv, namespaces, ptrace)]
 #[test]
 fn an_ordinary_user_can_grade_on_an_older_kernel() {
     let directory = course();
@@ -161,7 +161,7 @@ fn an_ordinary_user_can_grade_on_an_older_kernel() {
     assert!(output.starts_with("exit code: 0\nstdout:\nada  1 "), "{output}");
 }
 
-#[needs(cc, ptrace)]
+#[needs(sed, cc, ptrace)]
 #[test]
 fn without_ptrace_a_submission_gets_no_grade_instead_of_zero_points() {
     let output =
@@ -169,7 +169,7 @@ fn without_ptrace_a_submission_gets_no_grade_instead_of_zero_points() {
     assert!(output.starts_with("exit code: 4") && output.contains("the kernel refused ptrace"), "{output}");
 }
 
-#[needs(namespaces, ptrace)]
+#[needs(mount, unshare, namespaces, ptrace)]
 #[test]
 fn a_temporary_directory_with_noexec_is_not_blamed_on_the_program() {
     let project = Project::new();

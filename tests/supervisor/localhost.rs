@@ -7,15 +7,15 @@ use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
 use crate::support::messages::assert_output;
-use crate::support::project::Project;
-use crate::support::python::python_interpreter;
+use crate::support::project::{Project, quoted};
+use crate::support::python::{python_interpreter, python_word};
 
 /// Three servers that echo on the ports 7001 to 7003, and a client.
 const ECHOES: &str = "run \"NODE echo 7000 {id}\" network=localhost port={id+7000}\ncluster servers=3 clients=1\n";
 
 /// Replaces `NODE` by the command line of `localhost_node.py`.
 fn with_program(script: &str) -> String {
-    script.replace("NODE", &format!("{} -S localhost_node.py", python_interpreter()))
+    script.replace("NODE", &format!("{} -S localhost_node.py", python_word()))
 }
 
 /// Runs `master` in a directory with only the programs, because each node gets a copy of it.
@@ -38,10 +38,10 @@ fn printed(script: &str) -> String {
 #[test]
 #[ignore = "slow"]
 fn two_nodes_see_what_two_processes_see_on_linux() {
-    let (python, program) = (python_interpreter(), "localhost.py");
+    let (python, program) = (python_word(), "localhost.py");
     let native = Command::new("unshare")
         .current_dir("tests/supervisor")
-        .args(["--map-root-user", "--net", python, program, "native"])
+        .args(["--map-root-user", "--net", python_interpreter(), program, "native"])
         .output();
     let native = String::from_utf8(native.expect("it starts").stdout).expect("UTF-8");
     assert!(native.lines().count() > 1_300 && native.ends_with("SO_REUSEPORT udp 40 True\n"), "{native}");
@@ -73,7 +73,7 @@ fn java_finds_the_machine() {
         System.out.println(new Socket(InetAddress.getLocalHost(), 7002).getRemoteSocketAddress()); } }";
     let path = directory.join("Own.java");
     fs::write(&path, source).expect("it can be written");
-    let script = format!("{ECHOES}exec c1 \"/usr/bin/java {}\" within 60s\n", path.display());
+    let script = format!("{ECHOES}exec c1 \"/usr/bin/java {}\" within 60s\n", quoted(&path));
     assert_eq!(printed(&script), "localhost/127.0.0.1:7002\n");
 }
 

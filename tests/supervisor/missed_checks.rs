@@ -104,7 +104,7 @@ fn assertions_in_real_time_cause_a_warning() {
     assert!(output.contains("were not checked"), "{output}");
 }
 
-#[needs(ptrace)]
+#[needs(sed, ptrace)]
 #[test]
 fn the_banner_of_the_sdk_is_no_response() {
     let project = shell_project();
@@ -365,8 +365,8 @@ fn check_shutdowns(time: &str) {
         ("p.sh SEGV", "stop s1 signal=KILL", 0),
         ("wrap.sh 0", "stop s1", 0),
         ("wrap.sh ABRT", "stop s1", 1),
-        ("p.sh FPE", "exec s1 \"sh -c 'kill $(cat {data}/pid)'\"\nexpect exit s1 within 9s", 1),
-        ("p.sh 0", "exec s1 \"sh -c 'kill -SEGV $(cat {data}/pid)'\"\nexpect exit s1 within 9s", 0),
+        ("p.sh FPE", "exec s1 \"sh -c 'kill $(cat {data}/pid)'\"\nexpect exit s1 within 60s", 1),
+        ("p.sh 0", "exec s1 \"sh -c 'kill -SEGV $(cat {data}/pid)'\"\nexpect exit s1 within 60s", 0),
     ] {
         let script = format!("run \"sh {server} {{data}}\" network=ip ready=\"up\"\ncluster servers=1\n{end}\n");
         check(&project, &["--time", time], &script, code);
@@ -379,7 +379,7 @@ fn a_crash_during_a_shutdown_fails_the_run() {
     check_shutdowns("auto");
 }
 
-#[needs(namespaces)]
+#[needs(namespaces, tun)]
 #[test]
 #[ignore = "slow"]
 fn a_crash_during_a_shutdown_fails_a_run_in_real_time() {

@@ -23,7 +23,7 @@ fn output_of_script(arguments: &[&str], script: &str) -> String {
     golden(&directory.run(&[arguments, &["app.txt"]].concat(), ""))
 }
 
-#[needs(getent, ptrace)]
+#[needs(bash, getent, ptrace)]
 #[test]
 fn names_work_where_nodes_do() {
     let lines = r#"exec db,c2 "echo {name} {id} {servers:NAME/ID} {api:ADDRESS} {db: 1}"

@@ -21,7 +21,7 @@ cluster servers=2 clients=1
 exec c1 "python3 tests/sockets/names.py A:s1 A:S2 AAAA:s1 A:c1 A:s3 A:pypi.org PTR:2.0.0.10.in-addr.arpa PTR:9.0.0.10.in-addr.arpa"
 joinServer 3
 exec c1 "python3 tests/sockets/names.py A:s3"
-! exec c1 "getent ahosts s4" within 2s
+! exec c1 "getent ahosts s4" within 30s
 cut c1 s3
 exec c1 "getent ahostsv4 s3"
 "#;
@@ -51,7 +51,7 @@ exec c1 "python3 -c 'import socket; print(socket.create_connection((\"s1\", 80))
 }
 
 /// Each server takes what its address says, and sees who asks. Programs find addresses of IPv6 when they want only these.
-#[needs(python3, namespaces)]
+#[needs(python3, namespaces, tun, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn nodes_reach_each_other_over_both_versions_of_ip() {

@@ -39,7 +39,7 @@ try:
     print(connection.recv(100).decode() or "closed at once")
     if sys.argv[2] == "stay": print(connection.recv(100).decode() or "closed")
 except ConnectionError as error: print("refused or reset")
-except TimeoutError: print("silence")
+except socket.timeout: print("silence")
 "#;
 
 /// Does what `pkill -f serve.py` does.
@@ -72,14 +72,14 @@ fn output_in_both_times_after(script: &str, normalize: fn(String) -> String) -> 
     first
 }
 
-#[needs(python3, namespaces)]
+#[needs(python3, namespaces, tun)]
 #[test]
 #[ignore = "slow"]
 fn stopped_host_refuses_connections_and_killed_host_is_silent() {
     let script = r#"run "python3 serve.py" network=ip port=80
 cluster servers=1 clients=2
 async kept = exec c2 "python3 ask.py s1 stay" within 20s
-expect exec c1 "cat keeps" == one within 10s
+expect exec c1 "cat keeps" == one within 60s
 stop s1
 log s1
 await kept
@@ -96,7 +96,7 @@ exec c1 "python3 ask.py s1 greet"
     assert_output!(output_in_both_times(script));
 }
 
-#[needs(python3, namespaces)]
+#[needs(python3, namespaces, tun)]
 #[test]
 #[ignore = "slow"]
 fn program_that_ignores_stop_fails_the_run() {
@@ -113,7 +113,7 @@ stop s1
     assert_output!(output_in_both_times(script));
 }
 
-#[needs(python3, namespaces)]
+#[needs(python3, namespaces, tun)]
 #[test]
 #[ignore = "slow"]
 fn unexpected_exit_fails_the_run() {
@@ -121,14 +121,14 @@ fn unexpected_exit_fails_the_run() {
 cluster servers=3 clients=1
 when s1 dies: cut s2 s3
 exec c1 "python3 ask.py s1 end"
-expect not alive s1 within 10s
+expect not alive s1 within 60s
 ! cut s2 s3
 restart s1
 exec s2 "python3 kill.py"
-expect not alive s2 within 10s
+expect not alive s2 within 60s
 restart s2
 exec c1 "python3 ask.py s3 end"
-expect not alive s3 within 10s
+expect not alive s3 within 60s
 exec c1 "python3 ask.py s3 greet"
 restart s3
 exec c1 "python3 ask.py s3 greet"

@@ -5,6 +5,7 @@ use std::process::Command;
 
 use test_needs::needs;
 
+use crate::support::binary::path_with_programs;
 use crate::support::project::Project;
 use crate::support::pseudo_terminal::seen::Seen;
 
@@ -13,12 +14,12 @@ const ERASE: &str = "\r\u{1b}[K";
 const SCRIPT: &str = "run \"sleep 1000\" network=ip\ncluster servers=2\nwait 1500ms\n\
                       exec s2 \"sh -c 'until [ -e go ]; do sleep 0.001; done; echo finished'\" within 100min\n";
 
-/// Starts a line of the shell in which `$0` is `master`.
+/// Starts a line of the shell in which `master` is on the `PATH`.
 fn start(terminal: &str, line: &str) -> (Seen, Project) {
     let directory = Project::new();
     directory.write("s.txt", SCRIPT);
     let mut shell = Command::new("sh");
-    shell.args(["-c", &format!("stty cols 200 rows 24; {line}; echo THE-END"), env!("CARGO_BIN_EXE_master")]);
+    shell.args(["-c", &format!("stty cols 200 rows 24; {line}; echo THE-END")]).env("PATH", path_with_programs());
     (Seen::start(terminal, shell.current_dir(&directory).env("TMPDIR", directory.path())), directory)
 }
 
@@ -30,7 +31,7 @@ fn release(directory: &Project) {
 #[test]
 #[ignore = "slow"]
 fn progress_is_erased_before_output_and_before_the_prompt() {
-    let mut runs = ["$0 s.txt", "$0 -v s.txt", "$0"].map(|line| start("xterm", line));
+    let mut runs = ["master s.txt", "master -v s.txt", "master"].map(|line| start("xterm", line));
     for line in SCRIPT.lines() {
         runs[2].0.wait_for("> ");
         runs[2].0.press(&format!("{line}\r"));
@@ -56,8 +57,8 @@ fn progress_is_erased_before_output_and_before_the_prompt() {
 #[test]
 #[ignore = "slow"]
 fn no_progress_is_shown_where_it_could_not_be_erased() {
-    let (mut redirected, files) = start("xterm", "$0 s.txt > file 2>&1");
-    for (mut seen, directory) in [start("dumb", "$0 s.txt"), start("xterm", "$0 s.txt | cat")] {
+    let (mut redirected, files) = start("xterm", "master s.txt > file 2>&1");
+    for (mut seen, directory) in [start("dumb", "master s.txt"), start("xterm", "master s.txt | cat")] {
         // The note is due after the progress.
         seen.wait_for("waiting for");
         release(&directory);

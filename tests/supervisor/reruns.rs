@@ -46,7 +46,7 @@ fn assert_once(output: &str, parts: &[&str]) {
     }
 }
 
-#[needs(cc, namespaces, ptrace)]
+#[needs(diff, cc, namespaces, ptrace)]
 #[test]
 fn everything_before_the_loop_happens_once_and_records_are_equal() {
     let project = project_with(&format!(
@@ -65,7 +65,7 @@ fn everything_before_the_loop_happens_once_and_records_are_equal() {
     project.shell("test ! -e a/nodes/spin-loops.json");
 }
 
-#[needs(cc, namespaces, ptrace)]
+#[needs(sed, cc, namespaces, ptrace)]
 #[test]
 fn files_in_the_working_directory_are_restored() {
     let project =
@@ -75,7 +75,7 @@ fn files_in_the_working_directory_are_restored() {
     assert_eq!(project.shell("test ! -e a/nodes/changed-files; cat d/f log state"), "new\nold\nnew\n11\n");
 }
 
-#[needs(cc, namespaces, ptrace)]
+#[needs(cmp, cc, namespaces, ptrace)]
 #[test]
 fn a_change_that_cannot_be_undone_leaves_all_files_and_a_warning() {
     for line in ["mv mine copy", "cp mine copy; echo > mine"] {

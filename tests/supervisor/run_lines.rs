@@ -9,7 +9,7 @@ use crate::support::project::Project;
 const PROGRAM: &str =
     r#"run "sh -c 'echo $A $PWD > /tmp/seen; echo up; read l && echo $l > /tmp/typed; sleep 99'" network=ip"#;
 
-#[needs(namespaces, ptrace)]
+#[needs(grep, namespaces, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn an_option_is_neither_lost_nor_gained() {

@@ -45,7 +45,7 @@ fn check(project: &Project, arguments: &str, script: &str, code: i32, parts: &[&
     output
 }
 
-#[needs(gcc, ptrace)]
+#[needs(grep, "gcc with libasan.a", ptrace)]
 #[test]
 fn a_clean_program_exits_cleanly_and_options_stay_in_force() {
     for flags in ["address,undefined", "address -static-libasan"] {
@@ -58,7 +58,7 @@ fn a_clean_program_exits_cleanly_and_options_stay_in_force() {
     }
 }
 
-#[needs(gcc, ptrace)]
+#[needs("gcc with libasan.a", ptrace)]
 #[test]
 fn a_request_for_leak_detection_is_explained() {
     for (flags, variable) in [("address", "ASAN_OPTIONS=detect_leaks=1"), ("address options.c", ""), ("leak", "")] {
@@ -69,7 +69,7 @@ fn a_request_for_leak_detection_is_explained() {
     }
 }
 
-#[needs(gcc, ptrace)]
+#[needs("gcc with libasan.a", ptrace)]
 #[test]
 fn a_failure_shows_the_head_of_a_report_once_and_no_legend() {
     let project = sanitized("address");
@@ -83,7 +83,7 @@ fn a_failure_shows_the_head_of_a_report_once_and_no_legend() {
     }
 }
 
-#[needs(gcc, ptrace)]
+#[needs("gcc with libubsan.a", ptrace)]
 #[test]
 fn a_report_from_any_process_is_a_warning() {
     let project = sanitized("undefined");
@@ -103,7 +103,7 @@ fn a_report_from_any_process_is_a_warning() {
     check(&project, "--time wall", "run \"sh node.sh './p overflow'\"\nnodes 1", 0, &[OVERFLOW]);
 }
 
-#[needs(gcc, ptrace, fixed_addresses)]
+#[needs("gcc with libtsan.a", ptrace, fixed_addresses)]
 #[test]
 fn a_race_in_a_server_that_keeps_running_is_shown() {
     let project = sanitized("thread");
@@ -131,7 +131,7 @@ fn a_report_that_the_failure_quotes_is_not_repeated() {
     assert_eq!(output.matches("Read at 0x1").count(), 1, "{output}");
 }
 
-#[needs(gcc, ptrace)]
+#[needs("gcc with libasan.a", ptrace)]
 #[test]
 fn a_program_that_is_overwritten_is_read_again() {
     let project = sanitized("address");

@@ -1,5 +1,6 @@
 """Socket calls that block, signal or involve other files. The output must be the same natively and on a node."""
 
+import ctypes
 import errno
 import fcntl
 import os
@@ -69,13 +70,20 @@ def timeouts():
     return a.recv(4, socket.MSG_WAITALL), outcome(a.recv, 1), 0 < a.send(DATA * 9) < len(DATA) * 9
 
 
+def splice(source, target, count):
+    """Python 3.9 has no `os.splice`."""
+    moved = ctypes.CDLL(None).splice(source, None, target, None, ctypes.c_long(count), 0)
+    assert moved >= 0
+    return moved
+
+
 def sendfile_and_splice():
     (a, b), (c, d), (reader, writer) = pair(), pair(), os.pipe()
 
     def relay():
-        while count := os.splice(b.fileno(), writer, 1 << 20):
+        while count := splice(b.fileno(), writer, 1 << 20):
             while count:
-                count -= os.splice(reader, c.fileno(), count)
+                count -= splice(reader, c.fileno(), count)
         c.close()
 
     with tempfile.TemporaryFile() as file:
@@ -166,7 +174,7 @@ def a_lingering_close_waits_for_the_reader():
 def datagrams_can_be_assembled_and_marked():
     receiver, sender = (socket.socket(type=socket.SOCK_DGRAM) for _ in range(2))
     receiver.bind(("127.0.0.1", 0))
-    receiver.setsockopt(socket.SOL_IP, socket.IP_RECVTOS, 1)
+    receiver.setsockopt(socket.SOL_IP, 13, 1)  # IP_RECVTOS
     source = (socket.SOL_IP, 8, struct.pack("i4s4x", 0, socket.inet_aton("127.0.0.9")))  # IP_PKTINFO
     mark = (socket.SOL_IP, socket.IP_TOS, struct.pack("i", 32))
     sender.sendmsg([b"ab"], [source, mark], socket.MSG_MORE, receiver.getsockname())

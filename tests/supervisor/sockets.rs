@@ -52,7 +52,7 @@ fn broadcast_and_multicast_reach_other_nodes_as_each_link_allows() {
     assert_output!(output_of(programs(), script));
 }
 
-#[needs(python3, ptrace)]
+#[needs(bash, python3, ptrace)]
 #[test]
 fn a_packet_for_a_node_that_has_not_started_is_lost() {
     let server =

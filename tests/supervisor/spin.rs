@@ -10,7 +10,8 @@ use test_needs::needs;
 use crate::support::binary::{Run, golden};
 use crate::support::compiler::compiled;
 use crate::support::project::quoted;
-use crate::support::python::python_interpreter;
+use crate::support::python::python_word;
+use crate::support::waiting::with_limit_from;
 
 const PROGRAMS: &str = "tests/supervisor/spin";
 const ONE_NODE: &str = "run \"sleep 1000\" network=localhost\ncluster servers=1\n";
@@ -44,11 +45,11 @@ fn build_c() -> String {
 }
 
 fn python_loops() -> String {
-    format!("{} loops.py", python_interpreter())
+    format!("{} loops.py", python_word())
 }
 
 fn python_counting() -> String {
-    format!("{} counting.py", python_interpreter())
+    format!("{} counting.py", python_word())
 }
 
 /// Removes the fractions of seconds, in which versions of a runtime differ.
@@ -131,7 +132,7 @@ fn typed_lines_and_packets_reach_servers_that_spin_also_after_a_pause_and_a_rest
     let script = format!(
         "run \"{} server.py {{id}} 3\" network=localhost\ncluster servers=3\nwait 2s\npause s2\nkill s3\n\
          s1: propose a\nwait 4s\nresume s2\nwait 1s\ns2: propose b\nwait 1s\nrestart s3\nwait 1s\ns3: propose c\nwait 1s\n",
-        python_interpreter()
+        python_word()
     );
     assert_eq!(repeated(&script), "s1: timed out a\ns2: decided b\ns3: decided c\n");
 }
@@ -219,7 +220,7 @@ fn a_course_project_that_counts_while_it_waits_repeats() {
     let script = format!(
         "run \"{} counting_server.py {{id}} 3\" network=localhost\ncluster servers=3\ns1: a\nwait 1s\nkill s3\npause s1\n\
          s2: b\nwait 3s\nresume s1\nwait 1s\nrestart s3\ns3: c\nwait 1s\n",
-        python_interpreter()
+        python_word()
     );
     assert_eq!(whole_seconds(&repeated(&script)), ["s1: decided a", "s2: decided b", "s3: decided c"]);
 }
@@ -245,7 +246,9 @@ fn cycles_are_distinguished_from_computations_in_a_process_of_any_size() {
 #[test]
 #[ignore = "slow"]
 fn a_loop_that_may_be_a_search_is_preempted_with_one_warning() {
-    let output = run(&["--step-limit", "10"], &each(&python_counting(), "endless_search"));
+    let (_, output) = with_limit_from(10, "endless_search: 1", |seconds| {
+        run(&["--step-limit", seconds], &each(&python_counting(), "endless_search"))
+    });
     let (printed, warnings) = output.split_once("stderr:\n").unwrap();
     assert_eq!(whole_seconds(printed), ["exit code: 0", "stdout:", "endless_search: 1"]);
     let line = include_str!("spin/counting.py").lines().position(|line| line.contains("48_271")).unwrap() + 1;
@@ -262,7 +265,9 @@ fn a_loop_that_may_be_a_search_is_preempted_with_one_warning() {
 fn a_command_that_never_leaves_its_loop_times_out() {
     let program = build_c();
     for (kind, is_preempted) in [("flag", false), ("counter", false), ("search", true)] {
-        let output = run(&["--step-limit", "6"], &format!("{ONE_NODE}exec s1 \"{program} {kind}\" within 2s\n"));
+        let (_, output) = with_limit_from(6, "exit code: 1", |seconds| {
+            run(&["--step-limit", seconds], &format!("{ONE_NODE}exec s1 \"{program} {kind}\" within 2s\n"))
+        });
         assert!(output.starts_with("exit code: 1\n") && output.contains("within 2"), "{output}");
         assert_eq!(output.contains("never blocks, in search_until_done of program;"), is_preempted, "{output}");
     }

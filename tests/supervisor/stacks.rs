@@ -11,7 +11,7 @@ use test_needs::needs;
 use crate::support::binary::{Run, kill, master_in, record_of, stdout_of};
 use crate::support::project::Project;
 use crate::support::text::assert_in_order;
-use crate::support::waiting::wait_until;
+use crate::support::waiting::{wait_until, with_limit_from};
 
 const FAILS: &str = "expect output s1 contains done within 3s";
 
@@ -115,7 +115,7 @@ fn stacks_have_the_names_of_services() {
     assert_eq!(printed.matches("# db1 (s2)").count(), 1, "{printed}");
 }
 
-#[needs(cc, ptrace)]
+#[needs(objcopy, cc, ptrace)]
 #[test]
 fn debug_information_may_be_compressed_and_separate() {
     let directory = faulty();
@@ -183,8 +183,11 @@ fn timeouts_show_where_a_program_is() {
 #[ignore = "slow"]
 fn limits_of_real_time_show_where_a_program_computes() {
     let directory = faulty();
-    for limit in ["--step-limit=3", "--wall-limit=3"] {
-        assert_in_order(&failure(&directory, &[limit], &script("compute", FAILS)), &["is running", "[compute]"]);
+    for limit in ["--step-limit", "--wall-limit"] {
+        let (_, errors) = with_limit_from(3, "[compute]", |seconds| {
+            failure(&directory, &[limit, seconds], &script("compute", FAILS))
+        });
+        assert_in_order(&errors, &["is running", "[compute]"]);
     }
 }
 
@@ -216,7 +219,7 @@ fn a_refused_syscall_is_named_unless_the_program_has_carried_on() {
     assert!(!failure(&directory, &[], &script("probe", FAILS)).contains(blame));
 }
 
-#[needs(ptrace)]
+#[needs(rustc, ptrace)]
 #[test]
 fn a_rust_thread_that_waits_for_a_lock_is_shown() {
     let directory = Project::with_program("program", "rustc -g tests/supervisor/stacks/locks.rs");
@@ -226,7 +229,7 @@ fn a_rust_thread_that_waits_for_a_lock_is_shown() {
     );
 }
 
-#[needs(go, ptrace)]
+#[needs(strip, go, ptrace)]
 #[test]
 fn go_has_goroutines_and_keeps_its_lines_when_stripped() {
     // On arm64, `syscall.Pause` would be inlined.

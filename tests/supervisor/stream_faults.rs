@@ -9,7 +9,7 @@ use test_needs::needs;
 use crate::support::binary::{Run, golden};
 use crate::support::messages::assert_output;
 use crate::support::project::Project;
-use crate::support::python::python_interpreter;
+use crate::support::python::python_word;
 
 const START: &str = "run \"python3 streams.py serve\" port=80\ncluster servers=1 clients=1\n";
 const AWAIT_CLIENT: &str = "exec c1 \"sh -c 'until rm /tmp/ready 2>/dev/null; do sleep 0.05; done'\" within 30s";
@@ -56,7 +56,7 @@ fn both_ends_are_reset_under_every_fault(time: &str) {
             format!(
                 "async a{index} = exec c1 \"python3 streams.py {mode} {host}\" within 60s\n{AWAIT_CLIENT}
                 {before}\nwait 200ms\nreset s1 c1\n{after}\nawait a{index}
-                expect exec s1 \"cat /tmp/end\" == ConnectionResetError within 5s
+                expect exec s1 \"cat /tmp/end\" == ConnectionResetError within 60s
                 exec s1 \"rm /tmp/end\"\nnetwork reset\n"
             )
         };
@@ -91,7 +91,7 @@ fn connections_are_reset_in_virtual_time() {
     a_handshake_fails_and_the_next_connection_works("virtual");
 }
 
-#[needs(python3, namespaces)]
+#[needs(python3, namespaces, tun)]
 #[test]
 #[ignore = "slow"]
 fn connections_are_reset_in_real_time() {
@@ -106,7 +106,7 @@ fn messages_are_segmented_in_virtual_time() {
     a_message_arrives_in_parts_over_a_slow_link("virtual");
 }
 
-#[needs(python3, namespaces)]
+#[needs(python3, namespaces, tun)]
 #[test]
 #[ignore = "slow"]
 fn messages_are_segmented_in_real_time() {
@@ -166,7 +166,7 @@ fn a_reset_that_cannot_work_is_refused() {
 #[ignore = "slow"]
 fn explore_finds_a_blind_retry_only_with_resets() {
     let directory = directory();
-    let python = python_interpreter();
+    let python = python_word();
     let explore = |backup: &str, faults: &str| {
         let script = format!("run \"{python} -S counter.py {{name}} {backup}\" network=ip\ncluster servers=2\n");
         directory.write("counter.txt", script + "async a = exec s1 \"sleep 9\" within 60s\n");

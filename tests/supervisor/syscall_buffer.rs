@@ -37,7 +37,7 @@ fn assert_same_with_patches(directory: &Path, script: &str) -> String {
     printed
 }
 
-#[needs(cc, ptrace)]
+#[needs("cc with libc.a", ptrace)]
 #[test]
 #[ignore = "slow"]
 fn awkward_calls_have_the_same_results() {

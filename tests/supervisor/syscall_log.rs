@@ -191,10 +191,8 @@ fn filters_select_lines_and_logs_can_be_added() {
 fn unsupported_usage_is_rejected_with_a_working_command() {
     let (directory, mut text) = (Project::new(), String::new());
     directory.write("trace.jsonl", "");
-    let lockstep = format!(
-        "run \"sh -c '. {}/tests/nodes/speak.sh; begin; take; true'\"\ncluster servers=1\n",
-        env!("CARGO_MANIFEST_DIR")
-    );
+    directory.write("speak.sh", include_str!("../nodes/speak.sh"));
+    let lockstep = "run \"sh -c '. ./speak.sh; begin; take; true'\"\ncluster servers=1\n";
     for (script, options) in [
         (IDLE_SERVER, "."),
         (IDLE_SERVER, "script.txt --seed 1,2"),
@@ -204,7 +202,7 @@ fn unsupported_usage_is_rejected_with_a_working_command() {
         (IDLE_SERVER, "script.txt --type pread"),
         (IDLE_SERVER, "script.txt --node s2"),
         ("cluster servers=1\n", "script.txt"),
-        (&lockstep, "script.txt"),
+        (lockstep, "script.txt"),
     ] {
         let Output { status, stdout, stderr } = show(directory.path(), script, options);
         let errors = String::from_utf8(stderr).unwrap();

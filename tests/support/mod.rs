@@ -10,6 +10,9 @@ pub mod in_memory;
 pub mod manual;
 pub mod messages;
 pub mod ports;
+pub mod process_state;
+#[path = "needs/programs.rs"]
+mod programs;
 pub mod project;
 pub mod pseudo_terminal;
 pub mod python;

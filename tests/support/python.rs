@@ -1,24 +1,29 @@
-//! Chooses the Python interpreter once, because the tests start it thousands of times.
-//!
-//! The `python3` on `PATH` is often a launcher such as pyenv's, or has packages with startup hooks. Either takes several
-//! times as long to start as the system's interpreter, and the tests need only the standard library.
+//! Makes all tests use one Python interpreter, which starts quickly.
 
 use std::env;
-use std::process::Command;
 use std::sync::LazyLock;
 
+use test_needs::needs;
+
 use super::files::directory_of_links;
+use super::programs::{PYTHON, describe_if_missing};
+use super::project::quoted;
 
 /// Returns the path of the interpreter.
 pub fn python_interpreter() -> &'static str {
-    INTERPRETER.as_deref().expect("the tests need Python 3.10 or newer")
+    PYTHON.as_deref().expect("the test has `#[needs(python3)]`")
+}
+
+/// Returns the interpreter as the first word of a command in a script.
+pub fn python_word() -> String {
+    quoted(python_interpreter())
 }
 
 /// Returns a value for `PATH` in which `python3` is that interpreter, and all other programs are unchanged.
 pub fn search_path() -> &'static str {
     static PATH: LazyLock<String> = LazyLock::new(|| {
         let path = env::var("PATH").expect("PATH is set");
-        let Some(interpreter) = &*INTERPRETER else { return path };
+        let Some(interpreter) = &*PYTHON else { return path };
         format!("{}:{path}", directory_of_links(&[("python3", interpreter.into())]).display())
     });
     &PATH
@@ -30,14 +35,13 @@ pub fn common_variables() -> [(&'static str, &'static str); 3] {
     [("PATH", search_path()), ("LD_LIBRARY_PATH", ""), ("SPLITBRAIN_ALLOW_ASLR", "1")]
 }
 
-static INTERPRETER: LazyLock<Option<String>> = LazyLock::new(|| {
-    let program = "import sys; assert sys.version_info >= (3, 10); print(sys.executable, end='')";
-    for candidate in ["/usr/bin/python3", "python3"] {
-        if let Ok(output) = Command::new(candidate).args(["-Sc", program]).output()
-            && output.status.success()
-        {
-            return String::from_utf8(output.stdout).ok();
-        }
+#[needs(python3)]
+#[test]
+fn a_requirement_may_have_a_version_or_a_library() {
+    for met in ["python3 >= 3.2", "python3 >= 3", "python3 with json", "no-such-program|sh"] {
+        assert_eq!(describe_if_missing(met), None);
     }
-    None
-});
+    for unmet in ["python3 >= 3.100", "python3 with no_such_module", "no-such-program"] {
+        assert_eq!(describe_if_missing(unmet).as_deref(), Some(unmet));
+    }
+}

@@ -46,10 +46,17 @@ pub fn wait_for<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> T {
 /// A short limit keeps the test fast, but on a busy machine it can expire before the script hangs. So the limit grows
 /// until the output contains `reached`, which shows that the run got that far.
 #[track_caller]
-pub fn with_sufficient_limit(reached: &str, run: impl Fn(&str) -> String) -> (&'static str, String) {
+pub fn with_sufficient_limit(reached: &str, run: impl Fn(&str) -> String) -> (String, String) {
+    with_limit_from(1, reached, run)
+}
+
+/// Like [`with_sufficient_limit`], for a run that needs a longer limit even on an idle machine.
+#[track_caller]
+pub fn with_limit_from(seconds: u32, reached: &str, run: impl Fn(&str) -> String) -> (String, String) {
     let mut output = String::new();
-    for seconds in ["1", "5", "25"] {
-        output = run(seconds);
+    for factor in [1, 5, 25] {
+        let seconds = (factor * seconds).to_string();
+        output = run(&seconds);
         if output.contains(reached) {
             return (seconds, output);
         }

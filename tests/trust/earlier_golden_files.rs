@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use test_needs::needs;
 
 use crate::support::files::files_below;
-use crate::support::project::Project;
+use crate::support::project::{Project, quoted};
 
 const NOTICE: &str = "the golden files match only under the protocol rules of an earlier release";
 const LEADER: &str = "scripts/e520f5e6/leader.txt";
@@ -53,7 +53,7 @@ fn a_rerun_without_the_crash_does_not_hide_a_failed_check() {
 
 #[test]
 fn a_rerun_without_the_crash_does_not_hide_a_difference_of_a_users_program() {
-    let server = env!("CARGO_BIN_EXE_server");
+    let server = quoted(env!("CARGO_BIN_EXE_server"));
     assert_added_crash_fails(&format!("run \"{server} --protocol raft\" agreement consensus\ncluster servers=3"), "");
 }
 
@@ -168,10 +168,10 @@ exec cat > /dev/null
 
 #[test]
 fn a_program_of_a_user_runs_once() {
-    let server = format!("echo >> starts; exec {} --protocol raft", env!("CARGO_BIN_EXE_server"));
+    let server = format!("echo >> starts; exec {} --protocol raft", quoted(env!("CARGO_BIN_EXE_server")));
     let script = "run \"sh server.sh\" agreement consensus\ncluster servers=1\nsnapshot end\n";
     let folder = Project::with_scripts(&[("a.txt", script)]);
-    folder.write("server.sh", server.replace("starts", &folder.join("starts").display().to_string()));
+    folder.write("server.sh", server);
     folder.write("snapshots/a/transcript.txt", "other\n");
     folder.write("snapshots/a/end.txt", "s1: dead\n");
     assert!(folder.test(&[]).out.contains("1 differs"));

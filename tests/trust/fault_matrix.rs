@@ -13,7 +13,7 @@ use splitbrain_script::{Syntax, Topic};
 use crate::support::binary::golden;
 use crate::support::project::Project;
 
-const NODE_PROTOCOL: &str = concat!("run \"", env!("CARGO_BIN_EXE_server"), "\"");
+const NODE_PROTOCOL: &str = concat!("run \"'", env!("CARGO_BIN_EXE_server"), "'\"");
 const MAELSTROM: &str = "run \"./probe json\"";
 const CLIENT_PROGRAM: &str = "client=\"./probe serve {id+8000} {data}\"";
 const REAL_TIME: &[&str] = &["--time", "wall"];

@@ -12,6 +12,7 @@ use test_needs::needs;
 
 use crate::support::binary::{Run, golden, master_in};
 use crate::support::messages::{assert_output, message};
+use crate::support::process_state::limited;
 use crate::support::project::Project;
 use crate::support::python::python_interpreter;
 
@@ -246,11 +247,11 @@ fn the_nemesis_kill_loses_memory_and_pause_does_not() {
 
 /// Returns what `master` prints with so many megabytes of memory.
 fn within(megabytes: u32, folder: &Path, arguments: &str) -> String {
-    let mut master = Command::new("prlimit");
-    master.args([&format!("--as={megabytes}000000"), "--core=0", env!("CARGO_BIN_EXE_master")]);
+    let mut master = limited(&format!("ulimit -v {}", megabytes * 1_000_000 / 1024), env!("CARGO_BIN_EXE_master"));
     golden(&master.args(arguments.split(' ')).current_dir(folder).env("TMPDIR", folder).output().unwrap())
 }
 
+#[needs(linux)]
 #[test]
 fn a_trace_with_a_huge_line_is_refused() {
     let folder = Project::new();
@@ -267,6 +268,7 @@ fn a_trace_with_a_huge_line_is_refused() {
     }
 }
 
+#[needs(linux)]
 #[test]
 #[ignore = "slow"]
 fn a_long_script_runs_in_little_memory_or_is_refused() {
@@ -284,16 +286,16 @@ fn a_long_script_runs_in_little_memory_or_is_refused() {
 #[test]
 fn a_failed_allocation_has_an_exit_code() {
     // The limit for data does not count the program's code, and is less than the 64 MiB that are read of a script.
-    let arguments = ["--data=64000000", "--core=0", env!("CARGO_BIN_EXE_master"), "--in-process", "/dev/zero"];
-    let printed = golden(&Command::new("prlimit").args(arguments).output().unwrap());
+    let mut master = limited("ulimit -d 62500", env!("CARGO_BIN_EXE_master"));
+    let printed = golden(&master.args(["--in-process", "/dev/zero"]).output().unwrap());
     assert!(printed.starts_with("exit code: 4\n") && printed.contains("memory allocation of"), "{printed}");
 }
 
 #[needs(linux)]
 #[test]
 fn without_a_memory_limit_an_abort_stays_an_abort() {
-    let arguments = ["--core=0", env!("CARGO_BIN_EXE_master"), "--in-process"];
-    let mut master = Command::new("prlimit").args(arguments).stdin(Stdio::piped()).spawn().unwrap();
+    let mut master =
+        limited("", env!("CARGO_BIN_EXE_master")).arg("--in-process").stdin(Stdio::piped()).spawn().unwrap();
     // This is more than a pipe holds, so the master has started to read when the write returns.
     master.stdin.as_mut().unwrap().write_all(&vec![b' '; 2 << 20]).unwrap();
     kill(Pid::from_raw(master.id().try_into().unwrap()), Signal::SIGABRT).unwrap();

@@ -8,9 +8,9 @@ use std::process::{Command, Output};
 use splitbrain_core::base::{Draw, Rng, ShellCommand, is_printable};
 use test_needs::needs;
 
+use crate::support::binary::path_with_programs;
 use crate::support::messages::message;
 use crate::support::project::Project;
-use crate::support::python::search_path;
 
 /// Names that a shell or an option parser would misread. Some create the file `ran` if they are not quoted.
 const NAMES: [&[u8]; 8] =
@@ -19,10 +19,9 @@ const STALE_READ: &str = "cluster servers=2 clients=2\ncut s1 s2\nput c1 KEY 1\n
 
 /// Runs a command line with `master` on its `PATH` and `argument` as `$1`, and returns all its output.
 fn bash(project: &Project, line: &str, argument: &[u8]) -> String {
-    let programs = Path::new(env!("CARGO_BIN_EXE_master")).parent().unwrap();
     let mut bash = project.command("bash");
     bash.args(["-c", line, "bash"]).arg(OsStr::from_bytes(argument));
-    bash.env("PATH", format!("{}:{}", programs.display(), search_path()));
+    bash.env("PATH", path_with_programs());
     let Output { stdout, stderr, .. } = bash.output().unwrap();
     assert!(!project.has("ran"), "`{line}` ran a part of an argument");
     String::from_utf8_lossy(&[stdout, stderr].concat()).into_owned()

@@ -8,6 +8,7 @@ use std::time::SystemTime;
 
 use crate::standalone::harness::{Cluster, Plan, ended, under_both};
 use crate::support::files::files_below;
+use crate::support::project::quoted;
 
 const SERVER: &str = env!("CARGO_BIN_EXE_server");
 
@@ -83,7 +84,7 @@ impl Site {
             .replace("{prevote}", if id == 2 { "on" } else { "off" })
             .replace("{data}", &if id == 1 { "empty".to_owned() } else { format!("data/server-{id}") });
         let mut command = Command::new(program);
-        command.args(arguments.split(' ')).current_dir(self.cluster.path(""));
+        command.args(shlex::split(&arguments).unwrap()).current_dir(self.cluster.path(""));
         command
     }
 
@@ -290,7 +291,7 @@ fn a_running_cluster_refuses_an_empty_server_with_another_set_and_a_directory_of
     site.write_once(3, "{id} {same}", SAME);
     site.start(1..=2, "{id} {same}");
     assert_eq!(site.ask(SAME, "put a 2\n"), "success\n");
-    let foreign = format!("3 {{same}} --data {}", other.cluster.data(3).display());
+    let foreign = format!("3 {{same}} --data {}", quoted(other.cluster.data(3)));
     for (arguments, reason) in [
         ("3 {same} --servers 4 --data empty --found", "list has servers 1, 2, 3, 4,"),
         (&foreign, "separately bootstrapped"),

@@ -13,6 +13,7 @@ use std::time::Instant;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
+use crate::support::process_state::restore_signals_for_children;
 use crate::support::waiting::{POLL_INTERVAL, TIMEOUT};
 
 /// This line is typed behind another one: its answer marks the end of the answers to that.
@@ -43,6 +44,7 @@ struct CapturedLines {
 
 impl Console {
     pub fn start(name: String, command: &mut Command) -> Self {
+        restore_signals_for_children();
         let command = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn().expect("the binary is there");
         let (sender, answers) = mpsc::channel();

@@ -4,6 +4,7 @@ use splitbrain_core::base::Draw;
 use test_needs::needs;
 
 use super::{batch, c_project, gdb, master, project_with, run};
+use crate::support::project::quoted;
 use crate::support::text::assert_in_order;
 
 #[needs(cc, gdb, ptrace, fixed_addresses)]
@@ -79,7 +80,7 @@ fn steps_go_backwards_through_lazy_binding() {
 fn a_rebuilt_program_ends_the_session() {
     let project = c_project("\"./p crash\"", "wait 1s");
     let other = project_with("", "cc -O1 -w -pthread", "subject.c");
-    let commands = format!("shell mv {}/p p; reverse-continue", other.path().display());
+    let commands = format!("shell mv {} p; reverse-continue", quoted(other.join("p")));
     assert_in_order(
         &run(master(&project, "debug s.txt --").args(batch(&commands))),
         &["was rebuilt", "exit status: 4"],

@@ -7,6 +7,7 @@ use crate::support::hosts::master_on;
 use crate::support::project::Project;
 use crate::support::pseudo_terminal::seen::Seen;
 use crate::support::text::assert_in_order;
+use crate::support::waiting::with_limit_from;
 
 #[needs(cc, gdb, ptrace)]
 #[test]
@@ -99,11 +100,10 @@ fn whatever_would_change_the_run_is_refused() {
 #[ignore = "slow"]
 fn time_in_the_debugger_does_not_count_towards_the_step_limit() {
     let project = c_project("\"./p tick\"", "wait 1s");
-    let output = gdb(
-        &project,
-        "--at start --step-limit 4",
-        "break tick; continue; shell sleep 5 && echo slept; continue; print count",
-    );
+    let (_, output) = with_limit_from(4, "$1 = 1", |seconds| {
+        let commands = format!("break tick; continue; shell sleep {seconds} 1 && echo slept; continue; print count");
+        run(master(&project, &format!("debug s.txt --at start --step-limit {seconds} --")).args(batch(&commands)))
+    });
     assert_in_order(&output, &["slept", "$1 = 1"]);
 }
 
@@ -137,7 +137,7 @@ fn a_default_container_lacks_only_going_backwards() {
     assert_in_order(&run(&mut master), &["evict", "SIGSEGV", "// crashes", "going backwards needs the same addresses"]);
 }
 
-#[needs(gdb, ptrace)]
+#[needs(sed, gdb, ptrace)]
 #[test]
 fn a_maelstrom_program_can_be_stopped_before_init() {
     let project = Project::with_script("run \"sh echo.sh\"\ncluster servers=2\nworkload echo time=100ms\n");

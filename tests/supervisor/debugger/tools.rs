@@ -18,8 +18,10 @@ fn a_core_file_has_each_thread_once_and_outlives_the_node() {
     let output = debug(&project, "--at 600ms --core core", &[]);
     let open = output.lines().find_map(|line| line.strip_prefix("open: gdb ")).unwrap();
     let mut gdb = Command::new("gdb");
-    let output =
-        run(gdb.current_dir(project.path()).args(open.split(' ')).args(batch("thread apply all bt; print other")));
+    let output = run(gdb
+        .current_dir(project.path())
+        .args(shlex::split(open).unwrap())
+        .args(batch("thread apply all bt; print other")));
     assert_in_order(&output, &["\nThread 2 ", "in evict", "\nThread 1 ", "in crash", "$1 = 2"]);
     assert!(!output.contains("Thread 3"), "{output}");
 }
@@ -45,6 +47,7 @@ fn the_copy_of_a_sparse_file_is_sparse() {
     assert_in_order(&debug(&project, "--shell -- -c", &["tail -c 4 data/big; du -m data/big"]), &["end\n1\t"]);
 }
 
+#[needs(grep)]
 #[test]
 fn a_shell_also_shows_built_in_servers() {
     let project = Project::with_script("cluster servers=1 clients=1\nput c1 key needle\nkill s1\n");

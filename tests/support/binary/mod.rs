@@ -1,5 +1,6 @@
 //! The real `master` under test: how it is started, what it leaves behind, and what of it is golden.
 
+use std::fs;
 use std::io::{Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
@@ -9,10 +10,12 @@ use std::time::Duration;
 
 use nix::sys::signal::{self, Signal};
 use nix::unistd::Pid;
+use splitbrain_core::base::shell_word;
 use tempfile::TempDir;
 
 use crate::support::files::repository_view;
-use crate::support::python::common_variables;
+use crate::support::process_state::restore_signals_for_children;
+use crate::support::python::{common_variables, search_path};
 use crate::support::waiting::holds_within;
 
 /// The longest that any run under test may take: one that takes longer hangs.
@@ -98,6 +101,7 @@ pub fn master_in(folder: &Path) -> Command {
 
 /// Returns the command for a program that starts `master`, with the environment of [`master_in`].
 pub fn launcher_in(program: impl AsRef<Path>, folder: &Path) -> Command {
+    restore_signals_for_children();
     let mut command = Command::new(program.as_ref());
     command.current_dir(folder);
     for variable in ["CI", "TF_BUILD", "GITHUB_STEP_SUMMARY", "NO_COLOR", "CLICOLOR", "CLICOLOR_FORCE"] {
@@ -107,6 +111,12 @@ pub fn launcher_in(program: impl AsRef<Path>, folder: &Path) -> Command {
     command.env("COLUMNS", "0");
     command.envs(common_variables());
     command
+}
+
+/// Returns a value for `PATH` with which a shell finds `master`, `server` and `client`.
+pub fn path_with_programs() -> String {
+    let programs = Path::new(env!("CARGO_BIN_EXE_master")).parent().expect("it is a file");
+    format!("{}:{}", programs.display(), search_path())
 }
 
 /// What a master that has ended has left in the folder for temporary files: nothing, unless the run failed; then its
@@ -134,8 +144,13 @@ pub fn assert_left(temporary: &Path, output: &Output) {
 
 /// The record that the last line on standard error names.
 pub fn record_of(output: &Output) -> Option<PathBuf> {
-    let err = String::from_utf8_lossy(&output.stderr);
-    err.lines().last()?.strip_prefix(RECORD).map(PathBuf::from)
+    record_named_in(&String::from_utf8_lossy(&output.stderr))
+}
+
+/// Returns the record that the last line of a text names.
+pub fn record_named_in(text: &str) -> Option<PathBuf> {
+    let words = shlex::split(text.lines().last()?.strip_prefix(RECORD)?)?;
+    words.first().map(PathBuf::from)
 }
 
 /// How the line begins that shows the record of a run.
@@ -164,7 +179,7 @@ pub fn golden(output: &Output) -> String {
         .filter(|line| !line.starts_with("debug: master debug "))
         .collect();
     if let Some(record) = record_of(output) {
-        err = err.replace(&format!("{RECORD}{}", record.display()), &format!("{RECORD}[record]"));
+        err = err.replace(&format!("{RECORD}{}", shell_word(record)), &format!("{RECORD}[record]"));
     }
     format!("exit code: {code}\nstdout:\n{}stderr:\n{err}", text(&output.stdout))
 }
@@ -179,4 +194,11 @@ pub fn without_stacks(errors: &str) -> String {
         }
     }
     kept
+}
+
+/// Counts the processes whose command line is `sleep SECONDS`.
+pub fn sleepers(seconds: &str) -> usize {
+    let processes = fs::read_dir("/proc").unwrap().flatten();
+    let lines = processes.filter_map(|process| fs::read(process.path().join("cmdline")).ok());
+    lines.filter(|line| *line == format!("sleep\0{seconds}\0").as_bytes()).count()
 }

@@ -1,11 +1,13 @@
 //! Provides `#[needs(…)]`, which keeps a test that cannot run from being counted as passed.
 //!
 //! The standard test harness cannot skip a test at run time, so requirements are checked when the tests are compiled.
-//! `build.rs` has them compiled again when `PATH` or a `bin` directory on it changes. A change of the kernel's settings
-//! or of the user is not noticed: run `cargo clean -p test-needs` then.
+//! `build.rs` has them compiled again when `PATH` or a `bin` directory on it changes. A change of the kernel's settings,
+//! of libraries or of the user is not noticed: run `cargo clean -p test-needs` then.
 
-use std::env;
-use std::os::unix::fs::PermissionsExt as _;
+mod programs;
+
+use std::collections::BTreeMap;
+use std::sync::Mutex;
 
 use proc_macro::{Delimiter, Group, TokenStream, TokenTree};
 
@@ -22,8 +24,11 @@ const FEATURES: [(&str, &str); 6] = [
 /// Declares what a test needs: `#[needs(python3, "redis-server", namespaces)]`, written above `#[test]`.
 ///
 /// A requirement is one of the `FEATURES`, such as `ptrace`, or a program: a name on `PATH`, an absolute path, or several
-/// of these separated by `|`, of which one is enough. If a requirement is not met, the test is reported as ignored,
-/// with the reason. Under `--include-ignored`, as in CI, it then fails.
+/// of these separated by `|`, of which one is enough. A program may be followed by a minimum version, as in
+/// `"python3 >= 3.10"`, or by a library, as in `"python3 with lmdb"` and `"cc with libc.a"`.
+///
+/// If a requirement is not met, the test is reported as ignored, with the reason. Under `--include-ignored`, as in CI,
+/// it then fails.
 #[proc_macro_attribute]
 pub fn needs(requirements: TokenStream, test: TokenStream) -> TokenStream {
     let mut tokens: Vec<_> = test.into_iter().collect();
@@ -52,16 +57,14 @@ fn describe_if_missing(name: &str) -> Option<String> {
         Some((_, description)) => {
             (!env!("OFFERED_FEATURES").split(',').any(|offered| offered == name)).then(|| description.to_owned())
         }
-        None => (!name.split('|').any(is_installed)).then(|| name.replace('|', " or ")),
+        None => {
+// Hundreds of tests have the same requirement, and a probe may start a program.
+static PROBED: Mutex<BTreeMap<String, Option<String>>> = Mutex::new(BTreeMap::new());
+let mut probed = PROBED.lock().expect("an invalid requirement has been reported");
+probed.entry(name.to_owned()).or_insert_with(|| programs::describe_if_missing(name)).clone() }
     }
 }
 
-fn is_installed(program: &str) -> bool {
-    // `join` leaves an absolute path as it is.
-    env::split_paths(&env::var_os("PATH").unwrap_or_default())
-        .filter_map(|directory| directory.join(program).metadata().ok())
-        .any(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
-}
 
 /// Returns the index of the `#` that begins the attribute with this name.
 fn find_attribute(tokens: &[TokenTree], name: &str) -> Option<usize> {

@@ -4,6 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
+use splitbrain_core::base::shell_word;
+
 use super::Project;
 
 impl Project {
@@ -51,7 +53,7 @@ impl Project {
             // The records of runs that did not pass stay, and are named; of the runner itself nothing does.
             let path = record.display().to_string();
             assert!(out.contains(&path) || output.stdout.is_empty(), "{record:?} is left behind\n{out}");
-            out = out.replace(&path, "[record]");
+            out = out.replace(&shell_word(&record), "[record]").replace(&path, "[record]");
             fs::remove_dir_all(&record).unwrap();
         }
         RunOutput { code, out, err }

@@ -17,6 +17,8 @@ pub struct PseudoTerminal {
     outer: File,
     /// The end of a process.
     inner: File,
+    /// The path of that end.
+    name: String,
 }
 
 impl PseudoTerminal {
@@ -25,8 +27,8 @@ impl PseudoTerminal {
         let outer = posix_openpt(OFlag::O_RDWR | OFlag::O_NOCTTY | OFlag::O_CLOEXEC).expect("a terminal");
         grantpt(&outer).and_then(|()| unlockpt(&outer)).expect("the terminal's other end");
         let name = rustix::pty::ptsname(&outer, []).expect("it has a name").into_string().expect("it is ASCII");
-        let inner = File::options().read(true).write(true).custom_flags(OFlag::O_NOCTTY.bits()).open(name);
-        Self { outer: OwnedFd::from(outer).into(), inner: inner.expect("the terminal's other end") }
+        let inner = File::options().read(true).write(true).custom_flags(OFlag::O_NOCTTY.bits()).open(&name);
+        Self { outer: OwnedFd::from(outer).into(), inner: inner.expect("the terminal's other end"), name }
     }
 
     /// The end of a process.

@@ -12,6 +12,7 @@ use tempfile::TempDir;
 
 use super::PseudoTerminal;
 use crate::support::binary::kill;
+use crate::support::process_state::restore_signals_for_children;
 use crate::support::waiting::{TIMEOUT, wait_until};
 
 pub struct Seen {
@@ -34,9 +35,12 @@ impl Seen {
     /// Starts a command on a terminal of this kind, which is the one that Ctrl-C there interrupts.
     pub fn start(kind: &str, command: &Command) -> Self {
         let terminal = PseudoTerminal::open();
-        // Only a process that leads a session can have a terminal that interrupts it.
-        let mut leader = Command::new("setsid");
-        leader.arg("--ctty").arg(command.get_program()).args(command.get_args()).env("TERM", kind);
+        restore_signals_for_children();
+        // The first terminal that the leader of a session opens becomes its controlling terminal.
+        let mut leader = Command::new("sh");
+        splitbrain_sys::start_new_session(&mut leader);
+        leader.args(["-c", r#"exec "$@" <> "$0""#, &terminal.name]);
+        leader.arg(command.get_program()).args(command.get_args()).env("TERM", kind);
         let state = tempfile::tempdir().expect("a folder for what consoles remember");
         leader.env("XDG_STATE_HOME", state.path());
         // Tests look for what is written, unless they say that they want colours.
@@ -48,7 +52,7 @@ impl Seen {
             leader.current_dir(folder);
         }
         leader.stdin(terminal.stream()).stdout(terminal.stream()).stderr(terminal.stream());
-        let process = leader.spawn().expect("setsid(1), of util-linux");
+        let process = leader.spawn().expect("sh starts");
         let mut screen = terminal.other_end();
         let (sender, pieces) = mpsc::channel();
         thread::spawn(move || {

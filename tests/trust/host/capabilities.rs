@@ -57,20 +57,20 @@ fn assert_starts(starts: &[(&str, &str, &str, u64)], user: &str) {
     }
 }
 
-#[needs(root, setpriv, ptrace, namespaces)]
+#[needs(grep, root, setpriv, ptrace, namespaces)]
 #[test]
 fn programs_keep_only_the_capabilities_of_a_server() {
     assert_starts(&STARTS, ROOT);
     assert_starts(&STARTS, USER);
 }
 
-#[needs(root, setpriv, namespaces, tun)]
+#[needs(grep, root, setpriv, namespaces, tun)]
 #[test]
 fn programs_with_a_network_device_also_keep_raw_sockets() {
     assert_starts(&STARTS_WITH_DEVICE, ROOT);
 }
 
-#[needs(root, setpriv, ptrace, namespaces)]
+#[needs(grep, root, setpriv, ptrace, namespaces)]
 #[test]
 fn graded_builds_and_servers_keep_no_more() {
     for (user, sandbox, allowed) in [(ROOT, "on", 0), (ROOT, "off", SERVER), (USER, "on", 0), (USER, "off", 0)] {

@@ -34,7 +34,7 @@ fn logged(project: &Project, arguments: &[&str]) -> (Outcome, String) {
     (Outcome { text, ..outcome }, log)
 }
 
-#[needs(ptrace, fixed_addresses)]
+#[needs(grep, diff, ptrace, fixed_addresses)]
 #[test]
 fn the_log_changes_neither_the_trace_nor_the_record() {
     let project = prepared_project();
@@ -52,7 +52,7 @@ fn the_log_changes_neither_the_trace_nor_the_record() {
     }
 }
 
-#[needs(ptrace, namespaces)]
+#[needs(grep, ptrace, namespaces)]
 #[test]
 #[ignore = "slow"]
 fn commands_with_many_runs_log_them_and_keep_their_verdicts() {

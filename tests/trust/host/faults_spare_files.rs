@@ -6,6 +6,7 @@ use std::path::Path;
 use test_needs::needs;
 
 use super::{ORDINARY_USER, give_to_ordinary_user, master_under, open_project};
+use crate::support::project::quoted;
 use crate::support::waiting::wait_until;
 
 /// What must be true of a file after the run.
@@ -39,7 +40,7 @@ const BY_REPORTING_NODE: &str = "run \"sh node.sh\"\ncluster servers=1\n";
 const NODE: &str = r#"
 read -r init
 sh bring.sh
-ln ada/log $SPLITBRAIN_DATA/log
+ln ada/log "$SPLITBRAIN_DATA/log"
 echo '{"src":"s1","dest":"master","body":{"type":"init_ok","in_reply_to":1,"lockstep":1}}'
 echo '{"src":"s1","dest":"disk","body":{"type":"append","file":"log","length":4}}'
 echo '{"src":"s1","dest":"clock","body":{"type":"done","step":1}}'
@@ -63,14 +64,15 @@ fn flips() -> String {
 fn assert_spares_files(setpriv: &str, arguments: &[&str], script: &str) {
     let project = open_project(&[("script.txt", script), ("node.sh", NODE), ("ada/log", "mine")]);
     let elsewhere = open_project(&[]);
-    let (mut commands, mut files) = ("mkdir brought || exit 0\nset -e\n".to_owned(), Vec::new());
+    // With an empty `IFS`, the paths in variables need no quotes.
+    let (mut commands, mut files) = ("mkdir brought || exit 0\nset -e\nIFS=\n".to_owned(), Vec::new());
     for (way, fate) in WAYS {
         for (place, is_listed) in [(&project, true), (&elsewhere, false)] {
             let number = files.len();
             let (from, content) = (place.join(format!("ada/{number}")), format!("{number}: {way}"));
             fs::create_dir(&from).unwrap();
             fs::write(from.join("f"), &content).unwrap();
-            commands += &format!("FROM={} TO=$SPLITBRAIN_DATA/{number}; mkdir $TO; {way}\n", from.display());
+            commands += &format!("FROM={} TO=$SPLITBRAIN_DATA/{number}; mkdir $TO; {way}\n", quoted(&from));
             files.push((from.join("f"), content, fate, is_listed));
         }
     }
@@ -128,11 +130,13 @@ fn faults_of_nodes_that_report_their_writes_spare_the_files() {
     }
 }
 
-#[needs(root, setpriv, ptrace)]
+#[needs(grep, root, setpriv, ptrace)]
 #[test]
 fn a_crash_undoes_nothing_behind_a_link() {
     // `{data}` is a mount. Only an emulated one admits a hard link, and only to an open file.
-    for (link, left) in [("ln -L /dev/stdin {data}/f < ada/f", "old"), ("rmdir {data}; ln -s $PWD/ada {data}", "new")] {
+    for (link, left) in
+        [("ln -L /dev/stdin {data}/f < ada/f", "old"), ("rmdir {data}; ln -s \\\"$PWD\\\"/ada {data}", "new")]
+    {
         let script = format!(
             "run \"sleep 60\" network=ip\ncluster servers=1\nexec s1 \"sh -c '{link}; sync'\"\nkill s1\nrestart s1\n\
              exec s1 \"sh -c 'echo new > {{data}}/f'\"\ncrash s1\nrestart s1\nexec s1 \"grep -q {left} {{data}}/f\"\n"

@@ -22,7 +22,7 @@ fn with_small_tmpdir(filled: u32, arguments: &[&str]) -> Outcome {
     Outcome::of(project.command("unshare").args(["--mount", "sh", "-c", &line, MASTER]).args(arguments))
 }
 
-#[needs(root, namespaces)]
+#[needs(unshare, mount, root, namespaces)]
 #[test]
 fn a_full_tmpdir_is_no_reason_to_give_up_the_sandbox() {
     for sandbox in ["on", "off"] {
@@ -33,7 +33,7 @@ fn a_full_tmpdir_is_no_reason_to_give_up_the_sandbox() {
     assert_no_advice(&with_small_tmpdir(64, &["--time", "wall", "hw/a.txt"]));
 }
 
-#[needs(root, namespaces)]
+#[needs(unshare, mount, root, namespaces)]
 #[test]
 fn a_build_is_not_blamed_for_a_tmpdir_that_fills_up() {
     let build = ["--box", "off", "--build", "head -c 100k /dev/zero > object"];

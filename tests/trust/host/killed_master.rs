@@ -1,19 +1,12 @@
 //! `kill -9` of a command leaves no process of a build or a run.
 
-use std::fs;
 use std::process::Stdio;
 
 use test_needs::needs;
 
 use super::{GRADE, MASTER, open_project};
+use crate::support::binary::sleepers;
 use crate::support::waiting::{TIMEOUT, holds_within};
-
-/// Returns the processes whose command line is `sleep SECONDS`.
-fn sleepers(seconds: &str) -> usize {
-    let processes = fs::read_dir("/proc").unwrap().flatten();
-    let lines = processes.filter_map(|process| fs::read(process.path().join("cmdline")).ok());
-    lines.filter(|line| *line == format!("sleep\0{seconds}\0").as_bytes()).count()
-}
 
 #[needs(namespaces, setsid)]
 #[test]

@@ -3,6 +3,7 @@
 use test_needs::needs;
 
 use super::{GRADE, Outcome, master, open_project};
+use crate::support::waiting::with_limit_from;
 
 const TCP: &str = "import socket\ns = socket.create_server(('127.0.0.1', 0))\ns.accept()\n";
 const UDP: &str = "import socket\ns = socket.socket(type=socket.SOCK_DGRAM)\ns.bind(('127.0.0.1', 0))\ns.recv(1)\n";
@@ -94,10 +95,13 @@ fn a_program_with_a_metrics_port_may_start_slowly() {
 #[test]
 #[ignore = "slow"]
 fn a_server_that_polls_gets_a_warning_and_an_error_at_the_limit() {
-    let outcome = run_with(&["--step-limit", "6"], POLLING, "cluster servers=1");
     let warning = "warning: s1 has not responded to `init` yet, and listens on a TCP";
-    assert!(outcome.text.starts_with(warning), "{outcome:?}");
-    assert!(outcome.code == Some(3) && outcome.text.contains("s1 listens on a TCP port"), "{outcome:?}");
+    let (_, text) = with_limit_from(6, warning, |seconds| {
+        let outcome = run_with(&["--step-limit", seconds], POLLING, "cluster servers=1");
+        assert_eq!(outcome.code, Some(3), "{outcome:?}");
+        outcome.text
+    });
+    assert!(text.starts_with(warning) && text.contains("s1 listens on a TCP port"), "{text}");
 }
 
 #[needs(python3, ptrace)]

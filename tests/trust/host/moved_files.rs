@@ -65,7 +65,7 @@ fn own_files_copies_and_files_that_were_moved_back_bring_no_warning() {
     }
 }
 
-#[needs(ptrace)]
+#[needs(sed, ptrace)]
 #[test]
 fn a_moved_file_is_saved_before_a_tool_replaces_it() {
     for way in ["mv ada/notes {data}", "cp ada/notes {data}; rm ada/notes"] {
@@ -80,7 +80,7 @@ fn a_moved_file_is_saved_before_a_tool_replaces_it() {
     }
 }
 
-#[needs(ptrace)]
+#[needs(sed, ptrace)]
 #[test]
 fn deleted_scratch_files_and_copies_bring_no_warning() {
     let commands = "exec s1 \"sh -c 'rm ada/old; cp -p ada/notes {data}; ln ada/notes {data}/link; cd {data}; \

@@ -7,10 +7,10 @@ use test_needs::needs;
 
 use super::{GRADE, ORDINARY_USER, give_to_ordinary_user, master_under, open_project};
 
-const LOCK: &str = "run \"sleep 60\" network=ip\ncluster servers=1\nexec s1 \"sh -c 'ln -s $PWD/ada {data}/link; \
+const LOCK: &str = "run \"sleep 60\" network=ip\ncluster servers=1\nexec s1 \"sh -c 'ln -s \\\"$PWD\\\"/ada {data}/link; \
                     cd {data}; mkdir -p a/b; echo x > a/b/f; chmod 0 a/b/f a/b; chmod 555 a .'\"\n";
 
-#[needs(root, setpriv, ptrace, namespaces)]
+#[needs(grep, root, setpriv, ptrace, namespaces)]
 #[test]
 #[ignore = "slow"]
 fn locked_directories_are_changed_and_removed() {

@@ -39,7 +39,7 @@ pub fn resolve(project: &Project, relative: &str) -> PathBuf {
 /// Gives the program a bug, or `none`, and forgets what earlier runs showed.
 pub fn select_bug(project: &Project, bug: &str) {
     fs::write(witness(project), "").unwrap();
-    project.write(resolve(project, "sabotage.conf"), format!("{bug}\n{}\n", witness(project,).display()));
+    project.write(resolve(project, "sabotage.conf"), format!("{bug}\n{}\n", witness(project).display()));
 }
 
 pub fn has_bug_shown(project: &Project) -> bool {

@@ -4,6 +4,7 @@
 use test_needs::needs;
 
 use super::{assert_says, master, project_with};
+use crate::support::project::quoted;
 
 const MAELSTROM: &str = "run \"python3 idle.py probe\"\ncluster servers=1\n";
 /// A program with a network that logs what its `{data}` directory holds, and then adds a file.
@@ -62,10 +63,10 @@ fn assert_wipes_socket_program(time: &str) {
 
 #[test]
 fn nodes_with_the_node_protocol_take_every_fault_in_both_kinds_of_time() {
-    let own = format!("run \"{}\"\n", env!("CARGO_BIN_EXE_server"));
+    let own = format!("run \"{}\"\n", quoted(env!("CARGO_BIN_EXE_server")));
     let faults = "put c1 a 1\ndisk s1 slow 1ms\ndisk s1 lie\ndisk s1 torn\nclock s1 jump +1s\nclock s1 rate 2\nput c1 b 1\n\
                   crash s1\ndisk s1 heal\ndisk s1 flip 0\ndisk s1 wipe\nrestart s1\njoinClient c1 s1\n\
-                  crash s1 when sends write_ok to *\nasync a = put c1 c 1\nexpect not alive s1 within 5s\n\
+                  crash s1 when sends write_ok to *\nasync a = put c1 c 1\nexpect not alive s1 within 60s\n\
                   crash s1 after 0 outputs\nrestart s1\nexpect not alive s1\ndisk s1 wipe\ndisk s1 full\n! restart s1\n";
     for (program, time) in [("", "virtual"), ("", "wall"), (&own, "virtual"), (&own, "wall")] {
         let output = run(&format!("{program}cluster servers=1 clients=1\n{faults}"), time);

@@ -255,7 +255,7 @@ fn check_denies_warnings_about_a_history() {
     assert_says(&master(&directory, "check h.edn --deny-warnings"), 1, "warning: ");
 }
 
-#[needs(ptrace)]
+#[needs(sed, ptrace)]
 #[test]
 fn maelstrom_denies_warnings() {
     let directory = project_with("");
