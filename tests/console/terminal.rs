@@ -30,7 +30,7 @@ fn shown(columns: usize, folder: &Path, line: &str) -> String {
     // On a busy machine, any run may show progress, and notes on what it waits for.
     let parts = seen.text.split("THE-END").next().unwrap_or_default().split(ERASE);
     let text = parts.filter(|part| !part.starts_with("running ")).collect::<String>().replace("\r\n", "\n");
-    Regex::new(r"(?s)note: waiting.*?limit\)\n").unwrap().replace_all(&text, "").into_owned()
+    Regex::new(r"(?s)note: waiting.*?(limit\)|the\s+run)\n").unwrap().replace_all(&text, "").into_owned()
 }
 
 /// Types a line at the prompt, and waits for a part of its answer.

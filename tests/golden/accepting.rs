@@ -117,25 +117,25 @@ fn in_ci_nothing_is_written_and_nothing_is_run() {
 fn a_crash_while_a_golden_file_is_written_leaves_the_old_one() {
     use rustix::process::{Pid, Resource, Rlimit, prlimit};
 
-    use super::termination::WaitingScript;
+    use super::termination::{until_cleared, until_started, waiting_project};
 
-    let waiting = WaitingScript::new(SMALL.replace("joinServer 0\n", ""));
-    let folder = &waiting.folder;
+    let folder = waiting_project(SMALL.replace("joinServer 0\n", ""));
+
     folder.write("snapshots/waits/transcript.txt", "old\n");
     let mut runner = folder.test_command(&["--accept"]).spawn().unwrap();
-    waiting.until_started();
+    until_started(&folder);
     for (resource, bytes) in [(Resource::Fsize, 100), (Resource::Core, 0)] {
         let limit = Rlimit { current: Some(bytes), maximum: Some(bytes) };
         prlimit(Some(Pid::from_child(&runner)), resource, limit).unwrap();
     }
-    waiting.go_on();
+    folder.write("go", "");
     let status = runner.wait().unwrap();
     assert_eq!(status.code(), None, "it was killed");
 
     assert_eq!(folder.read("snapshots/waits/transcript.txt"), "old\n");
     let partials = || folder.names("snapshots/waits").into_iter().filter(|name| name.ends_with(".partial")).count();
     assert_eq!(partials(), 1, "it died in the middle");
-    waiting.until_cleared();
+    until_cleared(&folder);
     let output = folder.test(&[]);
     assert!(output.out.contains("differs: ") && !output.out.contains("partial"), "{}", output.out);
     assert_eq!(folder.test(&["--accept"]).code, 0);

@@ -3,7 +3,7 @@
 use std::os::unix::fs::symlink;
 
 use super::SMALL;
-use super::termination::WaitingScript;
+use super::termination::{until_started, waiting_project};
 use crate::support::messages::{assert_output, message};
 use crate::support::project::{Project, RunOutput};
 use crate::support::text::assert_in_order;
@@ -177,11 +177,11 @@ fn a_golden_file_without_a_script_fails_the_suite_and_an_empty_shard_does_not() 
 
 #[test]
 fn an_interrupted_suite_reports_the_results_that_it_has() {
-    let waiting = WaitingScript::new("");
-    let folder = &waiting.folder;
+    let folder = waiting_project("");
+
     folder.write("scripts/a.txt", format!("{SMALL}expect get 1 a == 2\n"));
     let runner = folder.test_command(&["--html", "report", "--summary", "summary.md", "-j", "1"]).spawn().unwrap();
-    waiting.until_started();
+    until_started(&folder);
     crate::support::binary::kill(runner.id().cast_signed(), "INT");
     assert_eq!(folder.output_of(&runner.wait_with_output().unwrap()).code, 130);
     let verdict = "✗ Interrupted after 1 of 2 cases";
@@ -194,10 +194,10 @@ fn an_interrupted_suite_reports_the_results_that_it_has() {
 
 #[test]
 fn the_index_is_written_although_standard_output_was_closed_before_the_end() {
-    let waiting = WaitingScript::new("");
-    let folder = &waiting.folder;
+    let folder = waiting_project("");
+
     let mut runner = folder.test_command(&["--html", "report"]).spawn().unwrap();
-    waiting.until_started();
+    until_started(&folder);
     // No case has ended yet, so the totals are the first line that cannot be written.
     drop(runner.stdout.take());
     crate::support::binary::kill(runner.id().cast_signed(), "HUP");

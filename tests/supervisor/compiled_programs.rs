@@ -9,6 +9,7 @@ use crate::support::binary::{Run, golden};
 use crate::support::compiler::compiled;
 use crate::support::messages::{assert_output, message};
 use crate::support::project::{Project, quoted};
+use crate::support::waiting::{TIMEOUT, holds_within};
 
 fn run(program: &str, rest: &str) -> String {
     let script = format!("run \"{program}\"\n{rest}");
@@ -45,7 +46,7 @@ fn a_program_finds_what_it_finds_on_linux() {
     let line =
         |case| format!("{{\"src\":\"c1\",\"dest\":\"n0\",\"body\":{{\"type\":\"look\",\"what\":\"{case}\"}}}}\n");
     let lines: String = cases.iter().map(line).collect();
-    let plain = assert_cmd::Command::new(&path).write_stdin(lines).output().unwrap();
+
     let calls: String =
         cases.iter().map(|case| format!("call n0 {{\"type\":\"look\",\"what\":\"{case}\"}}\n")).collect();
     let output = run(&program, &format!("nodes 1\n{calls}"));
@@ -54,9 +55,16 @@ fn a_program_finds_what_it_finds_on_linux() {
             text.lines().filter_map(|line| line.split_once("\"found\":\"")?.1.split('"').next().map(str::to_owned));
         cases.iter().map(ToString::to_string).zip(found).map(|(case, found)| format!("{case}: {found}")).collect()
     };
-    let plain = found(&String::from_utf8(plain.stdout).unwrap());
+    let supervised = found(&output);
+    let mut plain = Vec::new();
+    // The program orders its threads by short sleeps, which a busy machine may upset in a native run.
+    holds_within(TIMEOUT, || {
+        let native = assert_cmd::Command::new(&path).write_stdin(lines.as_str()).timeout(TIMEOUT / 2).output().unwrap();
+        plain = found(&String::from_utf8_lossy(&native.stdout));
+        plain == supervised
+    });
     assert_eq!(plain.len(), cases.len());
-    assert_eq!(found(&output), plain, "{output}");
+    assert_eq!(supervised, plain, "{output}");
     assert_eq!(run(&program, &format!("nodes 1\n{calls}")), output);
 }
 

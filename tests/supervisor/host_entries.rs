@@ -153,6 +153,7 @@ fn writes_and_single_removals_still_reach_the_host() {
 
 /// Copies `$1` in several ways to the directories `$2`, `/tmp` and `/run`, and writes to each copy.
 const COPIERS: &str = "\
+IFS= # In real time, `$2` is in TMPDIR, which may have spaces.
 for to in $2 /tmp /run; do
   cp -r $1 $to/own-r; cp -a $1 $to/own-a
   mkdir $to/own-t; tar -cC ${1%/*} ${1##*/} | tar -xC $to/own-t
@@ -239,7 +240,8 @@ fn assert_originals_survive(host: Option<&str>, time: &str, folder: &str, kinds:
     let mut script = vec![format!("run \"sleep 1000\" network=ip folder={folder}\ncluster servers=1\n")];
     let mut originals = Vec::new();
     for (number, operation) in OPERATIONS.iter().enumerate() {
-        project.write(format!("{number}.sh"), operation);
+        // With an empty `IFS`, the paths in variables need no quotes.
+        project.write(format!("{number}.sh"), format!("IFS=\n{operation}"));
         for kind in kinds {
             let (parent, prefix) = kind.rsplit_once('/').unwrap();
             // A name that merely ends in "lock" is no lock.

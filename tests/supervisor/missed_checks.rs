@@ -356,7 +356,7 @@ fn writes_alone_prove_no_consistency() {
 /// Checks servers that raise a signal some time after SIGTERM.
 fn check_shutdowns(time: &str) {
     let project = shell_project();
-    project.write("p.sh", "ulimit -c 0; trap 'sleep 0.05; kill -$1 $$; exit 3' TERM; echo $$ > $2/pid; echo up; while :; do sleep 0.05; done");
+    project.write("p.sh", "ulimit -c 0; trap 'sleep 0.05; kill -$1 $$; exit 3' TERM; echo $$ > \"$2\"/pid; echo up; while :; do sleep 0.05; done");
     project.write("wrap.sh", "sh p.sh \"$@\"; true");
     for (server, end, code) in [
         ("p.sh 0", "stop s1", 0),
@@ -365,8 +365,8 @@ fn check_shutdowns(time: &str) {
         ("p.sh SEGV", "stop s1 signal=KILL", 0),
         ("wrap.sh 0", "stop s1", 0),
         ("wrap.sh ABRT", "stop s1", 1),
-        ("p.sh FPE", "exec s1 \"sh -c 'kill $(cat {data}/pid)'\"\nexpect exit s1 within 60s", 1),
-        ("p.sh 0", "exec s1 \"sh -c 'kill -SEGV $(cat {data}/pid)'\"\nexpect exit s1 within 60s", 0),
+        ("p.sh FPE", "exec s1 \"sh -c 'kill $(cat \\\"{data}\\\"/pid)'\"\nexpect exit s1 within 60s", 1),
+        ("p.sh 0", "exec s1 \"sh -c 'kill -SEGV $(cat \\\"{data}\\\"/pid)'\"\nexpect exit s1 within 60s", 0),
     ] {
         let script = format!("run \"sh {server} {{data}}\" network=ip ready=\"up\"\ncluster servers=1\n{end}\n");
         check(&project, &["--time", time], &script, code);

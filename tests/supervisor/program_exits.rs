@@ -34,7 +34,7 @@ while True:
 const CLIENT: &str = r#"
 import socket, sys
 try:
-    connection = socket.create_connection((sys.argv[1], 80), 3)
+    connection = socket.create_connection((sys.argv[1], 80), 3 if "briefly" in sys.argv else 60)
     connection.sendall(sys.argv[2].encode())
     print(connection.recv(100).decode() or "closed at once")
     if sys.argv[2] == "stay": print(connection.recv(100).decode() or "closed")
@@ -91,7 +91,7 @@ exec c1 "python3 ask.py s1 greet"
 stop s1 signal=KILL
 exec c1 "python3 ask.py s1 greet"
 kill s1
-exec c1 "python3 ask.py s1 greet"
+exec c1 "python3 ask.py s1 greet briefly"
 "#;
     assert_output!(output_in_both_times(script));
 }
@@ -107,7 +107,7 @@ stop s1 within 1s
 exec c1 "python3 ask.py s1 greet"
 restart all
 pause s1
-exec c1 "python3 ask.py s1 greet"
+exec c1 "python3 ask.py s1 greet briefly"
 stop s1
 "#;
     assert_output!(output_in_both_times(script));

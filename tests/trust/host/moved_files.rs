@@ -58,7 +58,7 @@ fn a_moved_file_is_saved() {
 #[needs(ptrace, namespaces, tun)]
 #[test]
 fn own_files_copies_and_files_that_were_moved_back_bring_no_warning() {
-    let commands = "exec s1 \"sh -c 'echo > /tmp/own-file; cp -p ada/notes /dev/shm; cp -p /etc/passwd /run; cp -a ada {data}; mv ada/notes /tmp/away'\"\n\
+    let commands = "exec s1 \"sh -c 'echo > /tmp/own-file; cp -p ada/notes /dev/shm; cp -p /etc/passwd /run; cp -a ada \\\"{data}\\\"; mv ada/notes /tmp/away'\"\n\
                     exec s1 \"mv /tmp/away ada/notes\"";
     for time in ["virtual", "wall"] {
         assert_eq!(run(time, commands).1.text, "");

@@ -8,7 +8,7 @@ use crate::support::project::quoted;
 
 const MAELSTROM: &str = "run \"python3 idle.py probe\"\ncluster servers=1\n";
 /// A program with a network that logs what its `{data}` directory holds, and then adds a file.
-const SOCKETS: &str = "run \"sh -c 'echo found: $(ls {data}).; touch {data}/kept; echo ready; exec sleep 1000'\" \
+const SOCKETS: &str = "run \"sh -c 'cd \\\"{data}\\\"; echo found: $(ls).; touch kept; echo ready; exec sleep 1000'\" \
                        network=ip ready=\"ready\"\ncluster servers=1\n";
 const PROBE: &str = "call s1 {\"type\":\"probe\"}\n";
 
