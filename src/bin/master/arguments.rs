@@ -62,7 +62,10 @@ pub struct MasterArguments {
     pub run: RunArguments,
 }
 
+// Only the chosen subcommand gets its options, since building all of them would delay every start. A doc comment on a
+// struct of options would replace the description here, so those structs have plain comments.
 #[derive(Subcommand)]
+#[command(defer = true)]
 pub enum MasterCommand {
     /// Run a script (the default subcommand).
     Run(RunArguments),

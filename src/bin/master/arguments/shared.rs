@@ -40,7 +40,7 @@ pub(super) fn possible_model(model: &ConsistencyModel) -> PossibleValue {
     PossibleValue::new(model.name).hide(!model.is_level())
 }
 
-/// The values of a script's parameters.
+// The values of a script's parameters.
 #[derive(Args, Default)]
 pub struct ParameterOptions {
     /// Override the default of a `param` in the script. May be repeated.
@@ -48,7 +48,7 @@ pub struct ParameterOptions {
     pub set: Vec<Assignment>,
 }
 
-/// What warnings mean for the exit code.
+// What warnings mean for the exit code.
 #[derive(Args, Clone, Copy, Default)]
 pub struct WarningOptions {
     /// Exit with code 1 instead of 0 if there is a warning, such as one about a fault that hit nothing (see `master help
@@ -63,7 +63,7 @@ impl WarningOptions {
     }
 }
 
-/// How long a run may take.
+// How long a run may take.
 #[derive(Args)]
 pub struct WallLimits {
     /// Maximum real time, in seconds, that a node may take to handle one input, such as a message.
