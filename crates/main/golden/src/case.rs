@@ -1,5 +1,6 @@
 //! A case of a suite: a script under one protocol and with one value for each parameter, and the directory of its golden files.
 
+use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -131,7 +132,8 @@ pub(super) struct ScriptCases {
     pub(super) base: Case,
     /// The canonical paths of the files that it includes.
     pub(super) included: BTreeSet<PathBuf>,
-    combinations: Vec<Combination>,
+    /// A script without directives is parsed only when these are needed, because it may not be selected.
+    combinations: OnceCell<Vec<Combination>>,
 }
 
 /// A script with one value for each parameter, and the protocols that it then runs under.
@@ -182,21 +184,31 @@ impl ScriptCases {
                 combinations.push(Combination::new(base.with(values), statements));
             })
         });
-        if combinations.is_empty() {
-            combinations.push(Combination::of(base.clone()));
-        }
+        let combinations = if combinations.is_empty() { OnceCell::new() } else { OnceCell::from(combinations) };
         Self { base, included: included.unwrap_or_default(), combinations }
+    }
+
+    fn combinations(&self) -> &[Combination] {
+        self.combinations.get_or_init(|| vec![Combination::of(self.base.clone())])
+    }
+
+    /// Returns whether the script's golden directory is one of `directories`, contains one, or lies in one.
+    pub(super) fn overlaps(&self, directories: &BTreeSet<&Path>) -> bool {
+        let golden = self.base.golden.as_path();
+        // Paths are ordered by their components, so those in a directory follow it directly.
+        let contains_one = directories.range::<&Path, _>(golden..).next().is_some_and(|next| next.starts_with(golden));
+        contains_one || golden.ancestors().any(|ancestor| directories.contains(ancestor))
     }
 
     /// Returns all cases of the script, or only those of the protocol `wanted`. A combination with errors is one case,
     /// whichever protocol is wanted.
     pub(super) fn cases(&self, wanted: Option<&Protocol>) -> Vec<Case> {
-        self.combinations.iter().flat_map(|combination| combination.cases(wanted)).collect()
+        self.combinations().iter().flat_map(|combination| combination.cases(wanted)).collect()
     }
 
     /// Returns whether the script can be parsed.
     pub(super) fn is_valid(&self) -> bool {
-        self.combinations.iter().all(|combination| combination.protocols.is_some())
+        self.combinations().iter().all(|combination| combination.protocols.is_some())
     }
 
     /// Returns whether the file is meant as a script: it has valid commands or golden files, or it looks like one. The
@@ -292,6 +304,18 @@ mod tests {
         let protocols =
             Combination::of(Case::new(directory.path(), Path::new("snapshots"), Path::new("a.txt"))).protocols;
         protocols.map(|protocols| protocols.iter().map(|protocol| protocol.name).collect())
+    }
+
+    #[test]
+    fn only_nested_golden_directories_overlap() {
+        let root = tempfile::tempdir().unwrap();
+        let script = ScriptCases::of(Case::new(root.path(), Path::new("snapshots"), Path::new("a/b.txt")));
+        let overlaps = |directory| script.overlaps(&[directory, "snapshots/a/b-c"].map(Path::new).into());
+        assert!(overlaps("snapshots/a"));
+        assert!(overlaps("snapshots/a/b"));
+        assert!(overlaps("snapshots/a/b/n=3/raft"));
+        assert!(!overlaps("snapshots/a/a"));
+        assert!(!overlaps("snapshots/a/bb"));
     }
 
     #[test]

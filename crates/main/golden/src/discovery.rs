@@ -58,8 +58,10 @@ pub(super) struct FoundScripts {
     pub(super) goldens: Option<BTreeSet<PathBuf>>,
     /// Scripts that are not run, because of their extensions.
     pub(super) left_out: Vec<PathBuf>,
-    /// The scripts, selected or not, that have a transcript for at least one of their cases.
+    /// The selected scripts in the scripts directory that have a transcript for at least one of their cases.
     pub(super) accepted_scripts: BTreeSet<PathBuf>,
+    /// Whether any script in that directory has a transcript, even if it is not selected.
+    pub(super) has_transcripts: bool,
     /// How many files would be selected as scripts, if no ignore file listed them.
     pub(super) ignored_files: usize,
     /// Warnings about ignored tests, and about parts of the selection that select nothing.
@@ -101,6 +103,8 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Tool
             selected.push(cases);
         }
     }
+    let accepted = selected.iter().filter(|script| script.has_golden());
+    let accepted_scripts = accepted.map(|script| script.base.script.clone()).collect();
     selected.extend(outside.values().filter(|script| matches_filters(&script.base, filters)));
     if selected.is_empty() {
         let filters: Vec<_> = filters.iter().map(|filter| format!("`{filter}`")).collect();
@@ -127,9 +131,8 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Tool
     }
     let goldens = reports_strays.then(|| script_cases.iter().flat_map(ScriptCases::goldens).collect());
     let left_out = if reports_strays { left_out } else { Vec::new() };
-    let accepted = script_cases.iter().filter(|script| script.has_golden());
-    let accepted_scripts = accepted.map(|script| script.base.script.clone()).collect();
-    Ok(FoundScripts { cases, goldens, left_out, accepted_scripts, ignored_files: ignored.len(), gaps })
+    let has_transcripts = script_cases.iter().any(ScriptCases::has_golden);
+    Ok(FoundScripts { cases, goldens, left_out, accepted_scripts, has_transcripts, ignored_files: ignored.len(), gaps })
 }
 
 /// Returns the cases that a shard runs, which their positions decide.
@@ -239,6 +242,7 @@ fn matches_filters(case: &Case, filters: &[String]) -> bool {
 
 /// Fails if a selected script and another script would have their golden files in the same directory.
 fn refuse_shared_goldens(selected: &[&ScriptCases], all: &[ScriptCases]) -> Result<(), ToolError> {
+    let directories = selected.iter().map(|script| script.base.golden.as_path()).collect();
     let selected: BTreeSet<_> = selected.iter().map(|script| &script.base.script).collect();
     let is_selected = |one: &Case, other: &Case| selected.contains(&one.script) || selected.contains(&other.script);
     let mut by_golden: BTreeMap<&Path, &Case> = BTreeMap::new();
@@ -254,7 +258,8 @@ fn refuse_shared_goldens(selected: &[&ScriptCases], all: &[ScriptCases]) -> Resu
         }
     }
     // A script `a.txt` for several protocols has the directory `a/raft`, and so has a script `a/raft.txt`.
-    let cases: Vec<_> = all.iter().flat_map(|script| script.cases(None)).collect();
+    let overlapping = all.iter().filter(|script| script.overlaps(&directories));
+    let cases: Vec<_> = overlapping.flat_map(|script| script.cases(None)).collect();
     let without_protocol = cases.iter().filter(|case| case.protocol.is_none());
     let without_protocol: BTreeMap<&Path, &Case> = without_protocol.map(|case| (case.golden.as_path(), case)).collect();
     for case in &cases {

@@ -25,7 +25,7 @@ use crate::run::{RunResult, Suite};
 pub(super) struct CaseJudge<'a> {
     pub(super) suite: &'a Suite,
     pub(super) case: &'a Case,
-    /// The scripts that have a transcript for at least one of their cases.
+    /// The selected scripts that have a transcript for at least one of their cases.
     pub(super) accepted_scripts: &'a BTreeSet<PathBuf>,
 }
 

@@ -57,7 +57,9 @@ fn is_among(script: &ScriptCases, canonical_paths: &BTreeSet<PathBuf>) -> bool {
 /// Fails if the case `n=3` of a script `a.txt` meets a script `a/n=3.txt`.
 fn refuse_shared_directory(cases: &[Case], scripts: &[&ScriptCases]) -> Result<(), ToolError> {
     let selected: BTreeMap<_, _> = cases.iter().map(|case| (&case.golden, case)).collect();
-    for other in scripts.iter().flat_map(|script| script.cases(None)) {
+    let directories = cases.iter().map(|case| case.golden.as_path()).collect();
+    let overlapping = scripts.iter().filter(|script| script.overlaps(&directories));
+    for other in overlapping.flat_map(|script| script.cases(None)) {
         if let Some(case) = selected.get(&other.golden).filter(|case| case.assignments != other.assignments) {
             let one = case.shown();
             let other = other.shown();

@@ -184,7 +184,7 @@ pub fn test(
 /// checks pass without a transcript, so they would not notice a wrong directory.
 fn unused_snapshots_option(suite: &Suite, found: &FoundScripts) -> Option<Gap> {
     let selection = &suite.selection;
-    if !selection.is_snapshots_named || suite.may_write() || !found.accepted_scripts.is_empty() {
+    if !selection.is_snapshots_named || suite.may_write() || found.has_transcripts {
         return None;
     }
     let problem =
