@@ -15,11 +15,12 @@ use std::time::{Duration, SystemTime};
 use std::{env, fs, io};
 
 use nix::fcntl::{FcntlArg, fcntl};
-use nix::sched::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity};
+use nix::sched::{CpuSet, sched_getcpu, sched_setaffinity};
 use nix::sys::prctl;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::{Pid, gettid};
 use rustix::fs::{AtFlags, CWD, Mode, OFlags, StatVfsMountFlags, StatxFlags, statvfs, statx};
+use rustix::thread::sched_getaffinity;
 
 use super::{Platform, ProcessMark};
 
@@ -106,8 +107,9 @@ impl Platform for Linux {
 
     fn cpus_of(&self, thread: Pid) -> Vec<usize> {
         // An error gives the empty list, as on a platform without affinity.
-        let set = sched_getaffinity(thread).unwrap_or_default();
-        (0..CpuSet::count()).filter(|cpu| set.is_set(*cpu) == Ok(true)).collect()
+        let set = sched_getaffinity(rustix::process::Pid::from_raw(thread.as_raw())).unwrap_or_default();
+        // The set has room for a thousand CPUs, and testing all of them would delay the start of each node.
+        (0..).filter(|cpu| set.is_set(*cpu)).take(set.count() as usize).collect()
     }
 
     fn set_cpus(&self, thread: Pid, cpus: &[usize]) {
