@@ -162,7 +162,7 @@ pub fn is_go(executable: &Path) -> bool {
     const NOTE: &[u8] = b"\x04\0\0\0Go\0\0";
     let mut start = Vec::new();
     let read = File::open(executable).and_then(|file| file.take(8192).read_to_end(&mut start));
-    read.is_ok() && start.windows(NOTE.len()).any(|bytes| bytes[0] == NOTE[0] && bytes == NOTE)
+    read.is_ok() && memchr::memmem::find(&start, NOTE).is_some()
 }
 
 /// Returns for how many fds the kernel has room in the table of a thread.
