@@ -118,7 +118,6 @@ mod tests {
     }
 
     #[test]
-    #[cfg_attr(target_os = "macos", ignore = "APFS refuses such names")]
     fn moved_file_with_non_utf8_name_is_kept() {
         let root = tempfile::tempdir().unwrap();
         let name = OsStr::from_bytes(b"caf\xe9");
