@@ -58,7 +58,7 @@ fn succeeds(command: &mut Command) -> bool {
 
 fn watch_installed_programs() {
     println!("cargo::rerun-if-env-changed=PATH");
-println!("cargo::rerun-if-env-changed=SPLITBRAIN_TEST_PYTHON");
+    println!("cargo::rerun-if-env-changed=SPLITBRAIN_TEST_PYTHON");
     // Cargo scans a directory recursively, and treats a missing one as changed. PATH may list `.` or a whole drive.
     for directory in env::split_paths(&env::var_os("PATH").unwrap_or_default()) {
         if directory.is_absolute() && directory.ends_with("bin") && directory.is_dir() {

@@ -58,13 +58,13 @@ fn describe_if_missing(name: &str) -> Option<String> {
             (!env!("OFFERED_FEATURES").split(',').any(|offered| offered == name)).then(|| description.to_owned())
         }
         None => {
-// Hundreds of tests have the same requirement, and a probe may start a program.
-static PROBED: Mutex<BTreeMap<String, Option<String>>> = Mutex::new(BTreeMap::new());
-let mut probed = PROBED.lock().expect("an invalid requirement has been reported");
-probed.entry(name.to_owned()).or_insert_with(|| programs::describe_if_missing(name)).clone() }
+            // Hundreds of tests have the same requirement, and a probe may start a program.
+            static PROBED: Mutex<BTreeMap<String, Option<String>>> = Mutex::new(BTreeMap::new());
+            let mut probed = PROBED.lock().expect("an invalid requirement has been reported");
+            probed.entry(name.to_owned()).or_insert_with(|| programs::describe_if_missing(name)).clone()
+        }
     }
 }
-
 
 /// Returns the index of the `#` that begins the attribute with this name.
 fn find_attribute(tokens: &[TokenTree], name: &str) -> Option<usize> {
