@@ -81,7 +81,8 @@ fn a_load_on_gossip_and_raft_has_no_errors() {
         let (milliseconds, code, report) =
             loads.find(|(.., report)| report["operations"].as_u64() > Some(4)).expect("a load gets responses");
         assert!(code == Some(0) && report["errors"] == 0, "{code:?}: {report}");
-        assert!(report["elapsed_us"].as_u64() >= Some(milliseconds * 1_000), "{report}");
+        let elapsed_ms = report["elapsed_us"].as_u64().expect("a number") / 1_000;
+        assert!((milliseconds..milliseconds + 30_000).contains(&elapsed_ms), "{report}");
     }
 }
 
@@ -184,6 +185,7 @@ fn a_load_ends_after_its_duration_without_a_majority() {
     let output = bench(&cluster, &["--duration", "300ms", "--clients", "2"]);
     assert_eq!(output.status.code(), Some(1), "{output:?}");
     assert_eq!(String::from_utf8_lossy(&output.stdout), "no operation got a response; 2 still pending\n");
+    assert!(String::from_utf8_lossy(&output.stderr).matches(" is waiting: ").count() < 15, "{output:?}");
 }
 
 #[needs(linux)]

@@ -102,9 +102,13 @@ fn time_in_the_debugger_does_not_count_towards_the_step_limit() {
     let project = c_project("\"./p tick\"", "wait 1s");
     let (_, output) = with_limit_from(4, "$1 = 1", |seconds| {
         let commands = format!("break tick; continue; shell sleep {seconds} 1 && echo slept; continue; print count");
-        run(master(&project, &format!("debug s.txt --at start --step-limit {seconds} --")).args(batch(&commands)))
+        run(master(&project, &format!("debug s.txt --at start --trace-hash --step-limit {seconds} --"))
+            .args(batch(&commands)))
     });
     assert_in_order(&output, &["slept", "$1 = 1"]);
+    let plain = run(&mut master(&project, "s.txt --trace-hash"));
+    let hash = plain.lines().find(|line| line.starts_with("trace hash: ")).unwrap();
+    assert!(output.contains(hash) && !output.contains("differs from"), "{output}\n{plain}");
 }
 
 #[needs(cc, gdb, ptrace)]
