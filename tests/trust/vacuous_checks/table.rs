@@ -45,6 +45,8 @@ const ROWS: &[Row] = &[
      "cluster servers=2 clients=1\ncut c1 s1\nput c1 x 1\nverify sequential\n", 5, "no operation succeeded"),
     ("`verify sessions`", "no response has a stamp", "s.txt",
      "cluster servers=2 clients=1\nverify sessions\n", 5, "no response can be attributed to a specific write"),
+    ("`verify sessions`", "every read fails", "s.txt",
+     "cluster servers=2 clients=1\nput c1 x 1\ncut c1 s1\nget c1 x\nverify sessions\n", 0, "no read succeeded"),
     ("`verify leaders`", "no leader yet", "s.txt",
      "cluster servers=3 clients=1 protocol=raft\nverify leaders\n", 5, "no server reported being the leader"),
     ("`verify messages`", "no messages", "s.txt",

@@ -20,6 +20,7 @@ mod register;
 mod search;
 mod sequential;
 mod sessions;
+mod stamped_writes;
 mod text_hash;
 mod verdict;
 mod wrong_answer;

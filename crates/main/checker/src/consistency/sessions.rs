@@ -11,6 +11,7 @@ use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::trace::{FailureKind, Problem};
 use splitbrain_core::wire::Stamp;
 
+use crate::consistency::stamped_writes::StampedWrites;
 use crate::consistency::verdict::HistoryVerdict;
 use crate::history::{Call, CallOutcome};
 
@@ -35,6 +36,7 @@ struct Session<'h> {
 #[must_use]
 pub fn judge_sessions(calls: &[Call]) -> HistoryVerdict {
     let mut sessions: BTreeMap<NodeName, Session<'_>> = BTreeMap::new();
+    let writes = StampedWrites::of(calls);
     let mut checked = 0;
     let mut problems = Vec::new();
     for (index, call) in calls.iter().enumerate().filter(|(_, call)| call.succeeded().is_some()) {
@@ -51,6 +53,8 @@ pub fn judge_sessions(calls: &[Call]) -> HistoryVerdict {
         checked += 1;
         if let Some(problem) = violation {
             problems.push(problem);
+        } else if writes.contradict(call) {
+            problems.push(explain_wrong_value(call));
         }
     }
     if checked == 0 {
@@ -145,6 +149,12 @@ fn describe(call: &Call) -> String {
     }
 }
 
+fn explain_wrong_value(read: &Call) -> Problem {
+    let reason = format!("a read returned a value that no client wrote with that stamp: {}", describe(read));
+    let kind = FailureKind::Violation { reason: reason.clone() };
+    Problem { kind: Some(kind), ..Problem::of([read.event], reason) }
+}
+
 /// Describes the guarantee that a response breaks, with the write that the client knew already.
 fn explain(call: &Call, known: &Call) -> Problem {
     let is_read = call.written().is_none();
@@ -232,8 +242,24 @@ mod tests {
     }
 
     #[test]
+    fn value_of_a_read_must_fit_its_stamp() {
+        for (value, clock, verdict) in [
+            ("2", 4, Verdict::Passed),
+            ("2", 5, Verdict::Passed),
+            ("1", 4, Verdict::Failed),
+            ("7", 4, Verdict::Failed),
+            ("7", 5, Verdict::Failed),
+        ] {
+            let calls = history(&[("put", "1", 3), ("put", "2", 4), ("get", value, clock)]);
+            assert_eq!(judge_sessions(&calls).verdict, verdict, "{value} at {clock}");
+        }
+        let preloaded = history(&[("get", "7", 1), ("put", "1", 2)]);
+        assert_eq!(judge_sessions(&preloaded).verdict, Verdict::Passed);
+    }
+
+    #[test]
     fn each_session_guarantee_violation_is_detected() {
-        let good = history(&[("get", "null", 0), ("put", "1", 1), ("get", "1", 1), ("get", "2", 4), ("put", "3", 5)]);
+        let good = history(&[("get", "null", 0), ("put", "1", 1), ("get", "1", 1), ("get", "1", 4), ("put", "3", 5)]);
         assert_eq!(judge_sessions(&good).text, "4 answers of 1 client");
         for (guarantee, operations) in [
             ("read-your-writes", [("put", "1", 3), ("get", "0", 2)]),

@@ -257,7 +257,7 @@ fn verify_one(experiment: &mut Experiment, evidence: &Evidence, check: &RunCheck
         PropertyOutcome::Held(examined) => {
             let rests_on_reads = ["linearizable", "sequential"].contains(&check.name);
             if rests_on_reads && has_only_failed_reads(&evidence.operations()) {
-                let message = format!("{NO_SUCCESSFUL_READ}; add a `get` after the faults");
+                let message = format!("{NO_SUCCESSFUL_READ}; add a `get` that a correct server must answer");
                 experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message))?;
             }
             if check.name == recovery::CONVERGED && !examined.is_sufficient() {

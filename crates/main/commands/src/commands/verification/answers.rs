@@ -4,7 +4,9 @@ use splitbrain_checker::consistency::{
     Budget, Guarantee, HistoryVerdict, Question, SHOW_ANY_SCRIPT, WHY_LABEL, judge, judge_sessions,
 };
 use splitbrain_checker::history::{Call, CallOutcome};
+use splitbrain_checker::workload::{NO_SUCCESSFUL_READ, has_only_failed_reads};
 use splitbrain_core::base::Verdict;
+use splitbrain_core::gap::{Gap, GapKind};
 
 use crate::commands::verification::{PropertyOutcome, PropertyViolation};
 use crate::state::{Evidence, Experiment};
@@ -77,6 +79,11 @@ pub(super) fn check_sessions(experiment: &mut Experiment, evidence: &Evidence) -
     let HistoryVerdict { verdict, text, problems } = judge_sessions(&operations);
     Ok(match verdict {
         Verdict::Passed => {
+            // This is only a warning, because a correct server refuses a read that would break a guarantee.
+            if has_only_failed_reads(&operations) {
+                let message = format!("{NO_SUCCESSFUL_READ}; add a `get` that a correct server must answer");
+                experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))?;
+            }
             let responses = operations.iter().filter(|call| call.succeeded().is_some()).count();
             PropertyOutcome::held_for(responses, "response").described_as(text)
         }
