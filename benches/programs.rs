@@ -106,6 +106,7 @@ fn microseconds_an_echo(words: &[&str], pause: Duration) -> f64 {
     let (mut input, output) = (server.stdin.take().expect("a pipe"), server.stdout.take().expect("a pipe"));
     if words[0] == MASTER {
         let config = SupervisorConfig {
+            backups: None,
             may_patch: true,
             debug_link: None,
             stacks: None,
