@@ -22,7 +22,8 @@ fn assert_verdict(script: &str, code: i32, text: &str) -> String {
     assert!(run.starts_with(&exit) && run.contains(text), "{run}");
     assert!(checked.starts_with(&exit) && checked.contains(" of durable"), "{checked}");
     assert!(code != 1 || checked.contains(text), "{checked}");
-    run.replace(record, "RECORD")
+    // The path is in quotes if it has a space.
+    run.replace(&format!("'{record}'"), "RECORD").replace(record, "RECORD")
 }
 
 #[test]
