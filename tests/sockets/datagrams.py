@@ -54,7 +54,10 @@ def a_datagram_is_read_once_and_whole():
     client, server = pair()
     for text in (b"first", b"", b"third", b"fourth", b"fifth"):
         client.send(text)
-    texts = [server.recv(99, socket.MSG_PEEK), server.recv(2), server.recv(99), server.recv(2, socket.MSG_TRUNC)]
+    texts = [server.recv(99, socket.MSG_PEEK), server.recv(2), server.recv(99)]
+    # Python returns the datagram's full length, but only the first two bytes are initialized.
+    truncated = server.recv(2, socket.MSG_TRUNC)
+    texts.append((truncated[:2], len(truncated)))
     message = server.recvmsg(2)
     return texts, message[0], message[2] == socket.MSG_TRUNC, os.read(server.fileno(), 99), name(server.recv, 9, socket.MSG_DONTWAIT)
 
