@@ -27,7 +27,7 @@ mod wrong_answer;
 
 pub use key::Budget;
 pub use operation::ModelName;
-pub use sessions::judge_sessions;
+pub use sessions::{has_only_justified_refusals, judge_sessions};
 pub use verdict::{
     Explanation, Guarantee, HistoryVerdict, Question, explanation, impossible_answer, judge, verdict_word,
 };

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use splitbrain_core::base::{NodeName, Verdict, counted};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::trace::{FailureKind, Problem};
-use splitbrain_core::wire::Stamp;
+use splitbrain_core::wire::{ErrorCode, Stamp};
 
 use crate::consistency::stamped_writes::StampedWrites;
 use crate::consistency::verdict::HistoryVerdict;
@@ -70,6 +70,29 @@ pub fn judge_sessions(calls: &[Call]) -> HistoryVerdict {
         text.push_str(&problem.text);
     }
     HistoryVerdict { verdict: Verdict::Failed, text, problems }
+}
+
+/// Returns whether every read was refused with `ERR_DEP` by a server that may lack the client's last write of the key.
+///
+/// Such a refusal is how a correct server keeps the guarantees, so it is evidence for them.
+#[must_use]
+pub fn has_only_justified_refusals(calls: &[Call]) -> bool {
+    let mut acknowledged_by = BTreeMap::new();
+    for call in calls {
+        let client_and_key = (call.client, call.operation().key());
+        if matches!(call.operation(), Operation::Put { .. }) {
+            if call.succeeded().is_some() {
+                acknowledged_by.insert(client_and_key, call.server);
+            }
+            continue;
+        }
+        let is_refused = call.outcome == CallOutcome::Refused(ErrorCode::DEPENDENCIES_NOT_SATISFIED);
+        let may_lack_write = acknowledged_by.get(&client_and_key).is_some_and(|server| *server != call.server);
+        if !is_refused || !may_lack_write {
+            return false;
+        }
+    }
+    true
 }
 
 impl<'h> Session<'h> {
@@ -255,6 +278,23 @@ mod tests {
         }
         let preloaded = history(&[("get", "7", 1), ("put", "1", 2)]);
         assert_eq!(judge_sessions(&preloaded).verdict, Verdict::Passed);
+    }
+
+    #[test]
+    fn refusal_is_justified_only_after_a_write_at_another_server() {
+        let is_justified = |writer: &str, server: &str, error: ErrorCode| {
+            let mut calls = history(&[("put", "1", 1), ("get", "1", 1)]);
+            calls[0].client = writer.parse().unwrap();
+            calls[0].server = Some("s1".parse().unwrap());
+            calls[1].client = "c1".parse().unwrap();
+            calls[1].server = Some(server.parse().unwrap());
+            calls[1].outcome = CallOutcome::Refused(error);
+            has_only_justified_refusals(&calls)
+        };
+        assert!(is_justified("c1", "s2", ErrorCode::DEPENDENCIES_NOT_SATISFIED));
+        assert!(!is_justified("c1", "s1", ErrorCode::DEPENDENCIES_NOT_SATISFIED));
+        assert!(!is_justified("c2", "s2", ErrorCode::DEPENDENCIES_NOT_SATISFIED));
+        assert!(!is_justified("c1", "s2", ErrorCode::PRECONDITION_FAILED));
     }
 
     #[test]

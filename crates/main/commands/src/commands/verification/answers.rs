@@ -1,7 +1,8 @@
 //! Checks whether the answers that clients got are possible.
 
 use splitbrain_checker::consistency::{
-    Budget, Guarantee, HistoryVerdict, Question, SHOW_ANY_SCRIPT, WHY_LABEL, judge, judge_sessions,
+    Budget, Guarantee, HistoryVerdict, Question, SHOW_ANY_SCRIPT, WHY_LABEL, has_only_justified_refusals, judge,
+    judge_sessions,
 };
 use splitbrain_checker::history::{Call, CallOutcome};
 use splitbrain_checker::workload::{NO_SUCCESSFUL_READ, has_only_failed_reads};
@@ -79,8 +80,8 @@ pub(super) fn check_sessions(experiment: &mut Experiment, evidence: &Evidence) -
     let HistoryVerdict { verdict, text, problems } = judge_sessions(&operations);
     Ok(match verdict {
         Verdict::Passed => {
-            // This is only a warning, because a correct server refuses a read that would break a guarantee.
-            if has_only_failed_reads(&operations) {
+            // This is only a warning, because the guarantees do not promise that a server responds.
+            if has_only_failed_reads(&operations) && !has_only_justified_refusals(&operations) {
                 let message = format!("{NO_SUCCESSFUL_READ}; add a `get` that a correct server must answer");
                 experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))?;
             }
