@@ -1,5 +1,5 @@
 //! Selects a part of long series of similar tests, so that `cargo test` takes only minutes. The selected cases are
-//! spread evenly. With `SPLITBRAIN_TESTS=all`, as in `.ci/full`, all of them run.
+//! spread evenly. With `SPLITBRAIN_TESTS=all`, as in CI, all of them run.
 
 /// Returns the step between selected cases: `part`, or 1 if all cases are run.
 #[must_use]
