@@ -14,11 +14,15 @@ use rustix::fs::{CWD, RenameFlags, renameat_with};
 use splitbrain_core::base::{Draw, Rng};
 use splitbrain_core::wire::program_disk::{DiskLoss, DiskModel};
 use tempfile::TempDir;
+use test_series::one_of;
 
 use crate::{CallLabel, FileChange, HostInode, SyncTarget, UndoLog};
 
-const SEEDS: u64 = 100;
 const NAMES: [&str; 9] = ["a", "b", "c", "d", "e", "d/a", "d/b", "d/e", "e/a"];
+
+fn seed_count() -> u64 {
+    100 / one_of(5) as u64
+}
 
 /// The content of each file by path; `None` for a directory.
 type Content = BTreeMap<PathBuf, Option<Vec<u8>>>;
@@ -306,7 +310,7 @@ fn run_program_on(mut disk: Disk, seed: u64, other_syncs: bool) -> (Disk, Refere
 
 #[test]
 fn a_power_loss_leaves_exactly_what_was_synced() {
-    for (seed, model) in (0..SEEDS).flat_map(|seed| [(seed, DiskModel::Journal), (seed, DiskModel::Posix)]) {
+    for (seed, model) in (0..seed_count()).flat_map(|seed| [(seed, DiskModel::Journal), (seed, DiskModel::Posix)]) {
         let (mut disk, reference) = run_program(model, seed, model == DiskModel::Journal);
         let (before, lost) = (disk.content(), disk.crash(None));
         assert!(disk.content() == reference.durable_content(), "seed {seed} under {model:?} lost {lost}");
@@ -317,7 +321,7 @@ fn a_power_loss_leaves_exactly_what_was_synced() {
 #[test]
 fn torn_journal_keeps_prefix_of_directory_changes_and_whole_sectors() {
     let mut torn = 0;
-    for seed in 0..SEEDS {
+    for seed in 0..seed_count() {
         let (mut disk, reference) = run_program(DiskModel::Journal, seed, true);
         let lost = disk.crash(Some(Draw::of(seed)));
         let found = disk.content();
@@ -331,12 +335,12 @@ fn torn_journal_keeps_prefix_of_directory_changes_and_whole_sectors() {
         assert!(reference.history.iter().any(fits), "seed {seed} lost {lost}");
         torn += u64::from(lost.contains("torn"));
     }
-    assert!(torn > SEEDS / 10, "only {torn} runs tore a write");
+    assert!(torn > seed_count() / 10, "only {torn} runs tore a write");
 }
 
 #[test]
 fn a_torn_posix_disk_invents_nothing_and_keeps_what_was_synced_with_its_directories() {
-    for seed in 0..SEEDS {
+    for seed in 0..seed_count() {
         let (mut disk, _) = run_program(DiskModel::Posix, seed, true);
         let kept = disk.content().into_iter().rfind(|(_, content)| content.is_some());
         for path in kept.iter().flat_map(|(path, _)| path.ancestors()) {

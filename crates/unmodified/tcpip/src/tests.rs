@@ -9,6 +9,7 @@ use proptest::prelude::*;
 use rustix::event::PollFlags;
 use rustix::io::Errno;
 use splitbrain_core::base::Draw;
+use test_series::one_of;
 
 use crate::time::{MILLISECOND, Nanoseconds, SECOND};
 use crate::{Family, OptionValue, ReadRequest, SocketId, SocketProtocol, Stack, WriteRequest, sockaddr_of};
@@ -174,7 +175,7 @@ impl World {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(48))]
+    #![proptest_config(ProptestConfig::with_cases(48 / one_of(8) as u32))]
 
     #[test]
     fn streams_arrive_whole_despite_loss_duplicates_reordering_and_small_buffers(
@@ -247,7 +248,8 @@ impl World {
 #[test]
 fn forecasts_hold_until_they_are_outdated() {
     let mut checks = 0;
-    for seed in 0..200 {
+    let seeds = 200 / one_of(10) as u64;
+    for seed in 0..seeds {
         let mut world = World::new(seed);
         let sockets = world.connect_twice();
         let mut expectations = BTreeMap::new();
@@ -285,14 +287,15 @@ fn forecasts_hold_until_they_are_outdated() {
             }
         }
     }
-    assert!(checks > 10_000, "{checks}");
+    assert!(checks > 50 * seeds, "{checks}");
 }
 
 /// The limits are about three times what Linux with BBR takes in real time.
 #[test]
 fn random_loss_slows_a_large_transfer_down_only_a_little() {
-    for (loss_percent, max_ms) in [(0, 40), (5, 200), (20, 700)] {
+    for (loss_percent, max_ms) in [(5, 200), (0, 40), (20, 700)].into_iter().step_by(one_of(3)) {
         let mut times_ms: Vec<_> = (0..9)
+            .step_by(one_of(3))
             .map(|seed| {
                 let mut world = World::new(seed);
                 let [client, server] = world.connect();
@@ -307,13 +310,13 @@ fn random_loss_slows_a_large_transfer_down_only_a_little() {
             })
             .collect();
         times_ms.sort_unstable();
-        assert!(times_ms[4] <= max_ms, "{loss_percent} %: {times_ms:?}");
+        assert!(times_ms[times_ms.len() / 2] <= max_ms, "{loss_percent} %: {times_ms:?}");
     }
 }
 
 #[test]
 fn reordering_on_a_slow_link_causes_few_retransmissions() {
-    for (jitter_ms, loss_percent) in [(0, 5), (5, 0), (50, 0), (150, 0), (50, 5)] {
+    for (jitter_ms, loss_percent) in [(0, 5), (5, 0), (50, 0), (150, 0), (50, 5)].into_iter().step_by(one_of(4)) {
         let mut world = World::new(1);
         let sockets = world.connect();
         world = World { byte_time: 800, jitter: 1 + jitter_ms * MILLISECOND, loss_percent, ..world };

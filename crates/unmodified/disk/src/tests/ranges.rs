@@ -44,7 +44,7 @@ fn limits_of(disk: &mut Disk) -> Vec<LogLimit> {
 }
 
 fn cases() -> impl Iterator<Item = (u64, DiskModel)> {
-    (0..SEEDS).flat_map(|seed| [(seed, DiskModel::Journal), (seed, DiskModel::Posix)])
+    (0..seed_count()).flat_map(|seed| [(seed, DiskModel::Journal), (seed, DiskModel::Posix)])
 }
 
 #[test]
@@ -75,7 +75,7 @@ fn an_msync_under_a_journal_saves_only_its_folios() {
 
 #[test]
 fn a_torn_crash_spares_the_synced_pages() {
-    for seed in 0..SEEDS {
+    for seed in 0..seed_count() {
         let mut disk = Disk::with_file(DiskModel::Posix, &[1; 4 * PAGE]);
         let (durable, cached) = (run_on_pages(&mut disk, seed), disk.read("a"));
         disk.crash(Some(Draw::of(seed)));
@@ -107,7 +107,7 @@ fn a_limit_is_reported_if_unsynced_data_survives_and_never_for_synced_data() {
         assert!(!limits.is_empty() || disk.read("a") == durable, "seed {seed} under {model:?} reports nothing");
         reports += u64::from(!limits.is_empty());
     }
-    assert!((SEEDS / 4..SEEDS * 7 / 4).contains(&reports), "{reports} runs reached a limit");
+    assert!((seed_count() / 4..seed_count() * 7 / 4).contains(&reports), "{reports} runs reached a limit");
 }
 
 #[test]

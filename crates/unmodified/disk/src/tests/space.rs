@@ -8,7 +8,7 @@ const PAGES: u64 = 12;
 
 #[test]
 fn write_needs_space_only_for_unallocated_page() {
-    for seed in 0..SEEDS {
+    for seed in 0..seed_count() {
         let (disk, mut rng) = (Disk::with_file(DiskModel::Journal, b""), Rng::new(Draw::of(seed)));
         let (file, mut space, mut is_allocated) = (disk.open("a"), Space::default(), [false; PAGES as usize]);
         for _ in 0..20 {
