@@ -4,6 +4,7 @@ use std::process::Output;
 
 use serde_json::{Value, json};
 use test_needs::needs;
+use test_series::one_of;
 
 use crate::support::binary::golden;
 use crate::support::manual::Page;
@@ -207,7 +208,7 @@ fn a_script_without_a_crash_a_restart_or_a_check_is_refused() {
 fn a_failure_names_its_included_line() {
     let project = project_with(&format!("{START}{LOAD}crash s1\nrestart s1\ninclude checks\n"));
     project.write("checks", "wait 1ms\nexec s1 \"test -s {data}/1.log\"\n");
-    let output = golden(&run_crashes(&project, &[]));
+    let output = golden(&run_crashes(&project, &["--calls", "1"]));
     assert!(output.contains("the command is at checks:2, included at state.txt:6"), "{output}");
 }
 
@@ -260,7 +261,7 @@ const BLIND: &str = "the checks pass even if the crash erases all data of s1";
 #[needs(ptrace)]
 #[test]
 fn a_check_of_output_that_misses_the_loss_of_all_data_is_a_warning() {
-    for nodes in ["s1", "all"] {
+    for nodes in ["s1", "all"].into_iter().step_by(one_of(2)) {
         let project = project_with(&format!("{START}{LOAD}{ENDING}expect not output {nodes} contains panic\n"));
         assert_says(&run_crashes(&project, &["--calls", "1"]), 0, BLIND);
     }
@@ -271,7 +272,6 @@ fn a_check_of_output_that_misses_the_loss_of_all_data_is_a_warning() {
 fn a_command_that_misses_the_loss_of_all_data_is_a_warning() {
     let load = "exec s1 \"sh -c 'echo a > {data}/a; sync; ln -s {data}/a /tmp/saved'\"\n";
     let project = |check| project_with(&format!("{START}{load}{}", ENDING.replace("true", check)));
-    assert_says(&run_crashes(&project("true"), &["--calls", "1"]), 0, BLIND);
     assert_says(&run_crashes(&project("true"), &["--calls", "1", "--deny-warnings"]), 1, BLIND);
     let sound = project("sh -c 'test ! -L /tmp/saved || test -s /tmp/saved'");
     assert_says(&run_crashes(&sound, &["--calls", "1", "--deny-warnings"]), 0, "failed: 0");

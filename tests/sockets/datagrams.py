@@ -1,7 +1,10 @@
 # Prints what a program finds out about UDP. Linux decides that, so it is the same with and without virtual time.
-import ctypes, errno, os, select, socket, struct, threading, time
+# The argument says how many sockets it opens and closes in a row.
+import ctypes, errno, os, select, socket, struct, sys, threading
 
 HERE = "127.0.0.1"
+# In seconds: the limit for what must happen, even on a busy machine, and the wait for what must not.
+LONG, SHORT = 60, 0.01
 
 
 def bound(address=(HERE, 0), family=socket.AF_INET):
@@ -104,28 +107,28 @@ def a_connected_socket_has_one_peer():
 def nobody_has_the_port():
     own, peer = closed_to_others()
     client = bound()
-    client.settimeout(0.5)
+    client.settimeout(SHORT)
     client.connect(own.getsockname())
     client.send(b"a")
-    found = select.select([client], [], [], 0.5)[0] == [client]
+    found = select.select([client], [], [], LONG)[0] == [client]
     return found, name(client.recv, 9), name(client.recv, 9, socket.MSG_DONTWAIT)
 
 
 def only_a_connected_socket_is_told():
     own, peer = closed_to_others()
     client = bound()
-    client.settimeout(0.1)
+    client.settimeout(SHORT)
     client.sendto(b"a", own.getsockname())
     return name(client.recv, 9)
 
 
 def a_read_waits():
     client, server = pair()
-    threading.Timer(0.05, client.send, [b"late"]).start()
+    threading.Timer(SHORT, client.send, [b"late"]).start()
     text = server.recv(9)
-    server.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("ll", 0, 50_000))
+    server.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("ll", 0, 10_000))
     first = name(server.recv, 9)
-    server.settimeout(0.05)
+    server.settimeout(SHORT)
     return text, first, name(server.recv, 9)
 
 
@@ -134,11 +137,11 @@ def poll_and_epoll():
     poll, epoll = select.poll(), select.epoll()
     poll.register(server, select.POLLIN | select.POLLOUT)
     epoll.register(server, select.EPOLLIN | select.EPOLLET)
-    found = [poll.poll(0), epoll.poll(0.05)]
+    found = [poll.poll(0), epoll.poll(SHORT)]
     client.send(b"a")
-    found += [epoll.poll(0.5), epoll.poll(0.05), poll.poll(0)]
+    found += [epoll.poll(LONG), epoll.poll(SHORT), poll.poll(0)]
     client.send(b"b")
-    return [[event for _, event in events] for events in found + [epoll.poll(0.5)]]
+    return [[event for _, event in events] for events in found + [epoll.poll(LONG)]]
 
 
 def addresses_of_ipv6():
@@ -179,7 +182,7 @@ def ports_are_free_again():
     address = server.getsockname()
     server.close()
     again = bound(address)
-    for _ in range(1_500):
+    for _ in range(int(sys.argv[1])):
         with bound() as client:
             client.sendto(b"a", address)
         again.recv(9)

@@ -2,6 +2,8 @@
 import errno, os, select, socket, struct, sys, threading, time
 
 HERE = "127.0.0.1"
+# In seconds: the limit for what must happen, even on a busy machine, and the wait for what must not.
+LONG, SHORT = 60, 0.01
 
 
 def listener(family=socket.AF_INET, address=HERE):
@@ -26,12 +28,18 @@ def name(call, *arguments):
         return errno.errorcode.get(error.errno, type(error).__name__)
 
 
-def events(*sockets, wait=0.2):
+def events(*sockets, wait=LONG):
     poll = select.poll()
     for one in sockets:
         poll.register(one, select.POLLIN | select.POLLOUT | select.POLLRDHUP)
     found = dict(poll.poll(wait * 1000))
     return [found.get(one.fileno(), 0) for one in sockets]
+
+
+def wait_for(end, event):
+    poll = select.poll()
+    poll.register(end, event)
+    assert poll.poll(LONG * 1000)
 
 
 def a_connection_has_two_ends():
@@ -67,7 +75,7 @@ def the_end_of_one_direction():
     client, server = pair()
     client.sendall(b"question")
     client.shutdown(socket.SHUT_WR)
-    time.sleep(0.05)
+    wait_for(server, select.POLLRDHUP)
     found = events(server)
     asked = server.recv(99), server.recv(99)
     server.sendall(b"answer")
@@ -78,18 +86,18 @@ def the_end_of_one_direction():
 def a_close_with_unread_bytes_is_a_reset():
     client, server = pair()
     client.sendall(b"unread")
-    time.sleep(0.05)
+    wait_for(server, select.POLLIN)
     server.close()
-    time.sleep(0.05)
+    wait_for(client, select.POLLHUP)
     return events(client), name(client.recv, 9), name(client.recv, 9), name(client.send, b"a")
 
 
 def a_write_to_a_closed_socket():
     client, server = pair()
     server.close()
-    time.sleep(0.05)
+    wait_for(client, select.POLLRDHUP)
     first = name(client.send, b"a")
-    time.sleep(0.05)
+    wait_for(client, select.POLLHUP)
     return first, name(client.send, b"a"), name(client.recv, 9)
 
 
@@ -97,7 +105,7 @@ def no_lingering():
     client, server = pair()
     client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
     client.close()
-    time.sleep(0.05)
+    wait_for(server, select.POLLHUP)
     return name(server.recv, 9)
 
 
@@ -121,8 +129,8 @@ def nobody_asks():
     server = listener()
     server.setblocking(False)
     waiting = name(server.accept)
-    server.settimeout(0.05)
-    return waiting, name(server.accept), events(server)
+    server.settimeout(SHORT)
+    return waiting, name(server.accept), events(server, wait=SHORT)
 
 
 def much_at_once():
@@ -142,7 +150,7 @@ def a_full_buffer():
     while isinstance(one := name(client.send, bytes(65536)), int):
         sent += one
         time.sleep(0.001)
-    found = events(client)
+    found = events(client, wait=SHORT)
     while server.recv(65536, socket.MSG_DONTWAIT if sent <= 0 else 0):
         sent -= 65536
         if sent <= 65536:
@@ -153,7 +161,7 @@ def a_full_buffer():
 def bytes_that_are_looked_at():
     client, server = pair()
     client.sendall(b"abcdef")
-    time.sleep(0.05)
+    wait_for(server, select.POLLIN)
     return server.recv(3, socket.MSG_PEEK), server.recv(9), name(server.recv, 9, socket.MSG_DONTWAIT)
 
 
@@ -191,13 +199,13 @@ def epoll_tells_once():
     epoll = select.epoll()
     epoll.register(server, select.EPOLLIN | select.EPOLLET | select.EPOLLRDHUP)
     client.sendall(b"a")
-    first, second = epoll.poll(0.1), epoll.poll(0.1)
+    first, second = epoll.poll(LONG), epoll.poll(SHORT)
     client.sendall(b"b")
-    third = epoll.poll(0.1)
+    third = epoll.poll(LONG)
     client.close()
-    return [[event for _, event in found] for found in (first, second, third, epoll.poll(0.1))]
+    return [[event for _, event in found] for found in (first, second, third, epoll.poll(LONG))]
 
 
 for case, look in list(globals().items()):
-    if getattr(look, "__module__", None) == "__main__" and look.__code__.co_argcount == 0 and case not in ("pair", "listener"):
+    if getattr(look, "__module__", None) == "__main__" and look.__code__.co_argcount == 0 and case not in ("events", "pair", "listener"):
         print(f"{case.replace('_', ' ')}: {name(look)}", flush=True)

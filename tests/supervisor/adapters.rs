@@ -11,7 +11,9 @@ use crate::support::binary::{Run, golden};
 use crate::support::messages::assert_output;
 use crate::support::python::python_interpreter;
 
-const RUN: &str = "run \"python3 server.py\" port=80 adapter=\"python3 adapter.py {name} {data}\"\n";
+const RUN: &str = "run \"python3 -S server.py\" port=80 adapter=\"python3 -S adapter.py {name} {data}\"\n";
+/// For requests that the adapter does not pass on to its server.
+const RUN_IDLE: &str = "run \"sleep 1000\" network=ip adapter=\"python3 -S adapter.py {name} {data}\"\n";
 
 fn run(script: &str) -> String {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/supervisor/adapters");
@@ -35,7 +37,7 @@ kill s2
 restart s2
 call s2 {"type":"who"}
 "#;
-    assert_output!(run(&format!("{RUN}{script}")));
+    assert_output!(run(&format!("{RUN_IDLE}{script}")));
 }
 
 #[needs(python3, ptrace)]
@@ -43,7 +45,7 @@ call s2 {"type":"who"}
 fn a_line_that_is_no_reply_stops_the_run() {
     let lines = ["connected", r#"{"body":{"type":"x"}}"#, r#"{"body":{"type":"x","in_reply_to":7}}"#];
     let outputs = lines.map(|text| {
-        run(&format!("{RUN}cluster servers=1\ncall s1 {}\n", serde_json::json!({"type": "print", "text": text})))
+        run(&format!("{RUN_IDLE}cluster servers=1\ncall s1 {}\n", serde_json::json!({"type": "print", "text": text})))
     });
     assert_output!(outputs.join("\n"));
 }
@@ -53,7 +55,7 @@ fn a_line_that_is_no_reply_stops_the_run() {
 #[test]
 fn adapters_at_client_nodes_are_behind_the_faults_and_do_not_wait_for_each_other() {
     let script = |place: &str| {
-        let count = "exec s1,s2,c1 \"sh -c 'touch {data}/asked; sort {data}/asked | uniq -c'\"";
+        let count = "exec s1,s2,c1 \"sh -c 'test ! -e {data}/asked || sort {data}/asked | uniq -c'\"";
         format!(
             "{RUN}cluster servers=2 clients=1\ncut c1 s1\nworkload echo at={place} rate=10 time=2s\nwait 2s\n{count}\n"
         )
@@ -76,13 +78,13 @@ fn a_final_request_is_repeated_and_an_adapter_that_keeps_failing_is_reported() {
 #[needs(python3, ptrace)]
 #[test]
 fn an_adapter_that_never_works_gives_no_verdict_on_the_servers() {
-    let with_adapter = |command: &str| RUN.replace("python3 adapter.py", command);
+    let with_adapter = |command: &str| RUN_IDLE.replace("python3 -S adapter.py", command);
     let rest = "cluster servers=1 clients=1\nworkload g-set rate=4 time=1s";
     let scripts = [
         format!("{}{rest}\n", with_adapter("no-such-adapter")),
-        format!("{}{rest}\n", with_adapter("python3 -c 'import no_such_driver'")),
-        format!("{RUN}{rest} at=clients\ncut c1 s1\n"),
-        format!("{RUN}cluster servers=1 clients=1\nworkload durable time=1s at=clients\njoinServer 2\n"),
+        format!("{}{rest}\n", with_adapter("python3 -Sc 'import no_such_driver'")),
+        format!("{RUN_IDLE}{rest} at=clients\ncut c1 s1\n"),
+        format!("{RUN_IDLE}cluster servers=1 clients=1\nworkload durable time=1s at=clients\njoinServer 2\n"),
     ];
     assert_output!(scripts.map(|script| run(&script)).join("\n"));
 }

@@ -3,6 +3,7 @@
 use serde_json::json;
 use test_needs::needs;
 
+use super::setup::sample;
 use crate::support::binary::golden;
 use crate::support::project::Project;
 
@@ -34,15 +35,21 @@ fn a_workload_skips_other_programs_in_either_order() {
         (STORE, WORKER, "lin-kv"),
         (MAELSTROM, WORKER, "echo"),
     ];
+    let mut scripts = Vec::new();
     for (tested, other, name) in cases {
-        let workload = format!("workload {name} time=2s\nrequire info == 0");
-        assert_exits(0, &[tested, "joinServer 1", other, "joinServer 2", &workload]);
-        assert_exits(0, &[other, "joinServer 1", tested, "joinServer 2", &workload]);
+        let workload = format!("workload {name} time=1s\nrequire info == 0");
+        scripts.push(format!("{tested}\njoinServer 1\n{other}\njoinServer 2\n{workload}"));
+        scripts.push(format!("{other}\njoinServer 1\n{tested}\njoinServer 2\n{workload}"));
     }
-    assert_exits(0, &[STORE, "joinServer 1", "workload durable time=2s", WORKER, "joinServer 2"]);
-    let at_clients = "workload echo at=clients clients=2 time=2s\nrequire availability == 1";
-    assert_exits(0, &[MIRROR, "cluster servers=1 clients=1", WORKER, "joinServer 2", "joinClient 2 2", at_clients]);
-    assert_exits(0, &[WORKER, "cluster servers=1", MIRROR, "joinClient 1 1", at_clients]);
+    let at_clients = "workload echo at=clients clients=2 time=1s\nrequire availability == 1";
+    scripts.extend([
+        format!("{MIRROR}\ncluster servers=1 clients=1\n{WORKER}\njoinServer 2\njoinClient 2 2\n{at_clients}"),
+        format!("{WORKER}\ncluster servers=1\n{MIRROR}\njoinClient 1 1\n{at_clients}"),
+        format!("{STORE}\njoinServer 1\nworkload durable time=1s\n{WORKER}\njoinServer 2"),
+    ]);
+    for script in sample(5, scripts) {
+        assert_exits(0, &[&script]);
+    }
 }
 
 #[needs(sed, ptrace)]
@@ -50,8 +57,8 @@ fn a_workload_skips_other_programs_in_either_order() {
 fn checks_and_roles_skip_other_programs() {
     let checks = "joinClient 4 2\nput 4 a 1\nstabilize\nexpect stores equal\nverify converged\nverify progress";
     assert_exits(0, &[WORKER, "joinServer 1", JSON, "joinServer 2", "joinServer 3", checks]);
-    for (role, leader) in [("role \"true\"", "expect leader == s1"), ("role \"test {id} = 2\"", "expect leader == s2")]
-    {
+    let roles = [("role \"true\"", "expect leader == s1"), ("role \"test {id} = 2\"", "expect leader == s2")];
+    for (role, leader) in sample(2, roles) {
         assert_exits(0, &[MIRROR, "joinServer 1", WORKER, "joinServer 2", role, leader]);
     }
 }

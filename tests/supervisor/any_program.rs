@@ -9,8 +9,10 @@ use std::path::Path;
 use std::process::Command;
 
 use test_needs::needs;
+use test_series::one_of;
 
-use crate::support::binary::{Run, golden, kill, sleepers};
+use super::setup::{IDLE_SERVER, sample};
+use crate::support::binary::{Run, golden, kill, sleepers, stdout_of};
 use crate::support::manual::Page;
 use crate::support::messages::{assert_output, message};
 use crate::support::ports::Ports;
@@ -45,39 +47,34 @@ fn documented_socket_server_matches_its_output() {
 
 /// A program that runs on s1 and s2, and a question that each of them answers.
 struct Service<'a> {
-    run: &'a str,
-    servers: usize,
+    /// The lines that start the servers and c1.
+    start: &'a str,
     port: u16,
     /// The command that asks a server. `SERVER` stands for the name of the server.
     question: &'a str,
     answer: &'a str,
 }
 
-/// Applies every network fault and process fault to s1, and checks after each that a client notices the fault and its
-/// end.
-fn meets_every_fault(folder: &Path, service: &Service<'_>) {
-    let Service { run, servers, port, question, answer } = service;
+/// Applies every `step`-th network fault and process fault to s1, and checks after each that a client notices the fault
+/// and its end.
+fn meets_faults(folder: &Path, service: &Service<'_>, step: usize) {
+    let Service { start, port, question, answer } = service;
     let [one, two] = ["s1", "s2"].map(|server| format!("\"{}\"", question.replace("SERVER", server)));
     let ask = format!("expect exec c1 {one} == {answer} within 20s");
-    let script = format!(
-        "run \"{run}\" network=ip port={port}
-        cluster servers={servers} clients=1
-        {ask}
-        cut c1 -> s1\n! exec c1 {one} within 1s\nexec c1 {two}\nheal\n{ask}
-        partition c1 s2 | s1\n! exec c1 {one} within 1s\nheal\n{ask}
-        drop tcp:{port} c1 s1\n! exec c1 {one} within 1s\nheal
-        drop tcp:{} c1 s1\n{ask}\nheal
-        delay c1 -> s1 1500ms\n! exec c1 {one} within 1s\nnetwork reset
-        loss c1 -> s1 20%\n{ask}\nheal
-        duplicate c1 -> s1 50%\nreorder c1 -> s1 50%\n{ask}\nheal
-        pause s1\n! exec c1 {one} within 1s\nresume s1\n{ask}
-        kill s1\n! exec c1 {one} within 1s\nrestart s1\n{ask}\n",
-        port + 1
-    );
-    let output = Run::start_in(folder, &[], script.replace("\n        ", "\n")).end();
-    // Only standard output is compared: warnings name the faults that met no packet.
-    let printed = golden(&output);
-    assert!(printed.starts_with(&format!("exit code: 0\nstdout:\n{answer}\nstderr:\n")), "{printed}");
+    let time_out = format!("! exec c1 {one} within 1s");
+    let faults = [
+        format!("cut c1 -> s1\n{time_out}\nexpect exec c1 {two} == {answer}\nheal\n{ask}\n"),
+        format!("partition c1 s2 | s1\n{time_out}\nheal\n{ask}\n"),
+        format!("drop tcp:{port} c1 s1\n{time_out}\nheal\n"),
+        format!("drop tcp:{} c1 s1\n{ask}\nheal\n", port + 1),
+        format!("delay c1 -> s1 1500ms\n{time_out}\nnetwork reset\n"),
+        format!("loss c1 -> s1 20%\n{ask}\nheal\n"),
+        format!("duplicate c1 -> s1 50%\nreorder c1 -> s1 50%\n{ask}\nheal\n"),
+        format!("pause s1\n{time_out}\nresume s1\n{ask}\n"),
+        format!("kill s1\n{time_out}\nrestart s1\n{ask}\n"),
+    ];
+    let faults: String = sample(step, faults).collect();
+    stdout_of(&Run::start_in(folder, &[], format!("{start}\n{ask}\n{faults}")).end());
 }
 
 #[needs(python3, namespaces)]
@@ -85,9 +82,9 @@ fn meets_every_fault(folder: &Path, service: &Service<'_>) {
 #[ignore = "slow"]
 fn every_fault_reaches_a_server_with_sockets() {
     let folder = folder();
-    let run = "python3 kv.py {name} {name}";
+    let start = "run \"python3 kv.py {name} {name}\" network=ip port=80\ncluster servers=2 clients=1";
     let question = "python3 kv.py ask SERVER copy x here";
-    meets_every_fault(folder.path(), &Service { run, servers: 2, port: 80, question, answer: "here" });
+    meets_faults(folder.path(), &Service { start, port: 80, question, answer: "here" }, 1);
     let script = "run \"python3 kv.py s1 s1\" network=ip port=80\ncluster servers=2 clients=1\n! exec c1 \"false\"\n! crash s1 after 1 output\n\
                   ! exec s2 \"python3 kv.py ask 192.0.2.1 get x\" within 300ms\n";
     assert_eq!(golden(&folder.run(&[], script)), "exit code: 0\nstdout:\nstderr:\n");
@@ -96,21 +93,22 @@ fn every_fault_reaches_a_server_with_sockets() {
 #[needs("redis-server", "redis-cli", ptrace)]
 #[test]
 fn every_fault_reaches_redis() {
-    let run = "redis-server --protected-mode no --save '' --dir {data}";
+    let start = "run \"redis-server --protected-mode no --save '' --dir {data}\" network=ip port=6379\n\
+                 cluster servers=2 clients=1";
     let question = "redis-cli -h SERVER ping";
     let folder = Project::new();
-    meets_every_fault(folder.path(), &Service { run, servers: 2, port: 6379, question, answer: "PONG" });
+    meets_faults(folder.path(), &Service { start, port: 6379, question, answer: "PONG" }, 4);
 }
 
+/// The faults follow the script of the manual, in which a member that was cut off catches up.
 /// etcd answers only if a majority of its members agrees, so s1 cannot answer alone.
 #[needs(etcd, etcdctl, ptrace)]
 #[test]
 fn every_fault_reaches_etcd() {
-    let script = PAGE.block("text", "etcdctl");
-    let run = script.lines().next().and_then(|line| line.split('"').nth(1)).expect("a command in quotes");
+    let start = PAGE.block("text", "etcdctl");
     let question = "sh -c 'etcdctl --endpoints=SERVER:2379 get nothing && echo agreed'";
     let folder = Project::new();
-    meets_every_fault(folder.path(), &Service { run, servers: 3, port: 2379, question, answer: "agreed" });
+    meets_faults(folder.path(), &Service { start, port: 2379, question, answer: "agreed" }, 9);
 }
 
 /// A new golden file of such a script has only printed lines, because the times in a transcript differ in each run.
@@ -269,17 +267,15 @@ fn redis_with_a_promoted_replica_is_not_linearizable() {
     assert!(output.starts_with("exit code: 1\n") && output.contains(&message("not-linearizable", &["0"])), "{output}");
 }
 
-#[needs(etcd, etcdctl, ptrace)]
-#[test]
-fn a_member_of_etcd_that_was_cut_off_has_everything_afterwards() {
-    let output = Run::start(&[], PAGE.block("text", "etcdctl")).end();
-    assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
-}
-
 #[needs(etcd, ptrace)]
 #[test]
 fn the_answers_of_etcd_are_linearizable_in_a_partition() {
-    let output = Run::start(&[], PAGE.block("text", "gateway=etcd")).end();
+    let script = PAGE
+        .block("text", "gateway=etcd")
+        .replace("rate=20 time=10s", &format!("rate={} time={}s", 20 / one_of(4), 10 / one_of(2)))
+        .replace("wait 4s", &format!("wait {}s", 4 / one_of(2)));
+    // Some requests must meet the partition.
+    let output = Run::start(&[], script + "require availability < 1\n").end();
     assert!(golden(&output).starts_with("exit code: 0\nstdout:\nlin-kv: valid\n"), "{}", golden(&output));
 }
 
@@ -397,7 +393,7 @@ log s1
 
 /// Through shared sockets or memory, programs could communicate despite a partition, or replace files of programs on
 /// this machine.
-#[needs(ipcs, grep, python3, ipcmk, namespaces, tun, ptrace)]
+#[needs(ipcs, grep, ipcmk, namespaces, tun, ptrace)]
 #[test]
 fn sockets_and_shared_memory_of_a_node_are_its_own() {
     let places = ["/dev/shm", "/run", "/tmp"].map(|folder| format!("{folder}/splitbrain-test-{}", std::process::id()));
@@ -408,19 +404,19 @@ fn sockets_and_shared_memory_of_a_node_are_its_own() {
     let (file, socket) = (file.display(), socket.display());
     let look = format!("\"sh -c 'ls {places} 2> /dev/null; ipcs -m | grep -c 1000000; true'\"");
     let script = format!(
-        r#"run "sleep 60" network=ip
+        r#"run "sleep 600" network=ip
 cluster servers=2
-exec s1 "touch {places}"
-exec s1 "ipcmk -M 1000000"
-exec s1 "cat {file}"
-! exec s1 "ls {socket}"
-exec s2 {look}
+exec s1 "touch {places}" within 60s
+exec s1 "ipcmk -M 1000000" within 60s
+exec s1 "cat {file}" within 60s
+! exec s1 "ls {socket}" within 60s
+exec s2 {look} within 60s
 kill s1
 restart s1
-exec s1 {look}
+exec s1 {look} within 60s
 "#
     );
-    let folder = folder();
+    let folder = Project::new();
     for time in ["wall", "virtual"] {
         let output = golden(&folder.run(&["--time", time], script.as_str()));
         let output = output.replace(&std::process::id().to_string(), "ID");
@@ -434,7 +430,7 @@ exec s1 {look}
 #[needs(python3, ptrace)]
 #[test]
 fn only_the_server_that_does_not_listen_is_reported() {
-    let script = r#"run "sh -c '[ {name} = s1 ] || exec python3 -m http.server 80; exec sleep 60'" port=80
+    let script = r#"run "sh -c '[ {name} = s1 ] || exec python3 -S tests/supervisor/adapters/server.py; exec sleep 60'" port=80
 cluster servers=2
 "#;
     assert_output!(golden(&Run::start(&[], script).end()));
@@ -456,20 +452,20 @@ fn nodes_reach_what_the_script_names_outside_and_nothing_else() {
     });
     let ask = |host: &str, port: u16| {
         format!(
-            "\"python3 -c 'import socket; print(socket.create_connection((\\\"{host}\\\", {port})).recv(99).decode().strip())'\""
+            "\"python3 -Sc 'import socket; print(socket.create_connection((\\\"{host}\\\", {port})).recv(99).decode().strip())'\""
         )
     };
     let (known, gone, itself) = (ask("db", port), ask("gone", closed), ask("localhost", port));
     let script = format!(
-        "run \"sleep 60\" network=ip outside=\"db=localhost:{port} gone=localhost:{closed}\"
+        "run \"sleep 600\" network=ip outside=\"db=localhost:{port} gone=localhost:{closed}\"
 cluster servers=1 clients=1
-exec s1 {known}
+exec s1 {known} within 60s
 cut s1 c1
-exec c1 {known}
+exec c1 {known} within 60s
 heal
 kill s1
 restart s1
-exec s1 {known}
+exec s1 {known} within 60s
 ! exec c1 {itself} within 30s
 ! exec c1 {gone} within 30s
 log c1
@@ -537,17 +533,11 @@ fn socket_program_accepts_requests_only_from_its_own_clients() {
 #[needs(python3, ptrace)]
 #[test]
 fn sockets_behave_as_on_linux() {
-    for program in ["tests/sockets/linux.py", "tests/sockets/datagrams.py"] {
-        let plain = Command::new(python_interpreter()).arg(program).output().expect("it runs");
-        let script =
-            format!("run \"sleep 600\" network=ip\ncluster servers=1\nexec s1 \"python3 {program}\" within 60s\n");
-        let output = Run::start(&["--time", "virtual"], script).end();
-        assert_eq!(
-            String::from_utf8_lossy(&output.stdout),
-            String::from_utf8_lossy(&plain.stdout),
-            "{}",
-            golden(&output)
-        );
+    let rounds = (1_500 / one_of(30)).to_string();
+    for arguments in [&["-S", "tests/sockets/linux.py"][..], &["-S", "tests/sockets/datagrams.py", &rounds]] {
+        let native = stdout_of(&Command::new(python_interpreter()).args(arguments).output().expect("it runs"));
+        let script = format!("{IDLE_SERVER}exec s1 \"python3 {}\" within 60s\n", arguments.join(" "));
+        assert_eq!(stdout_of(&Run::start(&["--time", "virtual"], script).end()), native);
     }
 }
 
@@ -606,8 +596,8 @@ fn a_program_may_change_its_user_in_virtual_time() {
 #[test]
 fn nothing_outlives_a_master_that_is_killed() {
     let mark = format!("86400.{}", std::process::id());
-    // In virtual time a command that only sleeps would be over at once, so this one computes.
-    let compute = format!("sh -c 'setsid sleep {mark} & while :; do read x < /dev/null; done'");
+    // In virtual time a command that only sleeps would be over at once, so this one goes on to compute.
+    let compute = format!("sh -c 'setsid sleep {mark} & sleep 1; while :; do read x < /dev/null; done'");
     for (time, command) in [("wall", format!("setsid sleep {mark}")), ("virtual", compute)] {
         ends_with_the_master(&mark, time, &command);
     }

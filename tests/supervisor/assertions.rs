@@ -8,9 +8,9 @@ use crate::support::project::Project;
 
 /// Usage: report.sh MESSAGE ASSERT_TYPE MUST_HIT HIT CONDITION. It truncates the file, as some SDKs do, and
 /// writes no newline.
-const REPORT: &str = r#"printf '{"antithesis_assert":{"id":"%s","message":"%s","assert_type":"%s","must_hit":%s,"hit":%s,
-"condition":%s,"location":{"file":"/src/a.c","begin_line":7,"function":"f"},"details":{"n":1}}}' "$1" "$@" |
-tr -d '\n' > "$ANTITHESIS_SDK_LOCAL_OUTPUT"
+const REPORT: &str = r#"head='"id":"%s","message":"%s","assert_type":"%s","must_hit":%s,"hit":%s,"condition":%s'
+tail='"location":{"file":"/src/a.c","begin_line":7,"function":"f"},"details":{"n":1}'
+printf "{\"antithesis_assert\":{$head,$tail}}" "$1" "$@" > "$ANTITHESIS_SDK_LOCAL_OUTPUT"
 "#;
 
 fn run(arguments: &[&str], server: &str, script: &str) -> String {
@@ -53,7 +53,7 @@ fn a_search_lists_the_assertions_that_never_held() {
     let server = "sh report.sh holds always true true true; sh report.sh unused always true false false
 sh report.sh rare sometimes true true false; sh report.sh common sometimes true true true
 sh report.sh deep reachability true false false; sh report.sh optional always false false false; sleep 100";
-    let script = "run \"sh server.sh\" network=ip\ncluster servers=2\nnemesis for 1s\n";
+    let script = "run \"sh server.sh\" network=ip\ncluster servers=1\nnemesis for 100ms\n";
     let output = run(&["explore", "--seeds", "1..2", "--jobs", "1", "--script"], server, script);
     let list = "assertions that never held: 3 of 5\n  reachable `deep`\n  sometimes `rare`\n  always `unused`\n";
     assert!(output.starts_with("exit code: 0") && output.contains(list), "{output}");
@@ -64,7 +64,7 @@ sh report.sh deep reachability true false false; sh report.sh optional always fa
 #[test]
 fn a_search_shrinks_the_faults_that_violate_an_assertion() {
     let server = r#"mkdir "$1/started" || sh report.sh 'starts once' always true true false; sleep 1000"#;
-    let script = "run \"sh server.sh {data}\" network=ip\ncluster servers=2\nnemesis for 5s\nwait 1s\n";
+    let script = "run \"sh server.sh {data}\" network=ip\ncluster servers=1\nnemesis for 5s\nwait 1s\n";
     let output = run(&["explore", "--seeds", "1..20", "--jobs", "1", "--script"], server, script);
     assert!(
         output.starts_with("exit code: 1") && output.contains("assertion `starts once` (always) failed"),

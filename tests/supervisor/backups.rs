@@ -7,12 +7,12 @@ use std::process::Command;
 
 use test_needs::needs;
 
+use super::setup::{IDLE_SERVER, sample};
 use crate::support::binary::{golden, master_in};
 use crate::support::hosts::master_on;
 use crate::support::project::Project;
 
 const HOSTS: [Option<&str>; 2] = [None, Some("docker")];
-const CLUSTER: &str = "run \"sleep 1000\" network=ip\ncluster servers=2\n";
 const PREPARE: &str = "mkdir -p a/b; echo one > top; chmod 640 top; echo two > a/b/deep; ln -s top link";
 
 /// Lines of the shell for a prepared directory `$1`, the files that it has afterwards, and those that are saved.
@@ -36,7 +36,7 @@ const REMOVALS: [(&str, &str, &str); 14] = [
 
 /// Runs a script that must pass, and returns all that `master` has printed.
 fn run(project: &Project, host: Option<&str>, arguments: &[&str], commands: &str) -> String {
-    project.write("script.txt", format!("{CLUSTER}{commands}\n"));
+    project.write("script.txt", format!("{IDLE_SERVER}{commands}\n"));
     let mut master = host.map_or_else(|| master_in(project.path()), |host| master_on(host, project.path()));
     master.args(arguments).arg("script.txt").env("TMPDIR", project.temporary());
     let output = master.output().unwrap();
@@ -85,15 +85,18 @@ fn assert_removals_are_saved(host: Option<&'static str>, first_commands: &str) {
     let project = prepared_in("/tmp");
     let mut commands = vec![first_commands.to_owned()];
     let mut cases = Vec::new();
-    for (number, (lines, left, saved)) in REMOVALS.into_iter().enumerate() {
+    let mut saved_files = 0;
+    let removals = REMOVALS.into_iter().flat_map(|removal| [("/tmp", removal), ("/dev/shm", removal)]);
+    for (number, (parent, (lines, left, saved))) in sample(5, removals).enumerate() {
         project.write(format!("{number}.sh"), lines);
-        for original in ["/tmp", "/dev/shm"].map(prepared_in) {
-            commands.push(format!("exec s1 \"sh -e {number}.sh {}\"", original.path().display()));
-            cases.push((describe(original.path(), saved), original, lines, left, saved));
-        }
+        let original = prepared_in(parent);
+        commands.push(format!("exec s1 \"sh -e {number}.sh {}\"", original.path().display()));
+        cases.push((describe(original.path(), saved), original, lines, left, saved));
+        saved_files += saved.split_whitespace().count();
     }
     let printed = run(&project, host, &[], &commands.join("\n"));
-    assert!(printed.contains("note: s1 removed or replaced 30 files of yours, for example `/tmp/"), "{printed}");
+    let note = format!("note: s1 removed or replaced {saved_files} files of yours, for example `/tmp/");
+    assert!(printed.contains(&note), "{printed}");
     for (before, original, lines, left, saved) in cases {
         let case = format!("{host:?}, {original:?}: {lines}");
         let backups = backups_of(&project, &original, &printed);
@@ -123,12 +126,12 @@ fn a_restarted_node_saves_originals_too() {
 #[needs(xargs, find, cc, ptrace)]
 #[test]
 fn files_of_nodes_and_of_the_project_and_failed_removals_leave_nothing() {
-    for host in HOSTS {
+    for host in sample(2, HOSTS) {
         let project = prepared_in("/tmp");
         let shared = prepared_in("/tmp");
         let path = shared.path().display();
         let commands = format!(
-            "exec s1 \"touch {path}/1 {path}/2\"\nexec s2 \"rm {path}/1 top\"\nkill s1\nrestart s1\n\
+            "joinServer 2\nexec s1 \"touch {path}/1 {path}/2\"\nexec s2 \"rm {path}/1 top\"\nkill s1\nrestart s1\n\
              exec s1 \"rm {path}/2\"\n! exec s1 \"rmdir {path}/top\""
         );
         let printed = run(&project, host, &[], &commands);
@@ -150,7 +153,8 @@ fn many_runs_deliver_their_results_and_save_only_the_first_original() {
         let results = prepared_in("/tmp");
         let top = results.path().join("top");
         let commands = format!(
-            "exec s1 \"sh -c 'rm -f {0}; echo result > {0}'\"\n{pause}\nexpect exec s2 \"cat {0}\" == result",
+            "joinServer 2\nexec s1 \"sh -c 'rm -f {0}; echo result > {0}'\"\n{pause}\n\
+             expect exec s2 \"cat {0}\" == result",
             top.display()
         );
         let printed = run(&project, None, arguments, &commands);
@@ -162,7 +166,7 @@ fn many_runs_deliver_their_results_and_save_only_the_first_original() {
 #[needs(cc, ptrace)]
 #[test]
 fn a_large_file_is_saved_without_copying() {
-    for host in HOSTS {
+    for host in sample(2, HOSTS) {
         let project = prepared_in("/tmp");
         let original = prepared_in("/tmp");
         let large = File::create(original.path().join("large")).unwrap();
@@ -176,7 +180,7 @@ fn a_large_file_is_saved_without_copying() {
 #[needs(cc, ptrace)]
 #[test]
 fn a_file_that_cannot_be_saved_stays() {
-    for host in HOSTS {
+    for host in sample(2, HOSTS) {
         let project = prepared_in("/tmp");
         let original = prepared_in("/tmp");
         let path = original.path().display();
@@ -195,7 +199,7 @@ fn a_file_that_cannot_be_saved_stays() {
 #[needs(find, cc, ptrace)]
 #[test]
 fn backups_survive_a_node_that_clears_the_temporary_directory() {
-    for host in HOSTS {
+    for host in sample(2, HOSTS) {
         let project = prepared_in("/tmp");
         let original = prepared_in("/tmp");
         fs::write(project.temporary().join("old"), "three\n").unwrap();

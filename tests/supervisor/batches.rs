@@ -32,7 +32,7 @@ fn batches_change_no_event_and_no_log() {
     let directory = Project::with_program("program", "cc tests/supervisor/batches.c");
     // There are no batches while a `when` is pending.
     let unbatched = SCRIPT.replace("wait 0ms", "when s1 dies: heal");
-    for seed in (1..=24).step_by(one_of(8)) {
+    for seed in (1..=24).step_by(one_of(24)) {
         let (expected, none) = run(directory.path(), seed, &unbatched);
         let (events, saved) = run(directory.path(), seed, SCRIPT);
         assert!(none == 0 && saved > 20, "seed {seed}: {none} and {saved} steps ran ahead");

@@ -41,7 +41,7 @@ fn each_common_bug_is_diagnosed() {
 #[needs(python3, ptrace)]
 #[test]
 fn duplicate_response_is_not_an_error() {
-    let output = run(&[], "answers-twice", WORKLOAD);
+    let output = run(&[], "answers-twice", "nodes 1\nworkload echo time=2s\n");
     assert!(output.starts_with("exit code: 0\n") && output.ends_with("stderr:\n"), "{output}");
 }
 

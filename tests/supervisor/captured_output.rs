@@ -4,6 +4,7 @@ use std::process::Command;
 
 use test_needs::needs;
 
+use super::setup::sample;
 use crate::support::binary::{Run, golden, master_in};
 use crate::support::hosts::master_on;
 use crate::support::project::Project;
@@ -32,12 +33,12 @@ fn printed(mut master: Command, time: &str, script: &str) -> String {
 }
 
 fn assert_output_of_socket_programs_grows(host: Option<&str>, time: &str, option: &str) {
-    for fd in [1, 2] {
+    for fd in sample(2, [1, 2]) {
         let directory = directory_with_program();
         let master = host.map_or_else(|| master_in(directory.path()), |host| master_on(host, directory.path()));
         let script = format!(
-            "run \"python3 erase.py {fd} server {option}\" network=ip ready=\"line 29\"\ncluster servers=1\n\
-             exec s1 \"python3 erase.py {fd} command {option}\"\n"
+            "run \"python3 -S erase.py {fd} server {option}\" network=ip ready=\"line 29\"\ncluster servers=1\n\
+             exec s1 \"python3 -S erase.py {fd} command {option}\" within 60s\n"
         );
         assert_complete(&printed(master, time, &script), &script);
         assert_complete(&directory.read("record/nodes/s1/log"), &script);
@@ -71,7 +72,7 @@ fn output_grows_in_real_time() {
 #[needs(python3, ptrace)]
 #[test]
 fn the_log_of_a_program_without_sockets_grows_in_every_runtime() {
-    for (time, protocol) in [("virtual", "lockstep"), ("virtual", ""), ("shims", ""), ("wall", "")] {
+    for (time, protocol) in sample(3, [("virtual", ""), ("virtual", "lockstep"), ("shims", ""), ("wall", "")]) {
         let directory = directory_with_program();
         let script = format!("run \"python3 erase.py 2 node {protocol}\"\ncluster servers=1\n");
         printed(master_in(directory.path()), time, &script);

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use test_needs::needs;
 
+use super::setup::{IDLE_SERVER, sample};
 use crate::support::binary::{Run, golden};
 use crate::support::files::repository_view;
 use crate::support::messages::{assert_output, message};
@@ -94,16 +95,22 @@ fn a_new_certificate_is_valid_with_a_date_and_gets_a_hint_without() {
     directory.shell(request);
     let server = "run \"openssl s_server -accept 443 -www -cert cert.pem -key key.pem\" port=443\n\
                   cluster servers=1 clients=1\n";
-    let client = "exec c1 \"/usr/bin/python3 -c 'import ssl; print(len(ssl.get_server_certificate((\\\"s1\\\", 443), \
+    let client = "exec c1 \"/usr/bin/python3 -Sc 'import ssl; print(len(ssl.get_server_certificate((\\\"s1\\\", 443), \
                   ca_certs=\\\"cert.pem\\\")) > 0)'\"\n";
     let run = |script: String| master(directory.path(), &["--time", "virtual"], &script);
     assert_eq!(run(format!("date 2099-01-01\n{server}{client}")), "exit code: 0\nstdout:\nTrue\nstderr:\n");
-    for (setting, date) in [("", "2000-01-01"), ("date 2199-01-01\n", "2199-01-01")] {
-        let output = run(format!("{setting}{server}{client}{client}"));
+    let verify = "exec s1 \"openssl verify -CAfile cert.pem cert.pem\"\n";
+    let cases = [
+        (format!("{IDLE_SERVER}{verify}{verify}"), "2000-01-01"),
+        (format!("{server}{client}"), "2000-01-01"),
+        (format!("date 2199-01-01\n{server}{client}"), "2199-01-01"),
+    ];
+    for (script, date) in sample(3, cases) {
+        let output = run(script);
         assert!(output.starts_with("exit code: 1\n"), "{output}");
         assert_eq!(output.matches(&format!("the nodes' date starts at {date}, ")).count(), 1, "{output}");
     }
-    let expected = run(format!("{server}! {client}exec c1 \"false\"\n"));
+    let expected = run(format!("{IDLE_SERVER}! {verify}exec s1 \"false\"\n"));
     assert!(expected.starts_with("exit code: 1\n") && !expected.contains("2000-01-01"), "{expected}");
 }
 
@@ -121,7 +128,8 @@ fn a_server_that_dies_of_a_certificate_gets_the_hint() {
 #[test]
 fn servers_without_the_supervisor_cause_one_warning() {
     let program = "run \"python3 tests/trust/programs/idle.py errors\"\nnodes 2\n";
-    for (time, nodes) in [("virtual", "cluster servers=2 clients=1\n"), ("shims", program), ("wall", program)] {
+    let cases = [("virtual", "cluster servers=2 clients=1\n"), ("shims", program), ("wall", program)];
+    for (time, nodes) in sample(2, cases) {
         let output = master(repository_view(), &["--time", time], &format!("date 2030-01-31\n{nodes}"));
         assert_eq!(output.matches(":1: `date` has no effect on ").count(), 1, "{output}");
     }

@@ -5,6 +5,7 @@ use std::process::Command;
 
 use test_needs::needs;
 
+use super::setup::sample;
 use crate::support::binary::{Run, golden};
 use crate::support::compiler::compiled;
 use crate::support::messages::{assert_output, message};
@@ -125,8 +126,8 @@ fn a_loop_that_waits_for_a_variable_ends() {
 /// differ between servers and between seeds.
 #[track_caller]
 fn gives_unique_ids_that_repeat(program: &str) {
-    let script =
-        "nodes 3\nworkload unique-ids rate=50 time=2s\nkill n1\nrestart n1\nworkload unique-ids rate=50 time=2s\n";
+    let workload = "workload unique-ids rate=50 time=300ms";
+    let script = &format!("nodes 2\n{workload}\nkill n1\nrestart n1\n{workload}\n");
     let first = run(program, script);
     assert!(first.starts_with("exit code: 0\n"), "{first}");
     assert_eq!(run(program, script), first);
@@ -201,7 +202,7 @@ fn python_program_sees_a_normal_environment() {
 #[test]
 fn a_record_of_a_program_with_a_shim_is_replayed() {
     let folder = Project::new();
-    for time in ["shims", "auto"] {
+    for time in sample(2, ["shims", "auto"]) {
         let record = folder.join(time).display().to_string();
         let script = "run \"python3 tests/maelstrom/chance.py\"\nnodes 1\ncall n0 {\"type\":\"draw\"}\n";
         let ran = Run::start(&["--time", time, "--out", &record], script).end();

@@ -5,6 +5,7 @@ use std::fs;
 use splitbrain_core::base::shell_word;
 use test_needs::needs;
 
+use super::setup::sample;
 use crate::support::binary::{Run, master_in, record_of};
 use crate::support::project::Project;
 use crate::support::waiting::with_limit_from;
@@ -33,13 +34,14 @@ fn debugged(arguments: &str, script: &str) -> Vec<String> {
 #[test]
 fn a_failure_names_the_script_and_the_options_that_repeat_it() {
     let script = format!("{START}exec s1 \"false\"\n");
-    for (arguments, expected) in [
+    let cases = [
         ("-v --seed 7 --step-limit 99 --wall-limit 99 scripts/a.txt", "scripts/a.txt --seed 7 --step-limit 99"),
         ("", "RECORD/script.txt"),
         ("--out kept", "kept/script.txt"),
         ("test", "scripts/a.txt"),
         ("maelstrom test -w echo --bin false", "RECORD/script.txt"),
-    ] {
+    ];
+    for (arguments, expected) in sample(3, cases) {
         assert_eq!(debugged(arguments, &script), [expected], "{arguments}");
     }
 }
@@ -47,14 +49,15 @@ fn a_failure_names_the_script_and_the_options_that_repeat_it() {
 #[needs(ptrace)]
 #[test]
 fn there_is_no_line_without_a_failure_or_without_a_supervised_program() {
-    for (arguments, script) in [
+    let cases = [
         ("-v", START),
         ("--deny-warnings", &format!("{START}resume s1")),
         ("", "cluster servers=1 clients=1\nexpect get c1 a == 1"),
         ("", "run \"./missing\" network=ip\ncluster servers=1"),
         ("", "run \"./missing\"\nnodes 1"),
         ("--time wall", "run \"false\"\nnodes 1"),
-    ] {
+    ];
+    for (arguments, script) in sample(2, cases) {
         assert_eq!(debugged(arguments, script), [""; 0], "{script}");
     }
 }

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use test_needs::needs;
 
-use super::setup::output_of;
+use super::setup::{output_of, sample};
 use crate::support::binary::{Run, golden};
 use crate::support::project::Project;
 
@@ -40,7 +40,7 @@ fn assert_outcome(directory: &Path, script: &str, expected: Outcome) {
 fn a_sync_saves_only_what_it_covers() {
     let directory = Project::with_program("program", "cc tests/supervisor/disk_model.c");
     let (syncs, list) = (shell("program syncs"), shell("cat all-* middle-* none-* | tr -cd no"));
-    for (model, middle) in [("posix", "ono"), ("journal", "nnn")] {
+    for (model, middle) in sample(2, [("posix", "ono"), ("journal", "nnn")]) {
         let script = format!("run \"sleep infinity\" network=ip disk={model}\ncluster servers=1\n{syncs}{CRASH}{list}");
         let expected = ["nnn".repeat(2), middle.repeat(5), "ooo".repeat(3)].concat();
         assert_eq!(output_of(directory.path(), &script).trim(), expected, "{model}");
@@ -86,7 +86,7 @@ fn a_full_disk_accepts_writes_only_into_allocated_pages() {
 #[test]
 fn a_change_that_cannot_be_undone_leaves_checks_undecided_until_it_is_synced() {
     let directory = Project::with_program("program", "cc tests/supervisor/disk_model.c");
-    for change in ["program attribute a", "rm -r {data}"] {
+    for change in sample(2, ["program attribute a", "rm -r {data}"]) {
         for (sync, expected) in [("true", Undecided), ("sync", Clean)] {
             let change = shell(&format!("echo > a; sync; {change}; {sync}"));
             let script = format!("{IDLE}{change}kill s1\nrestart s1\n{CRASH}expect exec s1 \"echo 1\" == 1\n");
@@ -107,7 +107,8 @@ fn assert_server(first: &str, faults: &str, again: &str, expected: Outcome) {
 #[needs(ptrace)]
 #[test]
 fn every_kind_of_crash_notices_data_outside_the_disk() {
-    for crash in ["crash s1", "disk s1 torn\ncrash s1", "crash s1 at call 3", "kill s1\nrestart s1\ncrash s1"] {
+    let cases = ["crash s1", "disk s1 torn\ncrash s1", "crash s1 at call 3", "kill s1\nrestart s1\ncrash s1"];
+    for crash in sample(4, cases) {
         assert_server("echo 1 > /tmp/db; : > $1/lock", &format!("{crash}\nrestart s1\n"), "cat /tmp/db", Undecided);
     }
 }
@@ -141,7 +142,8 @@ fn only_data_that_a_server_reads_back_leaves_checks_undecided() {
 #[needs(grep, ptrace)]
 #[test]
 fn commands_may_keep_records_outside_the_disk_but_not_the_store() {
-    for (file, crash, expected) in [("db", "", Clean), ("db", " at call 1", Clean), ("db.lock", "", Undecided)] {
+    let cases = [("db", "", Clean), ("db", " at call 1", Clean), ("db.lock", "", Undecided)];
+    for (file, crash, expected) in sample(2, cases) {
         let (write, check) =
             (shell(&format!("echo 1 > /tmp/keys; echo 1 > {file}")), shell("grep -q 1 /tmp/keys; test -e db || true"));
         let script = format!("{IDLE}{write}crash s1{crash}\nrestart s1\n{check}");
@@ -153,12 +155,13 @@ fn commands_may_keep_records_outside_the_disk_but_not_the_store() {
 #[test]
 fn a_file_that_commands_read_instead_of_the_disk_is_a_warning() {
     let write = "exec s1 \"sh -c 'echo 1 > {data}/settings; sync; echo 1 > /tmp/db'\"\n";
-    for (reads, expected) in [
+    let cases = [
         (&["cat /tmp/db"][..], Warning),
         (&["cat /tmp/db {data}/settings"], Clean),
         (&["cat {data}/settings", "cat /tmp/db"], Clean),
         (&["sh -c 'cat /tmp/db; test ! -e {data}/lost/file'"], Clean),
-    ] {
+    ];
+    for (reads, expected) in sample(3, cases) {
         let reads = reads.iter().map(|read| format!("exec s1 \"{read}\"\n")).collect::<Vec<_>>().concat();
         assert_outcome(Project::new().path(), &[IDLE, write, CRASH, &reads].concat(), expected);
     }
@@ -178,7 +181,8 @@ fn an_unsynced_file_with_random_access_is_not_a_record() {
 #[needs(grep, ptrace)]
 #[test]
 fn an_unsynced_file_of_the_server_that_a_command_reads_back_is_a_warning() {
-    for (write, expected) in [("echo 1 > /tmp/keys", Warning), ("echo 1 > /tmp/keys; sync /tmp/keys /tmp", Clean)] {
+    let cases = [("echo 1 > /tmp/keys", Warning), ("echo 1 > /tmp/keys; sync /tmp/keys /tmp", Clean)];
+    for (write, expected) in sample(2, cases) {
         let server = format!("test -e /tmp/keys || {{ echo 1 > {{data}}/db; {write}; }}; exec sleep infinity");
         let check = shell("grep -q 1 /tmp/keys");
         let script = format!("run \"sh -c '{server}'\" network=ip\ncluster servers=1\nwait 1s\n{CRASH}{check}");
@@ -190,13 +194,14 @@ fn an_unsynced_file_of_the_server_that_a_command_reads_back_is_a_warning() {
 #[test]
 fn a_file_behind_a_link_in_the_data_directory_is_not_a_record() {
     let links = shell("mkdir /tmp/linked; ln -s /tmp/linked wal; ln -s /tmp/linked/f file; echo 1 > db; sync");
-    for (write, read, expected) in [
+    let cases = [
         ("echo 1 > {data}/wal/f", "/tmp/linked/f", Undecided),
         ("echo 1 > file", "/tmp/linked/f", Undecided),
         ("echo 1 > /tmp/linked/f", "wal/f", Undecided),
         ("echo 1 > wal/f; sync", "wal/f", Warning),
         ("echo 1 > /tmp/linked/keys", "/tmp/linked/keys; test -e db", Clean),
-    ] {
+    ];
+    for (write, read, expected) in sample(4, cases) {
         let check = format!("expect {} == 1\n", shell(&format!("cat {read}")).trim_end());
         let script = [IDLE, &links, &shell(write), CRASH, &check].concat();
         assert_outcome(Project::new().path(), &script, expected);

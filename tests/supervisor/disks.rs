@@ -6,6 +6,7 @@ use std::path::Path;
 
 use test_needs::needs;
 
+use super::setup::sample;
 use crate::support::binary::{Run, golden};
 use crate::support::messages::assert_output;
 use crate::support::project::Project;
@@ -155,7 +156,7 @@ fn lying_disk_failed_sync_flip_and_wipe_take_effect() {
 #[needs(grep, ptrace)]
 #[test]
 fn only_the_posix_model_needs_a_sync_of_the_directory() {
-    for (model, expected) in [("journal", "./a:1\n./b:2\n"), ("posix", "./a:1\n")] {
+    for (model, expected) in sample(2, [("posix", "./a:1\n"), ("journal", "./a:1\n./b:2\n")]) {
         let writes = shell("echo 1 > a; sync a .; echo 2 > b; sync b");
         let script = format!(
             "run \"sleep 1000\" network=ip disk={model}\ncluster servers=1\n{writes}crash s1\nrestart s1\n{LIST}"

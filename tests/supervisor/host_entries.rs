@@ -7,6 +7,7 @@ use std::process::{Command, Output};
 use tempfile::TempDir;
 use test_needs::needs;
 
+use super::setup::{IDLE_SERVER, sample};
 use crate::support::binary::{Run, golden, master_in};
 use crate::support::hosts::master_on;
 use crate::support::project::{Project, quoted};
@@ -67,7 +68,7 @@ impl Entries {
         let work = self.work.path();
         fs::write(work.join("lines.sh"), lines).unwrap();
         let script = format!(
-            "run \"sleep 1000\" network=ip\ncluster servers=1\nexec s1 \"sh {options} lines.sh {} {{data}}\"\n",
+            "{IDLE_SERVER}exec s1 \"sh {options} lines.sh {} {{data}}\" within 60s\n",
             self.directory.path().display()
         );
         let mut master = host.map_or_else(|| master_in(work), |host| master_on(host, work));
@@ -90,7 +91,7 @@ impl Drop for Entries {
 fn programs_see_the_real_types() {
     let entries = Entries::new("/tmp");
     let original = entries.on_host(DESCRIBE);
-    for host in [None, Some("docker")] {
+    for host in sample(2, [None, Some("docker")]) {
         assert_eq!(entries.in_node(host, "virtual", "", READERS), entries.on_host(READERS), "{host:?}");
         assert_eq!(entries.on_host(DESCRIBE), original);
     }
@@ -143,7 +144,7 @@ fn new_files_that_stay_private_cause_a_warning() {
 #[needs(find, cc, ptrace)]
 #[test]
 fn writes_and_single_removals_still_reach_the_host() {
-    for host in [None, Some("docker")] {
+    for host in sample(2, [None, Some("docker")]) {
         let entries = Entries::new("/tmp");
         let lines = "realpath $1/top; rm $1/top; echo 1 > $1/own; find $1; rm $1/own; echo new > $1/new";
         entries.in_node(host, "virtual", "-e", lines);
@@ -151,10 +152,11 @@ fn writes_and_single_removals_still_reach_the_host() {
     }
 }
 
-/// Copies `$1` in several ways to the directories `$2`, `/tmp` and `/run`, and writes to each copy.
+const TARGETS: &str = "$2 /tmp /run";
+/// Copies `$1` in several ways to the directories that replace `TARGETS`, and writes to each copy.
 const COPIERS: &str = "\
 IFS= # In real time, `$2` is in TMPDIR, which may have spaces.
-for to in $2 /tmp /run; do
+for to in TARGETS; do
   cp -r $1 $to/own-r; cp -a $1 $to/own-a
   mkdir $to/own-t; tar -cC ${1%/*} ${1##*/} | tar -xC $to/own-t
   for copy in $to/own-r $to/own-a $to/own-t/${1##*/}; do
@@ -173,7 +175,7 @@ fn in_real_time_a_copied_link_leads_to_a_copy() {
     let entries = Entries::new("/tmp");
     let original = entries.on_host(DESCRIBE);
     let file = "cp -a $1.file /tmp/own-f; echo changed > /tmp/own-f";
-    entries.in_node(None, "wall", "-e", &format!("{COPIERS}{file}"));
+    entries.in_node(None, "wall", "-e", &(COPIERS.replace("TARGETS", TARGETS) + file));
     assert_eq!(entries.on_host(DESCRIBE), original);
 }
 
@@ -190,8 +192,7 @@ fn in_real_time_a_link_that_a_program_asks_for_stays_a_link() {
 #[test]
 fn in_real_time_a_command_creates_links_while_the_node_is_paused() {
     let directory = Project::new();
-    let script =
-        "run \"sleep 1000\" network=ip\ncluster servers=1\npause s1\nexec s1 \"ln -s a {data}/b\"\nresume s1\n";
+    let script = format!("{IDLE_SERVER}pause s1\nexec s1 \"ln -s a {{data}}/b\" within 60s\nresume s1\n");
     let output = Run::begin(master_in(directory.path()).args(["--time", "wall"]), script).end();
     assert!(output.status.success(), "{}", golden(&output));
 }
@@ -205,11 +206,12 @@ fn a_copied_link_in_the_copy_of_the_project_leads_to_a_copy() {
         shell.args(["-c", lines, "sh", "./.seed"]).current_dir(&project).output().unwrap().stdout
     };
     in_project(PREPARE);
-    project.write("copy.sh", COPIERS);
+    let targets = Vec::from_iter(sample(3, TARGETS.split(' '))).join(" ");
+    project.write("copy.sh", COPIERS.replace("TARGETS", &targets));
     let original = in_project(DESCRIBE);
     let script = "run \"sleep 1000\" network=localhost\ncluster servers=1\nexec s1 \"sh -e copy.sh ./.seed {data}\"\n\
                   exec s1 \"sync\"\ncrash s1\nrestart s1\nexec s1 \"grep -q changed own-r/top\"\n";
-    for mut master in [master_in(project.path()), master_on("docker", project.path())] {
+    for mut master in sample(2, [master_in(project.path()), master_on("docker", project.path())]) {
         let output = Run::begin(&mut master, script).end();
         assert!(output.status.success(), "{}", golden(&output));
         assert_eq!(in_project(DESCRIBE), original);
@@ -239,19 +241,19 @@ fn assert_originals_survive(host: Option<&str>, time: &str, folder: &str, kinds:
     let describe = "find . | sort; cat top .hidden/top";
     let mut script = vec![format!("run \"sleep 1000\" network=ip folder={folder}\ncluster servers=1\n")];
     let mut originals = Vec::new();
-    for (number, operation) in OPERATIONS.iter().enumerate() {
+    let cases = OPERATIONS.iter().flat_map(|operation| kinds.iter().map(move |kind| (operation, kind)));
+    // The sample has every second operation, each with the next kind.
+    for (number, (operation, kind)) in sample(2 * kinds.len() + 1, cases).enumerate() {
         // With an empty `IFS`, the paths in variables need no quotes.
         project.write(format!("{number}.sh"), format!("IFS=\n{operation}"));
-        for kind in kinds {
-            let (parent, prefix) = kind.rsplit_once('/').unwrap();
-            // A name that merely ends in "lock" is no lock.
-            let original =
-                tempfile::Builder::new().prefix(prefix).suffix("block").tempdir_in(project.join(parent)).unwrap();
-            shell_in(original.path(), "mkdir -p .hidden/a/b/c/d/e/f; echo one | tee top .hidden/top");
-            let name = original.path().file_name().unwrap().display();
-            script.push(format!("exec s1 \"sh -e {number}.sh {parent}/{name} {{data}}/own{name}\"\n"));
-            originals.push((shell_in(original.path(), describe), original, operation));
-        }
+        let (parent, prefix) = kind.rsplit_once('/').unwrap();
+        // A name that merely ends in "lock" is no lock.
+        let original =
+            tempfile::Builder::new().prefix(prefix).suffix("block").tempdir_in(project.join(parent)).unwrap();
+        shell_in(original.path(), "mkdir -p .hidden/a/b/c/d/e/f; echo one | tee top .hidden/top");
+        let name = original.path().file_name().unwrap().display();
+        script.push(format!("exec s1 \"sh -e {number}.sh {parent}/{name} {{data}}/own{name}\" within 60s\n"));
+        originals.push((shell_in(original.path(), describe), original, operation));
     }
     let mut master = host.map_or_else(|| master_in(project.path()), |host| master_on(host, project.path()));
     let output = Run::begin(master.args(["--time", time]), script.concat()).end();
@@ -310,7 +312,7 @@ kill s1
 restart s1
 exec s1 "sh -ec 'cd .db/b; echo two >> 4; cat new 1 ../a/2 4 5 | xargs; stat -c %a 3'"
 "#;
-    for mut master in [master_in(project.path()), master_on("docker", project.path())] {
+    for mut master in sample(2, [master_in(project.path()), master_on("docker", project.path())]) {
         let output = Run::begin(&mut master, script).end();
         assert_eq!(output.stdout, b"new one two one one two one two\n600\n", "{}", golden(&output));
         assert_eq!(project.shell(describe), original);

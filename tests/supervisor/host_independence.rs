@@ -6,7 +6,7 @@ use std::path::Path;
 use tempfile::tempdir_in;
 use test_needs::needs;
 
-use super::setup::{master_after, output_of};
+use super::setup::{master_after, output_of, sample};
 use crate::support::binary::{Run, golden, stdout_of};
 use crate::support::messages::assert_output;
 use crate::support::project::Project;
@@ -36,18 +36,13 @@ fn output_after(launch: &str, directory: &Path, script: &str) -> String {
 #[needs(ptrace)]
 #[test]
 fn the_project_has_the_same_path_in_every_directory() {
-    let directories = [Project::new(), Project::new()];
-    let outputs = |options| {
-        directories.each_ref().map(|directory| {
-            directory.write("probe.sh", "pwd -P; readlink /proc/self/cwd; touch written");
-            output_of(directory.path(), &probe(options))
-        })
-    };
+    let directory = Project::with_files(&[("probe.sh", "pwd -P; readlink /proc/self/cwd; : > written")]);
     let path = "/run/splitbrain/project\n".repeat(2);
-    assert_eq!(outputs("folder={project}"), [(); 2].map(|()| format!("{path}ready\n{path}")));
-    assert!(directories.iter().all(|directory| directory.has("written")));
-    let [first, second] = outputs("");
-    assert_ne!(first, second);
+    assert_eq!(output_of(directory.path(), &probe("folder={project}")), format!("{path}ready\n{path}"));
+    assert!(directory.has("written"));
+    let random_name = directory.path().file_name().unwrap().to_str().unwrap();
+    let by_default = output_of(directory.path(), &probe(""));
+    assert!(by_default.contains(random_name), "{by_default}");
 }
 
 #[needs(xargs, grep, getent, namespaces, ptrace, unshare)]
@@ -55,18 +50,19 @@ fn the_project_has_the_same_path_in_every_directory() {
 fn the_user_is_the_same_whoever_runs_master() {
     let directory = Project::new();
     directory.write("probe.sh", IDENTITY);
-    let outputs =
-        |options| ["exec", AS_OTHER_USER].map(|launch| output_after(launch, directory.path(), &probe(options)));
-    let named = ["user=db", "user=root", "user=nobody"].map(|options| {
-        let [first, second] = outputs(options);
-        assert_eq!(first, second);
-        let (of_server, of_command) = first.split_once("ready\n").unwrap();
-        assert_eq!(of_server, of_command);
-        format!("{options}\n{of_server}")
-    });
+    let identity = |launch: &str, options: &str| {
+        let script = format!("run \"sleep 9\" network=ip {options}\ncluster servers=1\nexec s1 \"sh probe.sh\"\n");
+        output_after(launch, directory.path(), &script)
+    };
+    let users = ["user=db", "user=root", "user=nobody"].map(|options| (options, identity("exec", options)));
+    for (options, expected) in sample(3, &users) {
+        let output = output_after(AS_OTHER_USER, directory.path(), &probe(options));
+        assert_eq!(output, format!("{expected}ready\n{expected}"));
+    }
+    let named = users.map(|(options, output)| format!("{options}\n{output}"));
     assert_output!(named.join("\n"));
-    let [first, second] = outputs("");
-    assert_ne!(first, second);
+    directory.write("probe.sh", "id -u");
+    assert_ne!(identity("exec", ""), identity(AS_OTHER_USER, ""));
 }
 
 #[needs(xargs, grep, namespaces, ptrace, root, setpriv)]

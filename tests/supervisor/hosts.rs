@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::Output;
 
 use test_needs::needs;
+use test_series::one_of;
 
 use super::setup::master_after;
 use crate::support::binary::{Run, golden, kill, launcher_in, stdout_of};
@@ -13,6 +14,8 @@ use crate::support::project::Project;
 use crate::support::waiting::wait_until;
 
 const PROGRAMS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/supervisor/hosts");
+/// With so many rounds, a process of `node.py` has more work than fits into its turn.
+const ROUNDS_BEYOND_TURN: usize = 180;
 
 fn start_on(host: &str, script: &str) -> Run {
     Run::begin(master_on(host, Path::new(PROGRAMS)).args(["--time", "virtual", "-v"]), script)
@@ -35,15 +38,15 @@ fn same_on(host: &str, script: &str) -> String {
     found
 }
 
-fn compare_random_paths(seed: u64) -> String {
-    let command = format!("exec s1 \"python3 -S paths.py {seed} 400\"\n");
+fn compare_random_paths(seed: u64, calls: usize) -> String {
+    let command = format!("exec s1 \"python3 -S paths.py {seed} {calls}\"\n");
     same_on("docker", &on_idle_server("app", &format!("{command}crash s1\nrestart s1\n{command}")))
 }
 
 #[needs(cc, python3, namespaces, ptrace)]
 #[test]
 fn random_paths_lead_where_they_do_with_real_mounts() {
-    let transcript = compare_random_paths(0);
+    let transcript = compare_random_paths(0, 400 / one_of(5));
     for result in ["= EXDEV", "= ENOTDIR", "= ('drwxrwxrwt'"] {
         assert!(transcript.contains(result), "{result} is missing from {transcript}");
     }
@@ -54,24 +57,27 @@ fn random_paths_lead_where_they_do_with_real_mounts() {
 #[ignore = "slow"]
 fn more_random_paths_lead_where_they_do_with_real_mounts() {
     for seed in 1..=6 {
-        compare_random_paths(seed);
+        compare_random_paths(seed, 400);
     }
 }
 
 #[needs(cc, python3, namespaces, ptrace)]
 #[test]
 fn a_node_is_the_same_in_a_default_container() {
-    let transcript = same_on("docker", &on_idle_server("app", "exec s1 \"python3 -S node.py\"\n"));
-    assert!(transcript.contains("b!aaa"), "no turn has ended by its length: {transcript}");
+    let rounds = ROUNDS_BEYOND_TURN / one_of(12);
+    let transcript = same_on("docker", &on_idle_server("app", &format!("exec s1 \"python3 -S node.py {rounds}\"\n")));
+    let is_turn_cut_short = transcript.contains("b!aaa");
+    assert_eq!(is_turn_cut_short, rounds == ROUNDS_BEYOND_TURN, "{transcript}");
 }
 
 #[needs(cc, python3, namespaces, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn a_restarted_node_is_the_same_on_other_hosts() {
-    let commands = "exec s1 \"python3 -S node.py\"\nkill s1\nrestart s1\nexec s1 \"python3 -S node.py\"\n";
+    let command = format!("exec s1 \"python3 -S node.py {ROUNDS_BEYOND_TURN}\"\n");
+    let commands = format!("{command}kill s1\nrestart s1\n{command}");
     for (host, user) in [("ubuntu", "root"), ("linux-5.4", "app")] {
-        same_on(host, &on_idle_server(user, commands));
+        same_on(host, &on_idle_server(user, &commands));
     }
 }
 
@@ -140,7 +146,7 @@ fn doctor_names_what_a_host_lacks() {
 /// Returns a directory with `scripts` and the submission `ada`.
 fn course() -> Project {
     let directory = Project::new();
-    let script = "run \"sh echo.sh\"\nnodes 1\nworkload echo rate=10 time=1s\nrequire availability == 1\n";
+    let script = "run \"sh echo.sh\"\nnodes 1\nworkload echo rate=10 time=300ms\nrequire availability == 1\n";
     for (path, text) in [("scripts/echo.txt", script), ("ada/echo.sh", include_str!("../maelstrom/echo.sh"))] {
         fs::create_dir(directory.join(path).parent().unwrap()).unwrap();
         directory.write(path, text);
@@ -154,7 +160,7 @@ fn an_ordinary_user_can_grade_on_an_older_kernel() {
     let directory = course();
     // That user may have no access to the checkout.
     let commands = "cp \"$0\" master && chown -R 65534 . && TMPDIR=$PWD exec setpriv --reuid 65534 --regid 65534 \
-                    --clear-groups ./master grade --scripts scripts --out out ada";
+                    --clear-groups ./master grade --seeds 1..1 --scripts scripts --out out ada";
     let mut shell = launcher_in(&*RESTRICT, directory.path());
     let output =
         golden(&shell.args(["linux-6.3", "sh", "-c", commands, env!("CARGO_BIN_EXE_master")]).output().unwrap());

@@ -7,7 +7,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use test_needs::needs;
 
-use super::setup::{IDLE_SERVERS, master_after, output_of};
+use super::setup::{IDLE_SERVER, master_after, output_of};
 use crate::support::binary::{Run, stdout_of};
 use crate::support::messages::assert_output;
 use crate::support::project::Project;
@@ -26,13 +26,13 @@ fn last_allowed_cpu() -> String {
 #[test]
 fn the_machine_does_not_depend_on_how_master_starts() {
     let directory = with_program();
-    let script = format!("{IDLE_SERVERS}exec s1 \"./program facts {{data}}\"\n");
+    let script = format!("{IDLE_SERVER}exec s1 \"./program facts {{data}}\"\n");
     let facts = output_of(directory.path(), &script);
     // Without `user=`, sockets belong to whoever runs the test.
     let owner = format!("00000000 {:5} ", rustix::process::geteuid().as_raw());
     assert_output!(facts.replace(&owner, "00000000     0 ").replace(std::env::consts::ARCH, "ARCH"));
     let cpu = last_allowed_cpu();
-    let wrappers = format!("env --block-signal=WINCH nice taskset -c {cpu}");
+    let wrappers = format!("env --block-signal=WINCH nice -n 1 taskset -c {cpu}");
     let launch = format!("umask 077; ulimit -Sn 500; trap '' HUP USR1; exec 7</dev/null; exec {wrappers}");
     let output = Run::begin(&mut master_after(&launch, directory.path()), script).end();
     assert_eq!(stdout_of(&output), facts);
@@ -42,6 +42,7 @@ fn the_machine_does_not_depend_on_how_master_starts() {
 #[test]
 fn file_times_are_virtual_across_nodes_and_restarts() {
     let commands = r#"
+joinServer 2
 exec s1 "./program write shared"
 exec s1 "./program write {data}/own"
 exec s1 "./program age shared"
@@ -54,7 +55,7 @@ exec s2 "./program write shared"
 wait 20s
 exec s1 "./program age shared"
 "#;
-    let ages = output_of(with_program().path(), &format!("{IDLE_SERVERS}{commands}"));
+    let ages = output_of(with_program().path(), &format!("{IDLE_SERVER}{commands}"));
     assert_eq!(ages, "age: 0 s\nage: 100 s\nage: 100 s\nage: 20 s\n");
 }
 
@@ -64,7 +65,7 @@ fn files_locks_sockets_and_proc_behave_as_on_linux() {
     let directory = Project::with_program("program", "cc tests/supervisor/like_linux.c");
     let native = stdout_of(&Command::new(directory.join("program")).current_dir(&directory).output().unwrap());
     assert!(native.ends_with(": ok\n") && !native.contains("FAILED"), "{native}");
-    let supervised = output_of(directory.path(), &format!("{IDLE_SERVERS}exec s1 \"./program\"\n"));
+    let supervised = output_of(directory.path(), &format!("{IDLE_SERVER}exec s1 \"./program\"\n"));
     assert!(supervised == native, "{supervised}");
 }
 
@@ -82,7 +83,7 @@ fn files_of_the_host_keep_their_order_and_are_older_than_outputs() {
         write_dated(&directory.join(name), seconds);
     }
     let list = "touch new; ls -t new source built edited later; stat -c %Y source later module.py";
-    let output = output_of(directory.path(), &format!("{IDLE_SERVERS}exec s1 \"sh -c '{list}'\"\n"));
+    let output = output_of(directory.path(), &format!("{IDLE_SERVER}exec s1 \"sh -c '{list}'\"\n"));
     assert_eq!(output, "new\nlater\nedited\nbuilt\nsource\n946683800\n946683800\n1750000000\n");
 }
 
@@ -103,7 +104,7 @@ exec s1 "cat {data}/outcome"
 #[test]
 fn an_unknown_syscall_fails_and_warns_once() {
     let directory = with_program();
-    let script = IDLE_SERVERS.to_owned() + &"exec s1 \"./program unknown\"\n".repeat(2);
+    let script = IDLE_SERVER.to_owned() + &"exec s1 \"./program unknown\"\n".repeat(2);
     let output = directory.run(&["--time", "virtual", "--out", "record"], script);
     assert_eq!(stdout_of(&output), "ENOSYS\n".repeat(6));
     let log = directory.read("record/nodes/s1/log");
@@ -116,7 +117,7 @@ fn an_unknown_syscall_fails_and_warns_once() {
 fn rdrand_is_hidden_if_the_cpu_can_trap_cpuid() {
     let cpuinfo = fs::read_to_string("/proc/cpuinfo").unwrap();
     let is_visible = is_x86_feature_detected!("rdrand") && !cpuinfo.contains("cpuid_fault");
-    let output = output_of(with_program().path(), &format!("{IDLE_SERVERS}exec s1 \"./program rdrand\"\n"));
+    let output = output_of(with_program().path(), &format!("{IDLE_SERVER}exec s1 \"./program rdrand\"\n"));
     assert_eq!(output, format!("RDRAND: {}\n", u8::from(is_visible)));
 }
 
@@ -128,7 +129,7 @@ fn the_first_run_of_a_python_module_equals_the_second() {
     directory.write("peer.py", "class Peer: pass\n");
     let program = "from peer import Peer\nprint([id(peer) for peer in [Peer() for _ in range(8)]])\n";
     directory.write("main.py", program);
-    let script = format!("{IDLE_SERVERS}exec s1 \"python3 main.py\"\n");
+    let script = format!("{IDLE_SERVER}exec s1 \"python3 main.py\"\n");
     let first = output_of(directory.path(), &script);
     assert!(first.starts_with('['), "{first}");
     assert_eq!(output_of(directory.path(), &script), first);

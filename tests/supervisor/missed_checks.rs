@@ -2,6 +2,7 @@
 
 use test_needs::needs;
 
+use super::setup::sample;
 use crate::support::binary::golden;
 use crate::support::compiler::compiled_from;
 use crate::support::project::Project;
@@ -24,10 +25,10 @@ fn check(project: &Project, options: &[&str], script: &str, code: i32) -> String
     output
 }
 
-/// Runs each end of a script after `start`, and checks its exit code.
+/// Runs every `step`-th end of a script after `start`, and checks its exit code.
 #[track_caller]
-fn check_all(project: &Project, start: &str, rows: &[(&str, i32)]) {
-    for (end, code) in rows {
+fn check_ends(project: &Project, start: &str, step: usize, rows: &[(&str, i32)]) {
+    for (end, code) in sample(step, rows) {
         check(project, &[], &format!("{start}{end}\n"), *code);
     }
 }
@@ -54,13 +55,13 @@ fn an_assertion_is_true_as_in_python_or_else_undecided() {
     let odd = r#"false,"details":{"a":NaN,"b":[-Infinity,inf,1e999],"c":"\udc80"}"#;
     let conditions: [(&[&str], _); 3] = [
         (&["1", "\"s1\"", "[0]", "NaN"], 0),
-        (&["null", "0", "-0.0", "\"\"", "[]", "{}", odd, &deep], 1),
+        (&[odd, &deep, "null", "0", "-0.0", "\"\"", "[]", "{}"], 1),
         (&["\"false\"", "False"], 5),
     ];
     let project = shell_project();
     let script = format!("{IDLE}exec s1 \"sh -c 'cat line > $ANTITHESIS_SDK_LOCAL_OUTPUT'\"\nkill s1\nrestart s1\n");
     for (conditions, code) in conditions {
-        for condition in conditions {
+        for condition in sample(8, conditions) {
             project.write("line", assertion(condition));
             check(&project, &[], &script, code);
         }
@@ -121,14 +122,16 @@ fn the_banner_of_the_sdk_is_no_response() {
         &format!("run \"sleep 1000\" network=ip {commands}\n{}", workload.replace("echo", "durable")),
         0,
     );
-    check_all(
+    check_ends(
         &project,
         IDLE,
+        2,
         &[("expect exec s1 \"sh b.sh echo a\" == a", 0), ("expect not exec s1 \"sh b.sh echo a\" == a", 1)],
     );
-    check_all(
+    check_ends(
         &project,
         SHELLS,
+        2,
         &[("s1: sh b.sh echo a\nexpect output s1 == a", 0), ("all: sh b.sh true\nexpect outputs equal", 5)],
     );
 }
@@ -137,15 +140,17 @@ fn the_banner_of_the_sdk_is_no_response() {
 #[test]
 fn a_snapshot_needs_state_or_output() {
     let project = shell_project();
-    check_all(&project, IDLE, &[("snapshot a", 5), ("snapshot a parts=output", 5), ("kill s1\nsnapshot a", 5)]);
-    check_all(
+    check_ends(&project, IDLE, 3, &[("snapshot a", 5), ("snapshot a parts=output", 5), ("kill s1\nsnapshot a", 5)]);
+    check_ends(
         &project,
         SHELLS,
+        2,
         &[("all: sleep 1; echo a\nsnapshot a", 5), ("all: true\nsnapshot a", 0), ("s1: echo a\nsnapshot a", 0)],
     );
-    check_all(
+    check_ends(
         &project,
         "cluster servers=1 protocol=raft\n",
+        2,
         &[
             ("snapshot a", 0),
             ("kill s1\nsnapshot a", 0),
@@ -158,20 +163,21 @@ fn a_snapshot_needs_state_or_output() {
 #[needs(ptrace)]
 #[test]
 fn equal_outputs_are_whole_responses() {
-    check_all(
+    check_ends(
         &shell_project(),
         SHELLS,
+        3,
         &[
             ("all: true\nexpect outputs equal", 5),
             ("all: echo Unknown command; echo Type help\nexpect outputs equal", 5),
             ("all: sleep 0.1; echo $1\nexpect outputs equal", 5),
             ("all: sleep 0.1; echo $1\nexpect outputs equal within 1s", 1),
             ("all: sleep 0.$1; echo a\nexpect outputs equal within 1s", 0),
-            ("all: echo a; sleep 2; echo $1\nexpect outputs equal", 5),
+            ("all: echo a\nexpect outputs equal\nall: echo $1", 0),
             ("all: echo a; sleep $1; echo b\nexpect outputs equal", 0),
             ("all: echo a; (sleep 0.5; echo $1) &\nexpect outputs equal\nwait 5s", 0),
             ("all: echo a; (sleep 3; echo $1) &\nexpect outputs equal\nwait 5s", 0),
-            ("all: echo a\nexpect outputs equal\nall: echo $1", 0),
+            ("all: echo a; sleep 2; echo $1\nexpect outputs equal", 5),
             ("all: echo a\nexpect outputs equal s1", 1),
         ],
     );
@@ -183,7 +189,7 @@ fn equal_banners_are_no_evidence() {
     let project = shell_project();
     project.write("server.sh", "echo started; while read -r line; do echo \"$line\"; done");
     let start = "run \"sh server.sh\" network=localhost\ncluster servers=2\n";
-    for (lines, code) in [("", 1), ("exec s1 \"true\"\nwait 1s\n", 1), ("all: state\n", 0)] {
+    for (lines, code) in sample(2, [("", 1), ("exec s1 \"true\"\nwait 1s\n", 1), ("all: state\n", 0)]) {
         check(&project, &["--deny-warnings"], &format!("{start}{lines}expect outputs equal\n"), code);
     }
 }
@@ -225,7 +231,7 @@ fn a_late_banner_is_no_evidence() {
     let project = shell_project();
     project.write("server.sh", "sleep 1; echo started; exec sleep 99");
     let start = "run \"sh server.sh\" network=ip\ncluster servers=2\n";
-    for action in ["exec s1 \"true\"", "exec all \"true\"", "pause s1\nwait 1ms\nresume s1"] {
+    for action in sample(3, ["exec s1 \"true\"", "exec all \"true\"", "pause s1\nwait 1ms\nresume s1"]) {
         let output = check(&project, &[], &format!("{start}{action}\nwait 2s\nexpect outputs equal\n"), 0);
         assert!(output.contains("only what the servers printed when they started"), "{action}: {output}");
     }
@@ -237,9 +243,10 @@ fn a_command_that_never_ran_is_no_expected_failure() {
     let project = shell_project();
     project.write("fails.sh", "cat no-such-data");
     project.write("broken.sh", "if true; then");
-    check_all(
+    check_ends(
         &project,
         IDLE,
+        2,
         &[("! exec s1 \"sh fails.sh\"", 0), ("! exec s1 \"sh missing.sh\"", 5), ("! exec s1 \"sh broken.sh\"", 5)],
     );
     check(&project, &["--deny-warnings"], &format!("{IDLE}kill s1\n! exec s1 \"true\"\n"), 1);
@@ -256,9 +263,9 @@ fn agreement_is_not_ignored_silently() {
 #[needs(ptrace)]
 #[test]
 fn doubtful_passes_on_consoles_are_warnings() {
-    for lines in
-        ["all: echo a; (sleep 0.5; echo $1) &\nexpect outputs equal\nwait 5s", "s1: kill -SEGV $$\nexpect exit s1"]
-    {
+    let cases =
+        ["all: echo a; (sleep 0.5; echo $1) &\nexpect outputs equal\nwait 5s", "s1: kill -SEGV $$\nexpect exit s1"];
+    for lines in sample(2, cases) {
         let script = format!("{SHELLS}{lines}\n");
         check(&shell_project(), &[], &script, 0);
         check(&shell_project(), &["--deny-warnings"], &script, 1);
@@ -271,9 +278,10 @@ fn doubtful_passes_on_consoles_are_warnings() {
 #[test]
 fn a_get_does_not_pass_because_of_quotes() {
     let project = shell_project();
-    check_all(
+    check_ends(
         &project,
         "cluster servers=1 clients=1\nput c1 k red\n",
+        3,
         &[
             ("expect not get c1 k == \"red\"", 5),
             ("expect not get c1 k == 'red' within 1s", 5),
@@ -296,9 +304,10 @@ fn a_get_does_not_pass_because_of_quotes() {
 #[needs(ptrace)]
 #[test]
 fn a_negation_does_not_pass_because_of_quotes_or_a_missing_program() {
-    check_all(
+    check_ends(
         &shell_project(),
         SHELLS,
+        3,
         &[
             ("expect not exec s1 \"echo red\" == 'red'", 5),
             ("expect not exec s1 \"echo red\" matches 'r.d'", 5),
@@ -307,9 +316,9 @@ fn a_negation_does_not_pass_because_of_quotes_or_a_missing_program() {
             ("s1: echo red\nexpect not output s1 contains 'red'", 5),
             ("s1: echo \"'red'\"\nexpect not output s1 contains 'red'", 1),
             ("expect not exec s1 \"./missing\" contains red", 1),
-            ("! exec s1 \"./missing\"", 5),
-            ("! exec s1 \"sh -c ./missing\"", 5),
             ("! exec s1 \"sh -c 'command -v missing'\"", 0),
+            ("! exec s1 \"sh -c ./missing\"", 5),
+            ("! exec s1 \"./missing\"", 5),
             ("role \"./missing\"\nexpect leader count == 0", 5),
         ],
     );
@@ -320,9 +329,10 @@ fn a_negation_does_not_pass_because_of_quotes_or_a_missing_program() {
 fn long_output_is_undecided_only_if_the_rest_matters() {
     let project = shell_project();
     project.write("long", format!("first\n{}last\n", "x".repeat(1 << 20)));
-    check_all(
+    check_ends(
         &project,
         IDLE,
+        3,
         &[
             ("expect not exec s1 \"cat long\" contains last", 5),
             ("expect exec s1 \"cat long\" contains last", 5),
@@ -332,10 +342,11 @@ fn long_output_is_undecided_only_if_the_rest_matters() {
             ("expect not exec s1 \"cat long\" == first", 0),
         ],
     );
-    check_all(
+    check_ends(
         &project,
         &format!("{}all: cat long\n", SHELLS.replace("terminal", "log")),
-        &[("expect output s1 contains last", 0), ("expect output s1 contains first", 5), ("expect outputs equal", 5)],
+        3,
+        &[("expect output s1 contains first", 5), ("expect output s1 contains last", 0), ("expect outputs equal", 5)],
     );
 }
 
@@ -345,10 +356,11 @@ fn writes_alone_prove_no_consistency() {
     let project = shell_project();
     let start = "run \"sleep 1000\" network=ip read=\"false {key}\" write=\"true {key} {value}\"\ncluster servers=1\n";
     // The pending fault excuses that the last requests fail.
-    check_all(&project, start, &[("workload lin-kv time=2s\nwait 2s\npause s1", 5)]);
-    check_all(
+    check_ends(&project, start, 1, &[("workload lin-kv time=1s\nwait 1s\npause s1", 5)]);
+    check_ends(
         &project,
         "cluster servers=1 clients=1\nput c1 k 1\n",
+        1,
         &[("cut c1 s1\nget c1 k\nverify linearizable", 5), ("get c1 k\nverify linearizable", 0)],
     );
 }
@@ -358,7 +370,7 @@ fn check_shutdowns(time: &str) {
     let project = shell_project();
     project.write("p.sh", "ulimit -c 0; trap 'sleep 0.05; kill -$1 $$; exit 3' TERM; echo $$ > \"$2\"/pid; echo up; while :; do sleep 0.05; done");
     project.write("wrap.sh", "sh p.sh \"$@\"; true");
-    for (server, end, code) in [
+    let cases = [
         ("p.sh 0", "stop s1", 0),
         ("p.sh SEGV", "stop s1", 1),
         ("p.sh BUS", "! stop s1", 0),
@@ -367,7 +379,8 @@ fn check_shutdowns(time: &str) {
         ("wrap.sh ABRT", "stop s1", 1),
         ("p.sh FPE", "exec s1 \"sh -c 'kill $(cat \\\"{data}\\\"/pid)'\"\nexpect exit s1 within 60s", 1),
         ("p.sh 0", "exec s1 \"sh -c 'kill -SEGV $(cat \\\"{data}\\\"/pid)'\"\nexpect exit s1 within 60s", 0),
-    ] {
+    ];
+    for (server, end, code) in sample(5, cases) {
         let script = format!("run \"sh {server} {{data}}\" network=ip ready=\"up\"\ncluster servers=1\n{end}\n");
         check(&project, &["--time", time], &script, code);
     }
@@ -389,9 +402,10 @@ fn a_crash_during_a_shutdown_fails_a_run_in_real_time() {
 #[needs(ptrace)]
 #[test]
 fn random_stalls_do_not_vouch_for_processes_that_they_cannot_hold() {
-    check_all(
+    check_ends(
         &shell_project(),
         &IDLE.replace("=ip", "=ip threads=random"),
+        1,
         &[
             ("exec s1 \"sh -c 'echo > {data}/a & echo > {data}/a & wait'\"", 5),
             ("exec s1 \"sh -c '(echo > {data}/a); (echo > {data}/a); echo & echo & wait'\"", 0),

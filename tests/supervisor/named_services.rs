@@ -2,6 +2,7 @@
 
 use test_needs::needs;
 
+use super::setup::sample;
 use crate::support::binary::golden;
 use crate::support::messages::assert_output;
 use crate::support::project::Project;
@@ -15,6 +16,11 @@ cluster service=db servers=2 clients=1
 /// Runs `master` with these arguments on a script that starts the services, and continues with `lines`.
 fn output(arguments: &[&str], lines: &str) -> String {
     output_of_script(arguments, &format!("{SERVICES}{lines}\n"))
+}
+
+/// Like [`output`], but saves the start of two nodes.
+fn output_without_clients(arguments: &[&str], lines: &str) -> String {
+    output_of_script(arguments, &format!("{}{lines}\n", SERVICES.replace(" clients=1", "")))
 }
 
 fn output_of_script(arguments: &[&str], script: &str) -> String {
@@ -43,8 +49,8 @@ db1: failProcess
 #[test]
 fn a_workload_reaches_only_its_targets() {
     // The two servers of db share nothing.
-    for (servers, code) in [("db2", 0), ("db", 1), ("api,db2", 5)] {
-        let output = output(&[], &format!("workload durable time=1s servers={servers}"));
+    for (servers, code) in sample(2, [("db2", 0), ("api,db2", 5), ("db", 1)]) {
+        let output = output_without_clients(&[], &format!("workload durable time=1s servers={servers}"));
         assert!(output.starts_with(&format!("exit code: {code}")), "{output}");
     }
 }
@@ -52,7 +58,7 @@ fn a_workload_reaches_only_its_targets() {
 #[needs(ptrace)]
 #[test]
 fn reports_show_both_names() {
-    let output = output(&["show", "--node", "db"], "exec db2 \"false\"");
+    let output = output_without_clients(&["show", "--node", "db"], "exec db2 \"false\"");
     assert!(
         output.contains("db2 (s3)") && output.contains("on db2 exited") && !output.contains("api1 (s1)"),
         "{output}"
@@ -114,12 +120,13 @@ fn messages_name_nodes_and_never_edit_data() {
 #[test]
 fn reports_never_edit_data() {
     let check = format!("expect exec s2,s3 \"echo {DATA}\" == x \"{DATA}\"");
-    for (arguments, before) in [
+    let reports = [
         (&["show"][..], "cut s2 s3\n"),
         (&["explore", "--seeds", "1..1", "--script"], ""),
-        (&["crashes"], "exec s2 \"mkdir {data}/d\"\ncrash s2\nrestart s2\n"),
-    ] {
-        assert_unedited(&output(arguments, &format!("{before}{check}")), "on db1");
+        (&["crashes", "--calls", "1"], "exec s2 \"mkdir {data}/d\"\ncrash s2\nrestart s2\n"),
+    ];
+    for (arguments, before) in sample(2, reports) {
+        assert_unedited(&output_without_clients(arguments, &format!("{before}{check}")), "on db1");
     }
 }
 
@@ -127,7 +134,7 @@ fn reports_never_edit_data() {
 #[test]
 fn crash_points_are_chosen_and_reported_by_name() {
     let lines = "exec db2 \"mkdir {data}/d\"\ncrash db\nrestart db\nexec db2 \"test -d {data}/d\"";
-    let output = output(&["crashes", "--node", "db2", "--calls", "1..1"], lines);
+    let output = output_without_clients(&["crashes", "--node", "db2", "--calls", "1..1"], lines);
     assert!(output.contains("failed: 1 crash point of db2 (s3)"), "{output}");
 }
 
@@ -137,11 +144,12 @@ fn a_service_gets_no_program_name_or_adapter_of_another() {
     let with_adapter = |name| format!("run \"sleep 9\" network=ip adapter={name}\ncluster service={name} servers=1");
     let foreign_clients =
         format!("{}\n{} clients=1\nworkload register servers=cat at=clients", with_adapter("cat"), with_adapter("tac"));
-    for (lines, code, part) in [
+    let cases = [
         ("exec api \"rm /tmp/peers\"\nkill api\njoinServer api1\nexec api \"cat /tmp/peers\"", 0, "db1,db2 api1"),
         ("run \"sleep 9\" network=ip names=db\ncluster service=web servers=1", 4, "has the name `db` too"),
         (&foreign_clients, 1, "needs a running client node"),
-    ] {
+    ];
+    for (lines, code, part) in sample(3, cases) {
         let output = output(&[], lines);
         assert!(output.starts_with(&format!("exit code: {code}")) && output.contains(part), "{output}");
     }
@@ -206,7 +214,7 @@ fn the_run_directory_links_members_to_their_nodes() {
     let directory = Project::new();
     let out = directory.path().to_str().unwrap();
     let target = |name| std::fs::read_link(directory.join("nodes").join(name)).ok();
-    output(&["--out", out], "");
+    output_without_clients(&["--out", out], "");
     assert_eq!(target("db1"), Some("s2".into()));
     output_of_script(&["--out", out, "--force"], "run \"sleep 9\" network=ip\ncluster service=db servers=1");
     assert_eq!([target("db1"), target("db2")], [Some("s1".into()), None]);
@@ -215,7 +223,7 @@ fn the_run_directory_links_members_to_their_nodes() {
 #[needs(python3, ptrace)]
 #[test]
 fn services_on_localhost_cannot_share_a_port() {
-    let script = r#"run "python3 -c 'import socket; socket.create_server((str(), {id+5000})).accept()'" network=localhost port={id+5000}
+    let script = r#"run "python3 -Sc 'import socket; socket.create_server((str(), {id+5000})).accept()'" network=localhost port={id+5000}
 cluster service=db servers=1
 cluster service=api servers=1"#;
     let output = output_of_script(&[], script);
@@ -249,6 +257,6 @@ fn a_stall_names_a_member_that_starts_later() {
     let lines = r#"run "sh -c 'echo; exec sleep 999'" network=ip threads=scripted
 stall kv2 for 1ms at "syscall write"
 cluster service=kv servers=2"#;
-    let output = output(&["-v"], lines);
+    let output = output_without_clients(&["-v"], lines);
     assert!(output.starts_with("exit code: 0") && output.contains("kv2 thread 1 held"), "{output}");
 }

@@ -92,9 +92,9 @@ log all
 #[needs(namespaces, tun)]
 #[test]
 fn background_process_output_is_logged() {
-    let script = r#"run "sleep 60" network=ip
+    let script = r#"run "sleep 600" network=ip
 cluster servers=1 clients=1
-exec c1 "sh -c '(until [ -e /tmp/go ]; do sleep 0.01; done; echo a write is lost; echo it was mine >&2; : > /tmp/done; exit 1) & echo begun'"
+exec c1 "sh -c '(until [ -e /tmp/go ]; do sleep 0.01; done; echo a write is lost; echo it was mine >&2; : > /tmp/done; exit 1) & echo begun'" within 60s
 log c1
 exec c1 "sh -c ': > /tmp/go; until [ -e /tmp/done ]; do sleep 0.01; done'" within 60s
 wait 300ms

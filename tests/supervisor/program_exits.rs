@@ -84,14 +84,14 @@ stop s1
 log s1
 await kept
 expect not alive s1
-exec c1 "python3 ask.py s1 greet"
+exec c1 "python3 ask.py s1 greet" within 60s
 ! stop s1
 restart s1
-exec c1 "python3 ask.py s1 greet"
+exec c1 "python3 ask.py s1 greet" within 60s
 stop s1 signal=KILL
-exec c1 "python3 ask.py s1 greet"
+exec c1 "python3 ask.py s1 greet" within 60s
 kill s1
-exec c1 "python3 ask.py s1 greet briefly"
+exec c1 "python3 ask.py s1 greet briefly" within 60s
 "#;
     assert_output!(output_in_both_times(script));
 }
@@ -104,10 +104,10 @@ fn program_that_ignores_stop_fails_the_run() {
 cluster servers=2 clients=1
 ! stop s2 within 500ms
 stop s1 within 1s
-exec c1 "python3 ask.py s1 greet"
+exec c1 "python3 ask.py s1 greet" within 60s
 restart all
 pause s1
-exec c1 "python3 ask.py s1 greet briefly"
+exec c1 "python3 ask.py s1 greet briefly" within 60s
 stop s1
 "#;
     assert_output!(output_in_both_times(script));
@@ -120,18 +120,18 @@ fn unexpected_exit_fails_the_run() {
     let script = r#"run "python3 serve.py" network=ip port=80
 cluster servers=3 clients=1
 when s1 dies: cut s2 s3
-exec c1 "python3 ask.py s1 end"
+exec c1 "python3 ask.py s1 end" within 60s
 expect not alive s1 within 60s
 ! cut s2 s3
 restart s1
-exec s2 "python3 kill.py"
+exec s2 "python3 kill.py" within 60s
 expect not alive s2 within 60s
 restart s2
-exec c1 "python3 ask.py s3 end"
+exec c1 "python3 ask.py s3 end" within 60s
 expect not alive s3 within 60s
-exec c1 "python3 ask.py s3 greet"
+exec c1 "python3 ask.py s3 greet" within 60s
 restart s3
-exec c1 "python3 ask.py s3 greet"
+exec c1 "python3 ask.py s3 greet" within 60s
 "#;
     // In real time the command of line 11 may exit before the server does.
     let normalize = |output: String| output.replace("standard input:12: s3 exited", "standard input:11: s3 exited");

@@ -4,6 +4,7 @@ use std::process::Command;
 
 use test_needs::needs;
 
+use super::setup::sample;
 use crate::support::binary::{Run, golden, master_in};
 use crate::support::compiler::compiled;
 use crate::support::project::Project;
@@ -46,18 +47,21 @@ fn assert_once(output: &str, parts: &[&str]) {
     }
 }
 
-#[needs(diff, cc, namespaces, ptrace)]
+#[needs(diff, sed, cc, namespaces, ptrace)]
 #[test]
 fn everything_before_the_loop_happens_once_and_records_are_equal() {
+    let edits = "mkdir d && echo new >> d/f; echo new >> log; sed -i s/1/11/ state; cp -p log d; ln d/f d/g";
     let project = project_with(&format!(
         "run \"sh -c 'echo up; exec sleep 1000'\" network=ip\ncluster servers=2\n\
          exec s1 \"sh -c 'mkdir /tmp/d {{data}}/d {{data}}.d && echo created'\"\nexec s2 \"false\"\n\
-         crash s1\nrestart s1\n{SPIN}kill s2\nrestart s2\nexec s2 \"./counter\"\n"
+         exec s2 \"sh -c '{edits}'\"\ncrash s1\nrestart s1\n{SPIN}kill s2\nrestart s2\nexec s2 \"./counter\"\n"
     ));
     for record in ["a", "b"] {
+        project.shell("rm -rf d; echo old > log; echo 1 > state");
         let output = golden(&project.run_line(&format!("--out {record} s.txt")));
         assert_once(&output, &["exit code: 1\n", "created\n", "failed: "]);
         assert!(!output.contains("may not repeat"), "{output}");
+        assert_eq!(project.shell("test ! -e a/nodes/changed-files; cat d/f log state"), "new\nold\nnew\n11\n");
     }
     assert_eq!(project.shell("diff -r a b; cat a/nodes/s1/log"), "up\nup\n");
     assert_once(&project.shell("cat a/nodes/spin-loops.json"), &["finder"]);
@@ -65,20 +69,10 @@ fn everything_before_the_loop_happens_once_and_records_are_equal() {
     project.shell("test ! -e a/nodes/spin-loops.json");
 }
 
-#[needs(sed, cc, namespaces, ptrace)]
-#[test]
-fn files_in_the_working_directory_are_restored() {
-    let project =
-        spinning_after("mkdir d && echo new >> d/f; echo new >> log; sed -i s/1/11/ state; cp -p log d; ln d/f d/g");
-    project.shell("echo old > log; echo 1 > state");
-    assert_once(&logged(&project, "--out a s.txt"), &[RERUN]);
-    assert_eq!(project.shell("test ! -e a/nodes/changed-files; cat d/f log state"), "new\nold\nnew\n11\n");
-}
-
 #[needs(cmp, cc, namespaces, ptrace)]
 #[test]
 fn a_change_that_cannot_be_undone_leaves_all_files_and_a_warning() {
-    for line in ["mv mine copy", "cp mine copy; echo > mine"] {
+    for line in sample(2, ["mv mine copy", "cp mine copy; echo > mine"]) {
         let project = spinning_after(line);
         project.shell("seq 200000 > mine");
         let warning = ["this run may not repeat: s1", "because a program has changed `mine`"];
@@ -103,10 +97,13 @@ fn a_file_that_another_program_has_changed_is_left_alone() {
 #[needs(cc, namespaces, ptrace)]
 #[test]
 fn an_attempt_that_differs_is_reported() {
-    let output = golden(&spinning_after("./counter counter.c").run_line("s.txt"));
-    assert_once(&output, &["exit code: 0\n", "the nodes wrote other bytes"]);
-    let output = golden(&spinning_after("sleep $(./counter counter.c)").run_line("s.txt"));
-    assert_once(&output, &["exit code: 4\n", "the nodes behaved differently the second time"]);
+    let cases = [
+        ("sleep $(./counter counter.c)", ["exit code: 4\n", "the nodes behaved differently the second time"]),
+        ("./counter counter.c", ["exit code: 0\n", "the nodes wrote other bytes"]),
+    ];
+    for (line, parts) in sample(2, cases) {
+        assert_once(&golden(&spinning_after(line).run_line("s.txt")), &parts);
+    }
 }
 
 #[needs(cc, namespaces, ptrace)]

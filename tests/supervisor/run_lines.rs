@@ -2,6 +2,7 @@
 
 use test_needs::needs;
 
+use super::setup::sample;
 use crate::support::binary::{Run, golden};
 use crate::support::hosts::master_on;
 use crate::support::project::Project;
@@ -41,7 +42,7 @@ fn a_binary_for_another_host_does_not_run_in_the_shell() {
     // The header of macOS. A shell that does not look at it would go on to the second line.
     std::fs::write(&program, b"\xcf\xfa\xed\xfe\x0c\0\0\x01\nexit 0\n").unwrap();
     std::fs::set_permissions(&program, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
-    for (host, time, script) in [
+    let cases = [
         ("plain", "virtual", "run \"./program\" network=localhost\ncluster servers=1\nwait 1s\n"),
         (
             "docker",
@@ -50,7 +51,8 @@ fn a_binary_for_another_host_does_not_run_in_the_shell() {
         ),
         ("plain", "wall", "run \"./program\"\ncluster servers=1\n"),
         ("plain", "virtual", "run \"sleep 9\" network=ip\ncluster servers=1\nexec s1 \"./program\"\n"),
-    ] {
+    ];
+    for (host, time, script) in sample(2, cases) {
         let output = golden(&Run::begin(master_on(host, directory.path()).args(["--time", time]), script).end());
         assert!(!output.starts_with("exit code: 0"), "{output}");
         assert!(output.contains("/program`: it is not a program for this host (linux on "), "{output}");
@@ -64,6 +66,6 @@ fn a_script_without_an_interpreter_line_runs_in_the_shell() {
 exec s1 "sh -c 'echo echo ran \\$1 >{data}/script; chmod +x {data}/script'"
 exec s1 "{data}/script once"
 "#;
-    let script = format!("{}{commands}", super::setup::IDLE_SERVERS);
+    let script = format!("{}{commands}", super::setup::IDLE_SERVER);
     assert_eq!(super::setup::output_of(Project::new().path(), &script), "ran once\n");
 }

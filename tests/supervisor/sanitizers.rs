@@ -2,6 +2,7 @@
 
 use test_needs::needs;
 
+use super::setup::sample;
 use crate::support::binary::golden;
 use crate::support::compiler::compiled_from;
 use crate::support::project::Project;
@@ -48,7 +49,7 @@ fn check(project: &Project, arguments: &str, script: &str, code: i32, parts: &[&
 #[needs(grep, "gcc with libasan.a", ptrace)]
 #[test]
 fn a_clean_program_exits_cleanly_and_options_stay_in_force() {
-    for flags in ["address,undefined", "address -static-libasan"] {
+    for flags in sample(3, ["address", "address,undefined", "address -static-libasan"]) {
         let project = sanitized(flags);
         let clean = "exec s1 \"./p none\"\nexec s1 \"env ASAN_OPTIONS=detect_leaks=1:detect_leaks=0 ./p none\"\n\
                      ! exec s1 \"grep -q detect_leaks /proc/self/environ\"";
@@ -61,7 +62,8 @@ fn a_clean_program_exits_cleanly_and_options_stay_in_force() {
 #[needs("gcc with libasan.a", ptrace)]
 #[test]
 fn a_request_for_leak_detection_is_explained() {
-    for (flags, variable) in [("address", "ASAN_OPTIONS=detect_leaks=1"), ("address options.c", ""), ("leak", "")] {
+    let cases = [("address", "ASAN_OPTIONS=detect_leaks=1"), ("address options.c", ""), ("leak", "")];
+    for (flags, variable) in sample(3, cases) {
         let project = sanitized(flags);
         let script = |remedy| format!("{IDLE}exec s1 \"env {variable} {remedy} ./p none\"");
         check(&project, "", &script(""), 1, &["asks for leak detection"]);
@@ -73,10 +75,11 @@ fn a_request_for_leak_detection_is_explained() {
 #[test]
 fn a_failure_shows_the_head_of_a_report_once_and_no_legend() {
     let project = sanitized("address");
-    for (script, code) in [
+    let cases = [
         ("run \"./p freed stay\" network=ip\ncluster servers=2\nwait 1s", 1),
         ("run \"sh node.sh './p freed'\"\nnodes 1", 3),
-    ] {
+    ];
+    for (script, code) in sample(2, cases) {
         let output = check(&project, "", script, code, &["sanitized.c:10 in apply_entry", "sanitized.c:18"]);
         assert_eq!(output.matches("WRITE of size 4").count(), 1, "{output}");
         assert!(!output.contains("redzone") && !output.contains("warning"), "{output}");
@@ -88,7 +91,7 @@ fn a_failure_shows_the_head_of_a_report_once_and_no_legend() {
 fn a_report_from_any_process_is_a_warning() {
     let project = sanitized("undefined");
     let with_clients = |options| format!("run \"sleep 1000\" network=ip {options}\ncluster servers=1 clients=1\n");
-    for script in [
+    let scripts = [
         "run \"sh -c './p overflow; seq 300000; sleep 9'\" network=ip\ncluster servers=1\nwait 1s\nkill s1".to_owned(),
         "run \"./p overflow stay\" network=ip\ncluster servers=1\nwait 1s\nkill s1\nrestart s1".to_owned(),
         format!("{IDLE}expect exec s1 \"sh -c './p overflow; echo a'\" contains a"),
@@ -96,7 +99,8 @@ fn a_report_from_any_process_is_a_warning() {
         with_clients("read=\"true {key}\" write=\"sh -c './p overflow' {key} {value}\"") + WRITE,
         with_clients("adapter=\"./p overflow stay\"") + WRITE,
         "run \"sh node.sh './p overflow'\"\nnodes 1".to_owned(),
-    ] {
+    ];
+    for script in sample(4, scripts) {
         let output = check(&project, "", &script, 0, &["warning: "]);
         assert_eq!(output.matches(OVERFLOW).count(), 1, "{script}\n{output}");
     }

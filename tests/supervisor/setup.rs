@@ -1,12 +1,21 @@
-//! Starts `master` in virtual time, also behind wrappers.
+//! Starts `master` in virtual time, also behind wrappers, and samples tables of runs.
 
 use std::path::Path;
 use std::process::Command;
 
+use test_series::one_of;
+
 use crate::support::binary::{Run, launcher_in, stdout_of};
 
-/// The start of a script whose nodes only run what `exec` gives them.
-pub const IDLE_SERVERS: &str = "run \"sleep infinity\" network=ip\ncluster servers=2\n";
+/// The start of a script whose server only runs what `exec` gives it.
+pub const IDLE_SERVER: &str = "run \"sleep infinity\" network=ip\ncluster servers=1\n";
+
+/// Returns every `step`-th case from the first on, or all cases in CI.
+///
+/// The order of a table thus decides which of its features and outcomes `cargo test` covers.
+pub fn sample<T>(step: usize, cases: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
+    cases.into_iter().step_by(one_of(step))
+}
 
 /// Returns the command for `master` in virtual time. `launch` is shell code that ends with `exec` or a wrapper.
 pub fn master_after(launch: &str, directory: &Path) -> Command {

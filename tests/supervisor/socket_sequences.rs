@@ -8,7 +8,7 @@ use std::process::Command;
 use test_needs::needs;
 use test_series::one_of;
 
-use super::setup::{IDLE_SERVERS, output_of};
+use super::setup::{IDLE_SERVER, output_of};
 use crate::support::binary::stdout_of;
 use crate::support::project::Project;
 
@@ -19,7 +19,7 @@ const REPORTED_SEEDS: usize = 5;
 #[test]
 fn socket_calls_have_the_results_of_linux() {
     let directory = Project::with_program("program", "cc tests/supervisor/socket_sequences.c");
-    assert_seeds_agree(directory.path(), 0, 300);
+    assert_seeds_agree(directory.path(), 0, 300 / one_of(4));
 }
 
 /// For `.ci/arm64`, where more would take hours.
@@ -52,7 +52,7 @@ fn assert_seeds_agree(directory: &Path, first: usize, count: usize) {
     let mut command = Command::new(directory.join("program"));
     let native = stdout_of(&command.args(["--native", &first.to_string(), &count.to_string()]).output().unwrap());
     let exec = format!("exec s1 \"sh -c './program {first} {count} > supervised'\" within 90000s\n");
-    output_of(directory, &format!("{IDLE_SERVERS}{exec}"));
+    output_of(directory, &format!("{IDLE_SERVER}{exec}"));
     let supervised = fs::read_to_string(directory.join("supervised")).unwrap();
     assert_eq!((native.lines().count(), supervised.lines().count()), (count, count));
 

@@ -124,15 +124,15 @@ def epoll_mixes_sockets_with_other_files():
     for member in b, reader:
         inner.register(member, select.EPOLLIN)
     soon(lambda: a.send(b"x"))
-    found = [outer.poll(9), select.select([inner], [], [], 9)[0] == [inner]]
+    found = [outer.poll(60), select.select([inner], [], [], 60)[0] == [inner]]
     os.write(writer, b"x")
     # With room for one event, the two files take turns.
-    turns = sorted(names[fd] for _ in range(4) for fd, _ in inner.poll(9, 1))
+    turns = sorted(names[fd] for _ in range(4) for fd, _ in inner.poll(60, 1))
     if os.fork() == 0:
         inner.unregister(b)
         os._exit(0)
     os.wait()
-    return [names[fd] for fd, _ in found[0] + outer.poll(9) + inner.poll(9)], found[1], turns
+    return [names[fd] for fd, _ in found[0] + outer.poll(60) + inner.poll(60)], found[1], turns
 
 
 def closed_epoll_instances_are_forgotten():
@@ -142,7 +142,7 @@ def closed_epoll_instances_are_forgotten():
         with select.epoll() as instance:
             instance.register(b, select.EPOLLIN)
     a.send(b"x")
-    return len(kept.poll(9))
+    return len(kept.poll(60))
 
 
 def signals():
@@ -151,13 +151,13 @@ def signals():
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)
     fcntl.fcntl(b, fcntl.F_SETOWN, os.getpid())
     a.send(b"!", socket.MSG_OOB)
-    found = [signal.sigtimedwait(wanted, 9)]
+    found = [signal.sigtimedwait(wanted, 60)]
     fcntl.fcntl(b, fcntl.F_SETFL, os.O_ASYNC)
     a.send(b"x")
-    found.append(signal.sigtimedwait(wanted, 9))
+    found.append(signal.sigtimedwait(wanted, 60))
     fcntl.fcntl(b, fcntl.F_SETFL, 0)
     a.shutdown(socket.SHUT_WR)
-    return outcome(a.send, b"x"), [info.si_signo for info in [*found, signal.sigtimedwait([signal.SIGPIPE], 9)]]
+    return outcome(a.send, b"x"), [info.si_signo for info in [*found, signal.sigtimedwait([signal.SIGPIPE], 60)]]
 
 
 def a_lingering_close_waits_for_the_reader():

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use test_needs::needs;
 
-use super::setup::{IDLE_SERVERS, output_of};
+use super::setup::{IDLE_SERVER, output_of};
 use crate::support::binary::stdout_of;
 use crate::support::messages::assert_output;
 use crate::support::project::Project;
@@ -21,18 +21,21 @@ fn blocking_calls_signals_and_epoll_behave_as_on_linux() {
     let native =
         stdout_of(&Command::new(python_interpreter()).arg("sockets.py").current_dir(programs()).output().unwrap());
     assert!(native.contains("\na_blocking_write_is_whole (True, [12048000])\n"), "{native}");
-    assert_eq!(output_of(programs(), &format!("{IDLE_SERVERS}exec s1 \"python3 sockets.py\" within 90s\n")), native);
+    assert_eq!(output_of(programs(), &format!("{IDLE_SERVER}exec s1 \"python3 sockets.py\" within 90s\n")), native);
 }
 
 #[needs(python3, ptrace)]
 #[test]
 fn timers_find_a_dead_peer() {
     let cases = ["keepalive", "user-timeout", "retransmission", "connect", "connect-timeout"];
-    let start =
-        |(index, case)| format!("async a{index} = exec c1 \"python3 peers.py wait_for_failure {case}\" within 2000s\n");
+    let start = |(index, case)| {
+        format!("async a{index} = exec c1 \"python3 -S peers.py wait_for_failure {case}\" within 2000s\n")
+    };
     let starts: String = cases.iter().enumerate().map(start).collect();
+    // `wait` skips idle time, whereas `await` polls in each millisecond.
     let script = format!(
-        "run \"python3 peers.py sink\" port=80\ncluster servers=1 clients=1\n{starts}wait 1s\nkill s1\nawait a0\nawait a1\nawait a2\nawait a3\nawait a4\n"
+        "run \"python3 -S peers.py sink\" port=80\ncluster servers=1 clients=1\n{starts}wait 1s\nkill s1\n\
+         wait 1000s\nawait a0\nawait a1\nawait a2\nawait a3\nawait a4\n"
     );
     assert_output!(output_of(programs(), &script));
 }
@@ -40,13 +43,13 @@ fn timers_find_a_dead_peer() {
 #[needs(python3, ptrace)]
 #[test]
 fn broadcast_and_multicast_reach_other_nodes_as_each_link_allows() {
-    let script = "run \"python3 peers.py listen groups\" network=ip ready=up
+    let script = "run \"python3 -S peers.py listen groups\" network=ip ready=up
         cluster servers=2 clients=1
-        run \"python3 peers.py listen\" network=ip ready=up
+        run \"python3 -S peers.py listen\" network=ip ready=up
         joinServer 3
         cut c1 s2
-        exec c1 \"python3 peers.py announce first\"
-        exec s2 \"python3 peers.py announce second\"
+        exec c1 \"python3 -S peers.py announce first\"
+        exec s2 \"python3 -S peers.py announce second\"
         wait 1s
         log all\n";
     assert_output!(output_of(programs(), script));
@@ -56,7 +59,7 @@ fn broadcast_and_multicast_reach_other_nodes_as_each_link_allows() {
 #[test]
 fn a_packet_for_a_node_that_has_not_started_is_lost() {
     let server =
-        "sh -c 'python3 peers.py announce early; echo x | bash -c \\\"cat > /dev/udp/10.0.0.77/9\\\"; exec sleep 9'";
+        "sh -c 'python3 -S peers.py announce early; echo x | bash -c \\\"cat > /dev/udp/10.0.0.77/9\\\"; exec sleep 9'";
     let script =
         format!("run \"{server}\" network=ip\ncluster servers=1 clients=1\nwait 1s\nlog s1\nexec c1 \"echo ok\"\n");
     assert_eq!(output_of(programs(), &script), "ok\n");
@@ -67,5 +70,5 @@ fn a_packet_for_a_node_that_has_not_started_is_lost() {
 #[ignore = "slow"]
 fn go_reads_a_socket_beside_a_busy_goroutine() {
     let directory = Project::with_program("program", "go tests/supervisor/busy_reader.go");
-    assert_eq!(output_of(directory.path(), &format!("{IDLE_SERVERS}exec s1 \"./program\" within 5s\n")), "hello\n");
+    assert_eq!(output_of(directory.path(), &format!("{IDLE_SERVER}exec s1 \"./program\" within 5s\n")), "hello\n");
 }

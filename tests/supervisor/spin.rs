@@ -7,6 +7,7 @@ use std::path::Path;
 
 use test_needs::needs;
 
+use super::setup::sample;
 use crate::support::binary::{Run, golden};
 use crate::support::compiler::compiled;
 use crate::support::project::quoted;
@@ -229,9 +230,10 @@ fn a_course_project_that_counts_while_it_waits_repeats() {
 #[test]
 fn loops_that_time_growing_work_or_round_their_timeouts_down_are_brief() {
     let program = build("cc -O2 -pthread", "brief.c");
-    let kinds = "doubling tenfold long syscall date cpu_time reads benchmark timers";
-    let printed = repeated(&each(&program, kinds));
-    assert_eq!(printed.lines().count(), kinds.split(' ').count(), "{printed}");
+    let kinds = ["tenfold", "doubling", "long", "syscall", "reads", "date", "cpu_time", "benchmark", "timers"];
+    let kinds = Vec::from_iter(sample(4, kinds));
+    let printed = repeated(&each(&program, &kinds.join(" ")));
+    assert_eq!(printed.lines().count(), kinds.len(), "{printed}");
 }
 
 #[needs(cc, ptrace)]

@@ -8,6 +8,7 @@ use std::sync::LazyLock;
 use regex::{Captures, Regex};
 use test_needs::needs;
 
+use super::setup::sample;
 use crate::support::binary::{Run, kill, master_in, record_of, stdout_of};
 use crate::support::project::Project;
 use crate::support::text::assert_in_order;
@@ -52,14 +53,15 @@ fn with_labels(text: &str) -> String {
 #[test]
 fn a_crash_shows_its_lines() {
     let directory = faulty();
-    for (fault, parts) in [
+    let faults = [
         ("null", ["SIGSEGV (address 0x0) at 1.0", "store [store]", "apply [apply]\n      main [main]"]),
         ("handler", ["SIGABRT", "handler [handler]", "store [store]"]),
         ("callback", ["SIGSEGV", "a null pointer was called", "main [callback]"]),
         ("vdso", ["SIGSEGV", "clock_gettime", "main [vdso]"]),
         ("overflow", ["stack overflow", "recurse [recurse] (25", " times)"]),
         ("child", ["thread 1001000", "SIGSEGV", "store [store]"]),
-    ] {
+    ];
+    for (fault, parts) in sample(3, faults) {
         assert_in_order(&failure(&directory, &[], &script(fault, FAILS)), &parts);
     }
     let of_command = failure(&directory, &[], &script("serve", "exec s1 \"./program null\""));
@@ -72,13 +74,14 @@ fn a_crash_shows_its_lines() {
 #[test]
 fn the_end_of_a_command_only_explains_its_own_line() {
     let directory = faulty();
-    for (commands, is_shown) in [
+    let cases = [
         ("! exec s1 \"./program null\"\nwait 60s", false),
         ("! exec s1 \"./program null\"\nexec s1 \"false\"", false),
         ("! exec s1 \"./program serve\"\nexec s1 \"false\"", false),
         ("async a = exec s1 \"./program null\"\nwait 60s\nawait a", true),
         ("exec s1 \"sh -c './program null &'\"\nwait 60s", true),
-    ] {
+    ];
+    for (commands, is_shown) in sample(3, cases) {
         let errors = failure(&directory, &[], &script("serve", &format!("{commands}\n{FAILS}")));
         assert_eq!(errors.contains("threads:"), is_shown, "{commands}\n{errors}");
     }
@@ -88,9 +91,10 @@ fn the_end_of_a_command_only_explains_its_own_line() {
 #[test]
 fn many_crashes_of_commands_displace_neither_the_latest_nor_that_of_a_server() {
     let directory = faulty();
-    let commands = "! exec s1 \"./program overflow\"\n".repeat(33) + "exec s1 \"./program callback\"";
-    assert_in_order(&failure(&directory, &[], &script("child", &commands)), &["main [callback]", "store [store]"]);
-    assert!(saved(&directory.join("out")).matches("stack overflow").count() < 33);
+    let commands = "! exec s1 \"./program callback\"\n".repeat(33) + "exec s1 \"./program overflow\"";
+    assert_in_order(&failure(&directory, &[], &script("child", &commands)), &["recurse [recurse]", "store [store]"]);
+    let kept = saved(&directory.join("out")).matches("a null pointer was called").count();
+    assert!((1..33).contains(&kept), "{kept}");
 }
 
 #[needs(cc, ptrace)]

@@ -1,15 +1,24 @@
 //! Tests stalls of threads: `threads=`, `stall`, and `master explore --faults threads`.
 
 use std::fs;
+use std::sync::LazyLock;
 
 use test_needs::needs;
+use test_series::one_of;
 
+use super::setup::sample;
 use crate::support::binary::golden;
 use crate::support::compiler::compiled;
 use crate::support::messages::assert_output;
 use crate::support::project::Project;
 
 const BANK: &str = include_str!("../../examples/races/bank.txt");
+/// The first seed that finds the overdraft with GCC on x86-64. Other code may need a longer search.
+const FAILING_SEED: usize = 8;
+const FAILING_SEED_WHEN_STRIPPED: usize = 20;
+
+/// The script that a search saves for [`bank`].
+static OVERDRAFT: LazyLock<String> = LazyLock::new(|| find_overdraft(&bank(), FAILING_SEED));
 
 fn bank() -> Project {
     Project::with_program("bank", "cc -pthread examples/races/bank.c")
@@ -28,17 +37,25 @@ fn search(directory: &Project, script: &str, seeds: &str) -> String {
     run(directory, &["explore", "--faults", "threads", "--jobs", "1", "--seeds", seeds, "--script"], script)
 }
 
-/// Searches for the overdraft, and returns the transcript of the saved script, which must have few stalls.
-fn transcript_of_finding(directory: &Project) -> String {
-    let output = search(directory, BANK, "1..100");
+/// Searches for the overdraft, and returns the saved script, which must have few stalls.
+fn find_overdraft(directory: &Project, first_seed: usize) -> String {
+    let output = search(directory, BANK, &format!("{first_seed}..{}", first_seed + 99));
     assert!(output.starts_with("exit code: 1"), "{output}");
     let saved = fs::read_dir(directory.join("scripts/found")).unwrap().next().unwrap().unwrap().path();
     let script = fs::read_to_string(&saved).unwrap();
     let stalls = script.lines().filter(|line| line.starts_with("stall s1 for ")).count();
     assert!(script.contains(" threads=scripted\n") && (1..=3).contains(&stalls), "{script}");
-    let transcript = master(directory, &["-v", saved.to_str().unwrap()]);
+    script
+}
+
+fn transcript_of_overdraft(directory: &Project, script: &str) -> String {
+    let transcript = run(directory, &["-v"], script);
     assert!(transcript.starts_with("exit code: 1") && transcript.contains("-40"), "{transcript}");
     transcript
+}
+
+fn transcript_of_finding(directory: &Project, first_seed: usize) -> String {
+    transcript_of_overdraft(directory, &find_overdraft(directory, first_seed))
 }
 
 #[needs(ptrace, cc)]
@@ -46,10 +63,9 @@ fn transcript_of_finding(directory: &Project) -> String {
 fn a_search_finds_a_gap_between_two_locks_and_names_its_function() {
     let directory = bank();
     assert!(run(&directory, &[], BANK).starts_with("exit code: 0"));
-    let transcript = transcript_of_finding(&directory);
+    let transcript = transcript_of_overdraft(&directory, &OVERDRAFT);
     assert!(transcript.contains(" in withdraw, before "), "{transcript}");
-    let saved = fs::read_dir(directory.join("scripts/found")).unwrap().next().unwrap().unwrap().path();
-    let shown = master(&directory, &["show", saved.to_str().unwrap(), "--html", "run.html"]);
+    let shown = run(&directory, &["show", "--html", "run.html"], &OVERDRAFT);
     assert!(shown.contains("written: run.html") && !shown.contains("warning"), "{shown}");
 }
 
@@ -57,10 +73,7 @@ fn a_search_finds_a_gap_between_two_locks_and_names_its_function() {
 #[test]
 fn a_stall_that_misses_or_meets_other_code_is_undecided() {
     let directory = bank();
-    transcript_of_finding(&directory);
-    let saved = fs::read_dir(directory.join("scripts/found")).unwrap().next().unwrap().unwrap().path();
-    let script = fs::read_to_string(saved).unwrap();
-    let stall = script.lines().find(|line| line.starts_with("stall ") && line.contains("withdraw")).unwrap();
+    let stall = OVERDRAFT.lines().find(|line| line.starts_with("stall ") && line.contains("withdraw")).unwrap();
     let hash = stall.rsplit_once(" code ").unwrap().1;
     for (place, hash, code) in [("withdraw", hash, 0), ("withdraw", "1", 5), ("misspelt", hash, 5)] {
         let script = format!(
@@ -76,26 +89,32 @@ fn a_stall_that_misses_or_meets_other_code_is_undecided() {
 #[needs(ptrace, cc)]
 #[test]
 fn a_search_finds_nothing_in_the_fixed_program() {
-    let output = search(&bank(), &BANK.replace("./bank", "./bank fixed"), "1..40");
-    assert!(output.starts_with("exit code: 0") && output.contains("schedules: 40, found: 0"), "{output}");
+    let count = 40 / one_of(20);
+    let seeds = format!("{FAILING_SEED}..{}", FAILING_SEED + count - 1);
+    let output = search(&bank(), &BANK.replace("./bank", "./bank fixed"), &seeds);
+    assert!(
+        output.starts_with("exit code: 0") && output.contains(&format!("schedules: {count}, found: 0")),
+        "{output}"
+    );
 }
 
 #[needs(ptrace, cc)]
 #[test]
 fn stalls_need_no_fault_period_but_other_faults_do() {
     let (directory, script) = (bank(), BANK.replace("./bank", "./bank fixed").replace("nemesis for 1ms\n", ""));
-    let output = search(&directory, &script, "1..2");
+    let output = search(&directory, &script, "1");
     assert!(output.starts_with("exit code: 0") && !output.contains("warning"), "{output}");
-    let output = run(&directory, &["explore", "--faults", "all,threads", "--seeds", "1..2", "--script"], &script);
+    let output = run(&directory, &["explore", "--faults", "all,threads", "--seeds", "1", "--script"], &script);
     assert!(output.starts_with("exit code: 5") && output.contains("checks nothing after the faults"), "{output}");
-    let output = search(&directory, "run \"sleep 1000\" network=ip\ncluster servers=1\n", "1..2");
+    let output = search(&directory, "run \"sleep 1000\" network=ip\ncluster servers=1\n", "1");
     assert!(output.starts_with("exit code: 5") && output.contains("checks nothing after the faults"), "{output}");
 }
 
 #[needs(ptrace, cc)]
 #[test]
 fn stripped_program_has_stall_locations() {
-    let transcript = transcript_of_finding(&Project::with_program("bank", "cc -s -pthread examples/races/bank.c"));
+    let directory = Project::with_program("bank", "cc -s -pthread examples/races/bank.c");
+    let transcript = transcript_of_finding(&directory, FAILING_SEED_WHEN_STRIPPED);
     assert!(transcript.contains(" in bank:0x"), "{transcript}");
 }
 
@@ -104,7 +123,7 @@ fn stripped_program_has_stall_locations() {
 #[ignore = "slow"]
 fn a_search_finds_a_gap_between_channel_operations_of_a_stripped_go_program() {
     let directory = Project::with_program("bank", "go -ldflags=-s tests/supervisor/stalls/bank.go");
-    let transcript = transcript_of_finding(&directory);
+    let transcript = transcript_of_finding(&directory, 1);
     assert!(transcript.contains(" in main.withdraw, before a "), "{transcript}");
 }
 
@@ -112,7 +131,7 @@ fn a_search_finds_a_gap_between_channel_operations_of_a_stripped_go_program() {
 #[test]
 #[ignore = "slow"]
 fn a_search_finds_a_gap_in_the_c_code_of_a_go_program() {
-    let transcript = transcript_of_finding(&Project::with_program("bank", "go tests/supervisor/stalls/bank_cgo.go"));
+    let transcript = transcript_of_finding(&Project::with_program("bank", "go tests/supervisor/stalls/bank_cgo.go"), 1);
     assert!(transcript.contains(" in withdraw, before pthread_mutex_"), "{transcript}");
 }
 
@@ -152,15 +171,18 @@ exec s1 "sh -c 'exec ./bank'"
 fn random_stalls_repeat_and_leave_a_correct_program_correct() {
     let directory = Project::with_program("neighbours", "cc -O1 -pthread tests/supervisor/stalls/neighbours.c -ldl");
     let script = "run \"sleep 1000\" network=ip threads=random\ncluster servers=1\nexec s1 \"./neighbours\"\n";
-    let transcripts: Vec<_> = (1..=6)
-        .map(|seed| {
-            let [first, second] = [(); 2].map(|()| run(&directory, &["-v", "--seed", &seed.to_string()], script));
-            assert!(first.starts_with("exit code: 0") && first.contains("| 2000 3\n"), "{first}");
-            assert_eq!(first, second);
-            first
-        })
-        .collect();
-    assert!(transcripts.iter().any(|transcript| transcript.contains(" in add, before pthread_mutex_")));
+    let mut has_stalled_at_lock = false;
+    for seed in 1..=6 {
+        let [first, second] = [(); 2].map(|()| run(&directory, &["-v", "--seed", &seed.to_string()], script));
+        assert!(first.starts_with("exit code: 0") && first.contains("| 2000 3\n"), "{first}");
+        assert_eq!(first, second);
+        has_stalled_at_lock |= first.contains(" in add, before pthread_mutex_");
+        // Which seeds stall there depends on the compiler, so the sample cannot be fixed.
+        if has_stalled_at_lock && seed >= 6 / one_of(6) {
+            break;
+        }
+    }
+    assert!(has_stalled_at_lock);
 }
 
 #[needs(ptrace)]
@@ -168,7 +190,8 @@ fn random_stalls_repeat_and_leave_a_correct_program_correct() {
 fn recorded_stalls_repeat_a_run_whose_node_starts_several_times_at_one_instant() {
     let directory = Project::new();
     let start = "run \"sh -c 'while cat /etc/passwd; do sleep 1; done >/dev/null'\" network=ip";
-    let rest = format!("cluster servers=1\n{}wait 3s\n", "kill s1\nrestart s1\n".repeat(6));
+    let restarts = 6 / one_of(3);
+    let rest = format!("cluster servers=1\n{}wait 3s\n", "kill s1\nrestart s1\n".repeat(restarts));
     let stalls_of = |name: &str, seed: &str, options: &str| -> Vec<(u64, String)> {
         let output = run(&directory, &["--seed", seed, "--out", name], &format!("{start} {options}{rest}"));
         assert!(output.starts_with("exit code: 0") && !output.contains("warning"), "{output}");
@@ -178,11 +201,11 @@ fn recorded_stalls_repeat_a_run_whose_node_starts_several_times_at_one_instant()
         stalls.map(|event| (event["at"].as_u64().unwrap(), event["command"].as_str().unwrap().to_owned())).collect()
     };
     let mut later = 0;
-    for seed in ["1", "2", "3", "4"] {
+    for seed in sample(4, ["1", "2", "3", "4"]) {
         let random = stalls_of(&format!("random-{seed}"), seed, "threads=random\n");
         let lines: String = random.iter().map(|(_, command)| format!("{command}\n")).collect();
         assert_eq!(stalls_of(&format!("scripted-{seed}"), seed, &format!("threads=scripted\n{lines}")), random);
-        later += lines.matches(" incarnation 6").count();
+        later += lines.matches(&format!(" incarnation {restarts}")).count();
     }
     assert!(later > 0);
 }

@@ -3,7 +3,7 @@
 //
 //   program --list         names the cases
 //   program CASE           prints what it observes, and fails if that is not what Linux does
-//   program random SEED    prints a digest of the results and times of random calls on local connections
+//   program random SEED N  prints a digest of the results and times of N random calls on local connections
 //   program peer ID        logs such a digest for connections between nodes 1 and 2, at 10.0.0.ID, and then idles
 //
 // A digest is only compared with another one, so the random calls deliberately have no expected results.
@@ -38,7 +38,7 @@
     ({ long got = RESULT(call); printf("%s = %ld\n", #call, got); REQUIRE(got == (expected)); })
 
 // A site is patched after 48 stops, and fds share a slot if they are equal modulo 64.
-enum { WARM_UP_ROUNDS = 60, SLOTS = 64, PAGE = 4096, MS = 1000, PORT = 9000, SOCKETS = 6, RANDOM_CALLS = 4000 };
+enum { WARM_UP_ROUNDS = 60, SLOTS = 64, PAGE = 4096, MS = 1000, PORT = 9000, SOCKETS = 6 };
 
 static char data[1 << 16];
 // The ends of the connection that a case gets. `near` is blocking and `far` is not.
@@ -278,8 +278,8 @@ static void prepare(int fd) {
     setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &(struct timeval){0, MS}, sizeof(struct timeval));
 }
 
-static void run_random(void) {
-    for (int call = 0; call < RANDOM_CALLS; call++) {
+static void run_random(int calls) {
+    for (int call = 0; call < calls; call++) {
         if (call < SOCKETS / 2 || below(500) == 0) {
             int *pair = &sockets[call % (SOCKETS / 2) * 2];
             if (pair[0]) close(pair[0]), close(pair[1]);
@@ -324,7 +324,7 @@ int main(int count, char **arguments) {
     REQUIRE(count > 1);
     setvbuf(stdout, NULL, _IOLBF, 0), signal(SIGPIPE, SIG_IGN);
     random_state = count > 2 ? atoi(arguments[2]) : 0;
-    if (strcmp(arguments[1], "random") == 0) return run_random(), 0;
+    if (strcmp(arguments[1], "random") == 0) return run_random(atoi(arguments[3])), 0;
     if (strcmp(arguments[1], "peer") == 0) return run_peer(random_state), 0;
     int is_listing = strcmp(arguments[1], "--list") == 0;
     for (int index = 0; index < COUNT(CASES); index++) {

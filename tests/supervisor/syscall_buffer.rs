@@ -5,7 +5,7 @@ use std::path::Path;
 use test_needs::needs;
 use test_series::one_of;
 
-use super::setup::IDLE_SERVERS;
+use super::setup::IDLE_SERVER;
 use crate::support::binary::{Run, master_in, stdout_of};
 use crate::support::project::Project;
 
@@ -46,7 +46,7 @@ fn awkward_calls_have_the_same_results() {
         let cases = std::process::Command::new(directory.join("program")).arg("--list").output().unwrap();
         // A seccomp filter turns the buffer off for the whole node, so each case has its own run.
         for case in stdout_of(&cases).lines() {
-            assert_same_with_patches(directory.path(), &format!("{IDLE_SERVERS}exec s1 \"./program {case}\"\n"));
+            assert_same_with_patches(directory.path(), &format!("{IDLE_SERVER}exec s1 \"./program {case}\"\n"));
         }
     }
 }
@@ -55,8 +55,9 @@ fn awkward_calls_have_the_same_results() {
 #[test]
 fn random_calls_on_local_connections_have_the_same_results() {
     let directory = Project::with_program("program", BUILD);
-    for seed in (1..=40).step_by(one_of(20)) {
-        let script = format!("{IDLE_SERVERS}exec s1 \"./program random {seed}\" within 1000s\n");
+    let calls = 4_000 / one_of(5);
+    for seed in (1..=40).step_by(one_of(40)) {
+        let script = format!("{IDLE_SERVER}exec s1 \"./program random {seed} {calls}\" within 1000s\n");
         assert!(assert_same_with_patches(directory.path(), &script).contains("digest"));
     }
 }

@@ -5,7 +5,9 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 use test_needs::needs;
+use test_series::one_of;
 
+use super::setup::sample;
 use crate::support::binary::{Run, master_in};
 use crate::support::hosts::master_on;
 use crate::support::messages::assert_output;
@@ -14,9 +16,6 @@ use crate::support::project::Project;
 const IDLE_SERVER: &str = "run \"sleep 1000\" network=ip\ncluster servers=1\n";
 const REQUEST: &str = "run \"./program serve\" network=ip\ncluster servers=1 clients=1\nclock s1 rate 2\n\
                        exec c1 \"./program ask\"\nwait 1s\nkill s1\nrestart s1\nwait 1s\n";
-const THREADS: &str = "run \"sleep 1000\" network=ip threads=scripted\n\
-                       stall s1 for 5ms at \"syscall write\"\nstall s1 for 2ms at \"count\" hit 2\n\
-                       cluster servers=1\nexec s1 \"./program threads\" within 100s\n";
 
 fn program() -> Project {
     Project::with_program("program", "cc -pthread -w tests/supervisor/syscall_log/program.c")
@@ -105,11 +104,18 @@ fn a_power_loss_cuts_off_a_syscall() {
 #[test]
 fn threads_stalls_and_forks_run_as_without_the_log() {
     let directory = program();
-    let random =
-        "run \"sleep 1000\" network=ip threads=random\ncluster servers=1\nexec s1 \"./program threads\" within 100s\n";
-    checked_log(master_in, &directory, random, 0);
-    let log = checked_log(master_in, &directory, THREADS, 0);
-    assert_eq!(log.matches(", \"\", 0) = 0").count(), 600);
+    let rounds = 200 / one_of(10);
+    let script = |mode: &str| {
+        format!(
+            "run \"sleep 1000\" network=ip threads={mode}\ncluster servers=1\n\
+             exec s1 \"./program threads {rounds}\" within 100s\n"
+        )
+    };
+    let scripted = "scripted\nstall s1 for 5ms at \"syscall write\"\nstall s1 for 2ms at \"count\" hit 2";
+    let modes = sample(2, [scripted, "random"]);
+    let logs: Vec<_> = modes.map(|mode| checked_log(master_in, &directory, &script(mode), 0)).collect();
+    let log = &logs[0];
+    assert_eq!(log.matches(", \"\", 0) = 0").count(), 3 * rounds);
     for part in ["\"\", 0) = 0 <0.005000>", "[\"echo\", \"replaced\"], ...) = 0"] {
         assert!(log.contains(part), "{part}: {log}");
     }

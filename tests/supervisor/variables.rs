@@ -4,7 +4,7 @@ use std::os::unix::fs::symlink;
 
 use test_needs::needs;
 
-use super::setup::output_of;
+use super::setup::{output_of, sample};
 use crate::support::binary::{Run, stdout_of};
 use crate::support::hosts::master_on;
 use crate::support::project::Project;
@@ -15,7 +15,7 @@ fn preloaded_on(host: &str, time: &str) -> String {
     symlink("/bin/sh", directory.join("own-shell")).unwrap();
     let script = r#"run "own-shell -c 'echo up; read line'" network=ip ready=up env="LD_PRELOAD=./program LOADED=loaded PATH=."
 cluster servers=1
-exec s1 "/bin/true"
+exec s1 "/bin/true" within 60s
 "#;
     stdout_of(&Run::begin(master_on(host, directory.path()).args(["--time", time]), script).end());
     directory.read("loaded")
@@ -24,7 +24,7 @@ exec s1 "/bin/true"
 #[needs(cc, ptrace)]
 #[test]
 fn only_the_program_and_its_commands_preload_a_library() {
-    for host in ["plain", "docker"] {
+    for host in sample(2, ["plain", "docker"]) {
         assert_eq!(preloaded_on(host, "virtual"), "own-shell\ntrue\n");
     }
 }

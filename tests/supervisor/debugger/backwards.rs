@@ -79,7 +79,7 @@ fn steps_go_backwards_through_lazy_binding() {
 #[test]
 fn a_rebuilt_program_ends_the_session() {
     let project = c_project("\"./p crash\"", "wait 1s");
-    let other = project_with("", "cc -O1 -w -pthread", "subject.c");
+    let other = project_with("", "cc -w -pthread", "subject.c");
     let commands = format!("shell mv {} p; reverse-continue", quoted(other.join("p")));
     assert_in_order(
         &run(master(&project, "debug s.txt --").args(batch(&commands))),

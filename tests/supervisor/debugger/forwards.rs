@@ -2,7 +2,8 @@
 
 use test_needs::needs;
 
-use super::{batch, c_project, debug, gdb, master, run};
+use super::{WITHOUT_SYSTEM_SYMBOLS, batch, c_project, debug, gdb, master, run};
+use crate::supervisor::setup::sample;
 use crate::support::hosts::master_on;
 use crate::support::project::Project;
 use crate::support::pseudo_terminal::seen::Seen;
@@ -12,12 +13,13 @@ use crate::support::waiting::with_limit_from;
 #[needs(cc, gdb, ptrace)]
 #[test]
 fn gdb_starts_at_the_crash_wherever_the_process_is() {
-    for (program, lines) in [
+    let cases = [
+        ("\"./p child\" folder={copy}", "wait 2s\nexec s1 \"false\""),
         ("\"./p crash\"", "wait 2s"),
         ("\"sh -c './p crash; exit 1'\" folder={project}", "wait 2s"),
-        ("\"./p child\" folder={copy}", "wait 2s\nexec s1 \"false\""),
         ("\"sleep 9\"", "exec s1 \"./p crash\""),
-    ] {
+    ];
+    for (program, lines) in sample(4, cases) {
         let output = gdb(&c_project(program, lines), "", "bt; print other");
         assert_in_order(&output, &["// crashes", " in main ", "$1 = 4", "is about to die of SIGSEGV, at 1.25"]);
     }
@@ -34,7 +36,7 @@ fn an_expected_crash_of_an_earlier_command_is_not_the_failure() {
 #[test]
 fn a_time_or_a_line_selects_the_state() {
     let project = c_project("\"./p crash\"", "wait 600ms\nwait 200ms\nkill s1\nwait 1s");
-    for (point, value) in [("249ms", 0), ("251ms", 1), ("4", 2), ("5", 3), ("1.5s", 3)] {
+    for (point, value) in sample(3, [("251ms", 1), ("249ms", 0), ("4", 2), ("5", 3), ("1.5s", 3)]) {
         assert_in_order(&gdb(&project, &format!("s1 --at {point}"), "print other"), &[&format!("$1 = {value}\n")]);
     }
 }
@@ -115,7 +117,8 @@ fn time_in_the_debugger_does_not_count_towards_the_step_limit() {
 #[test]
 fn ctrl_c_stops_a_program_that_computes_and_not_the_session() {
     let project = c_project("\"./p compute\"", "wait 500ms\nwait 1s");
-    let mut terminal = Seen::start("dumb", &master(&project, "debug s.txt --at 4 -- -nx"));
+    let mut command = master(&project, "debug s.txt --at 4 -- -nx -iex");
+    let mut terminal = Seen::start("dumb", command.arg(WITHOUT_SYSTEM_SYMBOLS));
     terminal.wait_for("(gdb) ");
     terminal.press("watch count\ncontinue\n");
     terminal.wait_for("New value = 1");
@@ -144,7 +147,7 @@ fn a_default_container_lacks_only_going_backwards() {
 #[needs(sed, gdb, ptrace)]
 #[test]
 fn a_maelstrom_program_can_be_stopped_before_init() {
-    let project = Project::with_script("run \"sh echo.sh\"\ncluster servers=2\nworkload echo time=100ms\n");
+    let project = Project::with_script("run \"sh echo.sh\"\ncluster servers=2\nwait 100ms\n");
     std::fs::copy("tests/maelstrom/echo.sh", project.join("echo.sh")).unwrap();
     let output = gdb(&project, "s2 --at start", "set breakpoint pending on; break write; continue; x/s $rsi");
     assert_in_order(&output, &["init_ok", "on s2 starts"]);

@@ -9,6 +9,9 @@ use std::process::{Command, Output};
 use crate::support::binary::{Run, master_in};
 use crate::support::project::Project;
 
+/// If the host has debug information for its C library, reading that takes half of a session.
+const WITHOUT_SYSTEM_SYMBOLS: &str = "set debug-file-directory";
+
 /// Returns a project with the script `s.txt` and the program `p`.
 fn project_with(script: &str, compiler: &str, source: &str) -> Project {
     let project = Project::with_program("p", &format!("{compiler} tests/supervisor/debugger/{source}"));
@@ -43,7 +46,8 @@ fn gdb(project: &Project, options: &str, commands: &str) -> String {
 
 /// Returns the arguments of gdb for commands that are separated by semicolons.
 fn batch(commands: &str) -> Vec<&str> {
-    ["-nx", "-batch"].into_iter().chain(commands.split("; ").flat_map(|command| ["-ex", command])).collect()
+    let options = ["-nx", "-batch", "-iex", WITHOUT_SYSTEM_SYMBOLS];
+    options.into_iter().chain(commands.split("; ").flat_map(|command| ["-ex", command])).collect()
 }
 
 fn run(command: &mut Command) -> String {

@@ -6,6 +6,7 @@ use std::process::Command;
 use test_needs::needs;
 
 use super::{batch, c_project, debug, master, run, text};
+use crate::supervisor::setup::sample;
 use crate::support::binary::Run;
 use crate::support::messages::assert_output;
 use crate::support::project::Project;
@@ -31,7 +32,7 @@ fn a_core_file_has_each_thread_once_and_outlives_the_node() {
 fn a_shell_has_a_copy_of_the_files_before_and_after_a_power_loss() {
     let lines = "exec s1 \"sh -c 'echo t > /tmp/own'\"\ncrash s1\nrestart s1\nexec s1 \"cat {data}/file\"";
     let project = c_project("\"./p recover {data}/file\"", lines);
-    for (line, content) in [(4, "su"), (5, "s"), (6, "ssu")] {
+    for (line, content) in sample(2, [(4, "su"), (6, "ssu"), (5, "s")]) {
         let output =
             debug(&project, &format!("s1 --at {line} --shell -- -c"), &["cat data/file tmp/own; ls tmp; rm data/file"]);
         assert!(output.starts_with(&format!("{content}t\nown\nstopped: ")), "{output}");
@@ -74,7 +75,7 @@ fn an_editor_needs_only_the_socket_which_is_private() {
 fn a_run_that_does_not_repeat_is_reported() {
     let script = "run \"sleep 9\" network=ip\ncluster servers=1\nexec s1 \"sh -c 'echo x >> runs; cat runs'\"\nexec s1 \"true\"\n";
     let project = Project::with_script(script);
-    for tool in ["--core core", "--shell"] {
+    for tool in sample(2, ["--shell", "--core core"]) {
         assert_in_order(&run(&mut master(&project, &format!("debug s.txt {tool}"))), &["differs from its first run"]);
     }
 }

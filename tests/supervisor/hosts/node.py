@@ -1,4 +1,7 @@
-"""Uses what a node has from its namespaces, and fds that the supervisor must duplicate. Prints every result."""
+"""Uses what a node has from its namespaces, and fds that the supervisor must duplicate. Prints every result.
+
+The argument is the number of rounds of a busy process.
+"""
 
 import ctypes
 import errno
@@ -9,6 +12,7 @@ import signal
 import socket
 import struct
 import subprocess
+import sys
 import time
 from pathlib import Path
 
@@ -104,17 +108,17 @@ def directories():
 def order_of_processes():
     reader, writer = os.pipe()
     signal.signal(signal.SIGALRM, lambda *_: os.write(writer, b"!"))
-    for name in (b"a", b"b"):
+    for name, rounds in ((b"a", int(sys.argv[1])), (b"b", 15)):
         if os.fork() == 0:
             signal.setitimer(signal.ITIMER_REAL, 0.001, 0.001)
-            for count in range(200):
+            for count in range(rounds):
                 os.stat("/run/.")
                 os.access("/run/missing", os.R_OK)
                 os.getuid(), os.getcwd(), os.listdir(DATA), socket.socket().close()
                 os.write(writer, name)
                 for _ in range(60):
                     os.getppid()
-                if count > 190:
+                if count > rounds - 10:
                     time.sleep(0.001)
             os._exit(0)
     yield os.wait(), os.wait(), os.read(reader, 9999)

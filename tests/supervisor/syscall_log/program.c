@@ -24,7 +24,7 @@
 
 static char buffer[3000000];
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static int ends[2], counter;
+static int ends[2], counter, rounds = 1;
 
 static void on_signal(int number) { write(ends[1], "!", 1); }
 
@@ -82,7 +82,7 @@ static void signals(void) {
 }
 
 static void *count(void *unused) {
-    for (int round = 0; round < 200; round++) {
+    for (int round = 0; round < rounds; round++) {
         pthread_mutex_lock(&lock);
         counter += write(2, "", 0) + 1;
         pthread_mutex_unlock(&lock);
@@ -145,7 +145,7 @@ int main(int argc, char **argv) {
     umask(022);
     if (!strcmp(argv[1], "files") && !chdir(argv[2])) files();
     if (!strcmp(argv[1], "signals")) signals();
-    if (!strcmp(argv[1], "threads")) threads();
+    if (!strcmp(argv[1], "threads")) rounds = atoi(argv[2]), threads();
     if (!strcmp(argv[1], "serve")) serve();
     if (!strcmp(argv[1], "ask")) ask();
     if (!strcmp(argv[1], "maelstrom")) maelstrom();
