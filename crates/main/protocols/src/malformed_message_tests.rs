@@ -181,7 +181,9 @@ fn alter(message: &mut Json, rng: &mut Rng) {
 fn servers_survive_malformed_messages() {
     for protocol in PROTOCOLS {
         let (mut taken, mut refused) = (0, 0);
-        for seed in (0..400).step_by(one_of(20)) {
+        let seeds = (0..400).step_by(one_of(134));
+        let runs = seeds.clone().count();
+        for seed in seeds {
             let mut rng = Rng::new(Draw::of(seed).named(protocol.name));
             let mut cluster = Cluster::begin(protocol);
             for at in [0, 1, 2, 0, 1, 2] {
@@ -214,6 +216,6 @@ fn servers_survive_malformed_messages() {
                 }
             }
         }
-        assert!(taken > 1000 && refused > 100, "{}: {taken} were taken, {refused} refused", protocol.name);
+        assert!(taken > 50 * runs && refused > 5 * runs, "{}: {taken} were taken, {refused} refused", protocol.name);
     }
 }

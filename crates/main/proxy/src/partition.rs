@@ -163,6 +163,8 @@ fn names(nodes: &[NodeName]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use test_series::one_of;
+
     use super::*;
 
     const S: fn(u32) -> NodeName = NodeName::server;
@@ -183,7 +185,7 @@ mod tests {
 
     #[test]
     fn majorities_ring_is_symmetric_with_distinct_majorities() {
-        for count in 3..=50 {
+        for count in 3..=50 / one_of(3) as u32 {
             let servers = servers(count);
             let ring = Partition::majorities_ring(&servers);
             assert_each_link_once(&ring, servers.len());

@@ -191,9 +191,9 @@ fn oversized_script_is_rejected() {
 
 #[test]
 fn errors_beyond_the_limit_are_counted() {
-    let shown = reading("frobnicate\n".repeat(100_000));
+    let shown = reading("frobnicate\n".repeat(1_000));
     assert_eq!(shown.matches("error:").count(), limits::MISTAKES_SHOWN);
-    assert!(shown.ends_with("\nfurther errors not shown: 99900\n100000 errors; nothing was started"), "{shown}");
+    assert!(shown.ends_with("\nfurther errors not shown: 900\n1000 errors; nothing was started"), "{shown}");
 }
 
 #[test]

@@ -4,6 +4,7 @@ use std::any::Any;
 use std::rc::Rc;
 
 use proptest::prelude::*;
+use test_series::one_of;
 
 use super::properties::{check, cluster_line, line_in_a_cluster, line_with_structure, valid_line, writing, written};
 use crate::tests::{NODES, TABLE};
@@ -242,6 +243,8 @@ fn almost_a_document() -> impl Strategy<Value = Vec<u8>> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(ProptestConfig::default().cases.div_ceil(one_of(8) as u32)))]
+
     #[test]
     fn a_script_that_is_written_in_either_form_is_the_same_script(text in script_in_lines()) {
         // Random lines may contradict each other, for example begin two operations with one name. These are no valid

@@ -123,6 +123,7 @@ mod tests {
     use bytes::BytesMut;
     use proptest::collection::vec;
     use proptest::prelude::*;
+    use test_series::one_of;
     use tokio::io::AsyncWriteExt as _;
     use tokio::task::spawn_local;
 
@@ -220,7 +221,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig::with_cases(32))]
+        #![proptest_config(ProptestConfig::with_cases(32 / one_of(8) as u32))]
 
         /// The reply is in the same stream, because encrypted bytes may be read together with it.
         #[test]

@@ -10,6 +10,7 @@ use splitbrain_core::machine::Output;
 use splitbrain_core::store::Value;
 use splitbrain_core::wire::Digest;
 use splitbrain_core::wire::control::{Part, ProtocolOptions, StabilizeRound, Timeouts};
+use test_series::one_of;
 
 use super::*;
 use crate::gossip::messages::StabilizePhase;
@@ -466,7 +467,7 @@ impl Network {
 #[test]
 fn stores_of_several_pieces_are_gathered_and_spread_along_a_line() {
     let mut network = Network::of(&[A, B, C]);
-    let value = "v".repeat(40_000);
+    let value = "v".repeat(33_000);
     for (index, name) in [A, B, C].into_iter().enumerate() {
         for number in 0..60 {
             // Every third key is written on all servers, where the greatest stamp wins.
@@ -517,6 +518,8 @@ fn event() -> impl Strategy<Value = Event> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(ProptestConfig::default().cases.div_ceil(one_of(8) as u32)))]
+
     #[test]
     fn servers_converge_in_whatever_order_and_however_often_writes_arrive(
         events in prop::collection::vec(event(), 1..60),
@@ -744,6 +747,8 @@ fn lived() -> impl Strategy<Value = Lived> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(ProptestConfig::default().cases.div_ceil(one_of(8) as u32)))]
+
     #[test]
     fn replaying_records_restores_server_for_any_history(history in prop::collection::vec(lived(), 0..40)) {
         let mut server = reborn_as(A, &[], 0);

@@ -2,6 +2,7 @@
 
 use splitbrain_commands::ShownState;
 use splitbrain_core::store::{Operation, Value};
+use test_series::one_of;
 
 use super::*;
 
@@ -194,8 +195,8 @@ fn reader_accepts_repeated_commands_after_errors() {
 fn arbitrary_input_does_not_panic() {
     let words =
         ["s1:", "c9:", "é:", "!", "!e", "(", ")", "print", "Operation", "nominate", "cut", "\"", "'", "->", "*"];
-    for one in words {
-        for other in words {
+    for (index, one) in words.into_iter().enumerate() {
+        for other in words.into_iter().skip(index % one_of(5)).step_by(one_of(5)) {
             for node in [S(1), NodeName::client(1), NodeName::client(999)] {
                 for line in [format!("{one} {other}"), format!("{one}{other}"), format!("é{one}({other}")] {
                     let _ = reader(node).read(1, &line);

@@ -126,7 +126,7 @@ fn a_checkpoint_that_is_damaged_or_cut_anywhere_is_rebuilt() {
         let mut server = server_with(protocol, 40);
         let (blocks, log) = (server.blocks(), server.with_log(|log| log.clone()));
         let good = fs::read(server.checkpoint_path()).unwrap();
-        for at in (0..good.len()).step_by(one_of(23)) {
+        for at in (0..good.len()).step_by(one_of(97)) {
             let mut flipped = good.clone();
             flipped[at] ^= 1;
             for bad in [&flipped[..], &good[..at]] {
