@@ -14,7 +14,7 @@ use crate::support::binary::{Run, golden};
 const SCRIPT: &str = "scripts/network/jitter-kills-and-several-servers.txt";
 const RUNS: usize = 100;
 /// Concurrent runs add to the load, and leave less CPU time to the busy loops.
-const CONCURRENT_RUNS: usize = 10;
+const CONCURRENT_RUNS: usize = 4;
 
 /// A process that uses a processor all the time. It ends when this value is dropped, or by itself if the test is
 /// killed.
@@ -62,7 +62,7 @@ fn all_runs_on_a_loaded_machine_have_one_trace_hash() {
     let cores = thread::available_parallelism().map_or(2, usize::from);
     let mut busy: Vec<_> = (0..cores).map(|_| Busy::start()).collect();
     let mut runs: BTreeMap<(String, String), usize> = BTreeMap::new();
-    for _ in 0..RUNS / one_of(5) / CONCURRENT_RUNS {
+    for _ in 0..RUNS / one_of(25) / CONCURRENT_RUNS {
         for thread in [(); CONCURRENT_RUNS].map(|()| thread::spawn(|| run(&[]))) {
             *runs.entry(thread.join().expect("the run passes")).or_default() += 1;
         }

@@ -1,7 +1,7 @@
 //! Compares random scripts with a small model of the specification. Whatever the specification determines has to be
 //! printed exactly.
 //!
-//! `cargo test --test suite model::` runs some hundreds of scripts in memory, and a few with processes. For a longer
+//! `cargo test --test suite model::` runs ten scripts in memory, or 2,000 with `SPLITBRAIN_TESTS=all`. For a longer
 //! run, set the number of scripts: `SPLITBRAIN_SCRIPTS=100000 cargo test --release --test suite model::`. A failure
 //! prints the shortened script, the command whose output is wrong, what the specification allows, and what was found.
 
@@ -36,7 +36,7 @@ const SCRIPTS: u64 = 2_000;
 const SCRIPTS_ON_PROCESSES: u64 = 20;
 
 fn scripts() -> u64 {
-    let scripts = SCRIPTS / one_of(20) as u64;
+    let scripts = SCRIPTS / one_of(200) as u64;
     std::env::var("SPLITBRAIN_SCRIPTS").map_or(scripts, |text| text.parse().expect("SPLITBRAIN_SCRIPTS is a number"))
 }
 

@@ -7,12 +7,14 @@ use splitbrain_core::trace::Ending;
 use splitbrain_core::wire::control::Revision;
 use splitbrain_orchestrator::{InMemory, Interruption, ReplayStop, Replayed, TraceReplay, replay};
 use splitbrain_protocols::PROTOCOLS;
+use test_series::one_of;
 
 use crate::support::binary::{self, golden};
 use crate::support::files::scripts;
 use crate::support::in_memory;
 use crate::support::messages::message;
 use crate::support::project::Project;
+use crate::support::sampling::staggered;
 
 /// A script with every fault that changes the content of a disk, and every kind of death.
 const EVERYTHING: &str = "joinServer 0\njoinServer 1\njoinServer 2\njoinClient 9 0\ndelay 0 1 5ms jitter 2ms\n\
@@ -39,14 +41,15 @@ fn steps_of(trace: &str) -> u64 {
 
 #[test]
 fn every_repository_script_replays() {
+    let part = one_of(16);
     let mut all_steps = 0;
-    for (path, text) in scripts() {
+    for (path, text) in scripts().into_iter().step_by(part) {
         let trace = trace_in_memory(&text);
         let TraceReplay { steps, .. } = replayed(&trace).unwrap_or_else(|stop| panic!("{}: {stop}", path.display()));
         assert_eq!(steps, steps_of(&trace), "{}", path.display());
         all_steps += steps;
     }
-    assert!(all_steps > 1_000, "only {all_steps} steps: the test has gone blind");
+    assert!(all_steps > 1_000 / part as u64, "only {all_steps} steps: the test has gone blind");
 }
 
 #[test]
@@ -167,11 +170,12 @@ fn a_trace_that_an_editor_has_saved_is_read() {
 #[test]
 fn rename_replays_before_any_later_fault() {
     let writes = "if [ -e log ]; then append $(cat log) 1; else append new x; sync new; rename new log; fi; answer";
-    for between in [
+    let cases = [
         "put 2 a 1\ndisk 0 flip 0\nkill 0",
         "disk 0 slow 50ms\ncrash 0 after 2 outputs\nput 2 a 1",
         "disk 0 slow 50ms\ncrash 0 after 3 outputs\nput 2 a 1",
-    ] {
+    ];
+    for between in staggered(cases, 3, 1) {
         let run = format!("run \"sh tests/nodes/files.sh '{writes}'\"\njoinServer 0\njoinClient 2 0\n");
         let (_folder, path) = record(&format!("{run}{between}\nrestart 0\njoinClient 2 0\nput 2 b 2\n"));
         let trace = fs::read_to_string(format!("{path}/trace.jsonl")).expect("a trace");

@@ -3,6 +3,8 @@
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
+use crate::support::in_memory::output_in_memory;
+use crate::support::sampling::staggered;
 
 const RAFT: &str = "cluster servers=3 clients=1 protocol=raft\nput c1 a 1\nwait 1s\nlet old = leader\n";
 const SLEEPERS: &str = "run \"sleep 1000\" network=ip\ncluster servers=2\n";
@@ -10,9 +12,9 @@ const SLEEPERS: &str = "run \"sleep 1000\" network=ip\ncluster servers=2\n";
 /// Runs `start` followed by the lines of each case, and asserts the exit code and a part of the output.
 fn assert_cases(start: &str, cases: &[(&str, i32, &str)]) {
     for (lines, code, part) in cases {
-        let output = Run::start(&[], format!("{start}{lines}\n")).end();
-        let printed = golden(&output);
-        assert!(output.status.code() == Some(*code) && printed.contains(part), "{lines}\n{printed}");
+        let script = format!("{start}{lines}\n");
+        let printed = if start == RAFT { output_in_memory(&script) } else { golden(&Run::start(&[], script).end()) };
+        assert!(printed.starts_with(&format!("exit code: {code}\n")) && printed.contains(part), "{lines}\n{printed}");
     }
 }
 
@@ -86,18 +88,16 @@ fn lines_without_a_meaning_are_refused() {
 #[test]
 fn a_command_shows_the_state_of_any_program() {
     let count = "expect exec s1 \"sh -c 'echo >> {data}/n; wc -l < {data}/n'\" == 0 within 5s every 2s";
-    assert_cases(
-        SLEEPERS,
-        &[
-            ("snapshot a exec=\"echo x\"", 0, "s1, s2: output of 1 line\n"),
-            ("kill s2\nsnapshot a exec=\"echo {name}\"", 0, "  s1\ns2: dead\n"),
-            ("snapshot a exec=\"true\"", 0, "printed nothing"),
-            ("snapshot a exec=\"false\"", 1, "`false`"),
-            ("kill all\nsnapshot a exec=\"echo x\"", 5, "captures nothing"),
-            ("expect exec all \"echo {name}\" != s2", 1, "on s2"),
-            (count, 1, "the output \"4\""),
-        ],
-    );
+    let cases = [
+        ("snapshot a exec=\"echo x\"", 0, "s1, s2: output of 1 line\n"),
+        ("kill s2\nsnapshot a exec=\"echo {name}\"", 0, "  s1\ns2: dead\n"),
+        ("snapshot a exec=\"true\"", 0, "printed nothing"),
+        ("snapshot a exec=\"false\"", 1, "`false`"),
+        ("kill all\nsnapshot a exec=\"echo x\"", 5, "captures nothing"),
+        ("expect exec all \"echo {name}\" != s2", 1, "on s2"),
+        (count, 1, "the output \"4\""),
+    ];
+    assert_cases(SLEEPERS, &staggered(cases, 3, 0));
     assert_cases(SLEEPERS.trim_end(), &[(" timeout=1s", 5, "`timeout` reaches only")]);
 }
 

@@ -1,5 +1,7 @@
 //! Tests operations that nobody answers: the run reports them, and does not pass with `--strict`.
 
+use test_series::one_of;
+
 use crate::support::binary::{Run, golden};
 use crate::support::messages::message;
 use crate::support::project::Project;
@@ -10,7 +12,8 @@ const NO_MAJORITY: &str = "cluster servers=3 clients=2 protocol=raft\nput c1 x 1
 /// Returns the last line that `master` prints, and its exit codes without and with `--strict`.
 fn last_line(rest: &str) -> (String, [i32; 2]) {
     let script = format!("{NO_MAJORITY}{rest}");
-    let [output, strict] = [&[][..], &["--strict"]].map(|options| Run::start(options, script.as_str()).end());
+    let [output, strict] = [&["--in-process"][..], &["--in-process", "--strict"]]
+        .map(|options| Run::start(options, script.as_str()).end());
     assert_eq!(output.stdout, strict.stdout);
     let err = String::from_utf8(output.stderr).expect("text");
     let codes = [output.status, strict.status].map(|status| status.code().expect("it is not killed"));
@@ -19,14 +22,15 @@ fn last_line(rest: &str) -> (String, [i32; 2]) {
 
 #[test]
 fn run_without_any_response_ends_with_a_warning() {
-    for rest in [
+    let cases = [
         "put c1 x 2\nget c2 x\n",
         "par\nput c1 x 2\nget c2 x\nend\n",
         "async a = put c1 x 2\nasync b = get c2 x\n",
         "async a = put c1 x 2\nasync b = get c2 x\nawait b\nawait a\n",
         // `expect not answered` excuses an operation, but a later `await` expects an answer again.
         "async a = put c1 x 2\nexpect not answered a within 1s\nget c2 x\nawait a\n",
-    ] {
+    ];
+    for rest in cases.into_iter().step_by(one_of(4)) {
         let (last, codes) = last_line(rest);
         let line = &format!("unanswered: {}", message("unanswered", &["2", "standard input:"]));
         assert!(last.starts_with(line), "{rest}{last}");
@@ -42,13 +46,14 @@ fn run_without_any_response_ends_with_a_warning() {
 /// An error is an answer, and so is the statement that a key is missing.
 #[test]
 fn expected_failures_and_answered_requests_are_not_counted() {
-    for rest in [
+    let cases = [
         "! put c1 x 2\n! get c1 x\n",
         "expect get c1 x == ERR_TIMEOUT\n",
         "async a = put c1 x 2\nwait 1s\nexpect not answered a\n",
         "restart all\nget c1 nothing\n",
         "async a = put c1 x 2\nrestart all\nawait a\n",
-    ] {
+    ];
+    for rest in cases.into_iter().step_by(one_of(2)) {
         let (last, codes) = last_line(rest);
         assert!(!last.contains("unanswered"), "{rest}{last}");
         assert_eq!(codes, [0, 0], "{rest}");

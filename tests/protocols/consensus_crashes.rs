@@ -178,7 +178,10 @@ fn crash_sweep_detects_a_message_sent_before_its_sync() {
 fn an_answer_before_its_sync_is_found_where_all_servers_crash() {
     for family in FAMILIES {
         let (_, protocol) = family.harmful.iter().find(|(kind, _)| *kind == "write_ok").expect("it is among them");
-        let found = loop_over(Whose::Everybodys, &SLOW_LEADER, protocol, 1).expect_err("it is not found");
+        // The scenario's leader, s3, sends the answers.
+        let points = (1..).map(|outputs| Point { whose: Whose::Everybodys, server: 3, outputs });
+        let mut verdicts = points.map_while(|point| point.judge(&SLOW_LEADER, protocol));
+        let found = verdicts.find_map(Result::err).expect("it is found").text;
         assert!(found.contains("was acknowledged, and s1 lacks it"), "{found}");
     }
 }

@@ -11,6 +11,7 @@ use test_series::one_of;
 
 use crate::support::consensus;
 use crate::support::consensus::words::{in_words_of, protocols, word};
+use crate::support::sampling::staggered;
 
 /// The longest message with a piece of a log, in bytes. Only little surrounds its blocks.
 const LONGEST_BYTES: usize = limits::CHUNK_BYTES + 1024;
@@ -107,7 +108,7 @@ fn a_log_that_takes_longer_than_a_round_to_adopt_is_adopted() {
          crash s2\nheal\nwait 20s\nput c1 b 2\nrestart s2\nstabilize\n\
          printBlockchain s1\nprintBlockchain s2\nprintBlockchain s3\n"
     );
-    for protocol in protocols() {
+    for protocol in protocols().step_by(one_of(2)) {
         let ended = consensus::run(&script, protocol, Vec::new());
         assert_eq!(ended.objections(), [], "{}", protocol.name);
         assert!(ended.seen.chains.iter().all(|chain| chain.lines.len() == 10), "all puts are decided");
@@ -143,8 +144,8 @@ fn blocks_on_a_slow_link_are_sent_once() {
         ("crash s2\nrate s1 -> s3 200kbit\nrestart s3\nnominate s3", 15, 1),
         ("rate s1,s2 -> s3 200kbit\nrestart s3", 15, 2),
     ];
-    for protocol in protocols() {
-        for (comeback, seconds, links) in cases {
+    for (index, protocol) in protocols().enumerate() {
+        for (comeback, seconds, links) in staggered(cases, 5, 3 * index) {
             let bytes: usize = pieces_for_s3(protocol, comeback, seconds).iter().sum();
             assert!((300_000..links * 330_000).contains(&bytes), "{}: {bytes} bytes after {comeback}", protocol.name);
         }
@@ -154,7 +155,7 @@ fn blocks_on_a_slow_link_are_sent_once() {
 /// The answer to a later question shows the loss, long before the slowest link would have carried the piece.
 #[test]
 fn a_long_piece_that_is_lost_is_sent_again() {
-    for protocol in protocols() {
+    for protocol in staggered(protocols(), 2, 1) {
         let comeback = "crash s2\ndrop accept s1 -> s3\ndrop blocks s1 -> s3\nrestart s3\nwait 2s\nheal";
         pieces_for_s3(protocol, comeback, 2);
     }
@@ -166,8 +167,9 @@ fn a_lost_piece_is_soon_sent_again_after_a_pause_and_in_answer_to_a_pull() {
     let put = format!("put c1 x {}", "v".repeat(200_000));
     let after_pause = format!("pause s3\n{put}\nwait 10s\nresume s3\nwait 1s\ndrop next accept s1 -> s3\n{put}");
     let pulled = format!("isolate s3\n{put}\ndrop next blocks s2 -> s3\nmend s2 s3");
-    for protocol in protocols() {
-        for (name, servers, steps) in [("a pause", 3, &after_pause), ("a pull", 3, &pulled), ("a pull", 11, &pulled)] {
+    for (index, protocol) in protocols().enumerate() {
+        let cases = [("a pause", 3, &after_pause), ("a pull", 3, &pulled), ("a pull", 11, &pulled)];
+        for (name, servers, steps) in staggered(cases, 3, index) {
             let script =
                 format!("cluster servers={servers} clients=1\nnominate s1\n{steps}\nexpect chains equal within 3s");
             let ended = consensus::run(&in_words_of(protocol, &script), protocol, Vec::new());

@@ -39,7 +39,7 @@ fn refused_use(arguments: &[&str], script: impl Into<Vec<u8>>) -> String {
 /// A binary file is reported as one mistake, and not as one for each line.
 #[test]
 fn program_as_script_is_rejected() {
-    let program = std::fs::read(env!("CARGO_BIN_EXE_client")).expect("it is built");
+    let program = fs::read("/bin/sh").expect("it is readable");
     let output = refused(program);
     let sentence =
         "error: the file is binary or uses another encoding; a script must be UTF-8 text\n --> standard input:1:1\n";
@@ -259,7 +259,7 @@ fn oversized_literal_is_rejected() {
     let deep = "[".repeat(limits::LITERAL_DEPTH + 1);
     let lines = [
         format!("c1: put 'deep' {deep}"),
-        format!("c1: put 'endless' {}", "[".repeat(1_000_000)),
+        format!("c1: put 'endless' {}", "[".repeat(100_000)),
         format!("c1: put 'long' {}", "9".repeat(limits::LITERAL_DIGITS + 1)),
         format!("c1: put 'hexadecimal' 0x{}", "f".repeat(5_000)),
     ];

@@ -53,7 +53,12 @@ cases! {
     second_document_is_rejected: refused("---\nsteps: [stabilize]\n---\nsteps: [heal]\n");
     duplicate_key_is_rejected: refused("steps: [stabilize]\ncluster: {servers: 1}\nsteps: []\n");
     yaml_directive_is_rejected: refused("%YAML 1.1\n---\nsteps: []\n");
-    oversized_document_is_rejected: refused(format!("steps:\n{}", "  - stabilize\n".repeat(5_000_000 / 14)));
+    oversized_document_is_rejected: {
+        // Wide characters reach the limit with less to parse.
+        let comment = format!("# {}\n", "🦀".repeat(1_000));
+        let comments = comment.repeat(limits::YAML_BYTES / comment.len());
+        refused(format!("steps:\n{comments}{}", "  - stabilize\n".repeat(1_000)))
+    };
 }
 
 // Features of YAML that scripts do not support.

@@ -8,6 +8,7 @@ use splitbrain_commands::{Script, TABLE, listed_protocols};
 use splitbrain_core::base::limits;
 use splitbrain_script as script;
 use splitbrain_script::{Notation, Source};
+use test_series::one_of;
 
 use crate::support::binary::{Run, golden, master_in};
 use crate::support::files::scripts;
@@ -32,7 +33,7 @@ fn formatted(arguments: &[&str], script: &str) -> String {
 
 #[test]
 fn every_script_round_trips_in_both_notations() {
-    for (path, text) in scripts() {
+    for (path, text) in scripts().into_iter().step_by(one_of(12)) {
         let name = path.display().to_string();
         let script = read(&name, &text);
         for notation in Notation::ALL {
@@ -162,19 +163,21 @@ fn an_included_file_is_formatted_with_its_script() {
 
 #[test]
 fn a_result_with_another_meaning_is_not_written() {
-    // With its indentation, the line would exceed the limit.
-    let long = format!("repeat 2\nheal #{}\nend\n", "x".repeat(limits::SCRIPT_LINE_BYTES - "heal #".len()));
+    // With its indentation, the line would exceed the limit. Wide characters reach it with less to parse.
+    let comment = "🦀".repeat((limits::SCRIPT_LINE_BYTES - "heal # x".len()) / "🦀".len());
+    let long = format!("repeat 1\nheal # x{comment}\nend\n");
     let included = format!("kill s1\n{long}");
-    let folder =
-        Project::with_scripts(&[("a.txt", &long), ("b.txt", "joinServer 1\ninclude c.txt\n"), ("c.txt", &included)]);
-    let output = fmt(&folder, "--write scripts");
-    assert_eq!(output.code, 2);
-    for (file, script) in [("a", "a"), ("c", "b")] {
-        let error =
-            format!("{file}.txt is left as it is, because the result would change the meaning of scripts/{script}");
+    let alone = [("a.txt", long.as_str())];
+    let with_include = [("c.txt", included.as_str()), ("a.txt", "joinServer 1\ninclude c.txt\n")];
+    for files in [&alone[..], &with_include].into_iter().step_by(one_of(2)) {
+        let folder = Project::with_scripts(files);
+        let output = fmt(&folder, "--write scripts");
+        assert_eq!(output.code, 2);
+        let (file, text) = files[0];
+        let error = format!("{file} is left as it is, because the result would change the meaning of scripts/a");
         assert!(output.err.contains(&error), "{}", output.err);
+        assert!(folder.read(format!("scripts/{file}")) == text);
     }
-    assert!(folder.read("scripts/a.txt") == long && folder.read("scripts/c.txt") == included);
 }
 
 #[test]

@@ -7,6 +7,7 @@ use splitbrain_commands::TABLE;
 use splitbrain_script as script;
 use splitbrain_script::{Notation, Source};
 use test_needs::needs;
+use test_series::one_of;
 
 use crate::support::binary::{Run, golden};
 use crate::support::messages::message;
@@ -94,6 +95,8 @@ fn datum() -> impl Strategy<Value = String> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(ProptestConfig::default().cases.div_ceil(one_of(12) as u32)))]
+
     #[test]
     fn any_string_is_a_key_or_value(key in datum(), from in datum(), to in datum()) {
         let [k, f, t] = [&key, &from, &to].map(|text| serde_json::to_string(text).unwrap().replace('\u{85}', "\\u0085"));

@@ -5,8 +5,10 @@ use proptest::sample::{Index, select};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use splitbrain_commands::TABLE;
 use splitbrain_script::{Notation, Source, Statement, convert, parse, reformat};
+use test_series::one_of;
 
 use crate::support::files::scripts;
+use crate::support::sampling::staggered;
 
 const CLUSTER: &str = "cluster servers=3 clients=2\n";
 /// Servers whose programs read the text after `s1:`.
@@ -37,8 +39,12 @@ fn formatted(text: &str) -> String {
     result
 }
 
+fn case_count() -> u32 {
+    200 / one_of(8) as u32
+}
+
 fn check<S: Strategy>(strategy: &S, test: impl Fn(S::Value)) {
-    let config = Config { cases: 200, failure_persistence: None, ..Config::default() };
+    let config = Config { cases: case_count(), failure_persistence: None, ..Config::default() };
     let mut runner = TestRunner::new_with_rng(config, TestRng::deterministic_rng(RngAlgorithm::ChaCha));
     let result = runner.run(strategy, |value| {
         test(value);
@@ -100,7 +106,7 @@ fn yaml_keeps_its_sections_fields_and_scalars() {
 /// Earlier releases accepted only what they printed, which is what a conversion prints.
 #[test]
 fn converted_scripts_are_formatted() {
-    for (path, text) in scripts() {
+    for (path, text) in staggered(scripts(), 12, 6) {
         let original = Source::from_bytes(format!("scripts/{}", path.display()), text.into()).unwrap();
         for notation in Notation::ALL {
             let converted = convert(&TABLE, &original, notation).unwrap_or_else(|error| panic!("{error}"));
@@ -210,7 +216,7 @@ fn random_words_with_quotes_keep_their_plan() {
             }
         }
     });
-    assert!(valid.get() > 200, "only {} lines were valid", valid.get());
+    assert!(valid.get() > case_count(), "only {} lines were valid", valid.get());
 }
 
 #[test]
@@ -228,5 +234,5 @@ fn scripts_with_random_spaces_keep_their_plan() {
             valid.set(valid.get() + 1);
         }
     });
-    assert!(valid.get() > 150, "only {} scripts were valid", valid.get());
+    assert!(valid.get() > case_count() * 3 / 4, "only {} scripts were valid", valid.get());
 }

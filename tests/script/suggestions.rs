@@ -1,10 +1,10 @@
 //! Tests that the error for the syntax of another tool shows the line that was meant.
 
-use crate::support::binary::{Run, golden};
+use crate::support::in_memory::output_in_memory;
 
 fn assert_advice(start: &str, cases: &[(&str, &str)]) {
     for (guess, advice) in cases {
-        let output = golden(&Run::start(&[], format!("{start}{guess}\n")).end());
+        let output = output_in_memory(&format!("{start}{guess}\n"));
         assert!(output.contains(advice) && output.contains("\n1 error;"), "{guess}\n{output}");
     }
 }

@@ -16,5 +16,6 @@ mod programs;
 pub mod project;
 pub mod pseudo_terminal;
 pub mod python;
+pub mod sampling;
 pub mod text;
 pub mod waiting;

@@ -57,3 +57,10 @@ pub fn trace_in_memory(protocol: &'static Protocol, script: &str) -> String {
     assert!(verdict <= Verdict::Failed, "{out}{err}");
     lines.text()
 }
+
+/// Runs a script for built-in servers, which may be invalid. Returns its exit code and output, laid out like those of
+/// [`master`](crate::support::binary::golden).
+pub fn output_in_memory(script: &str) -> String {
+    let outcome = splitbrain::run(script, &splitbrain::Options::default());
+    format!("exit code: {}\nstdout:\n{}stderr:\n{}", outcome.verdict.exit_code(), outcome.printed, outcome.reported)
+}
