@@ -6,6 +6,7 @@ use std::process::{Command, Stdio};
 use std::thread;
 
 use test_needs::needs;
+use test_series::one_of;
 
 use crate::support::binary::{Run, path_with_programs, record_named_in};
 use crate::support::messages::message;
@@ -441,17 +442,19 @@ fn unfilled_role_is_explained_and_the_command_is_skipped() {
 fn the_seed_of_the_command_line_wins_over_that_of_a_cluster() {
     let drawn = |arguments: &[&str], seed: u32| {
         let lines = format!("cluster servers=9 seed={seed}\ncrash majority\nexit\n");
-        let (out, err, code) = type_at_the_prompt(&[&["-v"], arguments].concat(), &lines);
+        let (out, err, code) = type_at_the_prompt(&[&["-v", "--in-process"], arguments].concat(), &lines);
         assert_eq!((err.as_str(), code), ("", Some(0)));
         out.lines().find(|line| line.contains("~ majority: ")).expect("the draw is told").to_owned()
     };
-    assert_ne!(drawn(&[], 1), drawn(&[], 2));
-    assert_eq!(drawn(&["--seed", "2"], 1), drawn(&[], 2));
+    let second = drawn(&[], 2);
+    assert_ne!(drawn(&[], 1), second);
+    assert_eq!(drawn(&["--seed", "2"], 1), second);
 }
 
 #[test]
 fn a_saved_delay_does_not_change_the_lines_before_it() {
-    for start in ["cluster servers=3 clients=1", "joinServer 1\njoinServer 2\njoinServer 3\njoinClient 4 1"] {
+    let cases = ["cluster servers=3 clients=1", "joinServer 1\njoinServer 2\njoinServer 3\njoinClient 4 1"];
+    for start in cases.into_iter().step_by(one_of(2)) {
         let folder = Project::new();
         let path = |name: &str| folder.join(name).display().to_string();
         let lines = format!(
@@ -504,7 +507,8 @@ fn a_run_that_stops_at_the_prompt_leaves_its_record() {
 fn consensus_servers_that_join_one_by_one_behave_as_in_a_script() {
     let joins = "joinServer 1\njoinClient 5 1\njoinServer 2\njoinServer 3\njoinClient 6 2\n";
     let split = "must put 5 a 1\npartition s1 c5 | s2 s3 c6\nmust put 6 a 2\n! get 5 a\n";
-    for (protocol, rest, end) in [("raft", split, "exit\n"), ("multi-paxos", split, "exit\n"), ("raft", "", "\x04")] {
+    let cases = [("raft", split, "exit\n"), ("multi-paxos", split, "exit\n"), ("raft", "", "\x04")];
+    for (protocol, rest, end) in cases.into_iter().step_by(one_of(3)) {
         let script = format!("protocol {protocol}\n{joins}{rest}");
         let (out, err, code) = type_at_the_prompt(&["-v"], &format!("{script}{end}"));
         assert_eq!(code, Some(0), "{err}");
@@ -526,7 +530,7 @@ fn all_consensus_servers_get_one_list_of_members_and_a_late_join_is_refused() {
         (format!("run \"{server}\" agreement consensus\n{joins}"), 3),
         (format!("run \"sh {}\"\n{joins}", quoted(&wrapper)), 1),
     ];
-    for (index, (start, count)) in cases.into_iter().enumerate() {
+    for (index, (start, count)) in cases.into_iter().enumerate().step_by(one_of(2)) {
         let record = directory.join(index.to_string());
         let lines = format!("{start}\njoinServer 4\nkill 1\njoinServer 1\nexpect alive 1\nexit\n");
         let (_, err, code) = type_at_the_prompt(&["--out", record.to_str().unwrap()], &lines);

@@ -10,6 +10,8 @@ use crate::support::binary::{Run, master_in, path_with_programs};
 use crate::support::messages::message;
 use crate::support::project::Project;
 use crate::support::pseudo_terminal::seen::Seen;
+use crate::support::sampling::staggered;
+use crate::support::waiting::wait_until;
 
 const CTRL_C: &str = "\u{3}";
 /// Moves the cursor to the beginning of its line, and erases the line.
@@ -40,6 +42,12 @@ fn enter(seen: &mut Seen, line: &str, answer: &str) {
     seen.wait_for(answer);
 }
 
+/// Types a command that runs for very long, and waits until the trace in the directory `typed` shows that it has begun.
+fn begin_long_command(seen: &mut Seen, folder: &Project, line: &str) {
+    enter(seen, line, "");
+    wait_until("the command has begun", || folder.read("typed/trace.jsonl").contains(line));
+}
+
 /// Waits for a phrase that may be broken between any two of its words.
 fn wait_for_words(seen: &mut Seen, phrase: &str) {
     for word in phrase.split(' ') {
@@ -52,7 +60,8 @@ fn messages_are_broken_between_words_on_a_terminal_and_nowhere_else() {
     const COLUMNS: usize = 50;
     let script = "cluster servers=3 clients=1 protocol=raft\npartition s1 | s2 | s3\nput c1 a 1\nstabilize\n";
     let folder = Project::with_files(&[("fails.txt", script), ("mistake.txt", "cluster servers=1\nwait 1h\n")]);
-    for arguments in ["--out record --force --trace-hash fails.txt", "mistake.txt", "explore --shard 0/3"] {
+    for arguments in ["--in-process --out record --force --trace-hash fails.txt", "mistake.txt", "explore --shard 0/3"]
+    {
         let seen = shown(COLUMNS, folder.path(), &format!("master {arguments}; master {arguments} 2> file"));
 
         let written = folder.read("file");
@@ -112,7 +121,7 @@ fn progress_stays_in_one_line_and_is_erased_before_the_report() {
 #[test]
 fn the_last_line_of_a_test_for_maelstrom_is_its_verdict() {
     let program = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/maelstrom/workloads.py");
-    for (bug, verdict) in [("", "passed"), ("trims", "failed")] {
+    for (bug, verdict) in staggered([("", "passed"), ("trims", "failed")], 2, 1) {
         let folder = Project::new();
         let test =
             format!("master maelstrom test -w echo --time-limit 2 --node-count 1 --bin python3 '{program}' echo {bug}");
@@ -157,7 +166,7 @@ fn ctrl_c_ends_a_wait_and_the_cluster_stays() {
     let mut seen = on_a_terminal(80, folder.path(), "exec master --out typed");
     enter(&mut seen, "cluster servers=3 clients=1 protocol=raft", "started");
     enter(&mut seen, "put c1 a 1", "success");
-    enter(&mut seen, "wait 10000min", "note: waiting for ");
+    begin_long_command(&mut seen, &folder, "wait 600000s");
     seen.press(CTRL_C);
     wait_for_words(&mut seen, "the cluster keeps running");
     enter(&mut seen, "kill s1", "killed s1");
@@ -179,7 +188,7 @@ fn after_ctrl_c_in_another_command_the_script_says_that_it_does_not_repeat_the_r
     let mut seen = on_a_terminal(80, folder.path(), "exec master --out typed");
     enter(&mut seen, "cluster servers=3 clients=1 protocol=raft", "started");
     enter(&mut seen, "workload lin-kv time=10000min", "ok\r\n");
-    enter(&mut seen, "require ok > 1", "note: waiting for ");
+    begin_long_command(&mut seen, &folder, "require ok > 1");
     seen.press(CTRL_C);
     wait_for_words(&mut seen, "the cluster keeps running");
     enter(&mut seen, "put c1 a 1", "success");

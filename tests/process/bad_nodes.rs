@@ -15,6 +15,7 @@ use test_needs::needs;
 use crate::support::binary::{Run, golden, kill};
 use crate::support::messages::{assert_output, message};
 use crate::support::project::Project;
+use crate::support::sampling::staggered;
 use crate::support::waiting::{wait_until, with_sufficient_limit};
 
 /// A script in which the node under test is s0. The put is its second step.
@@ -337,8 +338,8 @@ fn unknown_disk_message_is_rejected() {
 /// The master checks the files of a node only when the node dies, because only then must they survive.
 #[test]
 fn falsely_claimed_write_is_reported() {
-    for written in ["0", "4"] {
-        for death in ["kill", "crash"] {
+    for (index, written) in ["0", "4"].into_iter().enumerate() {
+        for death in staggered(["kill", "crash"], 2, index) {
             let script = format!("{PUT}{death} 0\n");
             let case = Case { node: "forgets_to_write", arguments: &[written], script: &script, ..Case::default() };
             let output = case.fails().replace(&format!("{death} 0"), "[death] 0");

@@ -12,6 +12,7 @@ use std::{fmt, fs};
 use nix::sys::signal::Signal;
 use splitbrain_core::base::limits;
 use test_needs::needs;
+use test_series::one_of;
 
 use crate::support::binary::{self, golden};
 use crate::support::files::scripts;
@@ -19,6 +20,7 @@ use crate::support::manual::Page;
 use crate::support::messages::message;
 use crate::support::process_state::restore_signals_for_children;
 use crate::support::project::{Project, quoted};
+use crate::support::sampling::staggered;
 use crate::support::waiting::with_sufficient_limit;
 
 const SERVER: &str = env!("CARGO_BIN_EXE_server");
@@ -92,7 +94,7 @@ fn external_server_output_matches_the_built_in_one() {
     // The server is killed, and recovers what it has written.
     let script = read("scripts/cs380d/partition.txt") + "kill 0\njoinServer 0\nprintStore 0\n";
     let as_program = run_line(&[SERVER, "--protocol", "gossip"]) + &script;
-    for arguments in [[].as_slice(), &["--transcript"]] {
+    for arguments in staggered([[].as_slice(), &["--transcript"]], 2, 1) {
         let (built_in, foreign) = (run_with(arguments, &script), run_with(arguments, &as_program));
         let without_run: String =
             foreign.out.split_inclusive('\n').filter(|line| !line.starts_with("0.000000 run ")).collect();
@@ -373,7 +375,7 @@ fn directory_blocking_a_rename_is_a_node_error() {
 fn only_regular_files_count_as_server_files() {
     // The master must not wait for a pipe, or follow a link, in the place of a file.
     let put = "joinServer 0\njoinClient 1 0\nput 1 a 1\n";
-    for place in ["mkfifo log", "mkdir log", "ln -s /etc/passwd log"] {
+    for place in ["mkfifo log", "mkdir log", "ln -s /etc/passwd log"].into_iter().step_by(one_of(3)) {
         let empty = format!("append log a; cut_off log 0; rm log; {place}; answer");
         assert_eq!(files_after(&empty, "", "put 1 a 1\nkill 0\n"), "", "{place}");
         let write = format!("append log a; rm log; {place}; answer");
@@ -745,7 +747,7 @@ fn protocol_violation_is_rejected_with_its_line() {
         let words: Vec<_> = ["sh", "tests/nodes/say.sh"].iter().chain(lines).copied().collect();
         run(&(run_line(&words) + "joinServer 0\n"))
     };
-    for (before, refused, sentence) in &cases {
+    for (before, refused, sentence) in cases.iter().step_by(one_of(3)) {
         let run = says(&[before.as_slice(), &[refused, &done]].concat());
         run.assert(3, sentence);
         assert!(run.err.contains("error: s0 ") && run.err.contains(&format!("\n  line: {refused}\n")), "{run:?}");

@@ -13,11 +13,13 @@ use std::{fs, process};
 use nix::sys::signal::{self, Signal};
 use nix::unistd::{Pid, getpgid};
 use test_needs::needs;
+use test_series::one_of;
 
 use crate::support::binary::{Run, golden, kill, master_in};
 use crate::support::files::repository_view;
 use crate::support::hosts::master_on;
 use crate::support::project::Project;
+use crate::support::sampling::staggered;
 use crate::support::waiting::{TIMEOUT, holds_within, wait_until};
 
 /// A run that has started all its nodes, and has not ended.
@@ -96,7 +98,8 @@ impl Cluster {
         let is_ours = |process: i32| {
             let is_known =
                 self.known.get(&process).is_some_and(|start| Some(*start) == Stat::of(process).map(|s| s.start));
-            is_known || words(process).contains(&parent) || words(process).contains(&self.mark)
+            let words = words(process);
+            is_known || words.contains(&parent) || words.contains(&self.mark)
         };
         let ours = processes().filter(|&process| process != self.master && is_ours(process) && is_alive(process));
         ours.map(|process| (process, title(process))).collect()
@@ -269,7 +272,7 @@ fn a_server_that_is_killed_leaves_nothing_while_the_run_continues() {
 #[needs(setsid, linux)]
 #[test]
 fn an_interrupted_master_leaves_nothing() {
-    for signal in ["INT", "TERM", "HUP"] {
+    for signal in ["INT", "TERM", "HUP"].into_iter().step_by(one_of(3)) {
         let midway = Midway::with("starts_many", "");
         kill(midway.cluster.master, signal);
         midway.end(130);
@@ -307,7 +310,7 @@ fn a_guard_that_is_stopped_leaves_nothing() {
 #[needs(setsid, linux)]
 #[test]
 fn the_end_of_a_run_leaves_nothing() {
-    for node in ["starts_a_session", "starts_a_daemon", "starts_many"] {
+    for node in staggered(["starts_a_session", "starts_a_daemon", "starts_many"], 3, 1) {
         let (mark, folder) = (mark(node), Project::new());
         let script = run_line(node, &mark, &folder.join("started")) + "joinServer 0\n";
         let run = Run::start(&[], script);
@@ -321,7 +324,8 @@ fn the_end_of_a_run_leaves_nothing() {
 #[needs(setsid, cc, ptrace, "/bin/ps")]
 #[test]
 fn on_the_portable_platform_nothing_outlives_a_killed_master() {
-    for node in ["starts_a_child", "starts_a_session", "starts_a_daemon", "starts_many", "stubborn"] {
+    let cases = ["starts_a_child", "starts_a_session", "starts_a_daemon", "starts_many", "stubborn"];
+    for node in staggered(cases, 5, 2) {
         Midway::started_by(master_on("posix", repository_view()), node, "").kill();
     }
 }

@@ -3,6 +3,7 @@
 use std::process::Command;
 
 use test_needs::needs;
+use test_series::one_of;
 
 use crate::support::binary::{Run, golden, launcher_in, master_in};
 use crate::support::files::repository_view;
@@ -42,12 +43,12 @@ fn a_transcript_is_the_same_as_on_linux() {
     );
 }
 
-#[needs(cc, python3, ptrace)]
+#[needs(cc, sed, python3, ptrace)]
 #[test]
 fn linux_only_features_suggest_the_container() {
     let server = |network| format!("run \"sleep 9\" network={network}\ncluster servers=1\n");
     let python = |rest: &str| format!("run \"python3 tests/maelstrom/signals.py\"{rest}\n");
-    for (arguments, script) in [
+    let cases = [
         ("--time auto", python(" threads=random\nnodes 1")),
         ("--time auto", python("\nnodes 1\n! crash n0")),
         ("--time auto", python("\nnodes 1\ndisk n0 full")),
@@ -60,7 +61,8 @@ fn linux_only_features_suggest_the_container() {
         ("--time virtual", "run \"sh tests/maelstrom/echo.sh\"\nnodes 1\n".to_owned()),
         ("crashes examples/disks/early-rename.txt", String::new()),
         ("grade --box off --scripts scripts --out grades ada", String::new()),
-    ] {
+    ];
+    for (arguments, script) in cases.into_iter().step_by(one_of(3)) {
         let output =
             golden(&Run::begin(master_on("posix", repository_view()).args(arguments.split(' ')), script).end());
         assert!(

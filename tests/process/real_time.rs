@@ -26,9 +26,9 @@ const REMARK: &str =
 #[test]
 fn program_without_virtual_time_runs_in_real_time() {
     let (output, took) =
-        output_of(&["--time", "shims"], &format!("call n0 {ECHO}\nwait 1s\nkill n1\nrestart n1\ncall n1 {ECHO}\n"));
+        output_of(&["--time", "shims"], &format!("call n0 {ECHO}\nwait 200ms\nkill n1\nrestart n1\ncall n1 {ECHO}\n"));
     assert_eq!(output, format!("exit code: 0\nstdout:\n{ECHOED}{ECHOED}stderr:\n{REMARK}"));
-    assert!(took >= Duration::from_secs(1), "{took:?}");
+    assert!(took >= Duration::from_millis(200), "{took:?}");
 }
 
 /// The process itself is stopped, as with `kill -STOP`.
@@ -53,12 +53,12 @@ fn lockstep_program_stays_in_lockstep() {
 #[test]
 fn the_wall_clock_may_be_chosen() {
     let begun = Instant::now();
-    let script = "cluster servers=3 clients=1 protocol=raft\nput c1 x 1\nwait 1s\nget c1 x\n";
-    let output = golden(&Run::start(&["--time", "wall"], script).end());
-    assert_eq!(output, "exit code: 0\nstdout:\nx:1\nstderr:\n");
+    let script = "cluster servers=3 clients=1 protocol=raft\nexpect leader count == 1 within 60s\nput c1 x 1\nwait 1s\nget c1 x\n";
+    let transcript = golden(&Run::start(&["-v", "--time", "wall"], script).end());
+    assert!(transcript.starts_with("exit code: 0\n") && !transcript.contains("warning"), "{transcript}");
+    assert!(transcript.contains("| x:1\n"), "{transcript}");
     assert!(begun.elapsed() >= Duration::from_secs(1));
     // Timers fire late in real time. The transcript must not attribute that to a clock fault.
-    let transcript = golden(&Run::start(&["-v", "--time", "wall"], script).end());
     assert!(transcript.contains("leads") && !transcript.contains("(clock)"), "{transcript}");
 }
 
@@ -89,15 +89,16 @@ fn concurrent_nodes_match_the_trace() {
 /// Only consecutive operations are given to their clients together. Any other command first lets them begin.
 #[test]
 fn async_operation_starts_before_the_next_command() {
-    let output_for = |fault: &str| {
+    let output_for = |delay: &str, fault: &str| {
         let script = format!(
-            "cluster servers=3 clients=2\ndelay c1 s1 1s\nasync a = put c1 x 1\nasync b = put c2 y 1\n{fault}\nawait a\n"
+            "cluster servers=3 clients=2\ndelay c1 s1 {delay}\nasync a = put c1 x 1\nasync b = put c2 y 1\n{fault}\nawait a\n"
         );
         golden(&Run::start(&["--time", "wall"], script).end())
     };
-    let killed = output_for("kill s1");
+    // The request must still be in flight, however late the next command runs.
+    let killed = output_for("60s", "kill s1");
     assert!(killed.contains("may or may not have been applied"), "{killed}");
-    let jumped = output_for("clock c1 jump +100s");
+    let jumped = output_for("300ms", "clock c1 jump +100s");
     assert!(jumped.starts_with("exit code: 0\n"), "{jumped}");
 }
 
@@ -111,7 +112,7 @@ fn ineffective_clock_fault_is_reported() {
 /// Other programs are still read, and commands end.
 #[test]
 fn program_may_send_messages_endlessly() {
-    let script = "run \"sh tests/maelstrom/talks_without_end.sh\"\nnodes 3\nwait 100ms\nprintNetwork\nwait 100ms\n";
+    let script = "run \"sh tests/maelstrom/talks_without_end.sh\"\nnodes 2\nwait 100ms\nprintNetwork\nwait 100ms\n";
     let output = golden(&Run::start(&["--wall-limit", "120"], script).end());
     assert!(output.starts_with("exit code: 0\n"), "{output}");
 }

@@ -3,6 +3,8 @@
 
 use std::process::Stdio;
 
+use test_series::one_of;
+
 use crate::support::binary::{Run, golden, master_in};
 use crate::support::project::{Project, quoted};
 use crate::support::waiting::{wait_for, with_sufficient_limit};
@@ -19,7 +21,7 @@ fn limited(seconds: &str, arguments: &[&str], script: &str) -> String {
 
 #[test]
 fn long_run_stops_and_reports_its_position() {
-    for place in [&[][..], &["--in-process"]] {
+    for place in [&[][..], &["--in-process"]].into_iter().step_by(one_of(2)) {
         let (seconds, output) = with_sufficient_limit("wait 900000s", |seconds| limited(seconds, place, LONG));
         let expected = format!(
             "error: the run reached its limit of {seconds} s of real time (--wall-limit); raise the limit, or use -v \

@@ -1,10 +1,10 @@
 //! A cluster is founded in whatever order its nodes are started.
 
-use super::harness::{Cluster, Plan, check, under_both};
+use super::harness::{Cluster, Plan, check, under_at_least};
 
 #[test]
 fn nodes_are_started_in_any_order_the_client_first() {
-    under_both(|protocol| {
+    under_at_least("multi-paxos", |protocol| {
         let mut cluster = Cluster::planned(Plan::of(protocol));
         let mut client = cluster.client(1);
         client.begin("put 'a' 1");
@@ -29,7 +29,7 @@ fn nodes_are_started_in_any_order_the_client_first() {
 
 #[test]
 fn server_absent_from_bootstrap_becomes_a_learner() {
-    under_both(|protocol| {
+    under_at_least("raft", |protocol| {
         let mut cluster = Cluster::planned(Plan::of(protocol));
         for server in [2, 1] {
             cluster.start_with(server, &["--found"]);
@@ -57,7 +57,7 @@ fn server_absent_from_bootstrap_becomes_a_learner() {
 
 #[test]
 fn one_server_is_a_cluster() {
-    under_both(|protocol| {
+    under_at_least("multi-paxos", |protocol| {
         let mut cluster = Cluster::running(&Plan { servers: 1, ..Plan::of(protocol) });
         let mut client = cluster.client(1);
         assert_eq!(client.ask("put 'a' 1"), "success");

@@ -12,6 +12,7 @@ use super::harness::{Cluster, Plan, ended, read_chain, under_both};
 use crate::support::binary::{Run, golden, master_in, path_with_programs};
 use crate::support::compiler::compiled;
 use crate::support::project::Project;
+use crate::support::sampling::staggered;
 use crate::support::waiting::wait_until;
 
 const ALL_PROTOCOLS: [&str; 3] = ["multi-paxos", "raft", "gossip"];
@@ -46,7 +47,7 @@ fn single_server(protocol: &'static str) -> (Cluster, Vec<String>) {
 
 #[test]
 fn the_whole_chain_is_printed_after_a_restart_with_a_good_damaged_or_missing_checkpoint() {
-    for protocol in ALL_PROTOCOLS {
+    for protocol in ALL_PROTOCOLS.into_iter().step_by(one_of(3)) {
         let (mut cluster, chain) = single_server(protocol);
         let checkpoint = cluster.data(1).join("checkpoint");
         for state in ["good", "damaged", "missing"] {
@@ -70,7 +71,7 @@ fn the_whole_chain_is_printed_after_a_restart_with_a_good_damaged_or_missing_che
 
 #[test]
 fn a_damaged_old_block_ends_the_printed_chain_with_an_error() {
-    for protocol in ALL_PROTOCOLS {
+    for protocol in staggered(ALL_PROTOCOLS, 3, 2) {
         let (cluster, chain) = single_server(protocol);
         damage(&cluster, 1);
         let output = ended(cluster.server_command(&["1"]), "printBlockchain\n");
@@ -184,13 +185,19 @@ fn a_missing_sync_of_the_log_or_of_the_checkpoint_is_found() {
 }
 
 /// A killed server may have left a frame unsynced. With a second one after it, a power failure could leave a gap.
-#[needs(cc, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn a_server_syncs_its_log_before_it_appends_to_it() {
-    let output = golden(&run_example("crashes.txt", &["show", "--syscalls", "--type", "fdatasync,pwrite64"], None));
+    let project = Project::with_script(
+        "run \"server 1 --servers 1 --protocol raft --data {data}/store\" network=ip ready=started console=terminal\n\
+         cluster servers=1\nwait 1s\nkill s1\nrestart s1\nwait 1s\n",
+    );
+    let mut master = project.master(&["show", "--syscalls", "--type", "fdatasync,pwrite64", "s.txt"]);
+    let output = golden(&Run::begin(master.env("PATH", path_with_programs()), "").end());
     let (_, restart) = output.split_once("s1 restarted").unwrap_or_else(|| panic!("{output}"));
-    let first = restart.lines().find(|line| line.contains("/store/log>"));
-    assert!(first.is_some_and(|line| line.contains("fdatasync(")), "{restart}");
+    let mut calls = restart.lines().filter(|line| line.contains("/store/log>"));
+    assert!(calls.next().is_some_and(|line| line.contains("fdatasync(")), "{restart}");
+    assert!(calls.any(|line| line.contains("pwrite64(")), "{restart}");
 }
 
 #[needs(cc, ptrace)]

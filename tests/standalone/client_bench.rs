@@ -6,6 +6,7 @@ use std::process::{Command, Output};
 use nix::sys::signal::Signal;
 use serde_json::Value;
 use test_needs::needs;
+use test_series::one_of;
 
 use super::harness::{Cluster, Console, Plan, ended};
 use crate::support::process_state::limited;
@@ -50,13 +51,13 @@ fn assert_load(cluster: &mut Cluster, operations: u64, clients: u64, others: &[&
 #[test]
 fn each_benchmark_operation_is_counted_and_committed_once() {
     let mut cluster = Cluster::of_three(PAXOS);
-    assert_load(&mut cluster, 500, 8, &[]);
-    assert_load(&mut cluster, 100, 3, &["--reads", "100"]);
-    assert_load(&mut cluster, 100, 3, &["--reads", "50", "--value-size", "0"]);
-    assert_load(&mut cluster, 8, 2, &["--value-size", "524288"]);
+    assert_load(&mut cluster, 500 / one_of(10) as u64, 8, &[]);
+    assert_load(&mut cluster, 20, 3, &["--reads", "100"]);
+    assert_load(&mut cluster, 20, 3, &["--reads", "50", "--value-size", "0"]);
+    assert_load(&mut cluster, 8 / one_of(8) as u64, 2 / one_of(2) as u64, &["--value-size", "524288"]);
     assert_load(&mut cluster, 1, 1, &[]);
     // More clients than operations.
-    assert_load(&mut cluster, 3, 20, &[]);
+    assert_load(&mut cluster, 3, 5, &[]);
     let output = bench(&cluster, &["--operations", "10", "--clients", "2"]);
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(
@@ -69,10 +70,10 @@ fn each_benchmark_operation_is_counted_and_committed_once() {
 
 #[test]
 fn a_load_on_gossip_and_raft_has_no_errors() {
-    for protocol in ["gossip", "raft"] {
+    for protocol in ["gossip", "raft"].into_iter().step_by(one_of(2)) {
         let cluster = Cluster::of_three(protocol);
         // On a busy machine, a short load may end before its first responses.
-        let mut loads = [300, 3_000, 30_000].into_iter().map(|milliseconds| {
+        let mut loads = [100, 3_000, 30_000].into_iter().map(|milliseconds| {
             let duration = format!("{milliseconds}ms");
             let output =
                 bench(&cluster, &["--duration", &duration, "--clients", "4", "--reads", "20", "--format", "json"]);

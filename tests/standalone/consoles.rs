@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::harness::{Cluster, Plan, ended, under_both};
+use super::harness::{Cluster, Plan, ended, under_at_least};
 
 #[test]
 fn server_state_is_shown_by_every_command_alias() {
-    under_both(|protocol| {
+    under_at_least("raft", |protocol| {
         let mut cluster = Cluster::running(&Plan::of(protocol));
         assert!(cluster.ask(1, "print bc").is_empty());
         let mut client = cluster.client(1);
@@ -111,7 +111,7 @@ fn an_error_in_piped_lines_shows_in_the_exit_code() {
 /// With `--debug` one can follow a put through a server.
 #[test]
 fn messages_are_shown_once_and_whole_and_without_heartbeats() {
-    under_both(|protocol| {
+    under_at_least("multi-paxos", |protocol| {
         let mut cluster = Cluster::planned(Plan::of(protocol));
         cluster.start_with(1, &["--debug"]);
         [2, 3].into_iter().for_each(|server| cluster.start(server));

@@ -1,10 +1,10 @@
 //! Servers crash, and come back with their disks.
 
-use super::harness::{Cluster, Load, Plan, check, under_both};
+use super::harness::{Cluster, Load, Plan, check, under_at_least, under_both};
 
 #[test]
 fn fail_process_crashes_and_the_server_recovers_its_state() {
-    under_both(|protocol| {
+    under_at_least("raft", |protocol| {
         let mut cluster = Cluster::running(&Plan::of(protocol));
         let mut client = cluster.client(1);
         assert_eq!(client.ask("put 'a' 1"), "success");
@@ -22,7 +22,7 @@ fn fail_process_crashes_and_the_server_recovers_its_state() {
 
 #[test]
 fn cluster_survives_a_leader_kill_under_load() {
-    under_both(|protocol| {
+    under_at_least("multi-paxos", |protocol| {
         let mut cluster = Cluster::running(&Plan::of(protocol));
         let load = Load::begin(&cluster, 1..=3, 4);
         for _ in 0..2 {
@@ -63,7 +63,7 @@ fn killing_all_servers_under_load_loses_no_acknowledged_write() {
 /// A server that was away for long catches up.
 #[test]
 fn late_restarted_server_catches_up() {
-    under_both(|protocol| {
+    under_at_least("raft", |protocol| {
         let mut cluster = Cluster::running(&Plan::of(protocol));
         let load = Load::begin(&cluster, 1..=2, 6);
         load.wait_for_progress(5);

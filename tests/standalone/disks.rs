@@ -5,7 +5,7 @@ use std::os::unix::fs::symlink;
 
 use test_needs::needs;
 
-use super::harness::{Cluster, Load, Plan, check, ended, under_both, violations};
+use super::harness::{Cluster, Load, Plan, check, ended, under_at_least, under_both, violations};
 use crate::support::compiler::compiled;
 
 const ONLY_LEARNS: &str = "is a non-voting learner";
@@ -76,7 +76,7 @@ fn wiped_server_stays_a_learner_and_two_wipes_stop_progress() {
 /// The two that are there are a majority of the cluster, and only one of them decides.
 #[test]
 fn a_learner_leaves_no_majority_where_another_server_is_down() {
-    under_both(|protocol| {
+    under_at_least("multi-paxos", |protocol| {
         let mut cluster = Cluster::running(&Plan::of(protocol));
         assert_eq!(cluster.answers(1, "put 'a' 1\n"), ["success"]);
         cluster.kill(3);
@@ -150,7 +150,7 @@ fn server_with_a_truncated_log_does_not_start() {
 /// The folders in `folders_of_format_1` were written by release 08d5ad4, after `put 'a' 1`, `put 'b' {'x': 2}` and `get 'a'`.
 #[test]
 fn a_directory_of_format_1_is_opened_whole() {
-    under_both(|protocol| {
+    under_at_least("raft", |protocol| {
         let mut cluster = Cluster::planned(Plan { servers: 1, ..Plan::of(protocol) });
         let old = format!("{}/tests/standalone/folders_of_format_1/{protocol}", env!("CARGO_MANIFEST_DIR"));
         fs::create_dir_all(cluster.data(1)).expect("the folder can be written");

@@ -2,9 +2,12 @@
 
 use std::process::Command;
 
+use test_series::one_of;
+
 use super::harness::{Cluster, Plan, WITH_SECRET, ended};
 use crate::support::binary::path_with_programs;
 use crate::support::messages::assert_output;
+use crate::support::sampling::staggered;
 
 /// Starts three servers as the course describes, and writes a key.
 fn bootstrapped(plan: Plan) -> Cluster {
@@ -60,7 +63,7 @@ fn follow(cluster: &mut Cluster, error: &str) -> String {
 
 #[test]
 fn the_first_error_has_the_whole_remedy() {
-    for id in ["4", "5"] {
+    for id in ["4", "5"].into_iter().step_by(one_of(2)) {
         let mut cluster = bootstrapped(Plan { arguments: WITH_SECRET, ..Plan::by_port("raft") });
         let error = error_of(&cluster, &[id], 2);
         assert_eq!(follow(&mut cluster, &error), "KEY_DOES_NOT_EXIST");
@@ -77,7 +80,7 @@ fn the_first_error_has_the_whole_remedy() {
 
 #[test]
 fn the_error_after_a_restart_with_the_option_has_the_whole_remedy() {
-    for data in [&[][..], &["--data", "./data/server-1"]] {
+    for data in staggered([&[][..], &["--data", "./data/server-1"]], 2, 1) {
         let mut cluster = bootstrapped(Plan::by_port("multi-paxos"));
         // These two wait for the others, and already have data directories.
         for server in 4..=5 {

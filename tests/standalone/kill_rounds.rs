@@ -3,6 +3,8 @@
 use std::thread;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use test_series::one_of;
+
 use super::harness::{Cluster, Draws, Load, PROTOCOLS, Plan, check};
 
 const ROUNDS: u64 = 10;
@@ -12,16 +14,16 @@ const DEAD_MS: u64 = 500;
 #[test]
 #[ignore = "slow"]
 fn multi_paxos_survives_repeated_kills() {
-    kill_rounds(PROTOCOLS[0]);
+    kill_rounds(PROTOCOLS[0], ROUNDS);
 }
 
 #[test]
 fn raft_survives_repeated_kills() {
-    kill_rounds(PROTOCOLS[1]);
+    kill_rounds(PROTOCOLS[1], ROUNDS / one_of(5) as u64);
 }
 
-fn kill_rounds(protocol: &'static str) {
-    let rounds = number_in("SPLITBRAIN_KILL_ROUNDS").unwrap_or(ROUNDS);
+fn kill_rounds(protocol: &'static str, default_rounds: u64) {
+    let rounds = number_in("SPLITBRAIN_KILL_ROUNDS").unwrap_or(default_rounds);
     let now = || SystemTime::now().duration_since(UNIX_EPOCH).expect("it is after 1970").as_millis();
     let seed =
         number_in("SPLITBRAIN_KILL_SEED").unwrap_or_else(|| u64::try_from(now()).expect("it is a while until then"));

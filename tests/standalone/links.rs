@@ -1,12 +1,12 @@
 //! Links are cut and mended at consoles.
 
-use super::harness::{Cluster, Load, Plan, check, under_both};
+use super::harness::{Cluster, Load, Plan, check, under_at_least};
 use crate::support::waiting::wait_until;
 
 /// The leader is cut off, so that the others have to elect one of them.
 #[test]
 fn majority_continues_and_the_partitioned_leader_catches_up() {
-    under_both(|protocol| {
+    under_at_least("multi-paxos", |protocol| {
         let mut cluster = Cluster::running(&Plan::of(protocol));
         let load = Load::begin(&cluster, 1..=2, 2);
         load.wait_for_progress(10);
@@ -54,7 +54,7 @@ fn a_link_stays_cut_when_one_end_is_started_again() {
 /// Of five servers two are cut off: they decide nothing, and the three others do.
 #[test]
 fn of_five_servers_the_three_that_are_connected_continue() {
-    under_both(|protocol| {
+    under_at_least("raft", |protocol| {
         let mut cluster = Cluster::running(&Plan { servers: 5, ..Plan::of(protocol) });
         let load = Load::begin(&cluster, 1..=2, 3);
         load.wait_for_progress(10);
@@ -96,7 +96,7 @@ fn reconnect_says_which_nodes_are_connected() {
 
 #[test]
 fn a_client_that_the_leader_cuts_off_is_served_by_the_others() {
-    under_both(|protocol| {
+    under_at_least("multi-paxos", |protocol| {
         let mut cluster = Cluster::running(&Plan::of(protocol));
         let mut client = cluster.client(1);
         assert_eq!(client.ask("put 'a' 1"), "success");

@@ -17,6 +17,7 @@ use splitbrain_protocols::multi_paxos::messages::{PaxosHeartbeat, PaxosMessage, 
 use splitbrain_protocols::raft::messages::{Append, LogPosition, RaftEntry, RaftMessage, RaftPull, TimeoutNow, Vote};
 use splitbrain_standalone::node::bounds;
 use splitbrain_standalone::node::founding::{DiskNumber, DiskStanding, Founding};
+use test_series::one_of;
 
 use super::harness::Cluster;
 use super::harness::wire::{
@@ -275,7 +276,7 @@ fn assert_bounded_for_who_takes_nothing(protocol: &'static str) {
     let mut cluster = Cluster::of_three(protocol);
     let long = "v".repeat(900_000);
     let asked: Vec<u16> = match protocol {
-        "gossip" => (1..=3).map(|server| cluster.port(server)).collect(),
+        "gossip" => (1..=3).step_by(one_of(3)).map(|server| cluster.port(server)).collect(),
         _ => vec![port_of(&mut cluster, protocol)],
     };
     let mut greedy: Vec<_> =

@@ -4,6 +4,8 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
+use test_series::one_of;
+
 use super::harness::{Cluster, Plan, ended};
 use crate::orchestrator::recordings::{self, difference, with_line};
 use crate::support::messages::assert_output;
@@ -79,7 +81,7 @@ fn assert_cut_off(file: &Path) {
     let bytes = fs::read(file).expect("a recording");
     let first = bytes.iter().position(|byte| *byte == b'\n').expect("a line") + 1;
     let ends = (first..bytes.len()).step_by((bytes.len() - first) / 20 + 1);
-    for end in ends.chain(bytes.len().saturating_sub(20).max(first)..bytes.len()) {
+    for end in ends.chain(bytes.len().saturating_sub(20).max(first)..bytes.len()).step_by(one_of(13)) {
         recordings::replay(&bytes[..end]).unwrap_or_else(|error| panic!("{}, {end} bytes: {error}", file.display()));
     }
 }

@@ -4,7 +4,7 @@ use std::fs;
 use std::net::{Ipv4Addr, TcpListener};
 use std::process::Command;
 
-use super::harness::{Addresses, Cluster, Console, Plan, under_both};
+use super::harness::{Addresses, Cluster, Console, Plan, under_at_least};
 use crate::support::messages::message;
 
 /// The other options of server 2.
@@ -58,7 +58,7 @@ fn server_with_mismatched_options_is_rejected() {
 
 #[test]
 fn the_directory_and_the_port_of_another_server_are_refused() {
-    under_both(|protocol| {
+    under_at_least("multi-paxos", |protocol| {
         let mut cluster = Cluster::planned(Plan::of(protocol));
         cluster.start(1);
         let start = |command: &mut Command| {

@@ -2,9 +2,12 @@
 
 use std::fs;
 
+use test_series::one_of;
+
 use super::harness::wire::{Introduction, introduced};
 use super::harness::{Addresses, Cluster, Plan, WITH_OTHER_SECRET, WITH_SECRET, ended};
 use crate::support::pseudo_terminal::seen::Seen;
+use crate::support::sampling::staggered;
 
 /// Under gossip, servers that do not accept each other still serve clients.
 fn usual() -> Plan {
@@ -40,7 +43,7 @@ fn assert_rejected(cluster: &Cluster, plan: &Plan, why: &str) {
 
 #[test]
 fn a_client_exits_if_every_running_server_rejects_it() {
-    for (servers, client, why) in mismatches() {
+    for (servers, client, why) in mismatches().into_iter().step_by(one_of(4)) {
         let mut cluster = Cluster::with_secrets(servers.clone());
         cluster.start(1);
         assert_rejected(&cluster, &client, why);
@@ -52,7 +55,7 @@ fn a_client_exits_if_every_running_server_rejects_it() {
 
 #[test]
 fn a_client_that_only_some_servers_reject_uses_the_others() {
-    for (servers, client, why) in mismatches() {
+    for (servers, client, why) in staggered(mismatches(), 3, 2) {
         let mut cluster = Cluster::with_secrets(client);
         cluster.start_as(1, cluster.server_command_of(&servers, &["1"]));
         cluster.start(2);

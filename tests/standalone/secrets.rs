@@ -10,10 +10,12 @@ use std::time::{Duration, Instant};
 use splitbrain_core::base::NodeName;
 use splitbrain_standalone::node::bounds;
 use splitbrain_standalone::node::founding::{DiskNumber, DiskStanding};
+use test_series::one_of;
 
 use super::harness::wire::{Frame, Introduction, assert_closed, connect, has_more_within, hear, hear_bytes, say};
 use super::harness::{Cluster, Plan, Relay, SECRET, WITH_OTHER_SECRET, WITH_SECRET, ended};
 use crate::support::messages::assert_output;
+use crate::support::sampling::staggered;
 use crate::support::waiting::{TIMEOUT, wait_until};
 
 fn contains(bytes: &[u8], text: &str) -> bool {
@@ -39,9 +41,8 @@ fn single_server() -> Plan {
 
 #[test]
 fn keys_and_values_are_visible_on_the_wire_only_without_a_secret() {
-    for (protocol, arguments) in
-        [("raft", &[][..]), ("raft", WITH_SECRET), ("multi-paxos", WITH_SECRET), ("gossip", WITH_SECRET)]
-    {
+    let cases = [("raft", &[][..]), ("multi-paxos", WITH_SECRET), ("raft", WITH_SECRET), ("gossip", WITH_SECRET)];
+    for (protocol, arguments) in cases.into_iter().step_by(one_of(2)) {
         let (cluster, relays) = relayed(&Plan { arguments, ..Plan::of(protocol) });
         let answers = cluster.answers(1, "put private-key private-value\nget private-key\n");
         assert_eq!(answers, ["success", "private-value"]);
@@ -55,10 +56,11 @@ fn keys_and_values_are_visible_on_the_wire_only_without_a_secret() {
 
 #[test]
 fn values_of_any_size_arrive_unchanged() {
-    let mut cluster = Cluster::with_secrets(Plan { arguments: WITH_SECRET, ..Plan::of("raft") });
-    (1..=3).for_each(|server| cluster.start(server));
+    let servers = 3 / one_of(3) as u32;
+    let mut cluster = Cluster::with_secrets(Plan { servers, arguments: WITH_SECRET, ..Plan::of("raft") });
+    (1..=servers).for_each(|server| cluster.start(server));
     // A Noise message holds 65,519 bytes.
-    for size in [65_480, 65_519, 200_000] {
+    for size in staggered([65_480, 65_519, 200_000], 3, 1) {
         let value: String = ('a'..='w').cycle().take(size).collect();
         assert!(cluster.answers(1, &format!("put a {value}\nget a\n")) == ["success", &value], "{size}");
     }
@@ -115,11 +117,12 @@ fn a_plaintext_introduction_gets_only_a_refusal_and_changes_nothing() {
 
 #[test]
 fn servers_with_different_secrets_say_so_once_on_both_sides() {
-    for (first, second, who, why) in [
+    let cases = [
         (WITH_SECRET, WITH_OTHER_SECRET, "a connection from 127.0.0.1", "it has a different secret"),
         (WITH_SECRET, &[], "server 2 from 127.0.0.1", "it has no secret, but one is required"),
         (&[], WITH_SECRET, "a connection", "it has a secret, but the server has none"),
-    ] {
+    ];
+    for (first, second, who, why) in cases.into_iter().step_by(one_of(2)) {
         let mut cluster = Cluster::with_secrets(Plan::of("raft"));
         let relay = Relay::to(cluster.port(1));
         let lines = format!("server 1 127.0.0.1:{}\nserver 2 127.0.0.1:{}\n", relay.port, cluster.port(2));
@@ -172,14 +175,18 @@ fn unauthenticated_connections_evict_only_each_other_and_print_a_bounded_number_
     let recording = recorded_put(&cluster, &relays[0]);
     let mut client = cluster.client(2);
     assert_eq!(client.ask("get 'a'"), "1");
-    let replay = |_| {
+    // Connections wait for their introduction both before and after a replayed offer.
+    let open = |index: usize| {
         let mut stream = connect(cluster.port(1));
-        say(&mut stream, first_frame(&recording));
-        assert!(hear_bytes(&mut stream).is_some());
+        if index.is_multiple_of(one_of(32)) {
+            say(&mut stream, first_frame(&recording));
+            assert!(hear_bytes(&mut stream).is_some());
+        }
         stream
     };
-    let waiting: Vec<_> = (0..=bounds::UNKNOWN_CONNECTIONS).map(replay).collect();
-    // The server closed the oldest connection before it replied on the newest.
+    let waiting: Vec<_> = (0..=bounds::UNKNOWN_CONNECTIONS).map(open).collect();
+    // After a later round trip, the server has closed the oldest connection. Waiting for that would let it time out.
+    assert_eq!(client.ask("get 'a'"), "1");
     assert!(has_more_within(&waiting[0], Duration::from_millis(500)));
     for number in 0..3 * bounds::REFUSALS {
         let mut stream = connect(cluster.port(1));

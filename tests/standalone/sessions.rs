@@ -7,12 +7,13 @@ use splitbrain_core::store::Operation;
 use splitbrain_standalone::node::founding::{DiskNumber, DiskStanding};
 
 use super::harness::wire::{Asked, Frame, Introduction, introduced, say};
-use super::harness::{Cluster, Plan, check, ended, under_both};
+use super::harness::{Cluster, Plan, check, ended, under_at_least};
+use crate::support::sampling::staggered;
 use crate::support::waiting::wait_until;
 
 #[test]
 fn a_client_asks_the_server_to_which_it_is_reconnected_and_continues_without_it() {
-    under_both(|protocol| {
+    under_at_least("raft", |protocol| {
         let mut cluster = Cluster::running(&Plan::of(protocol));
         let mut client = cluster.client_with(1, &["--debug"]);
         assert_eq!(client.ask("put 'a' 0"), "success");
@@ -54,7 +55,7 @@ fn silent_preferred_server_times_out() {
 
 #[test]
 fn nominated_server_becomes_leader() {
-    under_both(|protocol| {
+    under_at_least("multi-paxos", |protocol| {
         let mut cluster = Cluster::running(&Plan::of(protocol));
         let mut client = cluster.client(1);
         assert_eq!(client.ask("put 'a' 1"), "success");
@@ -84,7 +85,7 @@ fn nominated_server_becomes_leader() {
 
 #[test]
 fn a_client_may_be_started_again_and_of_two_at_once_the_later_one_stays() {
-    under_both(|protocol| {
+    under_at_least("raft", |protocol| {
         let cluster = Cluster::running(&Plan::of(protocol));
         for expected in ["KEY_DOES_NOT_EXIST", "1"] {
             let mut client = cluster.client(1);
@@ -109,7 +110,7 @@ fn a_client_may_be_started_again_and_of_two_at_once_the_later_one_stays() {
 /// Servers ignore requests of a session before the latest one, so such a client would wait forever.
 #[test]
 fn client_clock_behind_its_predecessor_is_reported() {
-    for protocol in ["multi-paxos", "raft", "gossip"] {
+    for protocol in staggered(["multi-paxos", "raft", "gossip"], 3, 1) {
         let mut cluster = Cluster::of_three(protocol);
         let (session, depth) = (u64::MAX, cluster.depth(1));
         let operation = Operation::Put { key: "a".into(), value: "1".into() };

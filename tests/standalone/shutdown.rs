@@ -3,12 +3,13 @@
 use std::process::Command;
 
 use nix::sys::signal::Signal;
+use test_series::one_of;
 
-use super::harness::{Cluster, Console, Plan, under_both};
+use super::harness::{Cluster, Console, Plan, under_at_least};
 
 #[test]
 fn at_the_end_of_its_input_a_client_waits_for_all_answers() {
-    under_both(|protocol| {
+    under_at_least("multi-paxos", |protocol| {
         let mut cluster = Cluster::planned(Plan::of(protocol));
         let mut client = cluster.client(1);
         for line in ["put 'a' 1", "put 'b' 2", "get 'a'", "get 'c'"] {
@@ -29,7 +30,7 @@ fn at_the_end_of_its_input_a_client_waits_for_all_answers() {
 #[test]
 fn no_answer_is_lost_when_the_input_has_ended_long_before() {
     let mut cluster = Cluster::planned(Plan::of("multi-paxos"));
-    let mut clients: Vec<_> = (1..=24).map(|number| cluster.client(number)).collect();
+    let mut clients: Vec<_> = (1..=24).step_by(one_of(4)).map(|number| cluster.client(number)).collect();
     for client in &mut clients {
         client.console.type_line("put 'a' 1");
         client.console.end_input();
@@ -47,7 +48,7 @@ fn no_answer_is_lost_when_the_input_has_ended_long_before() {
 
 #[test]
 fn node_exits_on_request_and_can_restart_immediately() {
-    under_both(|protocol| {
+    under_at_least("raft", |protocol| {
         let mut cluster = Cluster::running(&Plan::of(protocol));
         let mut client = cluster.client(1);
         assert_eq!(client.ask("put 'a' 1"), "success");

@@ -22,6 +22,8 @@ pub use relay::Relay;
 
 use std::thread;
 
+use test_series::one_of;
+
 /// The protocols whose clusters are founded and have one chain.
 pub const PROTOCOLS: [&str; 2] = ["multi-paxos", "raft"];
 
@@ -32,4 +34,13 @@ pub fn under_both(test: impl Fn(&'static str) + Sync) {
         runs.into_iter().filter_map(|(protocol, run)| run.join().is_err().then_some(protocol)).collect()
     });
     assert!(failed.is_empty(), "it fails under {}", failed.join(" and "));
+}
+
+/// Runs a test under one of them, or under both with `SPLITBRAIN_TESTS=all`.
+pub fn under_at_least(protocol: &'static str, test: impl Fn(&'static str) + Sync) {
+    if one_of(PROTOCOLS.len()) == 1 {
+        under_both(test);
+    } else {
+        test(protocol);
+    }
 }
