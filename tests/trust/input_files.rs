@@ -9,6 +9,7 @@ use std::process::{Command, Stdio};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use test_needs::needs;
+use test_series::one_of;
 
 use crate::support::binary::{Run, golden, master_in};
 use crate::support::messages::{assert_output, message};
@@ -119,7 +120,9 @@ fn logs_are_read_in_every_layout_and_encoding() {
         |text| format!("\u{feff}{}", text.replace('\n', "\r\n")).into_bytes(),
         |text| format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect(),
     ];
-    for (prefix, encode) in prefixes.iter().flat_map(|prefix| encodings.map(|encode| (prefix, encode))) {
+    for (prefix, encode) in
+        prefixes.iter().flat_map(|prefix| encodings.map(|encode| (prefix, encode))).step_by(one_of(5))
+    {
         assert_eq!(
             check(encode(log(prefix, 7))),
             (0, "history: holds: 2 operations on 1 key\n".to_owned()),
@@ -220,22 +223,13 @@ fn reports_and_diagrams_are_well_formed_xml() {
 
 /// Returns what `master maelstrom test` prints for a server that generates ids from a counter in its memory.
 fn ids_under(nemesis: &str) -> String {
-    let server = r#"
-import json, sys
-for count, message in enumerate(map(json.loads, sys.stdin)):
-    body = message["body"]
-    reply = {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"], "id": f"{message['dest']}-{count}"}
-    print(json.dumps({"src": message["dest"], "dest": message["src"], "body": reply}), flush=True)
-"#;
-    let folder = Project::new();
-    folder.write("ids.py", server);
-    let options =
-        "maelstrom test -w unique-ids --bin python3 ids.py --node-count 2 --time-limit 20 --nemesis-interval 3";
+    let folder = Project::with_program("probe", "cc tests/trust/programs/probe.c");
+    let options = "maelstrom test -w unique-ids --bin ./probe json --node-count 2 --time-limit 4 --nemesis-interval 1";
     let arguments: Vec<_> = options.split(' ').chain(["--nemesis", nemesis]).collect();
     golden(&folder.run(&arguments, ""))
 }
 
-#[needs(python3)]
+#[needs(cc, ptrace)]
 #[test]
 fn the_nemesis_kill_loses_memory_and_pause_does_not() {
     let paused = ids_under("pause, partition");

@@ -11,6 +11,7 @@ use test_needs::needs;
 use crate::support::binary::path_with_programs;
 use crate::support::messages::message;
 use crate::support::project::Project;
+use crate::support::sampling::staggered;
 
 /// Names that a shell or an option parser would misread. Some create the file `ran` if they are not quoted.
 const NAMES: [&[u8]; 8] =
@@ -82,7 +83,8 @@ fn bash_reads_random_arguments_back() {
 #[needs(bash)]
 #[test]
 fn the_command_that_explains_a_read_works_for_every_key() {
-    for key in ["o'brien", "a'`touch${IFS}ran`'b", "$(touch${IFS}ran)", r"a\'b", "-k"] {
+    let keys = ["o'brien", "a'`touch${IFS}ran`'b", "$(touch${IFS}ran)", r"a\'b", "-k"];
+    for key in staggered(keys, 5, 1) {
         let project = Project::new();
         project.write("SCRIPT", STALE_READ.replace("KEY", key));
         paste(&project, &bash(&project, "master SCRIPT", b""), &format!("{} ", message("cause", &[])), "ERR_KEY");

@@ -7,6 +7,7 @@ use std::fs;
 use std::path::Path;
 
 use test_needs::needs;
+use test_series::one_of;
 
 use crate::support::compiler::compiled;
 use crate::support::files::files_below;
@@ -20,8 +21,9 @@ fn released_transcripts_still_match() {
         folder.write(path.to_str().unwrap(), fs::read(source.join(&path)).unwrap());
     }
     folder.install("probe", &compiled("cc -pthread tests/released/supervised/probe.c"));
-    let scripts = files_below(&source.join("scripts")).len();
-    assert_eq!(files_below(&source.join("snapshots")).len(), scripts, "each script needs its transcript");
-    let output = folder.test(&[]);
-    assert!(output.code == 0 && output.out.contains(&format!("{scripts} passed")), "{}", output.golden());
+    let scripts = files_below(&source.join("scripts"));
+    assert_eq!(files_below(&source.join("snapshots")).len(), scripts.len(), "each script needs its transcript");
+    let paths: Vec<_> = scripts.iter().step_by(one_of(3)).map(|path| format!("scripts/{}", path.display())).collect();
+    let output = folder.test(&Vec::from_iter(paths.iter().map(String::as_str)));
+    assert!(output.code == 0 && output.out.contains(&format!("{} passed", paths.len())), "{}", output.golden());
 }

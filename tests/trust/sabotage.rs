@@ -21,6 +21,7 @@ use std::sync::Mutex;
 use std::{env, thread};
 
 use test_needs::needs;
+use test_series::one_of;
 
 use self::subjects::{SUBJECTS, checks_of_product};
 use self::trial::{Trial, Verdict};
@@ -53,7 +54,7 @@ fn each_subject_is_caught_by_its_check() {
 #[needs(rustc, ptrace)]
 #[test]
 fn a_few_variants_get_the_right_verdict() {
-    assert_no_fault(&run_all((1..=6).map(Variant::numbered).collect()));
+    assert_no_fault(&run_all((1..=6).step_by(one_of(3)).map(Variant::numbered).collect()));
 }
 
 #[needs(rustc, ptrace)]

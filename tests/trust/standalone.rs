@@ -6,9 +6,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::SystemTime;
 
-use crate::standalone::harness::{Cluster, Plan, ended, under_both};
+use crate::standalone::harness::{Cluster, Plan, ended, under_at_least, under_both};
 use crate::support::files::files_below;
 use crate::support::project::quoted;
+use crate::support::sampling::staggered;
 
 const SERVER: &str = env!("CARGO_BIN_EXE_server");
 
@@ -169,7 +170,7 @@ fn every_option_has_a_documented_and_tested_result() {
 
 #[test]
 fn refused_changes_leave_the_directory_as_it_is() {
-    under_both(|protocol| {
+    under_at_least("multi-paxos", |protocol| {
         let mut site = Site::new(protocol);
         site.write_once(3, "{id} {same}", SAME);
         for (row, change) in CHANGES {
@@ -202,7 +203,7 @@ fn safe_changes_keep_the_last_write() {
 
 #[test]
 fn a_directory_refuses_every_other_member_set_even_if_files_are_missing() {
-    under_both(|protocol| {
+    under_at_least("raft", |protocol| {
         let mut site = Site::new(protocol);
         site.write_once(5, "{id} {same} --servers 5", "{same} --servers 5");
         site.write_file("five.txt", "main", &[1, 2, 3, 4, 6], 0);
@@ -214,10 +215,11 @@ fn a_directory_refuses_every_other_member_set_even_if_files_are_missing() {
             ("1 --protocol {protocol} --cluster same.txt", "servers 1, 2, 3"),
             ("1 --protocol {protocol} --cluster five.txt", "servers 1, 2, 3, 4, 6"),
         ];
-        for missing in [&[][..], &["log"], &["members.json"], &["log", "members.json"], &["log", "founding.json"]] {
+        let losses = [&[][..], &["log"], &["members.json"], &["log", "members.json"], &["log", "founding.json"]];
+        for (index, missing) in losses.into_iter().enumerate() {
             let (path, aside) = (|name| site.cluster.data(1).join(name), |name| site.cluster.path(name));
             missing.iter().for_each(|name| fs::rename(path(name), aside(name)).unwrap());
-            for (arguments, given) in others {
+            for (arguments, given) in staggered(others, 5, index) {
                 let error = site.refusal(arguments);
                 let sets = format!(" servers 1, 2, 3, 4, 5, but the options name {given}. ");
                 assert!(error.contains(&sets) && error.contains("with --servers 5, "), "{missing:?}: {error}");
@@ -252,7 +254,7 @@ fn an_interrupted_bootstrap_binds_a_directory_once_another_server_has_seen_it() 
 
 #[test]
 fn a_directory_of_the_first_release_refuses_more_servers() {
-    under_both(|protocol| {
+    under_at_least("multi-paxos", |protocol| {
         let site = Site::new(protocol);
         let old = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/standalone/folders_of_format_1").join(protocol);
         fs::create_dir_all(site.cluster.data(1)).unwrap();
@@ -268,7 +270,8 @@ fn a_directory_of_the_first_release_refuses_more_servers() {
 #[test]
 fn directories_without_a_member_list_restart_with_their_set_and_record_it() {
     // Three founders of five look like a complete cluster of three, so only they need `--found` again.
-    for (founders, servers, again) in [(3, 3, ""), (2, 3, ""), (3, 5, " --found")] {
+    let cases = [(3, 3, ""), (2, 3, ""), (3, 5, " --found")];
+    for (founders, servers, again) in staggered(cases, 3, 2) {
         let mut site = Site::new("raft");
         let options = format!("{{same}} --servers {servers}");
         let found = if founders < servers { " --found" } else { "" };

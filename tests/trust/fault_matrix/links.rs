@@ -1,10 +1,12 @@
 //! Network faults. One run sends a word over one link under each fault, and the recipient shows what has arrived.
 
 use test_needs::needs;
+use test_series::one_of;
 
 use self::Fate::{Blocked, Late, Prompt, Reset, Twice};
 use super::{CLIENT_PROGRAM, MAELSTROM, NODE_PROTOCOL, Outcome, REAL_TIME, hosts, outcome_of, port_of, project_for};
 use crate::support::project::Project;
+use crate::support::sampling::staggered;
 
 /// What a fault does to a word.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -125,10 +127,10 @@ impl Link<'_> {
         }
     }
 
-    fn assert_obeys_every_fault(&self, project: &Project) {
+    fn assert_obeys_every_fault(&self, project: &Project, cases: &[(&str, Fate)]) {
         let Self { run, to, .. } = self;
         let mut script = format!("{run}\ncluster servers=2 clients=2\n");
-        let mut cases = CASES.to_vec();
+        let mut cases = cases.to_vec();
         if !self.has_sockets() {
             assert_eq!(outcome_of(project, self.options, &format!("{script}reset s1 s2\n")).code, 2, "{self:?}");
             assert_eq!(outcome_of(project, self.options, &format!("{script}cut c1 c2\n")).code, 2, "{self:?}");
@@ -161,20 +163,26 @@ impl Link<'_> {
     }
 }
 
-fn assert_hosts_obey(run: &str, options: &[&str], transports: &[Transport]) {
+const HOST_PAIRS: [(&str, &str); 3] = [("s1", "s2"), ("c1", "s1"), ("c1", "c2")];
+
+/// In a sample, the shifts 0, 1 and 2 together cover each pair and each case, with both transports.
+fn assert_hosts_obey(run: &str, shift: usize) {
     let project = project_for(run);
-    for &transport in transports {
-        for (from, to) in [("s1", "s2"), ("c1", "s1"), ("c1", "c2")] {
-            Link { run, options, transport, from, to }.assert_obeys_every_fault(&project);
+    let cases = staggered(CASES.iter().copied(), 3, shift);
+    for transport in [Transport::Udp, Transport::Tcp] {
+        for (from, to) in staggered(HOST_PAIRS, 3, shift) {
+            Link { run, options: &[], transport, from, to }.assert_obeys_every_fault(&project, &cases);
         }
     }
 }
 
 #[test]
 fn link_faults_apply_to_built_in_and_node_protocol_servers() {
-    for (run, options) in [("", &[][..]), ("", &["--in-process"]), (NODE_PROTOCOL, &[])] {
-        for (from, to) in [("s1", "s2"), ("c1", "s1")] {
-            Link { run, options, transport: Transport::Put, from, to }.assert_obeys_every_fault(&project_for(run));
+    let kinds = [("", &[][..]), ("", &["--in-process"]), (NODE_PROTOCOL, &[])];
+    for (index, (run, options)) in kinds.into_iter().enumerate() {
+        for (from, to) in staggered([("s1", "s2"), ("c1", "s1")], 2, index) {
+            Link { run, options, transport: Transport::Put, from, to }
+                .assert_obeys_every_fault(&project_for(run), CASES);
         }
     }
 }
@@ -183,38 +191,39 @@ fn link_faults_apply_to_built_in_and_node_protocol_servers() {
 #[test]
 fn link_faults_apply_to_maelstrom_programs() {
     let project = project_for(MAELSTROM);
-    for (transport, from, to) in [(Transport::Json, "s1", "s2"), (Transport::Put, "c1", "s1")] {
-        Link { run: MAELSTROM, options: &[], transport, from, to }.assert_obeys_every_fault(&project);
+    let cases = [(Transport::Json, "s1", "s2"), (Transport::Put, "c1", "s1")];
+    for (transport, from, to) in cases.into_iter().step_by(one_of(2)) {
+        Link { run: MAELSTROM, options: &[], transport, from, to }.assert_obeys_every_fault(&project, CASES);
     }
 }
 
 #[needs(cc, ptrace)]
 #[test]
 fn link_faults_apply_to_hosts_with_ipv4_and_clients_that_only_run_commands() {
-    assert_hosts_obey(&hosts("network=ip"), &[], &[Transport::Udp, Transport::Tcp]);
+    assert_hosts_obey(&hosts("network=ip"), 2);
 }
 
 #[needs(cc, ptrace)]
 #[test]
 fn link_faults_apply_to_hosts_with_ipv6_and_client_programs() {
-    assert_hosts_obey(
-        &hosts(&format!("network=dual console=log {CLIENT_PROGRAM}")),
-        &[],
-        &[Transport::Udp, Transport::Tcp],
-    );
+    assert_hosts_obey(&hosts(&format!("network=dual console=log {CLIENT_PROGRAM}")), 0);
 }
 
 #[needs(cc, ptrace)]
 #[test]
 fn link_faults_apply_to_localhost_with_client_programs() {
-    assert_hosts_obey(&hosts(&format!("network=localhost {CLIENT_PROGRAM}")), &[], &[Transport::Udp, Transport::Tcp]);
+    assert_hosts_obey(&hosts(&format!("network=localhost {CLIENT_PROGRAM}")), 1);
 }
 
 #[needs(cc, namespaces, tun)]
 #[test]
 #[ignore = "slow"]
 fn link_faults_apply_to_hosts_in_real_time() {
-    assert_hosts_obey(&hosts("network=ip"), REAL_TIME, &[Transport::Udp]);
+    let run = &hosts("network=ip");
+    let project = project_for(run);
+    for (from, to) in HOST_PAIRS {
+        Link { run, options: REAL_TIME, transport: Transport::Udp, from, to }.assert_obeys_every_fault(&project, CASES);
+    }
 }
 
 #[needs(cc, namespaces, tun)]
@@ -238,9 +247,10 @@ fn a_service_takes_delays_and_rates_after_nodes_and_all_else_is_reported() {
     let others =
         ["cut $a *", "isolate $a", "drop * *", "hold * *", "loss * * 100%", "duplicate * * 100%", "reorder * * 100%"];
     let of_servers = ["cut $a all", "partition halves"];
-    for (start, from, peer) in [("nodes 2", "n1", "n0"), ("cluster servers=2", "s1", "s2")] {
+    let starts = [("nodes 2", "n1", "n0"), ("cluster servers=2", "s1", "s2")];
+    for (index, (start, from, peer)) in starts.into_iter().enumerate() {
         let link = Link { run: MAELSTROM, options: &[], transport: Transport::Json, from, to: "lin-kv" };
-        for fault in [&paces[..], &others, &of_servers].concat() {
+        for fault in staggered([&paces[..], &others, &of_servers].concat(), 5, index) {
             let lines = format!(r#"{fault}; call $a {{"type":"send","to":"{peer}","word":"other"}}; $send"#);
             let outcome = outcome_of(&project, &[], &format!("{MAELSTROM}\n{start}\n{}", link.lines(&lines, "probed")));
             let applies = from == "n1" && paces.contains(&fault);

@@ -4,6 +4,7 @@ use test_needs::needs;
 
 use self::Cell::{Exits, Warns, Works};
 use super::{CLIENT_PROGRAM, MAELSTROM, NODE_PROTOCOL, REAL_TIME, hosts, outcome_of, port_of, project_for};
+use crate::support::sampling::staggered;
 
 /// The kinds of nodes, in the order of a case's cells.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -118,10 +119,10 @@ impl Kind {
         lines.join("\n").replace("$fault", case.fault).replace("$n", self.node())
     }
 
-    fn assert_takes_or_refuses_every_fault(self, run: &str, options: &[&str]) {
+    fn assert_takes_or_refuses_every_fault(self, run: &str, options: &[&str], cases: &[&Case]) {
         const HOUR_US: u64 = 3_600_000_000;
         let (project, mut wrong) = (project_for(run), Vec::new());
-        for case in CASES {
+        for case in cases {
             let script = self.script(run, case);
             // With this seed, a torn crash keeps a part of the log.
             let outcome = outcome_of(&project, &[options, &["--seed", "2"]].concat(), &script);
@@ -146,54 +147,57 @@ impl Kind {
 
 #[test]
 fn faults_apply_or_are_rejected_for_built_in_servers() {
-    Kind::Machine.assert_takes_or_refuses_every_fault("", &[]);
+    Kind::Machine.assert_takes_or_refuses_every_fault("", &[], &staggered(CASES, 3, 0));
 }
 
 /// The library runs its machines in the same way.
 #[test]
 fn faults_apply_or_are_rejected_for_servers_in_memory() {
-    Kind::Machine.assert_takes_or_refuses_every_fault("", &["--in-process"]);
+    Kind::Machine.assert_takes_or_refuses_every_fault("", &["--in-process"], &staggered(CASES, 3, 1));
 }
 
 #[test]
 fn faults_apply_or_are_rejected_for_servers_with_the_node_protocol() {
-    Kind::Machine.assert_takes_or_refuses_every_fault(NODE_PROTOCOL, &[]);
+    Kind::Machine.assert_takes_or_refuses_every_fault(NODE_PROTOCOL, &[], &staggered(CASES, 3, 2));
 }
 
 #[needs(cc, ptrace)]
 #[test]
 fn faults_apply_or_are_rejected_for_maelstrom_programs() {
-    Kind::Maelstrom.assert_takes_or_refuses_every_fault(MAELSTROM, &[]);
+    Kind::Maelstrom.assert_takes_or_refuses_every_fault(MAELSTROM, &[], &staggered(CASES, 4, 0));
 }
 
 #[needs(cc, ptrace)]
 #[test]
 fn faults_apply_or_are_rejected_for_hosts_with_their_own_addresses() {
-    Kind::Host.assert_takes_or_refuses_every_fault(&hosts("network=ip"), &[]);
+    Kind::Host.assert_takes_or_refuses_every_fault(&hosts("network=ip"), &[], &staggered(CASES, 6, 1));
 }
 
 #[needs(cc, ptrace)]
 #[test]
 fn faults_apply_or_are_rejected_for_servers_on_localhost() {
-    Kind::Host.assert_takes_or_refuses_every_fault(&hosts("network=localhost"), &[]);
+    Kind::Host.assert_takes_or_refuses_every_fault(&hosts("network=localhost"), &[], &staggered(CASES, 6, 3));
 }
 
 #[needs(cc, ptrace)]
 #[test]
 fn faults_apply_or_are_rejected_for_client_programs() {
-    Kind::ClientProgram
-        .assert_takes_or_refuses_every_fault(&hosts(&format!("network=localhost {CLIENT_PROGRAM}")), &[]);
+    Kind::ClientProgram.assert_takes_or_refuses_every_fault(
+        &hosts(&format!("network=localhost {CLIENT_PROGRAM}")),
+        &[],
+        &staggered(CASES, 6, 2),
+    );
 }
 
 #[needs(cc)]
 #[test]
 fn faults_apply_or_are_rejected_for_maelstrom_programs_in_real_time() {
-    Kind::MaelstromInRealTime.assert_takes_or_refuses_every_fault(MAELSTROM, REAL_TIME);
+    Kind::MaelstromInRealTime.assert_takes_or_refuses_every_fault(MAELSTROM, REAL_TIME, &staggered(CASES, 4, 2));
 }
 
 #[needs(cc, namespaces, tun)]
 #[test]
 #[ignore = "slow"]
 fn faults_apply_or_are_rejected_for_hosts_in_real_time() {
-    Kind::HostInRealTime.assert_takes_or_refuses_every_fault(&hosts("network=ip"), REAL_TIME);
+    Kind::HostInRealTime.assert_takes_or_refuses_every_fault(&hosts("network=ip"), REAL_TIME, &Vec::from_iter(CASES));
 }

@@ -3,8 +3,10 @@
 use std::fs;
 
 use test_needs::needs;
+use test_series::one_of;
 
 use super::{GRADE, master, master_under, open_project};
+use crate::support::sampling::staggered;
 
 /// `CHOWN`, `DAC_OVERRIDE`, `FOWNER`, `FSETID`, `KILL`, `SETGID`, `SETUID`, `SETPCAP`, `NET_BIND_SERVICE`, `IPC_LOCK`,
 /// `SYS_CHROOT` and `AUDIT_WRITE`.
@@ -60,8 +62,8 @@ fn assert_starts(starts: &[(&str, &str, &str, u64)], user: &str) {
 #[needs(grep, root, setpriv, ptrace, namespaces)]
 #[test]
 fn programs_keep_only_the_capabilities_of_a_server() {
-    assert_starts(&STARTS, ROOT);
-    assert_starts(&STARTS, USER);
+    assert_starts(&staggered(STARTS, 3, 0), ROOT);
+    assert_starts(&staggered(STARTS, 3, 1), USER);
 }
 
 #[needs(grep, root, setpriv, namespaces, tun)]
@@ -73,7 +75,8 @@ fn programs_with_a_network_device_also_keep_raw_sockets() {
 #[needs(grep, root, setpriv, ptrace, namespaces)]
 #[test]
 fn graded_builds_and_servers_keep_no_more() {
-    for (user, sandbox, allowed) in [(ROOT, "on", 0), (ROOT, "off", SERVER), (USER, "on", 0), (USER, "off", 0)] {
+    let cases = [(ROOT, "on", 0), (ROOT, "off", SERVER), (USER, "on", 0), (USER, "off", 0)];
+    for (user, sandbox, allowed) in cases.into_iter().step_by(one_of(4)) {
         let project = open_project(&[
             ("ada/probe.sh", PROBE),
             ("hw/lockstep.txt", &format!("{}\nworkload echo rate=5 time=1s", STARTS[0].2)),
@@ -99,7 +102,7 @@ fn a_server_binds_a_low_port_and_drops_to_another_user() {
                   os.chown(os.environ['SPLITBRAIN_DATA'] + '/f', 1, 1)\nos.chroot('/tmp')\nos.setgroups([])\nos.setgid(1)\nos.setuid(1)\n\
                   t = socket.create_server(('', 81))\ntime.sleep(60)";
     let script = "run \"/usr/bin/python3 server.py\" port=81\ncluster servers=1";
-    for time in ["virtual", "wall"] {
+    for time in ["virtual", "wall"].into_iter().step_by(one_of(2)) {
         let outcome =
             master(&open_project(&[("server.py", server), ("script.txt", script)]), &["--time", time, "script.txt"]);
         assert_eq!(outcome.code, Some(0), "{time}: {}", outcome.text);

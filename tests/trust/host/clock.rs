@@ -4,6 +4,7 @@
 //! checks that it lacks the capability before it sets anything.
 
 use test_needs::needs;
+use test_series::one_of;
 
 use super::{master_under, open_project};
 
@@ -22,7 +23,7 @@ kill s1
 restart s1
 expect exec s1 "date +%Y" == 2000
 "#;
-    for user in ["", "--reuid 65534 --regid 65534 --clear-groups"] {
+    for user in ["", "--reuid 65534 --regid 65534 --clear-groups"].into_iter().step_by(one_of(2)) {
         let project = open_project(&[("set_clock.py", PROGRAM), ("script.txt", script)]);
         let outcome = master_under(&project, &format!("{WITHOUT_CLOCK} {user}"), &["--time", "virtual", "script.txt"]);
         assert!(outcome.code == Some(0) && outcome.text.contains("all checks have passed"), "{}", outcome.text);

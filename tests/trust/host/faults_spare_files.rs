@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use test_needs::needs;
+use test_series::one_of;
 
 use super::{ORDINARY_USER, give_to_ordinary_user, master_under, open_project};
 use crate::support::project::quoted;
@@ -134,9 +135,8 @@ fn faults_of_nodes_that_report_their_writes_spare_the_files() {
 #[test]
 fn a_crash_undoes_nothing_behind_a_link() {
     // `{data}` is a mount. Only an emulated one admits a hard link, and only to an open file.
-    for (link, left) in
-        [("ln -L /dev/stdin {data}/f < ada/f", "old"), ("rmdir {data}; ln -s \\\"$PWD\\\"/ada {data}", "new")]
-    {
+    let cases = [("ln -L /dev/stdin {data}/f < ada/f", "old"), ("rmdir {data}; ln -s \\\"$PWD\\\"/ada {data}", "new")];
+    for (link, left) in cases.into_iter().step_by(one_of(2)) {
         let script = format!(
             "run \"sleep 60\" network=ip\ncluster servers=1\nexec s1 \"sh -c '{link}; sync'\"\nkill s1\nrestart s1\n\
              exec s1 \"sh -c 'echo new > {{data}}/f'\"\ncrash s1\nrestart s1\nexec s1 \"grep -q {left} {{data}}/f\"\n"

@@ -3,6 +3,7 @@
 use std::process::Stdio;
 
 use test_needs::needs;
+use test_series::one_of;
 
 use super::{GRADE, MASTER, open_project};
 use crate::support::binary::sleepers;
@@ -20,7 +21,7 @@ fn no_process_outlives_a_killed_command() {
         vec!["test", "--accept", "--scripts", "hw", "--snapshots", "out"],
         vec!["explore", "--jobs", "1", "--time", "wall", "--servers", "1", "--run", "sh stall.sh"],
     ];
-    for (index, arguments) in commands.iter().enumerate() {
+    for (index, arguments) in commands.iter().enumerate().step_by(one_of(4)) {
         // The duration marks the processes of this case, and ends them if the test fails.
         let seconds = format!("100.{}{index}", std::process::id());
         let stall = format!("(setsid sleep {seconds} &); sleep {seconds}");

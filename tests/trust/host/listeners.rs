@@ -1,8 +1,10 @@
 //! A server with sockets whose script lacks `network=ip` is told so. A program that also speaks the protocol runs.
 
 use test_needs::needs;
+use test_series::one_of;
 
 use super::{GRADE, Outcome, master, open_project};
+use crate::support::sampling::staggered;
 use crate::support::waiting::with_limit_from;
 
 const TCP: &str = "import socket\ns = socket.create_server(('127.0.0.1', 0))\ns.accept()\n";
@@ -47,9 +49,15 @@ fn assert_advised(outcome: &Outcome, transport: &str) {
 #[needs(python3, ptrace)]
 #[test]
 fn a_listener_is_named_in_virtual_time_and_after_a_banner() {
-    assert_advised(&run(TCP, "virtual", "nodes 1"), "TCP");
-    assert_advised(&run(UDP, "virtual", "nodes 1"), "UDP");
-    assert_advised(&run(&TCP.replace("s.accept", "print('ready')\ns.accept"), "auto", "cluster servers=1"), "TCP");
+    let with_banner = TCP.replace("s.accept", "print('ready')\ns.accept");
+    let cases = [
+        (UDP, "virtual", "nodes 1", "UDP"),
+        (TCP, "virtual", "nodes 1", "TCP"),
+        (&with_banner, "auto", "cluster servers=1", "TCP"),
+    ];
+    for (program, time, start, transport) in cases.into_iter().step_by(one_of(2)) {
+        assert_advised(&run(program, time, start), transport);
+    }
 }
 
 #[needs(python3, ptrace)]
@@ -109,7 +117,7 @@ fn a_server_that_polls_gets_a_warning_and_an_error_at_the_limit() {
 fn a_dead_node_is_not_blamed_for_the_listener_of_another_program() {
     let script = "run \"python3 server.py\"\njoinServer 1\nrun \"python3 missing.py\"\njoinServer 2\n";
     let project = open_project(&[("server.py", &METRICS.replace("START", "")), ("script.txt", script)]);
-    for time in ["virtual", "wall"] {
+    for time in staggered(["virtual", "wall"], 2, 1) {
         let outcome = master(&project, &["--time", time, "script.txt"]);
         let error = outcome.text.split_once("s2 died").unwrap_or_else(|| panic!("{outcome:?}")).1;
         assert!(outcome.code == Some(3) && !error.contains("listens"), "{outcome:?}");

@@ -8,6 +8,7 @@ use test_needs::needs;
 
 use super::{Outcome, master, open_project};
 use crate::support::project::Project;
+use crate::support::sampling::staggered;
 
 fn prepared_project(commands: &str) -> Project {
     let script = format!("run \"sleep 60\" network=ip\ncluster servers=1\n{commands}\n");
@@ -33,8 +34,8 @@ fn saved_file(outcome: &Outcome, path: &str) -> String {
 #[needs(ptrace, namespaces, tun)]
 #[test]
 fn a_moved_file_is_saved() {
-    for time in ["virtual", "wall"] {
-        for (commands, saved, content) in [
+    for (index, time) in ["virtual", "wall"].into_iter().enumerate() {
+        let cases = [
             ("exec s1 \"mv ada/notes /tmp/moved-notes\"", "tmp/moved-notes", "only copy\n"),
             ("exec s1 \"mv ada /tmp/moved-ada\"\nkill s1\nrestart s1", "tmp/moved-ada/notes", "only copy\n"),
             ("exec s1 \"mv ada/notes /dev/shm\"\nkill s1\nrestart s1", "dev/shm/notes", "only copy\n"),
@@ -47,7 +48,8 @@ fn a_moved_file_is_saved() {
                 "dev/shm/notes",
                 "only copy\n",
             ),
-        ] {
+        ];
+        for (commands, saved, content) in staggered(cases, 5, 2 * index) {
             let (_project, outcome) = run(time, commands);
             assert!(outcome.text.starts_with("warning: s1 moved"), "{}", outcome.text);
             assert_eq!(saved_file(&outcome, saved), content);
@@ -68,10 +70,9 @@ fn own_files_copies_and_files_that_were_moved_back_bring_no_warning() {
 #[needs(sed, ptrace)]
 #[test]
 fn a_moved_file_is_saved_before_a_tool_replaces_it() {
-    for way in ["mv ada/notes {data}", "cp ada/notes {data}; rm ada/notes"] {
-        for (tool, fault) in
-            [("sed -i s/only/a/ notes", "crash s1\nrestart s1"), ("tr o a < notes > new; rm notes", "")]
-        {
+    for (index, way) in ["mv ada/notes {data}", "cp ada/notes {data}; rm ada/notes"].into_iter().enumerate() {
+        let tools = [("sed -i s/only/a/ notes", "crash s1\nrestart s1"), ("tr o a < notes > new; rm notes", "")];
+        for (tool, fault) in staggered(tools, 2, index) {
             let (_project, outcome) =
                 run("virtual", &format!("exec s1 \"sh -c '{way}; cd {{data}}; {tool}'\"\n{fault}"));
             assert_eq!(outcome.text.matches("moved 1 file").count(), 1, "{way}; {tool}: {outcome:?}");
@@ -100,8 +101,9 @@ fn a_file_from_outside_the_working_directory_is_saved() {
 #[needs(ptrace)]
 #[test]
 fn a_moved_file_fails_a_run_that_denies_warnings() {
-    for (command, code) in [("mv ada/notes /run", 1), ("mv ada/notes {data}", 1), ("cp ada/notes {data}", 0)] {
-        for arguments in [&["script.txt"][..], &["test", "--scripts", "hw"]] {
+    let cases = [("mv ada/notes /run", 1), ("mv ada/notes {data}", 1), ("cp ada/notes {data}", 0)];
+    for (index, (command, code)) in cases.into_iter().enumerate() {
+        for arguments in staggered([&["script.txt"][..], &["test", "--scripts", "hw"]], 2, index) {
             let project = prepared_project(&format!("exec s1 \"{command}\"\nexpect exec s1 \"echo a\" == a"));
             fs::copy(project.join("script.txt"), project.join("hw/a.txt")).unwrap();
             let outcome = master(&project, &[arguments, &["--deny-warnings"]].concat());

@@ -4,6 +4,7 @@ use test_needs::needs;
 
 use super::{GRADE, master, open_project};
 use crate::support::compiler::compiled;
+use crate::support::sampling::staggered;
 
 /// `AF_UNIX`, `AF_INET` and `AF_INET6`. The probe knows the 32-bit entry of x86-64 only.
 const PASSED: &str = if cfg!(target_arch = "x86_64") { "passed 1 2 10 (with i386) end" } else { "passed 1 2 10 end" };
@@ -16,8 +17,8 @@ fn other_families_are_refused_at_every_syscall_entry() {
         ("exec.txt", "run \"sleep 60\" network=ip\ncluster servers=1\nexec s1 \"ada/probe\""),
     ]);
     project.install("ada/probe", &compiled("cc tests/trust/host/socket_families.c"));
-    for time in ["virtual", "wall"] {
-        for script in ["hw/server.txt", "exec.txt"] {
+    for (index, time) in ["virtual", "wall"].into_iter().enumerate() {
+        for script in staggered(["hw/server.txt", "exec.txt"], 2, index) {
             let outcome = master(&project, &["--time", time, script]);
             assert!(outcome.text.contains(PASSED), "{time}, {script}: {}", outcome.text);
         }

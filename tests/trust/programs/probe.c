@@ -52,7 +52,7 @@ static int perform(const char *request) {
     if (is(request, "intact")) return intact_bytes() == LOG_BYTES;
     if (is(request, "exists")) return intact_bytes() > 0;
     if (is(request, "ahead")) return before - start_ms > HOUR_MS;
-    return is(request, "init") || is(request, "send");
+    return is(request, "init") || is(request, "send") || is(request, "generate");
 }
 
 // Copies the string or number after a key.
@@ -65,6 +65,7 @@ static int field(const char *line, const char *key, char value[32]) {
 
 static int serve_json(void) {
     char line[4096], from[32], self[32], type[32], id[32], to[32], word[32];
+    int generated = 0;
     while (fgets(line, sizeof line, stdin)) {
         if (!field(line, "\"msg_id\"", id)) continue;
         field(line, "\"src\"", from);
@@ -75,6 +76,7 @@ static int serve_json(void) {
         }
         int ok = perform(type);
         printf("{\"src\":\"%s\",\"dest\":\"%s\",\"body\":{\"in_reply_to\":%s,", self, from, id);
+        if (is(type, "generate")) printf("\"id\":\"%s-%d\",", self, generated++);
         if (ok) printf("\"type\":\"%s_ok\"}}\n", type);
         else printf("\"type\":\"error\",\"code\":14}}\n");
         fflush(stdout);

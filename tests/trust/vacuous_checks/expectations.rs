@@ -3,6 +3,7 @@
 use test_needs::needs;
 
 use super::{assert_says, master, project_with};
+use crate::support::in_memory::output_in_memory;
 
 const RAFT: &str = "cluster servers=3 clients=1 protocol=raft\nput c1 a 1\nlet old = leader\nlet other = follower\n";
 const GOSSIP: &str = "cluster servers=2 clients=1\nput c1 a 1\n";
@@ -12,7 +13,9 @@ const NETWORKED: &str = "run \"sleep infinity\" network=ip\ncluster servers=2\n"
 #[track_caller]
 fn assert_cases(start: &str, cases: &[(&str, i32, &str)]) {
     for (lines, code, part) in cases {
-        let output = master(&project_with(&format!("{start}{lines}\n")), "s.txt");
+        let script = format!("{start}{lines}\n");
+        let has_program = script.contains("run \"");
+        let output = if has_program { master(&project_with(&script), "s.txt") } else { output_in_memory(&script) };
         assert_says(&format!("{output}\n{lines}"), *code, part);
     }
 }
@@ -189,7 +192,7 @@ fn yaml_has_for_in_each_notation() {
         let directory = project_with("");
         let start = "- delay: c1 s1 10ms\n- when: \"s1 sends write to s2: kill s2\"\n- async: b = put c1 a 2";
         directory.write("s.yaml", format!("cluster: {{servers: 2, clients: 1}}\nsteps:\n{start}\n- expect: {step}\n"));
-        assert_says(&master(&directory, "s.yaml"), 1, "for 1s` failed (\"mine\")");
+        assert_says(&master(&directory, "--in-process s.yaml"), 1, "for 1s` failed (\"mine\")");
     }
 }
 

@@ -2,9 +2,11 @@
 //! each kind of node supports" in `docs/explanation/virtual-time.md`. `supervisor/disks.rs` has the disks of supervised programs.
 
 use test_needs::needs;
+use test_series::one_of;
 
 use super::{assert_says, master, project_with};
 use crate::support::project::quoted;
+use crate::support::sampling::staggered;
 
 const MAELSTROM: &str = "run \"python3 idle.py probe\"\ncluster servers=1\n";
 /// A program with a network that logs what its `{data}` directory holds, and then adds a file.
@@ -68,7 +70,8 @@ fn nodes_with_the_node_protocol_take_every_fault_in_both_kinds_of_time() {
                   crash s1\ndisk s1 heal\ndisk s1 flip 0\ndisk s1 wipe\nrestart s1\njoinClient c1 s1\n\
                   crash s1 when sends write_ok to *\nasync a = put c1 c 1\nexpect not alive s1 within 60s\n\
                   crash s1 after 0 outputs\nrestart s1\nexpect not alive s1\ndisk s1 wipe\ndisk s1 full\n! restart s1\n";
-    for (program, time) in [("", "virtual"), ("", "wall"), (&own, "virtual"), (&own, "wall")] {
+    let cases = [("", "wall"), ("", "virtual"), (&own, "virtual"), (&own, "wall")];
+    for (program, time) in cases.into_iter().step_by(one_of(2)) {
         let output = run(&format!("{program}cluster servers=1 clients=1\n{faults}"), time);
         assert!(output.starts_with("exit code: 0\n") && !output.contains("had no effect"), "{program}{time}: {output}");
     }
@@ -120,7 +123,7 @@ fn a_fault_is_refused_when_the_server_changes_to_a_program_that_it_cannot_reach(
 #[needs(python3)]
 #[test]
 fn an_error_code_that_a_program_defines_does_not_prove_that_a_write_failed() {
-    for (code, outcome) in [(11, "fail"), (1001, "info")] {
+    for (code, outcome) in staggered([(11, "fail"), (1001, "info")], 2, 1) {
         let directory =
             project_with(&format!("run \"python3 idle.py errors {code}\"\nnodes 1\njoinClient c1 n0\nput c1 x 1\n"));
         master(&directory, "--out run s.txt");

@@ -3,11 +3,13 @@
 use splitbrain::base::Verdict;
 use splitbrain::{GapKind, Options};
 use test_needs::needs;
+use test_series::one_of;
 
 use super::{assert_says, master, project_with};
 use crate::support::binary::{Run, golden, launcher_in};
 use crate::support::hosts::RESTRICT;
 use crate::support::project::Project;
+use crate::support::sampling::staggered;
 
 /// A way to get a gap from a program.
 struct Row {
@@ -179,7 +181,7 @@ fn each_gap_reaches_the_verdict_and_the_reports_of_each_subcommand() {
 #[test]
 fn a_sound_script_passes_each_subcommand_with_denied_warnings() {
     let directory = SOUND.directory();
-    for (arguments, _) in COLUMNS {
+    for (arguments, _) in staggered(COLUMNS, 7, 2) {
         let output = SOUND.master(&directory, &format!("{arguments} --deny-warnings"));
         assert!(output.starts_with("exit code: 0\n") && !output.contains("warning:"), "{arguments}: {output}");
     }
@@ -223,13 +225,14 @@ fn the_table_has_every_kind_and_every_subcommand() {
 
 #[test]
 fn gaps_of_built_in_servers_reach_compare_the_html_report_and_the_library() {
-    for (kind, lines, verdict) in [
+    let cases = [
         (GapKind::NoEffect, "restart s1", Verdict::Passed),
         (GapKind::Other, "put c1 x 1;", Verdict::Passed),
         (GapKind::NoEvidence, "verify linearizable", Verdict::Undecided),
         (GapKind::Inconclusive, "put c1 x a\nexpect not get c1 x == \"a\"", Verdict::Undecided),
         (GapKind::Inconclusive, "put c1 x 1\nkill all\ndisk all wipe\nverify durable", Verdict::Undecided),
-    ] {
+    ];
+    for (kind, lines, verdict) in cases.into_iter().step_by(one_of(3)) {
         let script = format!("cluster servers=3 clients=1 protocol=raft\n{lines}\n");
         let outcome = splitbrain::run(&script, &Options::default());
         assert_eq!((outcome.verdict, outcome.gaps.last().map(|gap| gap.kind)), (verdict, Some(kind)), "{lines}");

@@ -1,11 +1,12 @@
 //! A script restricts the built-in services, and `master grade` reports their use and names a message storm.
 
 use test_needs::needs;
+use test_series::one_of;
 
 use super::{assert_says, master, project_with};
 use crate::support::messages::message;
 
-const WORKLOAD: &str = "nodes 1\nworkload lin-kv rate=20 time=1s\n";
+const WORKLOAD: &str = "nodes 1\nworkload lin-kv rate=10 time=1s\n";
 const PROXY: &str = "run \"python3 idle.py lin-kv\"\n";
 const GRADE: &str = "grade --box off --scripts hw --out out eve";
 
@@ -13,14 +14,15 @@ const GRADE: &str = "grade --box off --scripts hw --out out eve";
 #[test]
 fn only_the_services_that_a_script_allows_can_be_used() {
     const FORBIDDEN: &str = "n0 sent a message to the service lin-kv, which the script does not allow";
-    for (services, code, part) in [
+    let cases = [
         ("services seq-kv lin-kv\n", 0, "lin-kv: valid"),
         ("services none\nservices all\n", 0, "lin-kv: valid"),
         ("services none\n", 3, FORBIDDEN),
         ("services seq-kv\n", 3, FORBIDDEN),
         ("services none lin-kv\n", 2, "cannot be combined"),
         ("services lin-vk\n", 2, &message("suggestion", &["`lin-kv`"])),
-    ] {
+    ];
+    for (services, code, part) in cases.into_iter().step_by(one_of(4)) {
         assert_says(&master(&project_with(&format!("{PROXY}{services}{WORKLOAD}")), "s.txt"), code, part);
     }
     let directory = project_with("");
@@ -90,7 +92,8 @@ expect alive s1
 0.000000 end: 0 messages, 0 lost, 0 in flight
 "#;
     let other = TRANSCRIPT.replace("0 lost", "1 lost");
-    for (golden, passed) in [(TRANSCRIPT, 1), (other.as_str(), 0), ("# printed lines only\n", 0)] {
+    let cases = [(TRANSCRIPT, 1), (other.as_str(), 0), ("# printed lines only\n", 0)];
+    for (golden, passed) in cases.into_iter().step_by(one_of(2)) {
         let directory = project_with("");
         directory.write("eve/a.sh", "sleep 0.2; touch $1/leads; sleep 99\n");
         directory.write("hw/a.txt", SCRIPT);

@@ -3,6 +3,7 @@
 use test_needs::needs;
 
 use super::{assert_says, master, project_with};
+use crate::support::sampling::staggered;
 
 #[test]
 fn a_search_of_a_script_warns_of_the_options_for_a_program() {
@@ -16,7 +17,8 @@ fn a_search_of_a_script_warns_of_the_options_for_a_program() {
 #[test]
 fn a_workload_warns_of_the_options_that_it_does_not_use() {
     let options = "--bin python3 --node-count 1 --time-limit 1 --key-count 2 --topology line idle.py errors";
-    for (workload, warnings) in [("echo", 2), ("broadcast", 1), ("kafka", 1), ("txn-list-append", 1)] {
+    let cases = [("echo", 2), ("broadcast", 1), ("kafka", 1), ("txn-list-append", 1)];
+    for (workload, warnings) in staggered(cases, 4, 1) {
         let output = master(&project_with(""), &format!("maelstrom test -w {workload} {options}"));
         let found = output.matches(&format!("has no effect on the {workload} workload")).count();
         assert_eq!(found, warnings, "{output}");

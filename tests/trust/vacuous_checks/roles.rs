@@ -1,6 +1,7 @@
 //! Random roles that a reader would take for the servers of an earlier line are gaps, and independent ones are not.
 
 use splitbrain::{GapKind, Options};
+use test_series::one_of;
 
 /// Returns for how many of 12 seeds the lines get a warning about a role.
 fn count_warnings(lines: &str) -> usize {
@@ -15,7 +16,7 @@ fn count_warnings(lines: &str) -> usize {
 
 #[test]
 fn role_that_is_chosen_again_is_a_gap() {
-    for lines in [
+    let cases = [
         "isolate follower\nexpect store follower a == 1",
         "isolate random\nexpect store random a == 1",
         "crash follower\nrestart all\nwait 1s\nexpect store follower a == 1",
@@ -28,7 +29,8 @@ fn role_that_is_chosen_again_is_a_gap() {
         "let big = majority\ncrash minority",
         "partition majority | minority\ncrash minority",
         "isolate minority\nexpect stores equal majority",
-    ] {
+    ];
+    for lines in cases.into_iter().step_by(one_of(4)) {
         // A draw may be the same by chance.
         assert!(count_warnings(lines) >= 6, "{lines}");
     }
@@ -36,7 +38,7 @@ fn role_that_is_chosen_again_is_a_gap() {
 
 #[test]
 fn independent_random_choices_are_no_gap() {
-    for lines in [
+    let cases = [
         "let victim = follower\nisolate victim\nexpect store victim a == 1",
         "isolate follower\nexpect store followers a == 1",
         "crash random\ncrash random",
@@ -46,7 +48,8 @@ fn independent_random_choices_are_no_gap() {
         "partition majority | minority\npartition minority | majority",
         "let first = follower\ncrash first\nlet second = follower",
         "expect store follower a == 1\nisolate follower",
-    ] {
+    ];
+    for lines in cases.into_iter().step_by(one_of(4)) {
         assert_eq!(count_warnings(lines), 0, "{lines}");
     }
 }

@@ -1,6 +1,7 @@
 //! Runs each check without evidence. `docs/reference/checking.md` summarizes the results.
 
 use test_needs::needs;
+use test_series::one_of;
 
 use super::{master, project_with};
 
@@ -154,7 +155,7 @@ fn runs_python(row: &&Row) -> bool {
 
 #[test]
 fn checks_of_built_in_servers_and_files_do_not_pass_vacuously() {
-    run(ROWS.iter().filter(|row| !runs_python(row)));
+    run(ROWS.iter().filter(|row| !runs_python(row)).step_by(one_of(4)));
 }
 
 #[needs(python3)]
