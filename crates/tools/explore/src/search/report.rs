@@ -12,10 +12,8 @@ use splitbrain_commands::{Script, Statement};
 use splitbrain_core::base::{Shard, Verdict, counted};
 use splitbrain_core::gap::{GapKind, WarningPolicy, verdict_with};
 use splitbrain_core::wire::Digest;
-use splitbrain_protocols::PROTOCOLS;
-use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
+use xxhash_rust::xxh3::xxh3_128;
 
-use crate::nemesis::machines::script_of_seed;
 use crate::plan::{Plan, PlanLine};
 use crate::planted::{BUGS, PlantedBug};
 use crate::run::gaps::SearchGap;
@@ -175,8 +173,9 @@ pub struct SearchedPart {
     pub findings: usize,
 }
 
-/// The seeds whose schedules show how a release draws them.
-const SAMPLE: std::ops::RangeInclusive<u64> = 1..=3;
+/// The digest of the first three schedules of each protocol. Computing it takes longer than a short search, so only a
+/// test does that.
+const SCHEDULES_DIGEST: &str = "7a71c09c";
 
 impl SearchedPart {
     /// Returns the digest of a script. Comments and layout do not change it.
@@ -190,9 +189,7 @@ impl SearchedPart {
     /// schedules differ in it.
     #[must_use]
     pub fn release() -> String {
-        let of_protocol = |protocol| SAMPLE.map(move |seed| script_of_seed(protocol, seed));
-        let schedules: String = PROTOCOLS.iter().flat_map(of_protocol).collect();
-        format!("{}+{:08x}", env!("CARGO_PKG_VERSION"), xxh3_64(schedules.as_bytes()) >> 32)
+        format!("{}+{SCHEDULES_DIGEST}", env!("CARGO_PKG_VERSION"))
     }
 }
 
@@ -461,9 +458,20 @@ fn has_gaps(counts: &[u64]) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::{FailureCause, Finding, ScheduleOutcome, Search, search};
+    use splitbrain_protocols::PROTOCOLS;
+    use xxhash_rust::xxh3::xxh3_64;
+
+    use crate::{FailureCause, Finding, ScheduleOutcome, Search, script_of_seed, search};
 
     use super::*;
+
+    #[test]
+    fn the_digest_of_schedules_is_current() {
+        let of_protocol = |protocol| (1..=3).map(move |seed| script_of_seed(protocol, seed));
+        let schedules: String = PROTOCOLS.iter().flat_map(of_protocol).collect();
+        let digest = format!("{:08x}", xxh3_64(schedules.as_bytes()) >> 32);
+        assert_eq!(digest, SCHEDULES_DIGEST, "seeds have other schedules; if that is intended, update the constant");
+    }
 
     /// Returns the report of a search in which the seeds `failing` fail, and whose time is over after `ends_after`
     /// schedules.
