@@ -5,7 +5,7 @@ use std::env;
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::os::unix::process::CommandExt as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::mpsc::channel;
 use std::thread;
@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use test_needs::needs;
+use test_series::one_of;
 
 use crate::support::binary::{Run, kill, master_in};
 use crate::support::messages::assert_output;
@@ -24,6 +25,7 @@ const SCRIPT: &str = "cluster servers=3 clients=2 protocol=raft\nloss * * 10%\np
     printStore s2\nwait 2s\nget c2 a\nprintStore s2\n";
 /// The functions with which the other scripts in `show_page/` operate a page.
 const HANDS: &str = include_str!("show_page/hands.js");
+const FIRST_SIGHT: &str = include_str!("show_page/first_sight.js");
 /// A script that records every error. A browser without a window paints no frames, so `requestAnimationFrame` would
 /// never call back.
 const ERRORS: &str = "window.errors = [];\n\
@@ -34,13 +36,53 @@ const ERRORS: &str = "window.errors = [];\n\
 /// The time limit for the browser, which needs much less.
 const BOUND: Duration = Duration::from_secs(90);
 
+/// A page with its driver, and the check of what the driver records.
+struct PageTest {
+    page: String,
+    check: Box<dyn FnOnce(Value)>,
+}
+
+impl PageTest {
+    fn new(page: String, check: impl FnOnce(Value) + 'static) -> Self {
+        Self { page, check: Box::new(check) }
+    }
+}
+
+/// Starting a browser takes far longer than driving a page, so these pages are frames in one window.
 #[needs("chromium|chromium-browser|google-chrome", namespaces)]
 #[test]
-fn html_report_matches_the_trace() {
-    let browser = browser();
+fn pages_show_their_runs() {
+    let tests = [
+        html_report_matches_the_trace,
+        a_failed_expectation_is_one_click_from_the_lost_write,
+        equal_lost_messages_share_a_link_with_their_times,
+        a_stale_read_is_drawn_among_the_operations_on_its_key,
+        the_page_opens_with_the_part_that_the_options_choose,
+        the_page_opens_on_the_operation_that_why_names,
+        two_runs_open_with_their_first_difference_in_the_middle,
+    ];
+    let tests: Vec<_> = tests.iter().step_by(one_of(3)).map(|prepare| prepare()).collect();
+    let folder = Project::new();
+    let mut window =
+        format!("<!doctype html><pre id=\"result\"></pre><script>{}</script>", include_str!("show_page/frames.js"));
+    // Transparent frames have a layout, but take no time to paint.
+    window += "<style>iframe { position: fixed; inset: 0; width: 100%; height: 100%; border: 0; opacity: 0 }</style>";
+    for (index, test) in tests.iter().enumerate() {
+        folder.write(format!("{index}.html"), &test.page);
+        window += &format!("<iframe name={index} src={index}.html></iframe>");
+    }
+    let mut results = result_in_browser(&folder, &window);
+    for (index, test) in tests.into_iter().enumerate() {
+        let seen = results[index].take();
+        assert_eq!(seen["errors"], json!([]), "page {index}: {seen:#}");
+        (test.check)(seen);
+    }
+}
+
+fn html_report_matches_the_trace() -> PageTest {
     let folder = Project::new();
     let path = |name: &str| folder.join(name).to_str().expect("a path in UTF-8").to_owned();
-    let recorded = Run::start(&["--out", &path("record")], SCRIPT).end();
+    let recorded = Run::start(&["--in-process", "--out", &path("record")], SCRIPT).end();
     assert!(recorded.status.success(), "{recorded:?}");
     let shown = Run::start(&["show", &path("record"), "--html", &path("run.html")], "").end();
     assert!(shown.status.success(), "{shown:?}");
@@ -50,8 +92,10 @@ fn html_report_matches_the_trace() {
 
     let moments: Vec<_> = stores.iter().map(|store| (&store.address, &store.server)).collect();
     let driver = format!("const moments = {};\n{}", json!(moments), include_str!("show_page/explore.js"));
-    let seen = see(&browser, folder.path(), &driver);
+    PageTest::new(with_driver(&folder.read("run.html"), &driver), move |seen| assert_report(&seen, &trace, &stores))
+}
 
+fn assert_report(seen: &Value, trace: &[Value], stores: &[PrintedStore]) {
     let end = trace.last().expect("an end");
     let answers = trace.iter().filter(|line| line["kind"] == "completed").count();
     let summary = seen["summary"].as_str().expect("a text");
@@ -59,7 +103,7 @@ fn html_report_matches_the_trace() {
     assert!(end["lost"].as_u64() > Some(0) && summary.contains(&format!(" {answers} answered")), "{summary}");
     let expected: Vec<_> = stores.iter().map(|store| &store.pairs).collect();
     assert_eq!(seen["stores"], json!(expected), "{seen:#}");
-    assert_keys_and_mouse(&seen);
+    assert_keys_and_mouse(seen);
 
     // These are the script of the page, and the two that the test has added.
     assert_eq!(seen["scripts"], 3, "a value became a script");
@@ -69,6 +113,13 @@ fn html_report_matches_the_trace() {
 
 /// Returns what a driver sees on the page of a script.
 pub fn seen_of(script: &str, options: &[&str], driver: &str) -> Value {
+    let seen = result_in_browser(&Project::new(), &page_of(script, options, driver));
+    assert_eq!(seen["errors"], json!([]), "{seen:#}");
+    seen
+}
+
+/// Returns the page of a script, with a driver.
+fn page_of(script: &str, options: &[&str], driver: &str) -> String {
     let folder = Project::new();
     folder.write("run.txt", script);
     folder.write("workloads.py", include_str!("../maelstrom/workloads.py"));
@@ -76,30 +127,31 @@ pub fn seen_of(script: &str, options: &[&str], driver: &str) -> Value {
     master.current_dir(folder.path()).args(["show", "run.txt", "--html", "run.html"]).args(options);
     let shown = master.output().expect("the master");
     assert!(String::from_utf8_lossy(&shown.stderr).contains("written: run.html"), "{shown:?}");
-    see(&browser(), folder.path(), driver)
+    with_driver(&folder.read("run.html"), driver)
 }
 
 /// Returns what the page of a failed run shows at first, and after a click on each link of its evidence.
 fn first_sight(script: &str, options: &[&str]) -> String {
-    let seen = seen_of(script, options, include_str!("show_page/first_sight.js"));
+    lines_of(&seen_of(script, options, FIRST_SIGHT))
+}
+
+fn lines_of(seen: &Value) -> String {
     seen["lines"].as_str().expect("a text").replace('\u{a0}', " ")
 }
 
-#[needs("chromium|chromium-browser|google-chrome", namespaces)]
-#[test]
-fn a_failed_expectation_is_one_click_from_the_lost_write() {
+fn a_failed_expectation_is_one_click_from_the_lost_write() -> PageTest {
     let script = "cluster servers=2 clients=2\nput c1 color green\nstabilize\ncut s1 -> s2\nput c1 color <b>red\n\
         expect get c1 color == <b>red\nexpect get c2 color == <b>red\n";
-    let seen = first_sight(script, &[]);
-    assert_output!(seen);
+    PageTest::new(page_of(script, &[], FIRST_SIGHT), |seen| {
+        assert_output!(lines_of(&seen));
+    })
 }
 
-#[needs("chromium|chromium-browser|google-chrome", namespaces)]
-#[test]
-fn a_stale_read_is_drawn_among_the_operations_on_its_key() {
+fn a_stale_read_is_drawn_among_the_operations_on_its_key() -> PageTest {
     let script = include_str!("../planted/raft-reads-by-old-heartbeats.txt");
-    let seen = first_sight(script, &["--plant", "raft-reads-by-old-heartbeats"]);
-    assert_output!(seen);
+    PageTest::new(page_of(script, &["--plant", "raft-reads-by-old-heartbeats"], FIRST_SIGHT), |seen| {
+        assert_output!(lines_of(&seen));
+    })
 }
 
 #[needs("chromium|chromium-browser|google-chrome", namespaces)]
@@ -152,13 +204,13 @@ fn a_cycle_that_depends_on_the_order_of_two_writes_is_drawn_for_both_orders() {
     assert_output!(lines.replace('\u{a0}', " "));
 }
 
-#[needs("chromium|chromium-browser|google-chrome", namespaces)]
-#[test]
-fn equal_lost_messages_share_a_link_with_their_times() {
+fn equal_lost_messages_share_a_link_with_their_times() -> PageTest {
     let driver =
         "drive((seen) => { seen.lost = all('#evidence .lost').map((row) => row.innerText.replace(/\\s/g, ' ')); });";
-    let seen = seen_of("cluster servers=1 clients=1\ncut c1 s1\nmust put c1 a 1\n", &[], driver);
-    assert_eq!(seen["lost"], json!(["c1 → s1 write a 1, lost: cut 34 times, from 0.000 s to 9.900 s"]));
+    let page = page_of("cluster servers=1 clients=1\ncut c1 s1\nmust put c1 a 1\n", &[], driver);
+    PageTest::new(page, |seen| {
+        assert_eq!(seen["lost"], json!(["c1 → s1 write a 1, lost: cut 34 times, from 0.000 s to 9.900 s"]));
+    })
 }
 
 /// The run has the elements 6 and 60 to 69, and messages with the number 6.
@@ -173,20 +225,25 @@ fn a_number_is_found_where_it_is_a_value() {
     assert!(found.iter().all(|text| text.as_str().is_some_and(|text| text.ends_with(" pass_on item=6 6"))), "{seen:#}");
 }
 
-#[needs("chromium|chromium-browser|google-chrome", namespaces)]
-#[test]
-fn the_page_opens_with_the_part_that_the_options_choose() {
-    let script = "cluster servers=2 clients=2\nput c1 a 1\nwait 1s\nput c2 b 2\nwait 1s\nget c1 b\n";
-    let driver = "drive((seen) => Object.assign(seen, { range: text('#range'), chosen: text('#event h3'), \
+const THREE_OPERATIONS: &str = "cluster servers=2 clients=2\nput c1 a 1\nwait 1s\nput c2 b 2\nwait 1s\nget c1 b\n";
+
+fn the_page_opens_on_the_operation_that_why_names() -> PageTest {
+    let driver = "drive((seen) => { seen.chosen = text('#event h3'); });";
+    let page = page_of(THREE_OPERATIONS, &["--why", "get c1 b"], driver);
+    PageTest::new(page, |seen| assert_eq!(seen["chosen"], "c1 get b → 2"))
+}
+
+fn the_page_opens_with_the_part_that_the_options_choose() -> PageTest {
+    let driver = "drive((seen) => Object.assign(seen, { range: text('#range'), \
         hidden: all('#types input, #nodes input').filter((box) => !box.checked).map((box) => box.parentNode.textContent.trim()) }));";
-    let part = seen_of(script, &["--around", "put c2 b", "--node", "s2,c2", "--type", "write"], driver);
-    assert_eq!(part["hidden"], json!(["read 1", "read_ok 1", "write_ok 2", "s1 server", "c1 client"]));
-    assert!(
-        part["range"].as_str().is_some_and(|range| range.starts_with("1.002") && range.ends_with(": 1 message")),
-        "{part}"
-    );
-    let why = seen_of(script, &["--why", "get c1 b"], driver);
-    assert_eq!(why["chosen"], "c1 get b → 2");
+    let page = page_of(THREE_OPERATIONS, &["--around", "put c2 b", "--node", "s2,c2", "--type", "write"], driver);
+    PageTest::new(page, |part| {
+        assert_eq!(part["hidden"], json!(["read 1", "read_ok 1", "write_ok 2", "s1 server", "c1 client"]));
+        assert!(
+            part["range"].as_str().is_some_and(|range| range.starts_with("1.002") && range.ends_with(": 1 message")),
+            "{part}"
+        );
+    })
 }
 
 #[needs("chromium|chromium-browser|google-chrome", namespaces)]
@@ -207,15 +264,15 @@ fn the_page_says_how_many_nodes_are_out_of_sight() {
     );
 }
 
-#[needs("chromium|chromium-browser|google-chrome", namespaces)]
-#[test]
-fn two_runs_open_with_their_first_difference_in_the_middle() {
+fn two_runs_open_with_their_first_difference_in_the_middle() -> PageTest {
     let script = "protocol raft\ncluster servers=3 clients=1\nnominate s1\nput c1 a 1\nput c1 a 2\nput c1 a 3\nloss * * 30%\n\
         put c1 a 4\nput c1 a 5\nput c1 a 6\nput c1 a 7\n";
     let driver = "addEventListener('load', () => setTimeout(() => dispatchEvent(new Event('drawn')), 400));\n\
         drive((seen) => { seen.place = element('#first').getBoundingClientRect().top / innerHeight; });";
-    let seen = seen_of(script, &["--seed", "1,2"], driver);
-    assert!(seen["place"].as_f64().is_some_and(|place| (0.35..0.65).contains(&place)), "{seen}");
+    let page = page_of(script, &["--seed", "1,2"], driver);
+    PageTest::new(page, |seen| {
+        assert!(seen["place"].as_f64().is_some_and(|place| (0.35..0.65).contains(&place)), "{seen}");
+    })
 }
 
 fn assert_keys_and_mouse(seen: &Value) {
@@ -268,16 +325,18 @@ fn printed_stores(trace: &[Value]) -> Vec<PrintedStore> {
     stores
 }
 
-/// Opens `run.html` of a folder in a browser, with a script that operates it. Returns what that script has recorded,
-/// which must be no error.
-fn see(browser: &Path, folder: &Path, driver: &str) -> Value {
-    let page = fs::read_to_string(folder.join("run.html")).expect("a page");
+/// Adds a script that operates a page, and one that records its errors.
+fn with_driver(page: &str, driver: &str) -> String {
     let page = page.replacen("<style>", &format!("<script>{ERRORS}</script><style>"), 1);
     let (before, after) = page.rsplit_once("</body>").expect("a page has a body");
+    format!("{before}<script>{{\n{HANDS}\n{driver}\n}}</script></body>{after}")
+}
+
+/// Saves a page in a directory and opens it. Returns the JSON that its scripts write into the element `result`.
+fn result_in_browser(folder: &Project, page: &str) -> Value {
+    folder.write("driven.html", page);
     let page = folder.join("driven.html");
-    fs::write(&page, format!("{before}<script>{{\n{HANDS}\n{driver}\n}}</script></body>{after}"))
-        .expect("our own folder");
-    let mut command = Command::new(browser);
+    let mut command = Command::new(browser());
     command.args([
         "--headless",
         "--disable-gpu",
@@ -286,6 +345,10 @@ fn see(browser: &Path, folder: &Path, driver: &str) -> Value {
         "--disable-background-networking",
     ]);
     command.args(["--disable-component-update", "--disable-sync", "--window-size=1280,800"]);
+    command.args(["--disable-extensions", "--disable-component-extensions-with-background-pages"]);
+    // The browser would start further processes for parts of its own window, and for a next page.
+    command
+        .arg("--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,InitialWebUI,SpareRendererForSitePerProcess");
     command.args(["--virtual-time-budget=60000", "--dump-dom"]);
     let is_root = fs::metadata(folder).expect("our own folder").uid() == 0;
     command.args(is_root.then_some("--no-sandbox"));
@@ -306,9 +369,7 @@ fn see(browser: &Path, folder: &Path, driver: &str) -> Value {
     let result = text.split_once("<pre id=\"result\">").and_then(|(_, rest)| rest.split_once("</pre>"));
     let (result, _) = result.unwrap_or_else(|| panic!("no result: {}", String::from_utf8_lossy(&output.stderr)));
     let result = result.replace("&lt;", "<").replace("&gt;", ">").replace("&nbsp;", "\u{a0}").replace("&amp;", "&");
-    let seen: Value = serde_json::from_str(&result).expect("the driver writes JSON");
-    assert_eq!(seen["errors"], json!([]), "{seen:#}");
-    seen
+    serde_json::from_str(&result).expect("the driver writes JSON")
 }
 
 /// Finds a Chromium on `PATH`.

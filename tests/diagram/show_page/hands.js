@@ -14,6 +14,8 @@ const drive = (operate) => addEventListener("drawn", async () => {
     window.errors.push(`${error.stack}`);
   }
   document.body.append(Object.assign(document.createElement("pre"), { id: "result", textContent: JSON.stringify(seen) }));
+  // A page in a frame also reports to frames.js.
+  if (parent !== window) parent.postMessage([window.name, seen], "*");
 });
 
 // Searches for words, and returns the heading of each match.
