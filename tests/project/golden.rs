@@ -1,5 +1,5 @@
 //! Checks that every script below `scripts/` has golden files below `snapshots/`, and that every golden file has a
-//! script. `master test` does the same. This makes it part of `cargo test`.
+//! script. `master test` does the same. Without `SPLITBRAIN_TESTS=all`, only a sample of the scripts runs.
 //!
 //! `ACCEPT=1 cargo test --test suite project::golden::` writes the golden files that differ. Read every changed line before you
 //! commit it.
@@ -8,11 +8,16 @@ use std::num::{NonZeroU32, NonZeroUsize};
 use std::path::{Path, PathBuf};
 use std::thread;
 
-use splitbrain_core::base::{Verdict, limits};
+use splitbrain_commands::TABLE;
+use splitbrain_core::base::{Shard, Verdict, limits};
 use splitbrain_core::gap::WarningPolicy;
 use splitbrain_core::trace::{Memory, Sink};
 use splitbrain_golden::{EarlierRules, HumanReporter, Mode, Reporters, SCRIPTS, SNAPSHOTS, ScriptSelection, Suite};
 use splitbrain_orchestrator::Interruption;
+use test_series::one_of;
+
+/// One of this many shards is the sample. The number is odd, because the cases of two protocols alternate.
+const SHARDS: usize = 31;
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -23,7 +28,29 @@ fn every_script_has_its_golden_files_and_every_golden_file_its_script() {
     // Cargo runs tests in the folder of the package, which contains the scripts.
     assert_eq!(std::env::current_dir().unwrap(), root());
     let accept = std::env::var_os("ACCEPT").is_some_and(|value| value == "1");
-    let suite = Suite {
+    let mut suite = whole_suite();
+    if accept {
+        suite.mode = Mode::accept().unwrap_or_else(|in_ci| panic!("{in_ci}"));
+    } else if one_of(SHARDS) > 1 {
+        assert_passes(&suite_of_the_language());
+        // The first shard also looks for golden files without a script.
+        suite.selection.shard = Shard::first_of(SHARDS);
+    }
+    assert_passes(&suite);
+}
+
+/// Returns a suite that runs in memory: the first script that each command names, and the topics about the language.
+fn suite_of_the_language() -> Suite {
+    let of_commands = TABLE.commands().filter_map(|command| command.scripts.first()).map(|name| format!("{name}.txt"));
+    let topics = ["consoles", "expectations", "lines", "snapshots", "verify", "yaml"].map(str::to_owned);
+    let mut suite = whole_suite();
+    suite.selection.paths = of_commands.chain(topics).map(|path| Path::new(SCRIPTS).join(path)).collect();
+    suite.run_options.push("--in-process".to_owned());
+    suite
+}
+
+fn whole_suite() -> Suite {
+    Suite {
         selection: ScriptSelection {
             is_snapshots_named: true,
             scripts: PathBuf::from(SCRIPTS),
@@ -39,7 +66,7 @@ fn every_script_has_its_golden_files_and_every_golden_file_its_script() {
         repeat: NonZeroU32::MIN,
         seeds: None,
         fails_fast: false,
-        mode: if accept { Mode::accept().unwrap_or_else(|in_ci| panic!("{in_ci}")) } else { Mode::Compare },
+        mode: Mode::Compare,
         is_reviewed: false,
         warnings: WarningPolicy::Allow,
         // Otherwise a regression in the current rules would pass wherever an earlier revision still matches.
@@ -47,9 +74,12 @@ fn every_script_has_its_golden_files_and_every_golden_file_its_script() {
         new_goldens: None,
         run_options: Vec::new(),
         step_limit_seconds: limits::STEP_WALL_SECONDS,
-    };
+    }
+}
+
+fn assert_passes(suite: &Suite) {
     let text = Memory::default();
     let mut reports = Reporters::new(vec![Box::new(HumanReporter::new(Sink::new("memory", text.clone()), usize::MAX))]);
-    let verdict = splitbrain_golden::test(&suite, &Interruption::default(), &mut reports, None).unwrap();
+    let verdict = splitbrain_golden::test(suite, &Interruption::default(), &mut reports, None).unwrap();
     assert_eq!(verdict, Verdict::Passed, "{}", text.text());
 }
