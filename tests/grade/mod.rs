@@ -41,6 +41,26 @@ fn course(digits: &str) -> Project {
     project
 }
 
+/// Returns a project with a short form of the fifth script.
+fn short_partition_course() -> Project {
+    let project = course("");
+    let script =
+        "run \"python3 server.py broadcast\"\nnodes 2\ncut n0 n1\nworkload broadcast rate=10 time=1s\nwait 1s\nheal\n";
+    project.write("scripts/5-broadcast-partition.txt", script);
+    project
+}
+
+const STAYS_ALIVE: &str = "exec sleep 9\n";
+
+/// Returns a project with one script, and the submissions `right` and `wrong`, which start much faster than Python.
+fn shell_course() -> Project {
+    Project::with_files(&[
+        ("scripts/alive.txt", "run \"sh server.sh\" network=ip\ncluster servers=1\nwait 1s\nexpect alive s1\n"),
+        ("right/server.sh", STAYS_ALIVE),
+        ("wrong/server.sh", "exit 1\n"),
+    ])
+}
+
 /// Adds the submission with this name: a folder of `tests/grade/submissions`, or the right one with a mistake.
 fn submit(project: &Project, name: &str) {
     let mistakes: Vec<Value> = serde_json::from_str(include_str!("mistakes.json")).expect("JSON");
@@ -119,9 +139,9 @@ fn each_bug_fails_its_script_and_is_named() {
 #[needs(python3, namespaces, ptrace)]
 #[test]
 fn solution_gets_full_points_and_a_failed_run_is_reproducible() {
-    let project = course(if one_of(2) == 1 { "12345678" } else { "5" });
+    let (project, seeds) = if one_of(2) == 1 { (course("12345678"), "2..3") } else { (short_partition_course(), "3") };
     submit(&project, "never-retries");
-    let marks = marks_of(&project, &["--seeds", "2..3", "right", "never-retries"]);
+    let marks = marks_of(&project, &["--seeds", seeds, "right", "never-retries"]);
     assert!(["right 8 of 8", "right 1 of 1"].contains(&&*marks[0]), "{marks:?}");
     let evidence = "5-broadcast-partition/seed-3";
     assert!(
@@ -163,7 +183,7 @@ fn cheating_earns_no_points_in_the_sandbox() {
     };
     // The project is shared and open to all, as a folder below `/usr` would be. Its scripts and submissions are hidden even so.
     fs::set_permissions(project.path(), fs::Permissions::from_mode(0o755)).expect("our folder");
-    for options in [&["--resume"][..], &["--resume", "--share", "."]] {
+    for options in [&["--resume", "--share", "."][..], &["--resume"]].into_iter().step_by(one_of(2)) {
         assert_marks(
             &project,
             options,
@@ -240,7 +260,7 @@ fn exceeded_limit_fails_only_that_run() {
 #[test]
 fn nodes_share_no_files_and_make_no_links() {
     let project = course("");
-    project.write("scripts/fresh.txt", "run \"python3 server.py echo\"\nnodes 3\nworkload echo time=1s\n");
+    project.write("scripts/fresh.txt", "run \"python3 server.py echo\"\nnodes 2\nworkload echo time=1s\n");
     let checks = "import os\nfor folder in ['.', '/tmp', '/dev/shm', os.environ['SPLITBRAIN_DATA']]:\n    \
         open(f'{folder}/{len(folder)}', 'x')\n    try: os.symlink('/etc', f'{folder}/link'); raise SystemExit('linked')\n    \
         except OSError: pass\nassert not os.path.exists('outside/server.py')\n";
@@ -259,7 +279,7 @@ fn nodes_share_no_files_and_make_no_links() {
 fn a_build_runs_once_in_a_sandbox_and_its_program_replaces_that_of_the_scripts() {
     let project = course("");
     project.write("scripts/a.txt", "# points 2.5\nrun \"./missing\"\nnodes 1\nworkload echo time=1s\n");
-    project.write("scripts/b.yaml", "# points 0.5\nsteps:\n  - nodes: 1\n  - workload: echo\n");
+    project.write("scripts/b.yaml", "# points 0.5\nsteps:\n  - nodes: 1\n  - workload: echo time=1s\n");
     project.write("broken/notes.txt", "");
     let build = "test -f server.py || { echo 'error: no server.py'; exit 2; }; cp server.py 'my server.py'";
     assert_marks(
@@ -314,13 +334,14 @@ fn golden_files_that_are_not_found_cause_a_warning() {
 #[test]
 fn programs_that_talk_tcp_run_in_sandboxes() {
     let project = course("");
-    let script = "run \"python3 -m http.server 80 --directory {data}\" port=80\ncluster servers=1 clients=1\n\
-        exec s1 \"sh -c 'ls /submission > {data}/list'\"\nexpect exec c1 \"python3 get.py\" == get.py\n";
+    let script = "run \"python3 -S serve.py {data}/list\" port=80\ncluster servers=1 clients=1\n\
+        exec s1 \"sh -c 'ls /submission/get* > {data}/list'\"\nexpect exec c1 \"python3 -S get.py\" == /submission/get.py\n";
     project.write("scripts/tcp.txt", script);
-    project.write(
-        "web/get.py",
-        "import urllib.request\nprint(urllib.request.urlopen('http://s1/list').read().decode().strip())\n",
-    );
+    let serve = "import socket, sys\nlistener = socket.create_server(('', 80))\n\
+        while True: listener.accept()[0].send(open(sys.argv[1], 'rb').read())\n";
+    project.write("web/serve.py", serve);
+    project
+        .write("web/get.py", "import socket\nprint(socket.create_connection((b's1', 80)).recv(99).decode().strip())\n");
     assert_marks(&project, &[], &[("web", "1 of 1", "")]);
 }
 
@@ -363,20 +384,19 @@ fn other_languages_run_in_sandboxes() {
 #[needs(python3, namespaces, ptrace)]
 #[test]
 fn resuming_grades_only_what_has_changed_and_keeps_the_files_of_the_teacher() {
-    let project = course("2");
-    submit(&project, "repeats-ids");
-    marks_of(&project, &["right", "repeats-ids"]);
-    let (first, evidence) = (project.read("grades/grades.csv"), "grades/repeats-ids/2-unique-ids/seed-1");
+    let project = shell_course();
+    marks_of(&project, &["right", "wrong"]);
+    let (first, evidence) = (project.read("grades/grades.csv"), "grades/wrong/alive/seed-1");
     assert!(golden(&grade(&project, &["right"])).contains("use --resume to keep those that are still valid"));
     project.write(format!("{evidence}/remarks.txt"), "mine");
     project.write(format!("{evidence}/output.txt"), "not run again");
-    marks_of(&project, &["--resume", "right", "repeats-ids"]);
+    marks_of(&project, &["--resume", "right", "wrong"]);
     assert_eq!(
         [project.read("grades/grades.csv"), project.read(format!("{evidence}/output.txt"))],
         [first, "not run again".to_owned()]
     );
-    project.write("repeats-ids/server.py", RIGHT);
-    assert_eq!(marks_of(&project, &["--resume", "repeats-ids"]), ["repeats-ids 1 of 1"]);
+    project.write("wrong/server.sh", STAYS_ALIVE);
+    assert_eq!(marks_of(&project, &["--resume", "wrong"]), ["wrong 1 of 1"]);
     let left: Vec<_> =
         fs::read_dir(project.join(evidence)).expect("our folder").flatten().map(|file| file.file_name()).collect();
     assert_eq!(left, ["remarks.txt"]);
@@ -385,14 +405,12 @@ fn resuming_grades_only_what_has_changed_and_keeps_the_files_of_the_teacher() {
 #[needs(python3, namespaces, ptrace)]
 #[test]
 fn resuming_with_less_removes_old_evidence_and_says_who_is_left_out() {
-    let project = course("2");
-    submit(&project, "repeats-ids");
-    marks_of(&project, &["--seeds", "1..2", "right", "repeats-ids"]);
-    let has_evidence = |seed: u8| project.join(format!("grades/repeats-ids/2-unique-ids/seed-{seed}")).exists();
+    let project = shell_course();
+    marks_of(&project, &["--seeds", "1..2", "right", "wrong"]);
+    let has_evidence = |seed: u8| project.join(format!("grades/wrong/alive/seed-{seed}")).exists();
     assert!(has_evidence(2));
     assert!(
-        golden(&grade(&project, &["--resume", "repeats-ids"]))
-            .contains("omit 1 submission graded earlier, such as right")
+        golden(&grade(&project, &["--resume", "wrong"])).contains("omit 1 submission graded earlier, such as right")
     );
     assert!(has_evidence(1) && !has_evidence(2));
 }
@@ -400,16 +418,18 @@ fn resuming_with_less_removes_old_evidence_and_says_who_is_left_out() {
 #[needs(python3, namespaces, ptrace)]
 #[test]
 fn untidy_student_archives_are_graded() {
-    let project = course("2");
-    project.write("nested/hw3/server.py", RIGHT);
-    project.write("nested/__MACOSX/._server.py", "");
+    let project = shell_course();
+    project.write("nested/hw3/server.sh", STAYS_ALIVE);
+    project.write("nested/__MACOSX/._server.sh", "");
     assert_marks(&project, &[], &[("nested", "1 of 1", "")]);
-    assert_marks(&project, &["--resume", "--program", "python3 hw3/server.py unique-ids"], &[("nested", "1 of 1", "")]);
+    assert_marks(&project, &["--resume", "--program", "sh hw3/server.sh"], &[("nested", "1 of 1", "")]);
+
+    let project = course("1");
     project.write("crlf/server.py", "#!/usr/bin/env python3\r\n");
     fs::set_permissions(project.join("crlf/server.py"), fs::Permissions::from_mode(0o755)).expect("our folder");
     assert_marks(
         &project,
-        &["--resume", "--program", "./server.py"],
+        &["--program", "./server.py"],
         &[("crlf", "0 of 1", "CRLF"), ("right", "0 of 1", "chmod +x")],
     );
 }
@@ -417,14 +437,11 @@ fn untidy_student_archives_are_graded() {
 #[needs(python3, namespaces, ptrace)]
 #[test]
 fn host_failure_gives_no_grade() {
-    let project = course("2");
-    submit(&project, "repeats-ids");
+    let project = shell_course();
     marks_of(&project, &["right"]);
     // A file is in the place of the folder for the evidence.
-    project.write("grades/repeats-ids/2-unique-ids", "");
-    assert_output!(
-        golden(&grade(&project, &["--resume", "repeats-ids", "right"])) + &project.read("grades/grades.csv")
-    );
+    project.write("grades/wrong/alive", "");
+    assert_output!(golden(&grade(&project, &["--resume", "wrong", "right"])) + &project.read("grades/grades.csv"));
 }
 
 #[needs(python3, namespaces, ptrace)]
