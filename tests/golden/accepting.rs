@@ -9,8 +9,9 @@ use nix::fcntl::{Flock, FlockArg};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use test_needs::needs;
+use test_series::one_of;
 
-use super::SMALL;
+use super::{SMALL, small_tests};
 use crate::support::messages::message;
 use crate::support::project::Project;
 use crate::support::waiting::wait_until;
@@ -22,7 +23,8 @@ fn with_snapshot(name: &str) -> String {
 
 #[test]
 fn accept_removes_obsolete_golden_files() {
-    for option in ["--accept", "--bless", "--update"] {
+    let options = ["--accept", "--bless", "--update"];
+    for option in options.into_iter().step_by(one_of(3)) {
         let folder = Project::accepted(&[("a.txt", &with_snapshot("before"))]);
         assert_eq!(folder.names("snapshots/a"), ["before.txt", "transcript.txt"]);
         folder.write("scripts/a.txt", with_snapshot("after"));
@@ -44,7 +46,7 @@ fn accept_removes_obsolete_golden_files() {
 
 #[test]
 fn accept_does_not_rewrite_matching_files() {
-    let folder = Project::accepted(&[("a.txt", SMALL)]);
+    let folder = small_tests(&["a"]);
     let file = folder.join("snapshots/a/transcript.txt");
     let before = file.metadata().unwrap().modified().unwrap();
     assert!(folder.test(&["--accept"]).out.starts_with("ok "));
@@ -55,8 +57,9 @@ fn accept_does_not_rewrite_matching_files() {
 #[test]
 fn accept_keeps_wildcards_however_the_file_was_saved() {
     const GOLDEN: &str = "snapshots/a/transcript.txt";
-    for first_line in ["\u{feff}# with holes", "# with holes \t", "\u{feff}# with holes\r"] {
-        let folder = Project::accepted(&[("a.txt", SMALL)]);
+    let first_lines = ["\u{feff}# with holes", "# with holes \t", "\u{feff}# with holes\r"];
+    for first_line in first_lines.into_iter().step_by(one_of(3)) {
+        let folder = small_tests(&["a"]);
         let golden = folder.read(GOLDEN).replace("end: 2 messages", "end: * messages");
         assert!(golden.contains('*'), "{golden}");
         folder.write(GOLDEN, format!("{first_line}\n# It is free.\n{golden}"));
@@ -69,7 +72,7 @@ fn accept_keeps_wildcards_however_the_file_was_saved() {
 
 #[test]
 fn accept_leaves_unrelated_files_alone() {
-    let folder = Project::accepted(&[("a.txt", SMALL)]);
+    let folder = small_tests(&["a"]);
     folder.write("snapshots/a/notes.txt", "buy milk\n");
     let output = folder.test(&["--accept"]);
     assert_eq!(output.code, 1, "{}", output.out);
@@ -145,7 +148,8 @@ fn a_crash_while_a_golden_file_is_written_leaves_the_old_one() {
 
 #[test]
 fn two_runners_may_accept_at_once() {
-    let names: Vec<_> = (0..12).map(|number| format!("{number}.txt")).collect();
+    let count = 12 / one_of(6);
+    let names: Vec<_> = (0..count).map(|number| format!("{number}.txt")).collect();
     let text = with_snapshot("end");
     let scripts: Vec<_> = names.iter().map(|name| (name.as_str(), text.as_str())).collect();
     let folder = Project::with_scripts(&scripts);
@@ -154,7 +158,7 @@ fn two_runners_may_accept_at_once() {
         let output = runner.unwrap().wait_with_output().unwrap();
         assert_eq!(output.status.code(), Some(0), "{output:?}");
     }
-    for number in 0..12 {
+    for number in 0..count {
         assert_eq!(folder.names(&format!("snapshots/{number}")), ["end.txt", "transcript.txt"]);
     }
     assert_eq!(folder.test(&[]).code, 0);

@@ -72,11 +72,13 @@ fn the_output_of_a_command_is_compared_even_if_the_trace_omits_it() {
     let folder = cluster("", "", "wait 1s\nexpect exec c1 \"sh -c 'wc -l count >&2; echo ok'\" == ok\n");
     let found = divergence(&folder, "2");
     assert_eq!((&found["source"], &found["node"]), (&"event".into(), &"c1".into()), "{found}");
-    let long = "echo ok; (seq 300000; wc -l count; seq 300000) >&2";
+    let long = "echo ok; (cat long; wc -l count; cat long) >&2";
     let folder = cluster("", "", &format!("wait 1s\nexpect exec c1 \"sh -c '{long}'\" == ok\n"));
+    // The trace has at most the first MiB of an output.
+    folder.write("long", format!("1\n2\n{}last\n", format!("{:999}\n", 0).repeat(1_100)));
     let found = divergence(&folder, "2");
     assert_eq!((&found["source"], &found["script_line"]), (&"command".into(), &4.into()), "{found}");
-    assert!(found["text"].as_str().unwrap().ends_with("  | 300000\n> | 2 count\n  | 1\n  | 2\n"), "{found}");
+    assert!(found["text"].as_str().unwrap().ends_with("  | last\n> | 2 count\n  | 1\n  | 2\n"), "{found}");
 }
 
 #[needs(bash, ptrace)]

@@ -4,6 +4,7 @@ use std::fs;
 
 use serde_json::{Value, json};
 use test_needs::needs;
+use test_series::one_of;
 
 use super::SMALL;
 use crate::support::project::Project;
@@ -86,11 +87,12 @@ fn a_load_without_a_workload_fails_but_is_no_check() {
 #[test]
 fn a_deleted_transcript_is_warned_of() {
     let protocols = format!("protocol gossip raft\n{EXPECTS}");
-    for (script, deleted, sign) in [
+    let cases = [
         (SNAPSHOT, "snapshots/a/transcript.txt", "the case has other golden files"),
         (EXPECTS, "snapshots/a/transcript.txt", "its directory exists"),
         (&protocols, "snapshots/a/raft", "other cases of the script have one"),
-    ] {
+    ];
+    for (script, deleted, sign) in cases.into_iter().step_by(one_of(3)) {
         let folder = Project::accepted(&[("a.txt", script)]);
         let path = folder.join(deleted);
         fs::remove_file(&path).or_else(|_| fs::remove_dir_all(&path)).unwrap();

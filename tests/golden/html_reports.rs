@@ -1,9 +1,11 @@
 //! `--html` and `--summary`: the page and the Markdown for a whole run of tests.
 
 use std::os::unix::fs::symlink;
+use std::sync::LazyLock;
 
-use super::SMALL;
 use super::termination::{until_started, waiting_project};
+use super::{SMALL, small_tests};
+use crate::support::binary::{Run, stdout_of};
 use crate::support::messages::{assert_output, message};
 use crate::support::project::{Project, RunOutput};
 use crate::support::text::assert_in_order;
@@ -13,9 +15,11 @@ const LATE: &str = "joinServer 0\njoinClient 1 0\nwait 1250ms\nput 1 a 1\n";
 
 /// Returns scripts of which one passes, one differs, one fails and one has a mistake.
 fn mixed() -> Project {
-    let folder = Project::accepted(&[("a/ok.txt", SMALL), ("b/differs.txt", LATE)]);
-    let golden = folder.read("snapshots/b/differs/transcript.txt");
-    folder.write("snapshots/b/differs/transcript.txt", golden.replace("s0 a:1", "s0 a:2"));
+    static LATE_TRANSCRIPT: LazyLock<String> =
+        LazyLock::new(|| stdout_of(&Run::start(&["-v", "--in-process"], LATE).end()));
+    let folder = small_tests(&["a/ok"]);
+    folder.write("scripts/b/differs.txt", LATE);
+    folder.write("snapshots/b/differs/transcript.txt", LATE_TRANSCRIPT.replace("s0 a:1", "s0 a:2"));
     folder.write("scripts/fails.txt", format!("{SMALL}expect get 1 a == 2\n"));
     folder.write("scripts/wrong.txt", "joinServer 0\nputt 1 a 1\n");
     folder
@@ -103,7 +107,7 @@ fn nothing_is_run_if_a_report_would_replace_a_file_or_cannot_be_written() {
 #[test]
 fn user_text_is_escaped() {
     let name = "<xmp>\"&`| # a";
-    let folder = Project::accepted(&[(&format!("{name}.txt"), SMALL)]);
+    let folder = small_tests(&[name]);
     let golden = format!("snapshots/{name}/transcript.txt");
     folder.write(&golden, folder.read(&golden) + "````\n</pre></details><xmp>\x1b[2J\u{202e}\n");
     assert_eq!(folder.test(&["--html", "report", "--summary", "summary.md"]).code, 1);
@@ -123,9 +127,9 @@ fn user_text_is_escaped() {
 #[test]
 fn many_long_failures_stay_within_the_bounds() {
     let folder = Project::new();
-    let golden = format!("{}\n", "<".repeat(300)).repeat(200);
+    let golden = format!("{}\n", "<".repeat(300)).repeat(100);
     for number in 10..32 {
-        folder.write(format!("scripts/{number}.txt"), "joinServer 0\n");
+        folder.write(format!("scripts/{number}.txt"), "wait 1s\n");
         folder.write(format!("snapshots/{number}/transcript.txt"), &golden);
     }
     folder.test(&["--html", "report", "--summary", "summary.md", "-j", "3"]);
@@ -134,15 +138,15 @@ fn many_long_failures_stay_within_the_bounds() {
     let index = folder.read("report/index.html");
     let parts = ["Omitted: the HTML reports of 2 runs", "Omitted: the details of 6 failures", "failure-20-29.html"];
     assert_in_order(&index, &parts);
-    assert_in_order(&index, &["31<p", "No HTML report: only the first 20 runs get an HTML report", "… 102 more lines"]);
+    assert_in_order(&index, &["31<p", "No HTML report: only the first 20 runs get an HTML report", "… 2 more lines"]);
     assert!(index.len() < 2_020_000, "{}", index.len());
     let summary = folder.read("summary.md");
     assert!(summary.len() <= 256 * 1024 && summary.contains("Omitted because of the size limit: 14 failures."));
 
     folder.write("summary.md", "x".repeat(1_000_000));
-    folder.test(&["--summary", "summary.md", "--filter", "/1"]);
+    folder.test(&["--summary", "summary.md", "--filter=/10", "--filter=/11", "--filter=/12"]);
     let summary = folder.read("summary.md");
-    assert!(summary.len() <= 1024 * 1024 && summary.contains("Omitted because of the size limit: 9 failures."));
+    assert!(summary.len() <= 1024 * 1024 && summary.contains("Omitted because of the size limit: 2 failures."));
 }
 
 #[test]
@@ -161,7 +165,7 @@ fn github_summary_is_appended_once_by_default() {
 
 #[test]
 fn a_golden_file_without_a_script_fails_the_suite_and_an_empty_shard_does_not() {
-    let folder = Project::accepted(&[("a.txt", SMALL)]);
+    let folder = small_tests(&["a"]);
     folder.write("snapshots/gone/transcript.txt", "");
     folder.test(&["--html", "report", "--summary", "summary.md"]);
     for report in ["report/index.html", "summary.md"] {

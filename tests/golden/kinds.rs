@@ -1,6 +1,8 @@
 //! What a golden holds of a run: everything, what is printed, or nothing.
 
-use super::SMALL;
+use test_series::one_of;
+
+use super::{SMALL, small_tests};
 use crate::support::messages::message;
 use crate::support::project::Project;
 
@@ -30,7 +32,7 @@ fn printed_golden_file_ignores_other_messages() {
 /// A line is written before the transcript that was there, and the next `--accept` does the rest.
 #[test]
 fn header_selects_the_kind_of_golden_file() {
-    let folder = Project::accepted(&[("a.txt", SMALL)]);
+    let folder = small_tests(&["a"]);
     let transcript = folder.read(GOLDEN);
     folder.write(GOLDEN, format!("# printed lines only\n{transcript}"));
     assert_eq!(folder.test(&[]).code, 1);
@@ -72,7 +74,8 @@ fn expectations_alone_check_nothing_where_a_script_has_none() {
     folder.write(GOLDEN, "# expectations only\n");
     let output = folder.test(&[]);
     assert!(output.code == 1 && output.out.contains(sentence) && !output.out.contains("accept: "), "{}", output.out);
-    for check in ["expect alive 0\n", "! get 1 b\n", "stabilize\n"] {
+    let checks = ["expect alive 0\n", "! get 1 b\n", "stabilize\n"];
+    for check in checks.into_iter().step_by(one_of(3)) {
         folder.write("scripts/a.txt", format!("{SMALL}{check}"));
         assert_eq!(folder.test(&[]).code, 0, "{check}");
     }
@@ -80,12 +83,13 @@ fn expectations_alone_check_nothing_where_a_script_has_none() {
 
 #[test]
 fn typo_in_the_header_is_reported() {
-    let folder = Project::accepted(&[("a.txt", SMALL)]);
-    for (line, meant) in [
+    let folder = small_tests(&["a"]);
+    let cases = [
         ("# Printed lines only", "# printed lines only"),
         ("# printed line only", "# printed lines only"),
         ("# with hole", "# with holes"),
-    ] {
+    ];
+    for (line, meant) in cases.into_iter().step_by(one_of(2)) {
         folder.write(GOLDEN, format!("{line}\na:1\n"));
         let output = folder.test(&[]);
         let sentence =

@@ -7,10 +7,10 @@ const SETUP: &str = "cluster servers=$n clients=1\nput c1 x $value\n";
 
 #[test]
 fn each_combination_is_a_case_and_an_included_file_is_none() {
-    let folder = Project::accepted(&[("a.txt", MATRIX), ("setup.txt", SETUP)]);
+    let folder = Project::with_scripts(&[("a.txt", MATRIX), ("setup.txt", SETUP)]);
+    assert!(folder.test(&["--accept"]).out.contains("8 cases: 8 accepted"));
     assert!(!folder.has("snapshots/setup"));
     assert!(folder.read("snapshots/a/n=2,value=..%2Fb/raft/transcript.txt").contains("x:../b"));
-    assert!(folder.test(&[]).out.contains("8 cases: 8 passed"));
     assert!(folder.test(&["--set", "n=2", "--protocol", "raft"]).out.contains("2 cases: 2 passed"));
     assert_eq!(folder.test(&["--set", "n=3"]).code, 2);
     assert_eq!(folder.test(&["scripts/setup.txt"]).code, 2);
@@ -70,7 +70,8 @@ fn cases_that_fail_differently_are_all_explained() {
 
 #[test]
 fn a_warning_of_all_cases_is_printed_once() {
-    let folder = Project::accepted(&[("a.txt", "param n = 1 | 2 | 3\ncluster servers=$n\nrestart s1\n")]);
+    let folder =
+        Project::with_scripts(&[("a.txt", "param n = 1 | 2 | 3\ncluster servers=$n\nrestart s1\nexpect alive s1\n")]);
     let output = folder.test(&["--summary", "s.md"]);
     let counts = (output.out.matches("is alive").count(), output.out.matches("with 1 warning as above").count());
     assert_eq!(counts, (1, 2), "{output:?}");
@@ -80,7 +81,7 @@ fn a_warning_of_all_cases_is_printed_once() {
 #[test]
 fn a_junit_name_keeps_a_value_with_a_slash() {
     let script = "param key = a | users/7\ncluster servers=1 clients=1\nput c1 $key 1\n";
-    let folder = Project::accepted(&[("keys.txt", script), ("more/keys.txt", script)]);
+    let folder = Project::with_scripts(&[("keys.txt", script), ("more/keys.txt", script)]);
     folder.test(&["--junit", "j.xml"]);
     let report = folder.read("j.xml");
     for class in ["splitbrain", "more"] {

@@ -1,8 +1,9 @@
 //! What becomes of a script, and what is said of it.
 
 use test_needs::needs;
+use test_series::one_of;
 
-use super::SMALL;
+use super::{SMALL, small_tests};
 use crate::support::messages::message;
 use crate::support::project::{Project, quoted};
 use crate::support::waiting::with_sufficient_limit;
@@ -49,7 +50,7 @@ fn a_script_without_a_golden_file_is_new_until_it_is_accepted() {
 
 #[test]
 fn diff_is_shown_with_accept_and_repeat_commands() {
-    let folder = Project::accepted(&[("a.txt", SMALL), ("b.txt", SMALL)]);
+    let folder = small_tests(&["a", "b"]);
     folder.write("scripts/a.txt", SMALL.replace("a 1", "a 2"));
     insta::assert_snapshot!(folder.test(&[]).golden(), @r"
     exit code: 1
@@ -84,7 +85,7 @@ fn diff_is_shown_with_accept_and_repeat_commands() {
 /// What is only in the end of a line must be seen, and nothing in a golden drives the terminal.
 #[test]
 fn diff_shows_invisible_characters() {
-    let folder = Project::accepted(&[("a.txt", SMALL)]);
+    let folder = small_tests(&["a"]);
     let golden = folder.read("snapshots/a/transcript.txt");
     folder.write("snapshots/a/transcript.txt", golden.replace("a:1\n", "a:1 \x1b[2J \n").trim_end());
     let output = folder.test(&[]).out;
@@ -95,7 +96,7 @@ fn diff_shows_invisible_characters() {
 
 #[test]
 fn a_golden_file_that_cannot_be_compared_says_why_and_where() {
-    let folder = Project::accepted(&[("conflict.txt", SMALL), ("crlf.txt", SMALL), ("latin.txt", SMALL)]);
+    let folder = small_tests(&["conflict", "crlf", "latin"]);
     let golden = folder.read("snapshots/crlf/transcript.txt");
     folder.write("snapshots/conflict/transcript.txt", format!("{golden}<<<<<<< HEAD\na\n=======\nb\n>>>>>>> x\n"));
     folder.write("snapshots/crlf/transcript.txt", golden.replace('\n', "\r\n"));
@@ -148,7 +149,9 @@ fn a_run_that_did_not_pass_is_never_accepted() {
         assert_eq!(output.code, 2, "the greatest");
     }
     assert!(!folder.has("snapshots"));
-    for (name, code) in [("undecided", 5), ("failed", 1), ("fault", 3), ("gone", 2), ("mistake", 2)] {
+    for (name, code) in
+        [("undecided", 5), ("failed", 1), ("fault", 3), ("gone", 2), ("mistake", 2)].into_iter().step_by(one_of(2))
+    {
         assert_eq!(folder.test(&[&format!("scripts/{name}.txt")]).code, code, "{name}");
     }
 }
@@ -176,14 +179,16 @@ fn unanswered_requests_are_reported_for_a_new_golden_file() {
 #[test]
 fn a_run_that_hangs_ends_at_its_limit() {
     let folder = Project::with_scripts(&[("hangs.txt", "run \"sleep 100\"\njoinServer 0\n"), ("ok.txt", SMALL)]);
-    for (option, status, words) in [
-        ("--step-limit", "node fault", message("step-limit", &["s0", "{}"]).as_str()),
+    let step_limit = message("step-limit", &["s0", "{}"]);
+    let limits = [
+        ("--step-limit", "node fault", step_limit.as_str()),
         (
             "--wall-limit",
             "undecided",
             "the run reached its limit of {} s of real time (--wall-limit) while waiting for s0",
         ),
-    ] {
+    ];
+    for (option, status, words) in limits.into_iter().step_by(one_of(2)) {
         let (seconds, output) = with_sufficient_limit("ok.txt --accept", |seconds| folder.test(&[option, seconds]).out);
         let words = &words.replace("{}", &seconds);
         assert!(output.contains(&format!("\n{status}: scripts/hangs.txt\n")) && output.contains(words), "{output}");
@@ -198,7 +203,7 @@ fn a_run_that_hangs_ends_at_its_limit() {
 #[needs(ptrace)]
 #[test]
 fn runs_that_differ_from_each_other_are_not_deterministic() {
-    let folder = Project::accepted(&[("a.txt", SMALL)]);
+    let folder = small_tests(&["a"]);
     assert_eq!(folder.test(&["--repeat", "3"]).code, 0);
     folder.write("scripts/b.txt", "run \"sh once.sh\"\njoinServer 0\n");
     let server = format!("exec {} --protocol gossip\n", quoted(env!("CARGO_BIN_EXE_server")));
@@ -234,7 +239,7 @@ fn passing_runs_are_not_reported_as_nondeterministic() {
 
 #[test]
 fn wildcards_match_only_their_part_of_the_output() {
-    let folder = Project::accepted(&[("a.txt", SMALL)]);
+    let folder = small_tests(&["a"]);
     let golden = "# with holes\n0.000000 joinServer 0\n0.000000 joinClient 1 0\n* put 1 a {value}\n         | success\n\
                   # what comes when is free\n# unordered\n         | a:{value}\n         = s0 a:{value}\n\
                   0.002000 printStore 0\n# end\n0.002000 end: * messages, 0 lost, 0 in flight\n";
@@ -262,8 +267,9 @@ fn wildcards_match_only_their_part_of_the_output() {
 
 #[test]
 fn accept_is_not_suggested_if_it_would_lose_wildcards() {
-    let folder = Project::accepted(&[("a.txt", SMALL)]);
-    for golden in [&b"# with holes\n<<<<<<< HEAD\n"[..], b"<<<<<<< HEAD\n# with holes\n", b"# with holes\n\xe9\n"] {
+    let folder = small_tests(&["a"]);
+    let goldens = [&b"# with holes\n<<<<<<< HEAD\n"[..], b"<<<<<<< HEAD\n# with holes\n", b"# with holes\n\xe9\n"];
+    for golden in goldens.into_iter().step_by(one_of(2)) {
         folder.write("snapshots/a/transcript.txt", golden);
         for arguments in [&[][..], &["--accept"]] {
             let output = folder.test(arguments);

@@ -13,12 +13,17 @@ fn small(protocols: &str) -> String {
     format!("protocol {protocols}\n{SMALL}")
 }
 
+/// Returns a script for these protocols that starts no process.
+fn without_nodes(protocols: &str) -> String {
+    format!("protocol {protocols}\nwait 1s\n")
+}
+
 /// A script for two protocols, one for the second of them alone, and one that names none.
 fn mixed() -> Project {
     let folder = Project::with_scripts(&[
-        ("both/x.txt", &small("multi-paxos gossip")),
-        ("named.txt", &small("multi-paxos")),
-        ("unnamed.txt", SMALL),
+        ("both/x.txt", &without_nodes("multi-paxos gossip")),
+        ("named.txt", &without_nodes("multi-paxos")),
+        ("unnamed.txt", "wait 1s\n"),
         ("own.txt", "run \"true\"\n"),
     ]);
     assert_eq!(folder.test(&["--accept"]).code, 0);
@@ -90,9 +95,8 @@ fn case_report_names_its_protocol() {
     assert_eq!((&gossip["name"], &gossip["protocol"]), (&"x (gossip)".into(), &"gossip".into()));
     assert_eq!(gossip["accept"], "master test scripts/x.txt --protocol gossip --accept");
     assert_eq!((&summary["scripts"], &summary["cases"]), (&1.into(), &2.into()));
-    let output = folder.test(&["--format", "github"]).out;
+    let output = folder.test(&["--format", "github", "--junit", "report.xml"]).out;
     assert!(output.contains("::error file=scripts/x.txt,title=differs under gossip::"), "{output}");
-    folder.test(&["--junit", "report.xml"]);
     let xml = folder.read("report.xml");
     assert!(xml.contains("<testcase name=\"x (multi-paxos)\" "), "{xml}");
     assert!(xml.contains("<property name=\"protocol\" value=\"gossip\"/>"), "{xml}");
@@ -140,7 +144,7 @@ fn a_script_with_errors_is_one_case_and_keeps_its_golden_files() {
 #[test]
 fn golden_files_of_an_unlisted_protocol_are_orphans() {
     let folder = mixed();
-    folder.write("scripts/both/x.txt", small("gossip"));
+    folder.write("scripts/both/x.txt", without_nodes("gossip"));
     folder.test(&["--accept", "scripts/both"]);
     let output = folder.test(&[]).out;
     assert!(
@@ -152,7 +156,7 @@ fn golden_files_of_an_unlisted_protocol_are_orphans() {
     );
     // The other way round the golden of the one protocol is left.
     fs::remove_dir_all(folder.join("snapshots/both/x/gossip")).unwrap();
-    folder.write("scripts/both/x.txt", small("multi-paxos gossip"));
+    folder.write("scripts/both/x.txt", without_nodes("multi-paxos gossip"));
     folder.test(&["--accept", "scripts/both"]);
     let output = folder.test(&[]).out;
     let listed =
@@ -174,6 +178,6 @@ fn a_script_that_is_named_as_the_protocol_of_another_one_shares_a_golden_file() 
         );
     }
     assert_eq!(folder.test(&["scripts/named.txt"]).code, 0, "those that are not meant may");
-    folder.write("scripts/both/x/gossip.txt", small("gossip multi-paxos"));
+    folder.write("scripts/both/x/gossip.txt", without_nodes("gossip multi-paxos"));
     assert_eq!(folder.test(&["--accept", "scripts/both"]).code, 0, "its goldens are deeper");
 }

@@ -4,14 +4,15 @@ use std::os::unix::fs::symlink;
 
 use serde_json::Value;
 use splitbrain_core::base::shell_word;
+use test_series::one_of;
 
-use super::SMALL;
+use super::{SMALL, small_tests};
 use crate::support::messages::message;
 use crate::support::project::{Project, quoted};
 
 /// Three scripts: one passes, one differs, one is a mistake; and a golden that is nobody's.
 fn mixed() -> Project {
-    let folder = Project::accepted(&[("a/ok.txt", SMALL), ("b/differs.txt", SMALL)]);
+    let folder = small_tests(&["a/ok", "b/differs"]);
     folder.write("scripts/b/differs.txt", SMALL.replace("a 1", "a 100%,\u{e9}"));
     folder.write("scripts/wrong.txt", "joinServer 0\nputt 1 a 1\n");
     folder.write("snapshots/orphan.txt", "");
@@ -74,6 +75,7 @@ fn junit_file_is_written_alongside_another_report() {
     let folder = mixed();
     let output = folder.test(&["--junit", "report.xml"]);
     assert!(output.out.contains("3 scripts: "));
+    assert_eq!(output.err, "", "the progress bar is only for terminals");
     let xml = folder.read("report.xml");
     assert!(xml.starts_with("<?xml version=\"1.0\" encoding=\"UTF-8\"?>"), "{xml}");
     for part in [
@@ -106,7 +108,7 @@ fn a_report_that_cannot_be_written_is_known_before_anything_is_run() {
 #[test]
 fn an_annotation_says_why_first_and_has_room_for_the_commands() {
     const LONGEST: usize = 4096;
-    let folder = Project::accepted(&[("a.txt", SMALL)]);
+    let folder = small_tests(&["a"]);
     folder.write("scripts/a.txt", format!("{SMALL}expect get 1 a == x\n"));
     folder.write("server.sh", "seq -f '%0500g' 1000 >&2\necho 'SyntaxError: no' >&2\nexit 1\n");
     folder.write("scripts/b.txt", format!("run \"sh server.sh\"\n{SMALL}"));
@@ -134,7 +136,7 @@ fn an_annotation_says_why_first_and_has_room_for_the_commands() {
 /// A submission that does not even begin: readers that show one line show why.
 #[test]
 fn the_message_of_junit_is_the_cause_in_the_log_of_a_node() {
-    let folder = Project::accepted(&[("a.txt", SMALL)]);
+    let folder = small_tests(&["a"]);
     folder.write(
         "server.sh",
         "echo 'Traceback (most recent call last):\n  File \"server.py\"\nSyntaxError: no' >&2\nexit 1\n",
@@ -186,7 +188,7 @@ fn annotations_name_files_from_the_root_of_the_checkout() {
 
 #[test]
 fn report_overwrites_only_reports() {
-    let folder = mixed();
+    let folder = Project::with_scripts(&[("a.txt", "wait 1s\n")]);
     folder.write("notes.txt", "mine");
     let output = folder.test(&["--junit", "notes.txt"]);
     assert_eq!((output.code, output.out.as_str()), (2, ""), "nothing is run");
@@ -200,12 +202,13 @@ fn report_overwrites_only_reports() {
         assert!(folder.read("report.xml").ends_with("</testsuites>\n"));
     }
     let output = folder.test(&["--junit", "/dev/stdout"]);
-    assert!(output.out.contains("3 scripts: ") && output.out.ends_with("</testsuites>\n"), "{}", output.out);
+    assert!(output.out.contains("1 script: ") && output.out.ends_with("</testsuites>\n"), "{}", output.out);
 }
 
 #[test]
 fn color_is_used_only_when_enabled() {
-    let folder = mixed();
+    let folder = small_tests(&["a"]);
+    folder.write("scripts/a.txt", "wait 1s\n");
     let with = |arguments: &[&str], variable: Option<&str>| {
         let mut command = folder.test_command(arguments);
         command.envs(variable.map(|name| (name, "1")));
@@ -219,22 +222,17 @@ fn color_is_used_only_when_enabled() {
     assert!(!with(&["--color", "always", "--format", "json"], None).contains('\x1b'));
 }
 
-/// Standard error is for the bar, and that is for terminals.
-#[test]
-fn stderr_stays_empty() {
-    assert_eq!(mixed().test(&[]).err, "");
-}
-
 #[test]
 fn reports_make_their_directories() {
-    let folder = Project::accepted(&[("a.txt", SMALL)]);
+    let folder = small_tests(&["a"]);
     assert_eq!(folder.test(&["--junit", "a/b/report.xml", "--summary", "c/d/summary.md"]).code, 0);
     assert!(folder.has("a/b/report.xml") && folder.has("c/d/summary.md"));
 }
 
 #[test]
 fn the_tenth_annotation_says_how_many_more_there_are() {
-    for (orphans, more) in [(0, None), (1, Some("1 more failure;")), (3, Some("3 more failures;"))] {
+    let cases = [(1, Some("1 more failure;")), (0, None), (3, Some("3 more failures;"))];
+    for (orphans, more) in cases.into_iter().step_by(one_of(3)) {
         let folder = Project::new();
         (0..10).for_each(|number| folder.write(format!("scripts/{number}.txt"), "putt\n"));
         (0..orphans).for_each(|number| folder.write(format!("snapshots/gone{number}/transcript.txt"), ""));

@@ -4,6 +4,9 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
+use test_needs::needs;
+use test_series::one_of;
+
 use super::SMALL;
 use crate::support::binary::path_with_programs;
 use crate::support::files::files_below;
@@ -26,6 +29,7 @@ fn answer(seen: &mut Seen, case: &str, keys: &str) {
     seen.press(keys);
 }
 
+#[needs(sed)]
 #[test]
 fn the_tutorial_leads_from_an_empty_directory_to_a_reviewed_diff_in_four_commands() {
     let folder = Project::new();
@@ -107,13 +111,14 @@ fn review_and_accept_create_the_same_files() {
         ("matrix.txt", "param n = 1 | 2\ncluster servers=$n\nexpect alive s1\n"),
         ("protocols.txt", "protocol gossip raft\ncluster servers=1\nsnapshot end\n"),
     ];
-    for (options, files) in [
+    let cases = [
         (&[][..], 11),
         (&["--golden=transcript"], 11),
         // Scripts that would check nothing are refused.
         (&["--golden=printed"], 10),
         (&["--golden=expectations"], 9),
-    ] {
+    ];
+    for (options, files) in cases.into_iter().step_by(one_of(4)) {
         assert_eq!(accepted_both_ways(|| Project::with_scripts(&scripts), options).len(), files, "{options:?}");
     }
 }

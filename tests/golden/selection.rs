@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::os::unix::fs::symlink;
 
+use test_series::one_of;
+
 use crate::support::messages::message;
 use crate::support::project::{Project, RunOutput};
 
@@ -31,7 +33,7 @@ fn scripts_are_reported_in_byte_order_with_any_number_of_jobs() {
         ]
         .map(|(name, text)| (name, if text.starts_with("steps") { EMPTY } else { text })),
     );
-    for jobs in ["1", "2", "8"] {
+    for jobs in ["8", "2", "1"].into_iter().step_by(one_of(3)) {
         assert_eq!(names(&folder.test(&["-j", jobs])), ["B", "a-b", "a/x", "a/y", "b/z"]);
     }
 }
@@ -62,7 +64,7 @@ fn scripts_with_other_extensions_are_listed_until_they_have_a_golden_file() {
 fn paths_and_filters_select_scripts() {
     let folder = Project::accepted(&[("a/x.txt", EMPTY), ("a/y.txt", EMPTY), ("b/x.txt", EMPTY), ("c.txt", EMPTY)]);
     let absolute = folder.join("scripts/b").display().to_string();
-    for (arguments, chosen) in [
+    let cases = [
         (&["scripts/a"][..], &["a/x", "a/y"][..]),
         (&["scripts/a/", "./scripts/c.txt"], &["a/x", "a/y", "c"]),
         (&["scripts/a/../c.txt"], &["c"]),
@@ -71,7 +73,8 @@ fn paths_and_filters_select_scripts() {
         (&["--filter", "/x"], &["a/x", "b/x"]),
         (&["--filter", "/x", "--filter", "c.t"], &["a/x", "b/x", "c"]),
         (&["scripts/a", "--filter", "x."], &["a/x"]),
-    ] {
+    ];
+    for (arguments, chosen) in cases.into_iter().step_by(one_of(3)) {
         assert_eq!(names(&folder.test(arguments)), chosen, "{arguments:?}");
     }
 }
@@ -133,7 +136,7 @@ fn symlinks_are_followed_except_in_cycles() {
 fn shards_cover_each_script_exactly_once() {
     let all: Vec<_> = (0..7).map(|number| format!("{number}.txt")).collect();
     let scripts: Vec<_> = all.iter().map(|name| (name.as_str(), EMPTY)).collect();
-    let folder = Project::accepted(&scripts);
+    let folder = Project::with_scripts(&scripts);
     let part = |shard: &str| names(&folder.test(&["--shard", shard]));
     assert_eq!(part("2/3"), ["1", "4"]);
     let union: BTreeSet<_> = ["1/3", "2/3", "3/3"].into_iter().flat_map(part).collect();

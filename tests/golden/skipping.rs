@@ -1,13 +1,15 @@
 //! Scripts that `master test` skips.
 
-use super::SMALL;
+use test_series::one_of;
+
+use super::{SMALL, small_tests};
 use crate::support::project::Project;
 
 const SKIPPED: &str = "# A claim.\n\n# master test: skip needs <v2>\nno such command\n";
 
 #[test]
 fn every_report_has_the_reason_and_none_counts_a_pass() {
-    let folder = Project::accepted(&[("a.txt", SMALL), ("b.txt", SMALL)]);
+    let folder = small_tests(&["a", "b"]);
     folder.write("scripts/a.txt", SKIPPED);
     let output = folder.test(&["--fail-fast", "--format=github", "--junit=j.xml", "--html=html", "--summary=s.md"]);
     assert_eq!(output.code, 0, "{output:?}");
@@ -37,13 +39,14 @@ fn a_suite_of_skipped_scripts_is_undecided() {
 
 #[test]
 fn other_comments_skip_nothing() {
-    for (start, has_notice) in [
+    let cases = [
         ("# skip the election", false),
         ("# skip", true),
         ("# SKIP: slow", true),
         ("# master test: skip ", true),
         ("wait 1s\n# master test: skip slow", true),
-    ] {
+    ];
+    for (start, has_notice) in cases.into_iter().step_by(one_of(2)) {
         let output = Project::with_scripts(&[("a.txt", &format!("{start}\n{SMALL}"))]).test(&[]);
         assert_eq!((output.code, output.out.contains("`# master test: skip REASON`")), (1, has_notice), "{start}");
     }

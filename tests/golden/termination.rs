@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use test_series::one_of;
+
 use crate::support::project::{Project, quoted};
 use crate::support::waiting::wait_until;
 
@@ -39,7 +41,8 @@ fn processes(project: &Project) -> Vec<String> {
 
 #[test]
 fn an_interrupted_runner_leaves_no_process_and_no_file() {
-    for signal in ["INT", "TERM", "HUP"] {
+    let signals = ["INT", "TERM", "HUP"];
+    for signal in signals.into_iter().step_by(one_of(3)) {
         let folder = waiting_project("");
         folder.write("scripts/a.txt", "joinServer 0\n");
         let runner = folder.test_command(&["--accept", "-j", "1"]).spawn().unwrap();

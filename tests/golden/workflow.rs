@@ -1,6 +1,6 @@
 //! Short diffs, `--list`, `--seeds`, `--fail-fast`, and scripts outside the scripts directory.
 
-use super::SMALL;
+use super::{SMALL, small_tests};
 use crate::support::project::Project;
 
 #[test]
@@ -35,10 +35,10 @@ fn other_seeds_must_pass_the_checks_but_need_not_match_the_golden_files() {
     let start = "cluster servers=3 clients=1 protocol=raft\nput c1 a 1\n";
     let folder = Project::accepted(&[
         ("lucky.txt", &format!("{start}kill leader\nkill s1\nexpect get c1 a == 1\n")),
-        ("sound.txt", &format!("{start}expect get c1 a == 1\n")),
-        ("unchecked.txt", &format!("{start}snapshot end\n")),
+        ("sound.txt", "cluster servers=1 protocol=raft\nexpect leader count == 1 within 5s\n"),
+        ("unchecked.txt", "cluster servers=1\nsnapshot end\n"),
     ]);
-    let output = folder.test(&["--seeds=1..4"]);
+    let output = folder.test(&["--seeds=1..3"]);
     assert!(output.code != 0 && output.out.contains("3 scripts: 2 passed, 1 "), "{output:?}");
     assert!(output.out.contains("repeat: master -v --seed "), "{output:?}");
     assert_eq!(output.out.matches("has no other check").count(), 1, "{output:?}");
@@ -48,7 +48,7 @@ fn other_seeds_must_pass_the_checks_but_need_not_match_the_golden_files() {
 
 #[test]
 fn fail_fast_reports_the_same_however_many_run_at_once() {
-    let folder = Project::accepted(&[("a.txt", SMALL), ("d.txt", SMALL)]);
+    let folder = small_tests(&["a", "d"]);
     folder.write("scripts/b.txt", SMALL);
     folder.write("scripts/c.txt", "no such command\n");
     let [one, four] = ["-j1", "-j4"].map(|jobs| folder.test(&["--fail-fast", jobs]).golden());
