@@ -97,15 +97,14 @@ pub fn cluster() -> Cluster {
 }
 
 fn main() {
+    check(20);
+}
+
+/// Runs a script, and then this many random schedules.
+pub fn check(schedules: u64) {
     let script = "cluster servers=3 clients=2\nput c1 x 1\nstabilize\ncrash s1\nverify progress\nverify all\n";
     let outcome = cluster().run(script);
     print!("{outcome}");
     outcome.assert_passed();
-    cluster().assert_survives(1..=20);
-}
-
-// tests/library/search.rs includes this file, and so runs the test.
-#[test]
-fn it_passes_all_checks() {
-    main();
+    cluster().assert_survives(1..=schedules);
 }

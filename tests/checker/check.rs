@@ -4,6 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use test_needs::needs;
+use test_series::one_of;
 
 use crate::support::binary::golden;
 use crate::support::messages::assert_output;
@@ -242,7 +243,7 @@ fn histories_from_other_tools_are_checked() {
             1,
         ),
     ];
-    for (what, history, options, code) in cases {
+    for (what, history, options, code) in cases.into_iter().step_by(one_of(3)) {
         let output = output_of(&history, &options);
         assert!(output.starts_with(&format!("exit code: {code}\n")), "{what}: {output}");
     }

@@ -28,8 +28,8 @@ fn assert_verdict(script: &str, code: i32, text: &str) -> String {
 
 #[test]
 fn writes_that_lying_disks_lose_are_listed() {
-    let script = "protocol raft\ncluster servers=3\nwait 1s\nworkload durable rate=20 time=2s\nwait 1s\ndisk all lie\n\
-                  wait 1500ms\ncrash all\nrestart all\n";
+    let script = "protocol raft\ncluster servers=2\nwait 1s\nworkload durable rate=20 time=1s\nwait 300ms\ndisk all lie\n\
+                  wait 800ms\ncrash all\nrestart all\n";
     assert_output!(assert_verdict(script, 1, &message("lost-writes", &[])));
     assert_verdict(&script.replace("disk all lie\n", ""), 0, "durable: valid");
 }

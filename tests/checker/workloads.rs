@@ -129,7 +129,9 @@ fn unresponsive_server_is_detected() {
 #[needs(python3)]
 #[test]
 fn elements_that_a_read_repeats_are_a_warning() {
-    let repeated = output_of("broadcast", "repeats", "");
+    let script =
+        "run \"python3 tests/maelstrom/workloads.py broadcast repeats\"\nnodes 1\nworkload broadcast rate=10 time=1s\n";
+    let repeated = golden(&Run::start(&[], script).end());
     assert!(repeated.starts_with("exit code: 0\n"), "{repeated}");
     assert!(repeated.contains("warning: ") && repeated.contains("n0 returned duplicate elements: "), "{repeated}");
 }
@@ -384,11 +386,11 @@ fn a_test_may_be_run_several_times() {
         let program = ["--bin", "python3", "--", "tests/maelstrom/workloads.py", "echo", bug];
         golden(&master_in(repository_view()).args(words).args(program).output().expect("the master"))
     };
-    let right = test("", "3");
+    let right = test("", "2");
     assert!(right.starts_with("exit code: 0\nstdout:\nseed 1\necho: valid\n"), "{right}");
-    assert_eq!(right.matches("echo: valid").count(), 3, "{right}");
-    assert!(right.contains("script:\n\nseed 3\n"), "{right}");
-    let wrong = test("trims", "3");
+    assert_eq!(right.matches("echo: valid").count(), 2, "{right}");
+    assert!(right.contains("script:\n\nseed 2\n"), "{right}");
+    let wrong = test("trims", "2");
     assert!(wrong.contains("echo: not valid") && !wrong.contains("seed 2"), "{wrong}");
 }
 

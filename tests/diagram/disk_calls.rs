@@ -4,9 +4,10 @@ use serde_json::json;
 use splitbrain_diagram::{DiagramLength, View, columns, picture, read_diagram};
 use test_needs::needs;
 
-use super::show::shown;
 use super::show_page::seen_of;
+use crate::support::binary::golden;
 use crate::support::messages::assert_output;
+use crate::support::project::Project;
 
 /// Synced, lost and failed calls. One file name would be markup if a page did not escape it.
 const SCRIPT: &str = r#"run "sleep 1000" network=ip
@@ -25,8 +26,11 @@ expect exec s1 "cat {data}/wal" contains b
 #[needs(ptrace)]
 #[test]
 fn ordinary_calls_are_folded_unless_each_is_asked_for() {
+    let project = Project::with_files(&[("run.txt", SCRIPT)]);
+    project.run_line("--out record run.txt");
+    let show = |options: &[&str]| golden(&project.run(&[&["show", "record"], options].concat(), ""));
     let views = [&[][..], &["--type", "io"], &["--why", "exec cat"]];
-    assert_output!(views.map(|options| shown(SCRIPT, options)).join("\n"));
+    assert_output!(views.map(show).join("\n"));
 }
 
 #[needs(namespaces, ptrace, "chromium|chromium-browser|google-chrome")]

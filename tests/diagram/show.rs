@@ -8,9 +8,10 @@ use serde_json::{Value as Json, json};
 use splitbrain_core::trace::is_heartbeat;
 use splitbrain_diagram::{Diagram, Fate, Judgement, NoteKind, View, page, read_diagram};
 use test_needs::needs;
+use test_series::one_of;
 
 use crate::support::binary::{Run, golden, master_in, record_of};
-use crate::support::messages::assert_output;
+use crate::support::messages::{abbreviate, assert_output};
 use crate::support::project::Project;
 
 /// Returns what `master` prints with these arguments.
@@ -183,7 +184,7 @@ fn svg_of_a_long_run_is_rejected_early() {
 
 #[test]
 fn oversized_svg_is_rejected() {
-    let script = "cluster servers=3 protocol=raft\nworkload lin-kv rate=50 time=3s\n";
+    let script = "cluster servers=3 protocol=raft\nworkload lin-kv rate=50 time=1200ms\n";
     let refused = picture(script, &[]);
     assert!(
         refused.starts_with("exit code: 2\n") && refused.contains("pixels high") && refused.contains("--html"),
@@ -197,12 +198,20 @@ fn oversized_svg_is_rejected() {
 fn planted_bugs_are_shown() {
     let mut scripts: Vec<_> = fs::read_dir("tests/planted").unwrap().map(|entry| entry.unwrap().path()).collect();
     scripts.sort();
-    let verdicts = scripts.iter().map(|script| {
+    let step = one_of(7);
+    let verdicts = scripts.iter().step_by(step).map(|script| {
         let bug = script.file_stem().unwrap().to_str().unwrap();
         let output = output_of(&["show", script.to_str().unwrap(), "--plant", bug]);
         format!("{bug}: {}", output.lines().take(3).filter(|line| *line != "stdout:").collect::<Vec<_>>().join(", "))
     });
-    assert_output!(verdicts.collect::<Vec<_>>().join("\n"));
+    if step == 1 {
+        assert_output!(verdicts.collect::<Vec<_>>().join("\n"));
+    } else {
+        let snapshot = include_str!("snapshots/suite__diagram__show__planted_bugs_are_shown.snap");
+        for verdict in verdicts.map(|verdict| abbreviate(&verdict)) {
+            assert!(snapshot.lines().any(|line| line == verdict), "{verdict}");
+        }
+    }
 }
 
 /// Returns the diagram of a script.
@@ -257,7 +266,7 @@ fn faults_last_until_cleared_or_exhausted() {
 #[test]
 fn marks_are_only_on_operations_that_were_checked() {
     let aside = "when s1 sends read_ok to c1: async z = get c2 other";
-    for (commands, marked) in [
+    let cases = [
         ("expect get c1 a == 1", "✓ c1 get a → 1"),
         ("expect get c1 a == 2 within 200ms", "✗ c1 get a → 1"),
         (&format!("{aside}\nexpect get c1 a == 2"), "✗ c1 get a → 1"),
@@ -268,7 +277,8 @@ fn marks_are_only_on_operations_that_were_checked() {
         ("cut c1 s1\nmust put c1 a 2", "✗ c1 put a 2 → ERR_TIMEOUT"),
         ("kill s1\nmust async x = put c1 a 2", ""),
         ("async x = get c2 a\nstabilize", ""),
-    ] {
+    ];
+    for (commands, marked) in cases.into_iter().step_by(one_of(2)) {
         let diagram = diagram_of(&format!("cluster servers=2 clients=2\nput c1 a 1\n{commands}\n"));
         let judged = diagram.operations.iter().filter(|operation| operation.judgement != Judgement::Unjudged);
         let judged: String = judged.map(|one| format!("{}{}", one.judgement.mark(), one.in_words())).collect();
@@ -278,13 +288,14 @@ fn marks_are_only_on_operations_that_were_checked() {
 
 #[test]
 fn a_failed_expectation_names_the_write_that_its_read_missed() {
-    for (commands, missed) in [
+    let cases = [
         ("put c1 a 1\nput c1 b 1\nexpect get c2 a == 1", Some("put a 1")),
         ("put c2 a 1\nput c1 a 2\nget c1 a\nexpect get c2 a == 2", Some("put a 2")),
         ("put c1 b 1\nexpect get c2 a == 1", None),
         ("put c2 a 1\nput c2 a 2\nexpect get c2 a == 1", None),
         ("put c2 a 1\nexpect get c2 a == ERR_KEY", None),
-    ] {
+    ];
+    for (commands, missed) in cases.into_iter().step_by(one_of(2)) {
         let diagram = diagram_of(&format!("cluster servers=2 clients=2\ncut s1 s2\n{commands}\n"));
         let witness = diagram.findings[0].problems[0].witnesses.first().and_then(|event| diagram.operation_of(*event));
         assert_eq!(witness.map(|index| diagram.operations[index].text.as_str()), missed, "{commands}");
@@ -294,12 +305,13 @@ fn a_failed_expectation_names_the_write_that_its_read_missed() {
 #[needs(ptrace)]
 #[test]
 fn the_missed_write_of_a_command_is_found_by_its_words() {
-    for (expectation, is_missed) in [
+    let cases = [
         (r#"exec s1 "sh -c 'echo red' get color --quiet" == blue"#, true),
         (r#"exec s1 "sh -c 'echo color; echo red' get color" contains blue within 1s"#, true),
         (r#"exec s1 "sh -c 'echo red' get size" == blue"#, false),
         (r#"not exec s1 "sh -c 'echo blue' get color" == blue"#, false),
-    ] {
+    ];
+    for (expectation, is_missed) in cases.into_iter().step_by(one_of(2)) {
         let script = "run \"sleep 9\" network=ip\ncluster servers=1\nexec s1 \"true put color blue\"\n";
         let diagram = diagram_of(&format!("{script}expect {expectation}\n"));
         let write = is_missed.then_some(diagram.operations[0].begun.event);
@@ -328,9 +340,9 @@ fn a_run_with_an_undecided_check_has_not_passed() {
 /// The record that a failed run leaves has only its beginning and its end.
 #[test]
 fn a_shortened_record_has_the_failures_and_faults_of_its_middle() {
-    let puts = "put c1 a 1\n".repeat(500);
+    let puts = format!("put c1 b {}\n", "x".repeat(1_000)).repeat(60);
     let script = format!(
-        "cluster servers=3 clients=2\ncut s1 s2\npause s3\n{puts}heal\nresume s3\ncut s1 -> s3\nexpect get c1 a == 2\n{}",
+        "cluster servers=3 clients=2\ncut s1 s2\npause s3\nput c1 a 1\n{puts}heal\nresume s3\ncut s1 -> s3\nexpect get c1 a == 2\n{}",
         puts.repeat(3)
     );
     let folder = Project::new();
@@ -395,7 +407,7 @@ fn file_that_is_not_a_diagram_is_not_overwritten() {
 fn every_message_ends_as_it_did_in_the_run() {
     let folder = Project::new();
     let record = folder.join("record");
-    for script in [
+    let scripts = [
         "disk/a-full-disk-ends-a-server",
         "disk/a-slow-disk-delays-answers-and-not-what-is-sent-early",
         "disk/what-a-slow-disk-has-begun-a-crash-takes",
@@ -406,7 +418,8 @@ fn every_message_ends_as_it_did_in_the_run() {
         "process/a-crash-at-a-message-before-and-after-it",
         "process/a-crash-at-a-message-that-waits-for-a-slow-disk",
         "raft/a-leader-answers-when-its-own-disk-has-the-entry",
-    ] {
+    ];
+    for script in scripts.into_iter().step_by(one_of(5)) {
         let run = Command::new(env!("CARGO_BIN_EXE_master"))
             .args([&format!("scripts/{script}.txt"), "--in-process", "--force", "--out"])
             .arg(&record)

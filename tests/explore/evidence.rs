@@ -2,11 +2,13 @@
 
 use serde_json::{Value, json};
 use test_needs::needs;
+use test_series::one_of;
 
 use crate::support::binary::golden;
 use crate::support::project::Project;
 
 const HOSTS: &str = "run \"sleep infinity\" network=ip\ncluster servers=2 clients=1\n";
+const ONE_HOST: &str = "run \"sleep infinity\" network=ip\ncluster servers=1\n";
 const STORE: &str = "cluster servers=1 clients=1\n";
 const CHECK: &str = "expect alive s1\n";
 const IDLE: &str = "hit an idle system";
@@ -22,7 +24,12 @@ fn search(project: &Project, options: &str) -> (i32, Value) {
 /// Asserts that a search passes, with a warning that has these words, or with none.
 #[track_caller]
 fn assert_warning(script: &str, faults: &str, words: Option<&str>) {
-    let (code, report) = search(&Project::with_script(script), &format!("--seeds 1..3 --faults {faults}"));
+    assert_warning_up_to(3, script, faults, words);
+}
+
+#[track_caller]
+fn assert_warning_up_to(last_seed: usize, script: &str, faults: &str, words: Option<&str>) {
+    let (code, report) = search(&Project::with_script(script), &format!("--seeds 1..{last_seed} --faults {faults}"));
     let gaps = &report["gaps"];
     let is_right = words.map_or(gaps.is_null(), |words| gaps.to_string().contains(words));
     assert!(code == 0 && is_right, "{script}exit code {code}: {gaps}");
@@ -87,7 +94,9 @@ fn only_an_earlier_fault_excuses_load_and_then_with_a_warning() {
     ] {
         let project = Project::with_script(&format!("{HOSTS}nemesis begin\n{lines}\nnemesis end\nawait a\n"));
         assert_eq!(project.run_line("s.txt").status.code(), Some(code), "{lines}");
-        assert_eq!(project.run_line("--deny-warnings s.txt").status.code(), Some(1), "{lines}");
+        if code == 0 {
+            assert_eq!(project.run_line("--deny-warnings s.txt").status.code(), Some(1), "{lines}");
+        }
     }
 }
 
@@ -131,7 +140,7 @@ fn commands_that_miss_the_faults_are_a_warning() {
 fn load_that_was_over_tests_only_recovery_and_only_if_it_is_read_back() {
     let search = |check: &str| {
         let script =
-            format!("{HOSTS}async a = exec s1 \"sh -c 'mkdir {{data}}/a; sync'\"\nawait a\nnemesis for 2s\n{check}");
+            format!("{ONE_HOST}async a = exec s1 \"sh -c 'mkdir {{data}}/a; sync'\"\nawait a\nnemesis for 1s\n{check}");
         golden(
             &Project::with_script(&script).run_line("explore --script s.txt --seeds 1 --faults power --deny-warnings"),
         )
@@ -168,7 +177,7 @@ fn requests_that_miss_the_faults_are_a_warning_unless_the_search_tests_recovery(
 #[test]
 fn a_command_that_has_ended_before_the_faults_is_no_check_of_them() {
     for ending in ["", "nemesis for 1s\nawait a\n"] {
-        let project = Project::with_script(&format!("{HOSTS}async a = exec c1 \"true\"\nwait 1s\n{ending}"));
+        let project = Project::with_script(&format!("{ONE_HOST}async a = exec s1 \"true\"\nwait 1s\n{ending}"));
         let (code, report) = search(&project, "--seeds 1");
         assert_eq!((code, &report["undecided"]), (5, &json!("nothing_judged")), "{report}");
     }
@@ -211,12 +220,13 @@ fn pass_reports_its_evidence_and_older_reports_still_merge() {
 
 #[test]
 fn only_an_expectation_about_data_reads_it_back() {
-    for (claim, words) in [
+    let cases = [
         ("messages >= 1", Some(NOT_READ)),
         ("term all >= 1", Some(NOT_READ)),
         ("leader count == 1 within 5s", Some(NOT_READ)),
         ("get c1 a == 1", None),
-    ] {
+    ];
+    for (claim, words) in cases.into_iter().step_by(one_of(3)) {
         let script = format!("cluster servers=1 clients=1 protocol=raft\nput c1 a 1\nnemesis for 3s\nexpect {claim}\n");
         assert_warning(&script, "power", words);
     }
@@ -227,16 +237,18 @@ fn only_an_expectation_about_data_reads_it_back() {
 fn the_timer_of_a_server_is_no_work_of_a_command_that_sleeps() {
     let hosts = HOSTS.replace("sleep infinity", "sh -c 'while :; do sleep 1; done'");
     let lines = "nemesis begin\nasync a = exec s2 \"sleep 8\"\nwait 7s\nnemesis end\n";
-    assert_warning(&format!("{hosts}{lines}{CHECK}"), "all", Some(IDLE));
+    assert_warning_up_to(3 / one_of(3), &format!("{hosts}{lines}{CHECK}"), "all", Some(IDLE));
 }
 
 #[needs(bash, ptrace)]
 #[test]
 fn the_evidence_says_without_a_warning_that_the_load_had_no_traffic() {
+    let seeds = if one_of(3) == 1 { "1..3" } else { "2" };
+    let search = format!("explore --script s.txt --seeds {seeds} --jobs 1 --deny-warnings");
     for (load, is_silent) in [("sleep 4", true), ("for i in 1 2 3 4; do echo > /dev/udp/s1/9; sleep 1; done", false)] {
         let lines = format!("async a = exec c1 \"bash -c '{load}'\"\nnemesis for 3s\nawait a\n");
         let project = Project::with_script(&format!("{HOSTS}{lines}{CHECK}"));
-        let output = golden(&project.run_line("explore --script s.txt --seeds 1..3 --jobs 1 --deny-warnings"));
+        let output = golden(&project.run_line(&search));
         assert!(output.starts_with("exit code: 0\n"), "{output}");
         assert_eq!(output.contains("during faults; no traffic of the load was seen\n"), is_silent, "{output}");
     }

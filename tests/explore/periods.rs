@@ -3,6 +3,7 @@
 use std::fs;
 
 use test_needs::needs;
+use test_series::one_of;
 
 use crate::support::binary::golden;
 use crate::support::messages::assert_output;
@@ -61,7 +62,7 @@ fn a_correct_counter_passes_under_all_faults() {
 #[needs(ptrace)]
 #[test]
 fn only_load_may_fail_and_only_after_a_fault() {
-    for (lines, code) in [
+    let cases = [
         ("nemesis begin\nexec c1 \"false\"\nnemesis end", 1),
         ("cut c1 s1\nnemesis begin\nexec c1 \"false\"\nnemesis end", 1),
         ("nemesis begin\ncut c1 s1\nexec c1 \"false\"\nnemesis end", 0),
@@ -70,7 +71,8 @@ fn only_load_may_fail_and_only_after_a_fault() {
         ("async a = exec c1 \"sleep 5\" within 2s\nnemesis begin\ncut c1 s1\nwait 3s\nnemesis end", 1),
         ("nemesis begin\ncut c1 s1\nmust exec c1 \"false\"\nnemesis end", 1),
         ("nemesis begin\ncut c1 s1\nwait 1s\nnemesis end\nexec c1 \"false\"", 1),
-    ] {
+    ];
+    for (lines, code) in cases.into_iter().step_by(one_of(2)) {
         let script = format!("run \"sleep 1000\" network=ip\ncluster servers=1 clients=1\n{lines}\n");
         let output = in_new_directory(&script, "s.txt");
         assert!(output.starts_with(&format!("exit code: {code}\n")), "{lines}\n{output}");

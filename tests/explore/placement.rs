@@ -66,14 +66,13 @@ fn a_script_may_end_with_exit() {
     failing_script("steps:\n  - run: sh server.sh\n  - nodes: 1\n  - exit\n");
 }
 
-#[needs(sed, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn without_a_workload_faults_last_ten_seconds() {
     let script = "run \"sh -c 'sleep 9.9; exit 7'\" network=ip\ncluster servers=2\n";
-    assert_exit(script, "explore --faults network --seeds 1..1 --script", 1);
+    assert_exit(script, "explore --faults network --seeds 1..1 --shrink-limit 0 --script", 1);
 }
 
-#[needs(sed)]
 #[test]
 fn a_workload_before_the_first_server_is_refused() {
     assert_exit("workload lin-kv\nwait 1s\njoinServer 1\n", "explore --script", 2);

@@ -3,6 +3,7 @@
 use std::fs;
 
 use test_needs::needs;
+use test_series::one_of;
 
 use crate::support::binary::golden;
 use crate::support::project::Project;
@@ -67,12 +68,13 @@ fn a_restart_in_the_script_remains_a_check() {
 #[needs(python3, ptrace)]
 #[test]
 fn a_restart_without_a_wait_leaves_the_wait_to_the_next_restart() {
-    for (lines, code, message) in [
+    let cases = [
         ("restart s1 wait=none\nwait 30s\nrestart all", 0, ""),
         ("restart s1 wait=none\nisolate s1\nrestart all", 1, "s.txt:6: s1 is not ready"),
         ("restart s1 wait=ready", 1, "s.txt:4: s1 is not ready"),
         ("restart s1 within 1s wait=none", 2, "`within` has no effect with `wait=none`"),
-    ] {
+    ];
+    for (lines, code, message) in cases.into_iter().step_by(one_of(3)) {
         let (report, _) = master(&script("sound", &format!("kill all\n{lines}\n")), "s.txt");
         assert!(report.starts_with(&format!("exit code: {code}\n")) && report.contains(message), "{lines}\n{report}");
     }

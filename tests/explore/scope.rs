@@ -466,7 +466,8 @@ fn careful_notebooks() -> Cluster {
 
 #[test]
 fn a_machine_of_the_user_holds_or_fails_with_a_script() {
-    assert!(careful_notebooks().explore_scope(scope(1, 2, 2)).assert_holds() > 20);
+    let faults = 2 / one_of(2) as u8;
+    assert!(careful_notebooks().explore_scope(scope(1, 2, faults)).assert_holds() > 10 * u64::from(faults));
     let careless = Cluster::new(|_| Notebook::default()).with_debug_state::<Notebook>();
     let outcome = careless.explore_scope(scope(1, 2, 2));
     assert_eq!(outcome.progress.complete, Some(scope(1, 2, 0)), "{outcome}");

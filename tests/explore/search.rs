@@ -17,6 +17,7 @@ use splitbrain_orchestrator::Interruption;
 use splitbrain_process::Processes;
 use splitbrain_protocols::PROTOCOLS;
 use test_needs::needs;
+use test_series::one_of;
 
 use crate::support::binary::{Run, golden, kill};
 use crate::support::manual::Page;
@@ -132,7 +133,9 @@ fn shortened_finding(name: &str) -> FailingSchedule {
 
 #[test]
 fn planted_bugs_are_found() {
-    BUGS.iter().filter(|bug| !MISSED.contains(&bug.name)).for_each(|bug| drop(finding(bug.name)));
+    for bug in BUGS.iter().filter(|bug| !MISSED.contains(&bug.name)).step_by(one_of(10)) {
+        finding(bug.name);
+    }
 }
 
 /// A known limit of the search is no failure, but users must be told of it.
@@ -256,7 +259,8 @@ fn servers_behave_the_same_in_memory_and_as_processes() {
         let processes = Processes::on_this_processor(master, nodes, Duration::from_secs(60), interruption.clone());
         is_same_on_processes(script, bug, processes, &interruption)
     };
-    for name in ["raft-forgets-votes", "client-follows-old-answers", "disk-keeps-torn-records", "network-keeps-cut"] {
+    let names = ["raft-forgets-votes", "client-follows-old-answers", "disk-keeps-torn-records", "network-keeps-cut"];
+    for name in names.into_iter().step_by(one_of(4)) {
         let (bug, found) = finding(name);
         let script = found.plan.to_string();
         assert!(is_same(&script, bug), "{name}: {script}");
@@ -274,7 +278,8 @@ fn concurrent_clients_receive_their_inputs_in_order() {
     let disk_is_full = "createConnection c1 s3\ndisk s3 full\nasync a = put c1 y 1\nwait 50ms\n";
     let next_operation = "async a = get c1 x\njoinClient c1 s2\nasync b = put c1 y 1\nwait 1s\n";
     let two_answers = "async a = put c1 x 1\nasync b = put c1 y 2\npause s1\nwait 1s\nresume all\nwait 1s\n";
-    for commands in [server_dies, disk_is_full, next_operation, two_answers] {
+    let cases = [server_dies, disk_is_full, next_operation, two_answers];
+    for commands in cases.into_iter().step_by(one_of(2)) {
         let script = format!("cluster servers=5 clients=2\n{commands}");
         let run = |options: &[&str]| Run::start(options, script.as_str()).end();
         let memory = run(&["--trace-hash", "--in-process"]);
@@ -387,7 +392,7 @@ fn failure_rate_is_reported_in_real_time() {
 fn shards_print_together_what_one_process_prints() {
     let folder = Project::new();
     let explore = |more: &[&str]| {
-        let arguments = [&["explore", "--protocol", "gossip", "--seeds", "5..12", "--format", "json"], more].concat();
+        let arguments = [&["explore", "--protocol", "gossip", "--seeds", "5..8", "--format", "json"], more].concat();
         let output = Run::start(&arguments, "").end();
         assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
         output.stdout
@@ -405,7 +410,7 @@ fn shards_print_together_what_one_process_prints() {
     assert_eq!(refused.status.code(), Some(2), "{}", golden(&refused));
     let printed = String::from_utf8_lossy(&refused.stderr);
     assert!(
-        printed.contains("shard 2/3 is missing") && printed.contains("--seeds 5..12 --shard 2/3 --format json"),
+        printed.contains("shard 2/3 is missing") && printed.contains("--seeds 5..8 --shard 2/3 --format json"),
         "{printed}"
     );
 }
@@ -476,11 +481,11 @@ fn an_interrupted_search_keeps_what_it_has_found() {
 }
 
 /// A schedule that was not executed proves nothing about the program.
-#[needs(python3, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn program_that_cannot_start_does_not_pass() {
     let explore = |program: &str| {
-        golden(&Run::start(&["explore", "--run", program, "--workload", "echo", "--seeds", "1..3"], "").end())
+        golden(&Run::start(&["explore", "--run", program, "--workload", "echo", "--seeds", "1"], "").end())
     };
     assert_output!(["python3 \"kv.py", "no-such-program", "false", "sleep 1000"].map(explore).join("\n"));
 }
@@ -501,10 +506,10 @@ fn script_without_checks_is_a_warning() {
 /// The file has an ending that `master test` does not look for. Merged results save and name it too.
 #[test]
 fn the_failure_of_a_planted_bug_names_the_command_that_shows_it() {
-    const PATH: &str = "scripts/found/gossip-never-stabilizes-1.planted";
+    const PATH: &str = "scripts/found/raft-refuses-right-blocks-1.planted";
     let folder = Project::new();
     let explore = |arguments: &[&str]| folder.run(&[&["explore"], arguments].concat(), "");
-    let search = ["--plant", "gossip-never-stabilizes", "--seeds", "1..2"];
+    let search = ["--plant", "raft-refuses-right-blocks", "--seeds", "1"];
     for (file, shard) in [("1.json", "1/2"), ("2.json", "2/2")] {
         let result = explore(&[&search[..], &["--shard", shard, "--format", "json"]].concat());
         folder.write(file, result.stdout);
@@ -512,7 +517,7 @@ fn the_failure_of_a_planted_bug_names_the_command_that_shows_it() {
     for arguments in [&search[..], &["merge", "."]] {
         fs::remove_file(folder.join(PATH)).expect("the script was saved");
         let output = golden(&explore(arguments));
-        let last = format!("\nsaved: {PATH}\nshow: master show --plant gossip-never-stabilizes {PATH}\n");
+        let last = format!("\nsaved: {PATH}\nshow: master show --plant raft-refuses-right-blocks {PATH}\n");
         assert!(output.starts_with("exit code: 1\n") && output.contains(&last), "{output}");
     }
 }

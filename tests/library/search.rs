@@ -16,11 +16,18 @@ use splitbrain_explore::{SearchSwitches, ServersUnderTest, draw_schedule};
 use splitbrain_orchestrator::Interruption;
 use splitbrain_protocols::raft::{self, RaftServer};
 use splitbrain_protocols::replicated::{Store, respond};
+use test_series::one_of;
 
 use crate::support::messages::message;
 
 #[path = "../../examples/primary_backup.rs"]
+#[expect(dead_code, reason = "an example has a main function")]
 mod primary_backup;
+
+#[test]
+fn the_primary_backup_example_passes_all_checks() {
+    primary_backup::check(20 / one_of(10) as u64);
+}
 
 /// A server that keeps a store in memory, and tells nobody of it.
 #[derive(Default)]
@@ -137,7 +144,8 @@ fn a_check_fails_schedules_only_while_it_is_switched_on() {
     let open = Cluster::new(|_| OpenLoner::default());
     let silent = primary_backup::cluster().without_faults(ScheduleFault::ALL);
     let unjudged = open.clone().without_checks(ScheduleCheck::ALL);
-    for check in [Linearizable, Sequential, Sessions, Converged] {
+    let checks = [Linearizable, Sequential, Sessions, Converged];
+    for check in checks.into_iter().step_by(one_of(4)) {
         let cluster = unjudged.clone().with_checks(&[check]);
         let found = cluster.explore(1..=50).unwrap_or_else(|| panic!("{check:?} finds nothing"));
         let is_stabilize = check == Converged && found.flaw.kind.starts_with("stabilize");

@@ -222,6 +222,12 @@ fn is_in_identifier(character: char) -> bool {
     character.is_alphanumeric() || character == '_'
 }
 
+fn has_word(text: &str, word: &str) -> bool {
+    let is_whole =
+        |at: usize| !text[..at].ends_with(is_in_identifier) && !text[at + word.len()..].starts_with(is_in_identifier);
+    text.match_indices(word).any(|(at, _)| is_whole(at))
+}
+
 /// Expands the path at the beginning of a text: `a::{b, c::D}` becomes `a::b` and `a::c::D`.
 fn expand(text: &str) -> Vec<ItemPath> {
     let end = text.find(|character| !is_in_identifier(character)).unwrap_or(text.len());
@@ -436,13 +442,14 @@ fn public_type_names_are_unique() {
 #[test]
 fn time_and_randomness_enter_in_few_files() {
     let (files, mut violations) = (source_files(), Vec::new());
+    // `time::{Duration, Instant}` counts as a use of `time::Duration`.
+    let codes: Vec<_> = files.iter().map(|file| (file, file.code.replace("::{", "::"))).collect();
+    let is_in = |file: &SourceFile, place: &str| Path::new(&file.name).starts_with(place);
     for (identifier, allowed) in NONDETERMINISM {
-        let is_in = |file: &SourceFile, place: &str| Path::new(&file.name).starts_with(place);
-        // `time::{Duration, Instant}` counts as a use of `time::Duration`.
-        let is_used = |code: &str| code.replace("::{", "::").contains(identifier);
-        let uses = lines_where(files, |file, line| is_used(line) && !allowed.iter().any(|place| is_in(file, place)));
-        violations.extend(uses.iter().map(|line| format!("{line}: `{identifier}` belongs in {allowed:?}")));
-        let stale = allowed.iter().filter(|place| !files.iter().any(|file| is_in(file, place) && is_used(&file.code)));
+        let users: Vec<_> = codes.iter().filter(|(_, code)| code.contains(identifier)).map(|(file, _)| *file).collect();
+        let misplaced = users.iter().filter(|file| !allowed.iter().any(|place| is_in(file, place)));
+        violations.extend(misplaced.map(|file| format!("{}: `{identifier}` belongs in {allowed:?}", file.name)));
+        let stale = allowed.iter().filter(|place| !users.iter().any(|file| is_in(file, place)));
         violations.extend(stale.map(|place| format!("{place} does not use `{identifier}`: remove the entry")));
     }
     assert_none("the source differs from `NONDETERMINISM`", &violations);
@@ -474,11 +481,15 @@ fn little_code_outside_the_platform_module_depends_on_the_operating_system() {
 #[test]
 fn only_the_arch_modules_name_an_architecture_or_a_register() {
     const NAMES: [&str; 7] = ["target_arch", "x86_64", "aarch64", "iced_x86", "rip", "rsp", "rax"];
-    let names_one = |file: &SourceFile, line: &str| {
-        let is_exempt = file.name.contains("/arch/") || file.name == "crates/unmodified/supervisor/src/lib.rs";
-        !is_exempt && line.split(|character| !is_in_identifier(character)).any(|word| NAMES.contains(&word))
-    };
-    assert_none("move this into `arch/`", &lines_where(source_files(), names_one));
+    let is_exempt =
+        |file: &SourceFile| file.name.contains("/arch/") || file.name == "crates/unmodified/supervisor/src/lib.rs";
+    let mut violations = Vec::new();
+    for file in source_files().iter().filter(|file| !is_exempt(file)) {
+        let named = NAMES.iter().filter(|name| has_word(&file.code, name));
+        violations.extend(named.map(|name| format!("{}: `{name}`", file.name)));
+    }
+    assert_none("move this into `arch/`", &violations);
+    assert!(has_word("script.rip;", "rip") && !has_word("strip ripe", "rip"));
 }
 
 #[test]

@@ -10,6 +10,7 @@ use std::sync::LazyLock;
 use splitbrain_commands::TABLE;
 use splitbrain_script::Topic;
 use test_needs::needs;
+use test_series::one_of;
 
 use crate::support::binary::Run;
 use crate::support::manual::manual_pages;
@@ -46,7 +47,7 @@ static ALL_HELP: LazyLock<Vec<String>> = LazyLock::new(|| {
     assert!(texts.iter().any(|text| text.contains("Usage: master maelstrom test")));
     let topics = ["commands", "yaml", "manual", "test"].into_iter().chain(Topic::ALL.map(Topic::name));
     texts.extend(topics.map(|topic| help(&["help", topic])));
-    texts.extend(TABLE.commands().map(|command| help(&["help", "commands", command.name])));
+    texts.extend(TABLE.commands().step_by(one_of(8)).map(|command| help(&["help", "commands", command.name])));
     texts
 });
 
@@ -82,6 +83,10 @@ fn short_help_gives_each_subcommand_a_line() {
 
 /// Returns the paths in a text that lead into the repository, which `cargo install` does not install.
 fn paths_of_the_repository(text: &str) -> Vec<&str> {
+    // Splitting all lines of the source into words is slow.
+    if !text.contains('/') && !text.contains(".md") {
+        return Vec::new();
+    }
     let words = text.split(|character: char| !character.is_alphanumeric() && !"/.-_".contains(character));
     let is_of_repository = |word: &&str| match word.split_once('/') {
         Some(("docs" | "examples" | "tests" | "benches" | "crates", _)) => true,
@@ -112,11 +117,12 @@ fn product_lines(directory: &Path) -> Vec<String> {
     lines
 }
 
-/// Returns all help, and the source of all messages.
-fn help_and_messages() -> Vec<String> {
+/// All help without its line breaks, and the source of all messages.
+static HELP_AND_MESSAGES: LazyLock<Vec<String>> = LazyLock::new(|| {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    [ALL_HELP.clone(), product_lines(&root.join("src")), product_lines(&root.join("crates"))].concat()
-}
+    let help = ALL_HELP.iter().map(|text| text.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
+    [help, product_lines(&root.join("src")), product_lines(&root.join("crates"))].concat()
+});
 
 #[test]
 fn help_and_messages_name_no_file_of_the_repository() {
@@ -125,14 +131,14 @@ fn help_and_messages_name_no_file_of_the_repository() {
     assert_eq!(paths_of_the_repository(sample), ["docs/guides/ci.md", "scripts/failover.yaml", "examples/x.py"]);
     // This text is frozen: it is in the golden files of users.
     let is_frozen = |text: &String| text.contains("also when it starts (docs/library.md)");
-    for text in help_and_messages().iter().filter(|text| !is_frozen(text)) {
+    for text in HELP_AND_MESSAGES.iter().filter(|text| !is_frozen(text)) {
         assert_eq!(paths_of_the_repository(text), [""; 0], "{text}");
     }
 }
 
 #[test]
 fn every_page_that_help_or_a_message_names_is_embedded() {
-    let text = help_and_messages().join(" ").split_whitespace().collect::<Vec<_>>().join(" ");
+    let text = HELP_AND_MESSAGES.join(" ");
     let names = text.split("`master help manual ").skip(1).filter_map(|rest| rest.split('`').next());
     let names: BTreeSet<_> = names.filter(|name| *name != "NAME").collect();
     assert!(names.len() > 10, "{names:?}");

@@ -7,6 +7,7 @@ use std::process::Command;
 
 use splitbrain_commands::TABLE;
 use test_needs::needs;
+use test_series::one_of;
 
 use crate::support::project::Project;
 
@@ -59,7 +60,7 @@ fn each_section_of_the_options_reference_has_a_page() {
 fn pages_format_without_warnings_and_keep_their_text() {
     let directory = Project::new();
     man(directory.path());
-    for name in names_in(directory.path()) {
+    for name in names_in(directory.path()).into_iter().step_by(one_of(8)) {
         let text = formatted(&directory.join(&name));
         assert!(text.contains("\nNAME\n") && text.contains("\nSEE ALSO\n"), "{text}");
         assert_eq!(text.lines().find(|line| line.chars().count() > 80), None, "{name}");

@@ -4,6 +4,8 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use test_needs::needs;
+
 use crate::support::binary::path_with_programs;
 use crate::support::project::Project;
 
@@ -28,6 +30,7 @@ fn run(command: &str, directory: &Path) -> String {
     String::from_utf8(shell.output().unwrap().stdout).unwrap()
 }
 
+#[needs(sed)]
 #[test]
 fn the_commands_print_what_the_readme_shows() {
     let directory = Project::new();

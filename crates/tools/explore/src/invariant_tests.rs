@@ -39,7 +39,8 @@ const SCHEDULES: u64 = 1_000;
 const SCHEDULES_WITH_A_BUG: u64 = 1_000;
 /// Bugs that break their invariant in few schedules, each with the first seed that does. Earlier seeds would only take
 /// time.
-const FIRST_SEEDS: [(&str, u64); 1] = [("raft-truncates-always", 2_011)];
+const FIRST_SEEDS: [(&str, u64); 3] =
+    [("raft-truncates-always", 2_011), ("raft-counts-learners", 8), ("paxos-reads-alone", 12)];
 
 /// Counts what happened in the runs. Invariants that hold because nothing happens prove nothing.
 #[derive(Clone, Copy, Debug, Default)]

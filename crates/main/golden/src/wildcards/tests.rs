@@ -1,6 +1,7 @@
 //! Tests the comparison of golden files with wildcards.
 
 use splitbrain_core::base::limits::UNORDERED_PATTERNS;
+use test_series::one_of;
 
 use super::*;
 use crate::header::WILDCARDS_HEADER;
@@ -134,9 +135,10 @@ fn wildcard_lines_match_in_any_order() {
 
 #[test]
 fn a_long_block_may_differ_wholly() {
+    let lines = 1_000 / one_of(3);
     for golden in [|number| format!("a {number}"), |number| format!("a {number} *"), |number| format!("* {number} a")] {
-        let golden = block((0..1_000).map(golden));
-        let found = run((0..1_000).map(|number| format!("b {number} c")));
+        let golden = block((0..lines).map(golden));
+        let found = run((0..lines).map(|number| format!("b {number} c")));
         let shown = difference(&golden, &found);
         assert!(shown.contains("\n-") && shown.ends_with("more lines\n"), "{shown}");
     }

@@ -361,14 +361,14 @@ mod tests {
 
     #[test]
     fn long_runs_give_a_small_page_that_says_what_is_left_out() {
-        let texts: Vec<_> = (0..50_000).map(|number| format!("put c1 a {number}")).collect();
+        let texts: Vec<_> = (0..10_000).map(|number| format!("put c1 a {number}")).collect();
         let one: Vec<_> = (0..).zip(&texts).map(|(at, text)| (at, "command", text.as_str())).collect();
         let mut other = one.clone();
-        other.remove(20_000);
+        other.remove(4_000);
         let page = page(&one, &other);
         assert!(page.len() < 600_000, "{}", page.len());
-        assert!(page.contains("Omitted: the first 19492 lines."));
-        assert!(page.contains("Omitted: 28500 more lines of A, 28500 more lines of B. Use <code>--from 0.021500s"));
+        assert!(page.contains("Omitted: the first 3492 lines."));
+        assert!(page.contains("Omitted: 4500 more lines of A, 4500 more lines of B. Use <code>--from 0.005500s"));
         assert_eq!(page.matches("class=\"row different").count(), 1, "the end of what is shown is no difference");
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use splitbrain_core::base::{Draw, Rng};
+use test_series::one_of;
 
 use super::*;
 use crate::consistency::model::{Effect, ModelState};
@@ -181,9 +182,10 @@ const RIGHT_STORES: [(ModelName, DrawAction); 4] = [
 #[test]
 fn verdict_on_mutated_history_matches_brute_force() {
     let mut rng = Rng::new(Draw::of(6).named("changed"));
+    let count = 1_000 / one_of(8) as u32;
     for (model, draw) in RIGHT_STORES {
         let mut held = 0;
-        for _ in 0..1_000 {
+        for _ in 0..count {
             let mut operations = of_right_store(8, &mut rng, draw);
             assert!(is_judged_as_by_trial(&operations, model), "{operations:?}");
             let other = rng.below(8).to_string();
@@ -194,7 +196,7 @@ fn verdict_on_mutated_history_matches_brute_force() {
             }
             held += u32::from(is_judged_as_by_trial(&operations, model));
         }
-        assert!((10..400).contains(&held), "both happen often under {model:?}: {held}");
+        assert!((count / 100..count * 2 / 5).contains(&held), "both happen often under {model:?}: {held}");
     }
 }
 
@@ -245,9 +247,10 @@ fn invalid_set_read_lists_offending_elements() {
 #[test]
 fn linearizability_matches_brute_force() {
     let mut rng = Rng::new(Draw::of(1).named("histories"));
+    let count = 1_500 / one_of(10) as u32;
     for model in [ModelName::Register, ModelName::Text, ModelName::Set, ModelName::Counter] {
         let mut held = 0;
-        for _ in 0..1_500 {
+        for _ in 0..count {
             let mut operations = Vec::new();
             for number in 0..7 {
                 let value = rng.below(3).to_string();
@@ -292,7 +295,7 @@ fn linearizability_matches_brute_force() {
                 is_judged_as_by_trial(&operations, model);
             }
         }
-        assert!((50..1_450).contains(&held), "both happen often under {model:?}: {held}");
+        assert!((count / 30..count - count / 30).contains(&held), "both happen often under {model:?}: {held}");
     }
 }
 
@@ -380,7 +383,8 @@ fn has_an_order(left: &[Vec<CheckedOperation>], held: &BTreeMap<Option<String>, 
 fn sequential_consistency_matches_brute_force() {
     let mut rng = Rng::new(Draw::of(3).named("sequential"));
     let (mut held, mut linearizable) = (0, 0);
-    for _ in 0..2_000 {
+    let count = 2_000 / one_of(4) as u32;
+    for _ in 0..count {
         let mut operations = Vec::new();
         for line in 0..8 {
             let value = rng.below(3).to_string();
@@ -414,7 +418,10 @@ fn sequential_consistency_matches_brute_force() {
         held += u32::from(expected);
         linearizable += u32::from(judged(Guarantee::Linearizable));
     }
-    assert!(50 < linearizable && linearizable < held && held < 1_900, "all happen often: {linearizable} of {held}");
+    assert!(
+        count / 40 < linearizable && linearizable < held && held < count - count / 20,
+        "all happen often: {linearizable} of {held}"
+    );
 }
 
 /// If each write has a value of its own, no order is tried. The verdict and the order must be right all the same.
@@ -446,7 +453,7 @@ fn unique_write_registers_match_brute_force() {
 fn inferred_order_of_strings_and_sets_matches_brute_force() {
     let mut rng = Rng::new(Draw::of(5).named("ordered"));
     for model in [ModelName::Text, ModelName::Set] {
-        let (mut held, count) = (0, 10_000 / test_series::one_of(10) as u32);
+        let (mut held, count) = (0, 10_000 / one_of(100) as u32);
         for _ in 0..count {
             let mut changes: Vec<_> = ["a", "ba", "c", "dd"].map(str::to_owned).to_vec();
             for index in 1..changes.len() {

@@ -129,7 +129,7 @@ fn only_equivalent_spellings_are_equal() {
 fn random_values_are_equal_exactly_if_their_models_are() {
     let mut rng = Rng::new(Draw::of(1).named("values"));
     let mut seen = BTreeMap::new();
-    for round in 0..3_000 {
+    for round in 0..3_000 / test_series::one_of(10) as u32 {
         let model = Model::random(&mut rng, round % 4);
         let (one, other) = (model.spelled(&mut rng), model.spelled(&mut rng));
         let value = read(&one);
