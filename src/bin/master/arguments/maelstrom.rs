@@ -12,13 +12,14 @@ use crate::arguments::run::{RunArguments, ShownPackets};
 use crate::arguments::shared::{WallLimits, WarningOptions, possible_model, time_modes, workloads};
 
 #[derive(Subcommand)]
+#[command(defer = true)]
 pub enum MaelstromCommand {
     /// Run a workload against a program. Print the run's metrics, a splitbrain script that reproduces the run, and the
     /// verdict.
     Test(MaelstromArguments),
 }
 
-/// The options of Maelstrom's `test`, with its defaults.
+// The options of Maelstrom's `test`, with its defaults.
 #[derive(Args)]
 #[command(after_help = "Examples:
   master maelstrom test -w echo --bin ./echo.py --time-limit 5
