@@ -10,6 +10,7 @@ mod matrix;
 mod outcomes;
 mod protocols;
 mod reports;
+mod resident_processes;
 mod review;
 mod selection;
 mod skipping;

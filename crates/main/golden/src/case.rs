@@ -38,6 +38,8 @@ pub struct Case {
     pub protocol: Option<&'static Protocol>,
     /// The values of the parameters that list several. In the name and the directory they precede the protocol.
     pub assignments: Vec<Assignment>,
+    /// Whether the script is known to be valid, and to run none of the user's programs.
+    pub(super) has_only_built_in_nodes: bool,
 }
 
 impl Case {
@@ -47,7 +49,14 @@ impl Case {
         let stem = relative.with_extension("");
         let name = stem.display().to_string();
         let golden = snapshots.join(stem);
-        Self { script: scripts.join(relative), name, golden, protocol: None, assignments: Vec::new() }
+        Self {
+            script: scripts.join(relative),
+            name,
+            golden,
+            protocol: None,
+            assignments: Vec::new(),
+            has_only_built_in_nodes: false,
+        }
     }
 
     /// Returns the case of the script under `protocol`, which is one of several.
@@ -150,10 +159,11 @@ impl Combination {
         Self::new(base, statements.as_deref())
     }
 
-    fn new(base: Case, statements: Option<&[Statement]>) -> Self {
+    fn new(mut base: Case, statements: Option<&[Statement]>) -> Self {
+        base.has_only_built_in_nodes = statements.is_some_and(|statements| own_program(statements).is_none());
         let protocols = statements.map(|statements| {
             let mut listed = listed_protocols(statements);
-            if listed.is_empty() && own_program(statements).is_none() {
+            if listed.is_empty() && base.has_only_built_in_nodes {
                 listed.extend(PROTOCOLS.first());
             }
             listed

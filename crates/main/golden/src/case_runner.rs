@@ -3,6 +3,7 @@
 //! [`CaseJudge`] derives an outcome from the first run. Later runs can only replace that outcome by another one that is
 //! derived from a run.
 
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Sender, channel};
@@ -10,6 +11,7 @@ use std::sync::mpsc::{Sender, channel};
 use splitbrain_core::base::SystemError;
 use splitbrain_core::gap::Gap;
 use splitbrain_core::wire::control::Revision;
+use splitbrain_os::children::ResidentChild;
 use splitbrain_os::temporary::TemporaryDirectory;
 use splitbrain_os::workers::Worker;
 use splitbrain_record::{KeptRecords, saved_files};
@@ -37,6 +39,8 @@ use crate::wall_time::WallTime;
 pub(super) struct CaseRunner<'a> {
     pub(super) suite: &'a Suite,
     pub(super) starter: &'a RunStarter<'a>,
+    /// The process that runs this thread's scripts with only built-in nodes.
+    pub(super) resident: RefCell<Option<ResidentChild>>,
     /// The temporary directory for the records of runs.
     pub(super) temporary: &'a Path,
     /// The directory for the records of runs that did not pass, if these are kept.
@@ -354,7 +358,8 @@ impl CaseRuns<'_> {
     }
 
     fn run(&mut self, revision: Revision, seed: Option<u64>) -> Result<RunResult, SystemError> {
-        let run = self.runner.starter.run(self.case, revision, seed, self.runner.temporary)?;
+        let CaseRunner { starter, temporary, resident, .. } = self.runner;
+        let run = starter.run(self.case, revision, seed, temporary, &mut resident.borrow_mut())?;
         self.wall += run.wall_time;
         self.notices.extend(saved_files(run.record.path()).lines().map(str::to_owned));
         Ok(run)

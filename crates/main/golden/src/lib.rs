@@ -1,6 +1,6 @@
 //! Compares every script with its golden files: a transcript and snapshots that a person has reviewed and accepted.
 //!
-//! [`test`] runs each script as `master run` in a process of its own, several at once, and compares their output with
+//! [`test`] runs each script as `master run` in a child process, several at once, and compares their output with
 //! golden files. The golden files of `scripts/gossip/heal.txt` are in the directory `snapshots/gossip/heal/`:
 //! `transcript.txt`, and `NAME.txt` for each `snapshot NAME`. A script for several protocols is one case for each
 //! protocol, and each case has its golden files in a subdirectory with the name of the protocol.

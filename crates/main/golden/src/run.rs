@@ -1,10 +1,13 @@
 //! Runs a script as a child process, `master run --for-test`, and reads its report.
 //!
+//! A script with a user's program gets a new process. Other scripts share a resident one for as long as they pass.
+//!
 //! A run has passed only if its report and its exit code both say so. A report that is missing, malformed or at odds
 //! with the exit code is a failure of the environment.
 //!
 //! Deliberately missing: a limit of wall time. A run has its own (`--wall-limit`, `base::limits`).
 
+use std::ffi::OsString;
 use std::io;
 use std::num::{NonZeroU32, NonZeroUsize};
 use std::ops::RangeInclusive;
@@ -15,7 +18,7 @@ use splitbrain_core::base::{SystemError, Verdict};
 use splitbrain_core::gap::WarningPolicy;
 use splitbrain_core::wire::control::Revision;
 use splitbrain_os::capture::Capture;
-use splitbrain_os::children::{ChildProcesses, end_in_words};
+use splitbrain_os::children::{ChildProcesses, ResidentChild, end_in_words};
 use splitbrain_os::diagnostic_log;
 use splitbrain_os::temporary::TemporaryDirectory;
 use splitbrain_process::backup_cutoff;
@@ -73,7 +76,8 @@ pub(super) struct RunStarter<'a> {
 }
 
 impl RunStarter<'_> {
-    /// Runs a script to its end. Its record is written below `temporary`.
+    /// Runs a script to its end. Its record is written below `temporary`. `resident` belongs to the calling thread,
+    /// because a child is killed when the thread that has started it ends.
     ///
     /// # Errors
     /// The process cannot be started, or its output cannot be read.
@@ -83,6 +87,7 @@ impl RunStarter<'_> {
         revision: Revision,
         seed: Option<u64>,
         temporary: &Path,
+        resident: &mut Option<ResidentChild>,
     ) -> Result<RunResult, SystemError> {
         let attempt = || format!("create a directory for a run in {}", temporary.display());
         let record = TemporaryDirectory::new_in(temporary).map_err(SystemError::while_trying(attempt))?;
@@ -90,24 +95,59 @@ impl RunStarter<'_> {
         RunRequest { parent, revision, backup_cutoff: Some(backup_cutoff()) }.write(record.path())?;
         let start = now();
         let name = format!("the run of {}", case.shown());
-        let (end, _, stderr) = self.processes.run_to_end(self.command(case, seed, record.path()), &name)?;
+        let arguments = self.arguments(case, seed, record.path());
+        let (end, stderr) = if case.has_only_built_in_nodes {
+            self.run_in_resident(resident, &arguments, &name)?
+        } else {
+            let mut command = self.command();
+            command.arg("run").args(arguments);
+            let (end, _, stderr) = self.processes.run_to_end(command, &name)?;
+            (end, stderr)
+        };
         let report = confirmed(RunReport::take(record.path()), end);
         Ok(RunResult { end, report, stderr, record, wall_time: start.elapsed() })
     }
 
-    fn command(&self, case: &Case, seed: Option<u64>, record: &Path) -> Command {
-        let mut command = Command::new(&self.suite.program);
-        diagnostic_log::pass_to(&mut command);
-        command.args(["run", "--transcript", "--for-test"]).arg(record);
-        command.args(&self.suite.run_options);
-        command.args(case.set_options());
+    fn run_in_resident(
+        &self,
+        resident: &mut Option<ResidentChild>,
+        arguments: &[OsString],
+        name: &str,
+    ) -> Result<(ExitStatus, Capture), SystemError> {
+        let child = match resident.take() {
+            Some(child) if !child.has_exited() => child,
+            Some(_) | None => {
+                let mut command = self.command();
+                command.args(["node", "--parent", &std::process::id().to_string(), "runs"]);
+                let started = ResidentChild::start(&self.processes, command);
+                started.map_err(SystemError::while_trying(|| format!("start {name}")))?
+            }
+        };
+        let mut request = serde_json::to_vec(arguments).expect("arguments are representable in JSON");
+        request.push(b'\n');
+        resident.insert(child).request(&request).map_err(SystemError::while_trying(|| format!("wait for {name}")))
+    }
+
+    /// Returns the arguments of `master run`.
+    fn arguments(&self, case: &Case, seed: Option<u64>, record: &Path) -> Vec<OsString> {
+        let mut arguments = vec!["--transcript".into(), "--for-test".into(), record.into()];
+        arguments.extend(self.suite.run_options.iter().map(OsString::from));
+        arguments.extend(case.set_options().map(OsString::from));
         if let Some(protocol) = case.protocol {
-            command.args(["--protocol", protocol.name]);
+            arguments.push(format!("--protocol={}", protocol.name).into());
         }
         if let Some(seed) = seed {
-            command.arg(format!("--seed={seed}"));
+            arguments.push(format!("--seed={seed}").into());
         }
-        command.arg("--").arg(&case.script);
+        arguments.push("--".into());
+        arguments.push(case.script.clone().into());
+        arguments
+    }
+
+    /// Returns the command of `master`, without arguments.
+    fn command(&self) -> Command {
+        let mut command = Command::new(&self.suite.program);
+        diagnostic_log::pass_to(&mut command);
         // Golden files are written outside CI, so programs must not behave differently in it.
         for name in CI_VARIABLES {
             command.env_remove(name);

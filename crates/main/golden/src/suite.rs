@@ -3,6 +3,7 @@
 //! Each worker thread takes the next case. The calling thread reports outcomes, and polls for an interruption. When the
 //! runner is interrupted, it asks every run to exit, and kills those that are still there after a timeout.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
@@ -149,6 +150,7 @@ pub fn test(
         let runner = CaseRunner {
             suite,
             starter: &starter,
+            resident: RefCell::default(),
             temporary: temporary.path(),
             kept: kept.as_ref(),
             pages: pages.as_ref(),

@@ -14,6 +14,7 @@ use crate::debugging::DebugHook;
 use crate::file_times::FileTimesJournal;
 use crate::idle::IdleNodes;
 use crate::log_tail::LogTail;
+use crate::resident_nodes::ResidentNodes;
 use crate::shims::ShimFiles;
 use crate::stacks::StackCollector;
 use crate::syscall_logs::SyscallLogs;
@@ -45,6 +46,8 @@ pub(super) struct LaunchContext {
     pub fallbacks: Rc<RefCell<BTreeSet<String>>>,
     /// The processes that earlier runs have left for the next one, if runs follow each other.
     pub idle: Option<Rc<IdleNodes>>,
+    /// The same for built-in nodes.
+    pub residents: Option<Rc<ResidentNodes>>,
 }
 
 impl LaunchContext {

@@ -34,6 +34,7 @@ use crate::idle::IdleSlot;
 use crate::node_process::NodeProcess;
 use crate::pipes::NodePipes;
 use crate::private_directories::NodeMounts;
+use crate::resident_nodes::{NodeAssignment, ResidentNodes};
 use crate::watchdog::Watchdog;
 
 /// The longest text in which a guard says why it could not enter its directories.
@@ -126,7 +127,7 @@ impl Launcher {
         log::info!(target: PROCESSES, "{} t={} starts as {runtime:?}", self.name, self.beginning.now);
         match self.user_program() {
             Some(program) => self.start_program(program, runtime),
-            None => self.spawn(self.built_in_command()?, NodeProcess::Node, ""),
+            None => self.start_built_in(),
         }
     }
 
@@ -343,18 +344,43 @@ impl Launcher {
         Ok(pipes)
     }
 
-    /// Returns the command of a built-in node.
-    fn built_in_command(&self) -> Result<Command, SystemError> {
+    fn start_built_in(&self) -> Result<NodePipes, SystemError> {
         let (role, protocol, bug) = match &self.program {
             ServerProgram::Protocol(protocol) if self.name.is_server() => {
                 ("server", Some(protocol.name), self.context.planted_bug)
             }
             program => ("client", program.protocol_of_clients(), None),
         };
+        let mut arguments = Vec::from_iter(protocol.map(OsString::from));
+        arguments.extend(self.data.clone().map(OsString::from));
+        arguments.extend(bug.map(OsString::from));
+        let Some(residents) = &self.context.residents else { return self.spawn_built_in(role, &arguments) };
+        let mut pipes = self.resident(residents)?;
+        arguments.insert(0, role.into());
+        let assignment = NodeAssignment { log: self.log.clone().into(), words: arguments };
+        // An error is ignored here, and found again when the node gets `init`.
+        let _ = pipes.send_rest(encode_config(&assignment).as_bytes());
+        self.watchdog.end();
+        Ok(pipes)
+    }
+
+    /// Returns a process that waits for its assignment: that of an earlier run, or a new one.
+    fn resident(&self, residents: &ResidentNodes) -> Result<NodePipes, SystemError> {
+        let Some(mut pipes) = residents.take(self.name) else { return self.spawn_built_in("resident", &[]) };
+        log::info!(target: PROCESSES, "{} has pid {}", self.name, pipes.process.pid());
+        // The node could not report that its log cannot be created.
+        open_log(&self.log)?;
+        pipes.log.path.clone_from(&self.log);
+        pipes.log.length = 0;
+        pipes.join_master();
+        Ok(pipes)
+    }
+
+    fn spawn_built_in(&self, role: &str, arguments: &[OsString]) -> Result<NodePipes, SystemError> {
         let mut command = self.command(role)?;
         // Signals of a terminal go to its whole process group, and are meant for the master only.
-        command.process_group(0).envs(SMALL_ALLOCATOR).args(protocol).args(&self.data).args(bug);
-        Ok(command)
+        command.process_group(0).envs(SMALL_ALLOCATOR).args(arguments);
+        self.spawn(command, NodeProcess::Node, "")
     }
 
     /// Removes the files that a failed start of the program has left.

@@ -17,7 +17,8 @@
 //! - `pipes.rs` exchanges lines with a process, and `node_line.rs` parses them. The master trusts no line of a node.
 //!   `process_log.rs` follows its log, and `log_tail.rs` reads the end of that. `syscall_logs.rs` says which nodes log
 //!   their syscalls. `batch.rs` sends a supervisor several lines at once.
-//! - `idle.rs` keeps processes for the next run, and `cpus.rs` chooses their CPUs. `debugging.rs` serves `master debug`.
+//! - `idle.rs` keeps the processes of user programs for the next run. `resident_nodes.rs` and `resident_host.rs` keep
+//!   those of built-in nodes. `cpus.rs` chooses their CPUs. `debugging.rs` serves `master debug`.
 //! - `watchdog.rs` stops a step that takes too long, `wall_limit.rs` a run that does, and `signals.rs` a run that gets
 //!   a signal. To explain a silent program, `activity.rs` detects whether it uses the CPU, `listener.rs` whether it
 //!   listens on a socket, and `stalled.rs` whether it can continue without input.
@@ -49,6 +50,8 @@ mod project_copy;
 mod real_time_hosts;
 mod removal;
 mod reruns;
+mod resident_host;
+mod resident_nodes;
 mod shims;
 mod signals;
 mod stacks;
@@ -67,6 +70,7 @@ pub use log_tail::last_lines;
 pub use process::{Processes, UNDO_LOG_DIRECTORY};
 pub use removal::Removal;
 pub use reruns::{LOOPS_FILE, read_loops};
+pub use resident_nodes::{ResidentNodes, accept_assignment};
 pub use signals::listen_for_signals;
 pub use splitbrain_files::{SAVED_FILES, backup_cutoff, inherit_backup_cutoff};
 pub use stacks::STACKS_FILE;

@@ -36,6 +36,7 @@ use crate::log_tail::LogTail;
 use crate::pipes::NodePipes;
 use crate::private_directories::EmulatedDirectories;
 use crate::real_time_hosts::StartedNode;
+use crate::resident_nodes::ResidentNodes;
 use crate::shims::ShimFiles;
 use crate::stacks::StackCollector;
 use crate::syscall_logs::SyscallLogs;
@@ -102,6 +103,14 @@ impl Processes {
     #[must_use]
     pub fn with_idle_nodes(mut self) -> Self {
         self.context.idle = Some(Rc::default());
+        self
+    }
+
+    /// Takes the processes of built-in nodes from `residents`, and leaves them there at the end of the run.
+    #[must_use]
+    pub fn with_residents(mut self, residents: Option<Rc<ResidentNodes>>) -> Self {
+        self.watchdog = residents.as_ref().and_then(|residents| residents.watchdog.borrow().clone());
+        self.context.residents = residents;
         self
     }
 

@@ -31,6 +31,7 @@ use crate::launcher::Launcher;
 use crate::pipes::NodePipes;
 use crate::process_host::ProcessHost;
 use crate::real_time_hosts::MaelstromHost;
+use crate::resident_host::ResidentHost;
 
 /// Returns the ways in which a program may run, the most likely one first.
 fn candidate_runtimes(launcher: &Launcher) -> Vec<Runtime> {
@@ -87,7 +88,12 @@ pub(super) fn spawn(
         Some(pipes) => pipes,
         None => launcher.start(start)?,
     };
-    Ok(Box::new(ProcessHost::new(&launcher, pipes, start, lines)))
+    let host = ProcessHost::new(&launcher, pipes, start, lines);
+    let residents = launcher.context.residents;
+    if residents.is_some() && host.pipes.process.is_built_in() {
+        return Ok(Box::new(ResidentHost { name: launcher.name, host, residents }));
+    }
+    Ok(Box::new(host))
 }
 
 /// The first node with a program, of which nobody knows yet how it runs.

@@ -3,6 +3,8 @@
 //! Output is read while a child runs, so that it never blocks on a full pipe. Each child has its own process group:
 //! signals from the terminal reach only the parent, which asks each child to exit. A child stops its own descendants.
 
+mod resident;
+
 use std::collections::BTreeSet;
 use std::io;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
@@ -15,6 +17,7 @@ use rustix::io::retry_on_intr;
 use rustix::process::{WaitId, WaitIdOptions, waitid};
 use splitbrain_core::base::SystemError;
 
+pub use self::resident::{ResidentChild, SUCCEEDED};
 use crate::capture::{Capture, STDERR_LIMIT, STDOUT_LIMIT};
 use crate::platform::platform;
 
@@ -48,26 +51,34 @@ impl ChildProcesses {
     /// # Errors
     /// The process cannot be started, or its output cannot be read.
     pub fn run_to_end(&self, mut command: Command, name: &str) -> Result<(ExitStatus, Capture, Capture), SystemError> {
-        // In a process group of its own a child gets no Ctrl-C from the terminal. The runner asks it to exit.
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);
-        let mut child =
-            platform().spawn(&mut command).map_err(SystemError::while_trying(|| format!("start {name}")))?;
-        let process = Pid::from_raw(i32::try_from(child.id()).expect("a process id"));
-        self.add(process);
+        command.stdin(Stdio::null());
+        let mut child = self.start(&mut command).map_err(SystemError::while_trying(|| format!("start {name}")))?;
         let captured = capture(&mut child);
         if captured.is_err() {
             // Nobody reads the pipes of the run, so that it would block when they are full.
-            ShutdownStage::Killed.apply(process);
+            ShutdownStage::Killed.apply(pid_of(&child));
         }
-        // The process is reaped only after it was removed from the list of processes that get signals. Once it is
-        // reaped, another process may get its id.
-        let exited = wait_without_reaping(&child);
-        self.lock().alive.remove(&process);
-        let end =
-            exited.and_then(|()| child.wait()).map_err(SystemError::while_trying(|| format!("wait for {name}")))?;
+        let end = self.wait(&mut child).map_err(SystemError::while_trying(|| format!("wait for {name}")))?;
         let (stdout, stderr) =
             captured.map_err(SystemError::while_trying(|| "start a thread to read the output of a run".to_owned()))?;
         Ok((end, stdout, stderr))
+    }
+
+    /// Starts a process with pipes for its output.
+    fn start(&self, command: &mut Command) -> io::Result<Child> {
+        // In a process group of its own a child gets no Ctrl-C from the terminal. The runner asks it to exit.
+        command.stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);
+        let child = platform().spawn(command)?;
+        self.add(pid_of(&child));
+        Ok(child)
+    }
+
+    fn wait(&self, child: &mut Child) -> io::Result<ExitStatus> {
+        // The process is reaped only after it was removed from the list of processes that get signals. Once it is
+        // reaped, another process may get its id.
+        let exited = wait_without_reaping(child);
+        self.lock().alive.remove(&pid_of(child));
+        exited.and_then(|()| child.wait())
     }
 
     /// Adds a run that was just started.
@@ -117,6 +128,10 @@ pub fn end_in_words(end: ExitStatus) -> String {
         Some(signal) => format!("was killed by signal {signal}"),
         None => format!("exited with code {}", end.code().unwrap_or_default()),
     }
+}
+
+fn pid_of(child: &Child) -> Pid {
+    Pid::from_raw(child.id().cast_signed())
 }
 
 /// Reads standard output and standard error of a child to their ends. Fails if no thread can be started.

@@ -48,8 +48,7 @@ impl Observer for MemoryMonitor {
         if !self.events.is_multiple_of(EVENTS_BETWEEN_CHECKS) {
             return Ok(());
         }
-        // Without /proc, the memory is not monitored.
-        let used = bytes_in("/proc/self/status", "RssAnon:").unwrap_or(0);
+        let used = used_bytes();
         // The last check found room for a quarter more, so a little growth needs no new one.
         if used <= self.checked + self.checked / 16 {
             return Ok(());
@@ -61,6 +60,11 @@ impl Observer for MemoryMonitor {
         let text = format!("out of memory at {} MB; allow more memory, or use a shorter run", used / 1_000_000);
         Err(SystemError { attempt: "continue the run".to_owned(), source: io::Error::other(text) })
     }
+}
+
+/// Returns the memory that this process uses. Without /proc this is 0, so the memory is not monitored.
+pub fn used_bytes() -> u64 {
+    bytes_in("/proc/self/status", "RssAnon:").unwrap_or(0)
 }
 
 /// Returns whether the limits of the process, its cgroup and the machine allow so many more bytes.

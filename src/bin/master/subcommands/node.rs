@@ -3,22 +3,23 @@
 //! The arguments are positional and are parsed without clap, which would take half a millisecond for each node.
 //! Guards and supervisors read their configuration from standard input.
 
+mod built_in;
 #[cfg(target_os = "linux")]
 mod linux;
+mod runs;
 mod words;
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::io;
 use std::process::ExitCode;
 
 use splitbrain_container as container;
 use splitbrain_container::receive_config;
-use splitbrain_explore::planted::PlantedBug;
 use splitbrain_os::fixed_modes;
 use splitbrain_os::platform::platform;
-use splitbrain_protocols::{Consistency, Protocol, node};
+use splitbrain_protocols::node;
 
-use self::words::{Words, misuse, read, unknown};
+use self::words::{Words, misuse, read};
 
 /// Runs as the node or helper process that the arguments after `node` describe, until that ends. Returns its exit code.
 pub fn run_node(words: impl Iterator<Item = OsString>) -> ExitCode {
@@ -33,28 +34,25 @@ fn run(mut words: Words) -> io::Result<ExitCode> {
     let parent = read(&words.next()?)?;
     let follow = || container::follow_parent(parent);
     let role: String = read(&words.next()?)?;
-    if ["server", "client", "guard"].contains(&role.as_str()) {
+    if ["server", "client", "resident", "guard"].contains(&role.as_str()) {
         platform().name_this_process();
     }
     // These are the first processes of a node. The job of `master grade` writes results for the user, and keeps its umask.
-    if ["server", "client", "guard", "within"].contains(&role.as_str()) {
+    if ["server", "client", "resident", "guard", "within"].contains(&role.as_str()) {
         fixed_modes::reset_umask();
     }
     match role.as_str() {
-        "server" => {
-            let protocol = protocol(&words.next()?)?;
-            let directory = words.next()?;
-            // A test may name a bug that does not exist, to check that the server then runs without one.
-            let bug = words.0.next().and_then(|name| PlantedBug::named(name.to_str()?));
+        "server" | "client" => {
             follow()?;
-            let storage = node::storage_of_host(directory.as_ref())?;
-            node::serve(node::server(bug.map_or(protocol, |bug| &bug.protocol)), Some(storage))?;
+            built_in::serve(&role, words)?;
         }
-        "client" => {
-            // Without a protocol, the servers are programs of the user's.
-            let protocol = words.0.next().map(|name| protocol(&name)).transpose()?;
+        "resident" => {
             follow()?;
-            node::serve(node::client(protocol.map_or(Consistency::Eventual, |one| one.consistency)), None)?;
+            built_in::serve_as_resident()?;
+        }
+        "runs" => {
+            follow()?;
+            return runs::serve().map(ExitCode::from);
         }
         // A guard follows its parent by itself: it needs a signal that it can handle, because it has to end its program
         // first.
@@ -63,12 +61,7 @@ fn run(mut words: Words) -> io::Result<ExitCode> {
         #[cfg(target_os = "linux")]
         _ => return linux::run(&role, parent, words),
         #[cfg(not(target_os = "linux"))]
-        _ => return Err(unknown(&role)),
+        _ => return Err(words::unknown(&role)),
     }
     Ok(ExitCode::SUCCESS)
-}
-
-fn protocol(name: &OsStr) -> io::Result<&'static Protocol> {
-    let name: String = read(name)?;
-    Protocol::named(&name).ok_or_else(|| unknown(&name))
 }

@@ -7,6 +7,7 @@ use std::cell::Cell;
 use std::fs::File;
 use std::io::{self, BufWriter, IsTerminal as _};
 use std::path::Path;
+use std::rc::Rc;
 
 use splitbrain_commands::{
     OnFinding, OutputForm, RunOptions, Script, ScriptOutcome, SnapshotOutput, check, own_program, parse_checked,
@@ -22,7 +23,7 @@ use splitbrain_core::wire::control::Revision;
 use splitbrain_golden::{Mode, RunReporter, UNANSWERED};
 use splitbrain_orchestrator::{Interruption, RunError};
 use splitbrain_os::whole_file::may_be_replaced;
-use splitbrain_process::inherit_backup_cutoff;
+use splitbrain_process::{ResidentNodes, inherit_backup_cutoff};
 use splitbrain_protocols::Protocol;
 use splitbrain_record::{PacketCapture, PacketLog, RecordDestination, RunRecord, WRITTEN_BY, stacks_command};
 use splitbrain_script::Source;
@@ -43,9 +44,20 @@ use crate::subcommands::run::golden_files::FinishedRun;
 
 /// Runs a script, or the prompt if standard input is a terminal and there is no script.
 pub fn run(arguments: &RunArguments) -> Result<Verdict, ToolError> {
-    let Some(directory) = &arguments.for_test else { return run_source(arguments, None) };
+    run_in(arguments, None)
+}
+
+/// What the runs of a process share, if it runs several scripts for `master test`.
+pub struct ResidentMaster {
+    pub interruption: Interruption,
+    pub nodes: Rc<ResidentNodes>,
+}
+
+/// Runs a script as one of the runs of `resident`, or else as the only run of this process.
+pub fn run_in(arguments: &RunArguments, resident: Option<&ResidentMaster>) -> Result<Verdict, ToolError> {
+    let Some(directory) = &arguments.for_test else { return run_source(arguments, None, resident) };
     let reporter = RunReporter::open(directory)?;
-    let result = run_source(arguments, Some(&reporter));
+    let result = run_source(arguments, Some(&reporter), resident);
     if let Err(error) = &result
         && let Err(failure) = reporter.report_error(error)
     {
@@ -61,10 +73,15 @@ struct Invocation<'a> {
     mode: Mode,
     /// Set if `master test` has started the run.
     reporter: Option<&'a RunReporter>,
+    resident: Option<&'a ResidentMaster>,
 }
 
-fn run_source(arguments: &RunArguments, reporter: Option<&RunReporter>) -> Result<Verdict, ToolError> {
-    let invocation = Invocation { arguments, mode: mode(arguments.accept)?, reporter };
+fn run_source(
+    arguments: &RunArguments,
+    reporter: Option<&RunReporter>,
+    resident: Option<&ResidentMaster>,
+) -> Result<Verdict, ToolError> {
+    let invocation = Invocation { arguments, mode: mode(arguments.accept)?, reporter, resident };
     if is_standard_input(arguments.script.as_deref()) && io::stdin().is_terminal() {
         return run_prompt(invocation);
     }
@@ -87,7 +104,7 @@ fn run_prompt(invocation: Invocation<'_>) -> Result<Verdict, ToolError> {
     }
     recorded(invocation, RunSource::Prompt, None, &|recording| {
         let (verdict, gaps) =
-            prompt(options(arguments, recording), recording.observers(arguments.packets)?, recording.record.script())?;
+            prompt(options(invocation, recording), recording.observers(arguments.packets)?, recording.record.script())?;
         // The cause of the exit code may have scrolled away.
         if let Some(gap) = gaps.iter().find(|gap| gap.is_undecided()) {
             tell(gap.in_script("prompt"));
@@ -103,7 +120,7 @@ pub fn run_generated(
     bytes: &[u8],
     after_run: &dyn Fn(&Path) -> Result<(), SystemError>,
 ) -> Result<Verdict, ToolError> {
-    let invocation = Invocation { arguments, mode: Mode::Compare, reporter: None };
+    let invocation = Invocation { arguments, mode: Mode::Compare, reporter: None, resident: None };
     run_parsed(invocation, source, bytes, RunSource::Written, after_run)
 }
 
@@ -126,6 +143,13 @@ fn run_parsed(
             script.source_name, own.place.line
         )));
     }
+    // A resident master would not clean up after a user's program.
+    if invocation.resident.is_some() && own_program.is_some() {
+        return Err(ToolError::usage(format!(
+            "{} has changed during `master test`; test it again",
+            script.source_name
+        )));
+    }
     if reporter.is_none() {
         note_first_values(source);
         if arguments.protocol.is_none() {
@@ -145,7 +169,7 @@ fn run_parsed(
         }
         recording.record.script().flush()?;
         let _limit = arguments.limits.limit(&recording.interruption)?;
-        let mut options = options(arguments, recording);
+        let mut options = options(invocation, recording);
         if options.form == OutputForm::Transcript {
             options.out = transcript_sink(&options.out);
         }
@@ -274,17 +298,23 @@ fn recorded(
     script: Option<&Script>,
     run: &dyn Fn(&Recording) -> Result<Verdict, SystemError>,
 ) -> Result<Verdict, ToolError> {
-    let Invocation { arguments, mode, reporter } = invocation;
-    if let Some(reporter) = reporter {
+    let Invocation { arguments, mode, reporter, resident } = invocation;
+    if let Some(reporter) = reporter
+        && resident.is_none()
+    {
         let attempt = || "watch the parent `master test`".to_owned();
         follow_parent(reporter.request.parent).map_err(SystemError::while_trying(attempt))?;
         if let Some(cutoff) = reporter.request.backup_cutoff {
             inherit_backup_cutoff(cutoff);
         }
     }
-    let orphans = if arguments.in_process { None } else { Some(Orphans::adopt()?) };
+    // Built-in nodes start no processes.
+    let orphans = if arguments.in_process || resident.is_some() { None } else { Some(Orphans::adopt()?) };
     // The signal handlers come before the temporary directory, so that a signal does not leave it behind.
-    let interruption = listen()?;
+    let interruption = match resident {
+        Some(resident) => resident.interruption.clone(),
+        None => listen()?,
+    };
     let record = RunRecord::begin(&destination(invocation, source))?;
     let removal = record.temporary().map(|directory| remove_at_exit(directory, &interruption));
     let recording = Recording {
@@ -427,7 +457,9 @@ fn destination(invocation: Invocation<'_>, source: RunSource) -> RecordDestinati
     }
 }
 
-fn options(arguments: &RunArguments, recording: &Recording) -> RunOptions {
+fn options(invocation: Invocation<'_>, recording: &Recording) -> RunOptions {
+    let arguments = invocation.arguments;
+    let residents = invocation.resident.map(|resident| Rc::clone(&resident.nodes));
     let interruption = recording.interruption.clone();
     let nodes = recording.record.nodes();
     let compares_snapshots = arguments.snapshots.is_some() || arguments.for_test.is_some();
@@ -438,7 +470,10 @@ fn options(arguments: &RunArguments, recording: &Recording) -> RunOptions {
         snapshots: if compares_snapshots { SnapshotOutput::Separate } else { SnapshotOutput::Printed },
         on_finding: if arguments.fail_fast { OnFinding::SkipRest } else { OnFinding::Continue },
         spawner: spawner(arguments.in_process, || {
-            processes(nodes, &arguments.limits, &interruption).with_time(arguments.time).saving_stacks()
+            processes(nodes, &arguments.limits, &interruption)
+                .with_time(arguments.time)
+                .with_residents(residents)
+                .saving_stacks()
         }),
         interruption,
         out: recording.out.clone(),

@@ -24,7 +24,12 @@ impl Processes {
         beginning: Beginning,
         disk: Option<&DiskSetup>,
     ) -> Result<Launcher, SystemError> {
-        open_files::raise_limit_if_near();
+        if self.context.residents.is_some() {
+            // No user program inherits this limit, and raising it is cheaper than counting the open files.
+            open_files::raise_limit();
+        } else {
+            open_files::raise_limit_if_near();
+        }
         let directory = self.directory_of(name);
         // Clients are built in, unless they have a network, in which they run user commands.
         if (name.is_server() || program.networked().is_some())
@@ -86,6 +91,9 @@ impl Processes {
     pub(super) fn watchdog(&mut self) -> Result<Rc<Watchdog>, SystemError> {
         if self.watchdog.is_none() {
             self.watchdog = Some(Rc::new(Watchdog::start(self.context.step_limit, self.context.interruption.clone())?));
+            if let Some(residents) = &self.context.residents {
+                residents.watchdog.replace(self.watchdog.clone());
+            }
         }
         Ok(Rc::clone(self.watchdog.as_ref().expect("started above")))
     }

@@ -151,6 +151,10 @@ impl Spawner for Processes {
         if self.is_rerun {
             return Ok(());
         }
+        // Most of these processes run already.
+        if self.context.residents.is_some() {
+            return Ok(());
+        }
         // The start of a program takes long, so all CPUs help. A program that has begun joins the master's
         // CPU.
         on_all_cpus(|| {

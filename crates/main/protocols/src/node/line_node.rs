@@ -30,6 +30,21 @@ pub const PIPE_BYTES: usize = 64 * 1024;
 /// # Errors
 /// A pipe broke, a line was too long, or the host broke the node protocol ([`io::ErrorKind::InvalidData`]).
 pub fn serve(program: Program, storage: Option<Storage>) -> io::Result<()> {
+    serve_until(program, storage, |_| false)
+}
+
+/// Runs a node as [`serve`] does, but only up to an empty line. Responds with an empty line when the storage is closed.
+/// Input that arrives before this response is lost.
+///
+/// # Errors
+/// See [`serve`].
+pub fn serve_one_run(program: Program, storage: Option<Storage>) -> io::Result<()> {
+    serve_until(program, storage, <[u8]>::is_empty)?;
+    io::stdout().write_all(b"\n")?;
+    io::stdout().flush()
+}
+
+fn serve_until(program: Program, storage: Option<Storage>, is_end: fn(&[u8]) -> bool) -> io::Result<()> {
     let mut node = LineNode { node: SteppedNode::new(program, storage), name: None, output: StepOutput::default() };
     let stdin = File::from(io::stdin().as_fd().try_clone_to_owned()?);
     let mut input = BufReader::with_capacity(PIPE_BYTES, stdin);
@@ -37,7 +52,7 @@ pub fn serve(program: Program, storage: Option<Storage>) -> io::Result<()> {
     let mut output = File::from(io::stdout().as_fd().try_clone_to_owned()?);
     let mut line = Vec::new();
     let mut answers = Vec::new();
-    while read_line(&mut input, &mut line)? {
+    while read_line(&mut input, &mut line)? && !is_end(&line) {
         let result = node.handle(&line).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error));
         if let Ok(lines) = &result {
             answers.extend_from_slice(lines);

@@ -13,7 +13,7 @@ mod program;
 mod shell;
 mod step;
 
-pub use line_node::{PIPE_BYTES, conclude, refusal_of_message, serve};
+pub use line_node::{PIPE_BYTES, conclude, refusal_of_message, serve, serve_one_run};
 pub use program::{client, client_in_session, server};
 pub use shell::{
     DEFAULT_CLUSTER, Shell, ShellError, SteppedNode, Storage, storage_from_environment, storage_in, storage_of_host,

@@ -1,0 +1,46 @@
+//! A resident master, which runs one script after the other for `master test`. Each request is a line with the arguments
+//! of `master run`, as JSON.
+//!
+//! It exits after the first run that does not pass, so that no run inherits anything from a failure.
+
+use std::ffi::OsString;
+use std::io::{self, Write as _};
+use std::rc::Rc;
+
+use clap::{Args as _, FromArgMatches as _};
+use splitbrain_core::base::Verdict;
+use splitbrain_os::children::SUCCEEDED;
+use splitbrain_os::diagnostic_log;
+
+use crate::arguments::RunArguments;
+use crate::shared::memory;
+use crate::shared::verdicts::report_error;
+use crate::shared::waiting::listen;
+use crate::subcommands::run::{ResidentMaster, run_in};
+
+/// With more memory than this, the process exits after its run, which also frees the memory of its nodes.
+const MAX_KEPT_BYTES: u64 = 64 << 20;
+
+/// Serves requests until the input ends, or until a run ends this process. Returns the verdict of that run.
+pub fn serve() -> io::Result<Verdict> {
+    memory::exit_when_allocation_fails();
+    diagnostic_log::inherit(None)?;
+    let resident = ResidentMaster { interruption: listen().map_err(io::Error::other)?, nodes: Rc::default() };
+    let mut parser = RunArguments::augment_args(clap::Command::new("run").no_binary_name(true));
+    let mut line = String::new();
+    while io::stdin().read_line(&mut line)? > 0 {
+        let words: Vec<OsString> = serde_json::from_str(&line)?;
+        line.clear();
+        let matches = parser.try_get_matches_from_mut(words).map_err(io::Error::other)?;
+        let arguments = RunArguments::from_arg_matches(&matches).map_err(io::Error::other)?;
+        let verdict = run_in(&arguments, Some(&resident)).unwrap_or_else(report_error);
+        let has_ended_well = verdict == Verdict::Passed && resident.interruption.early_end().is_none();
+        if !has_ended_well || memory::used_bytes() > MAX_KEPT_BYTES {
+            return Ok(verdict);
+        }
+        resident.nodes.end_run();
+        io::stdout().write_all(&SUCCEEDED)?;
+        io::stdout().flush()?;
+    }
+    Ok(Verdict::Passed)
+}
