@@ -1,12 +1,12 @@
 //! x86-64.
 
 mod hook;
-mod tsc;
+mod tracee_mode;
 
 use std::cell::Cell;
 
 pub use self::hook::{HOOK, Hook};
-pub use self::tsc::TraceeMode;
+pub use self::tracee_mode::{TraceeMode, cpuid};
 
 /// `e_machine` of an ELF file.
 pub const ELF_MACHINE: u16 = 62;
@@ -44,13 +44,4 @@ pub fn enter_tracee_mode() {
 /// Undoes [`enter_tracee_mode`].
 pub fn leave_tracee_mode() {
     TRAP.set(None);
-}
-
-/// Returns eax, ebx, ecx and edx for a leaf and subleaf.
-#[must_use]
-#[allow(unused_unsafe, reason = "the intrinsic is safe only in recent versions of Rust")]
-pub fn cpuid(leaf: u32, subleaf: u32) -> [u32; 4] {
-    // SAFETY: Every x86-64 CPU has the instruction, and it accepts any leaf.
-    let result = unsafe { std::arch::x86_64::__cpuid_count(leaf, subleaf) };
-    [result.eax, result.ebx, result.ecx, result.edx]
 }

@@ -3,6 +3,8 @@
 //! Only some CPUs can trap `cpuid`. There, programs are told that `rdrand` and `rdseed` do not exist; these two cannot be
 //! trapped on any CPU.
 
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::{fs, io};
 
 use rustix::process::{TimeStampCounterReadability, set_time_stamp_counter_readability};
@@ -45,7 +47,7 @@ impl TrappedInstruction {
     pub fn emulate(&self, Registers(mut registers): Registers, read_counter: impl FnOnce() -> u64) -> Registers {
         if self.0 == CPUID {
             let (leaf, subleaf) = (registers.rax as u32, registers.rcx as u32);
-            let result = mask_cpuid(leaf, subleaf, cpuid(leaf, subleaf));
+            let result = mask_cpuid(leaf, subleaf, cached_cpuid(leaf, subleaf));
             [registers.rax, registers.rbx, registers.rcx, registers.rdx] = result.map(u64::from);
         } else {
             let counter = read_counter();
@@ -93,6 +95,21 @@ pub fn entry_code(entry: Address) -> Option<Vec<u8>> {
 pub fn is_of_entry_code(syscall: &Registers) -> bool {
     const ARCH_SET_CPUID: u64 = 0x1012;
     (syscall.number(), syscall.args()[0]) == (SYS_arch_prctl, ARCH_SET_CPUID)
+}
+
+/// Executes `cpuid`, which traps in the supervisor too. The C library asks for the same leaves often, in each process.
+fn cached_cpuid(leaf: u32, subleaf: u32) -> [u32; 4] {
+    /// Most leaves ignore the subleaf, so a program may pass any number of different ones.
+    const MAX_RESULTS: usize = 1_024;
+    thread_local! {
+        static RESULTS: RefCell<BTreeMap<(u32, u32), [u32; 4]>> = const { RefCell::new(BTreeMap::new()) };
+    }
+    RESULTS.with_borrow_mut(|results| {
+        if results.len() >= MAX_RESULTS {
+            results.clear();
+        }
+        *results.entry((leaf, subleaf)).or_insert_with(|| cpuid(leaf, subleaf))
+    })
 }
 
 /// Hides the number of the CPU, and the instructions whose results differ between runs.
