@@ -17,8 +17,8 @@
 //! # Files, in reading order
 //! | file | job |
 //! |---|---|
-//! | `lockstep.rs` | speaks the node protocol on behalf of the program |
-//! | `state.rs`, `tasks.rs`, `process.rs`, `thread.rs`, `ids.rs`, `id_map.rs` | the `Supervisor`, its processes and threads |
+//! | `lockstep.rs`, `master_pipe.rs` | speaks the node protocol on behalf of the program |
+//! | `state.rs`, `tasks.rs`, `process.rs`, `thread.rs`, `ids.rs` | the `Supervisor`, its processes and threads |
 //! | `scheduler.rs`, `run_queue.rs`, `go_runtime.rs` | decide which thread runs next, and when time advances |
 //! | `stops.rs`, `running.rs`, `resumption.rs`, `action.rs` | resume a thread, dispatch its ptrace stops, and apply a handler's decision |
 //! | `syscalls/`, `arguments.rs`, `seccomp.rs` | the syscall table, its handlers, their typed arguments, and the filter |
@@ -70,7 +70,6 @@ mod exec;
 mod fd_passing;
 mod go_runtime;
 mod growing_file;
-mod id_map;
 mod ids;
 mod injection;
 mod instructions;
@@ -82,6 +81,7 @@ mod lockstep;
 mod lookup;
 mod machine;
 mod maps;
+mod master_pipe;
 mod memory;
 mod namespaces;
 mod network;

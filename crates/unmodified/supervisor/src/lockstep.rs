@@ -1,6 +1,6 @@
 //! Speaks the node protocol on behalf of the program, as `docs/reference/node-protocol.md` defines it.
 
-use std::io::{self, Write as _};
+use std::io;
 use std::os::fd::AsFd as _;
 use std::process::ExitCode;
 
@@ -19,6 +19,7 @@ use splitbrain_core::wire::supervisor::{BATCH_MARK, Observation, SupervisorEvent
 use splitbrain_os::diagnostic_log;
 
 use crate::disk::Disk;
+use crate::master_pipe;
 use crate::network::Network;
 use crate::stacks::state::NodeStacks;
 use crate::stalls::node::Stalls;
@@ -56,11 +57,13 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         run_unless_refused(&mut supervisor, now.0)?;
     }
     let mut has_started = false;
+    // The length of the log at the start of the current batch.
+    let mut log_before = None;
     let (mut input, mut line) = (io::stdin().lock(), Vec::new());
     while supervisor.read_line(&mut input, &mut line)? {
         let LineToNode { src, now, step, date, body } = parse_line(&line)?;
         let src = &*src;
-        let log_before = if line.starts_with(BATCH_MARK) { log_length() } else { None };
+        log_before = if line.starts_with(BATCH_MARK) { log_before.or_else(log_length) } else { None };
         let Some(step) = step else {
             let events = match src {
                 DISK => supervisor.on_disk_order(serde_json::from_str(body)?),
@@ -156,15 +159,15 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         output.set_timer(deadline.map(|deadline| deadline / MICROSECOND), now);
         // The master may react to an event, and assigns what the log has to this step.
         if log_before.is_some() && !output.has_events && log_length() == log_before {
-            output.bytes.extend_from_slice(BATCH_MARK);
-            output.bytes.push(b'\n');
+            output.continue_batch(step)?;
         } else {
+            log_before = None;
             while line.starts_with(BATCH_MARK) {
                 supervisor.read_line(&mut input, &mut line)?;
             }
+            output.done(step);
+            output.send()?;
         }
-        output.line_with(CLOCK, |out| Done { step, state: StateChange::default() }.encode(out));
-        output.send()?;
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -251,6 +254,13 @@ pub(crate) struct Output {
     has_events: bool,
 }
 
+impl Drop for Output {
+    fn drop(&mut self) {
+        // An error must not be taken for that of an earlier step.
+        master_pipe::flush();
+    }
+}
+
 impl Output {
     pub fn line<'a>(&'a mut self, recipient: impl Into<Address<'a>>, body: &str) {
         self.line_with(recipient, |out| out.extend_from_slice(body.as_bytes()));
@@ -294,12 +304,25 @@ impl Output {
         Ok(())
     }
 
+    fn done(&mut self, step: u64) {
+        self.line_with(CLOCK, |out| Done { step, state: StateChange::default() }.encode(out));
+    }
+
+    /// Ends a step, and accepts the master's offer of the next one.
+    fn continue_batch(&mut self, step: u64) -> io::Result<()> {
+        self.bytes.extend_from_slice(BATCH_MARK);
+        self.bytes.push(b'\n');
+        self.done(step);
+        master_pipe::hold(&self.bytes)?;
+        self.bytes.clear();
+        Ok(())
+    }
+
     fn send(&mut self) -> io::Result<()> {
-        let mut out = io::stdout().lock();
-        out.write_all(&self.bytes)?;
+        master_pipe::send(&self.bytes)?;
         self.bytes.clear();
         self.has_events = false;
-        out.flush()
+        Ok(())
     }
 
     /// Exits as the program has.

@@ -7,10 +7,10 @@ use std::ops::{Index, IndexMut};
 
 use nix::unistd::getpgid;
 use splitbrain_core::base::log_target::SCHEDULER;
+use splitbrain_tcpip::IdMap;
 
 use crate::descriptors::open_fds;
 use crate::diagnostics::shown_deadline;
-use crate::id_map::IdMap;
 use crate::ids::{Fd, Pid, Tid, VirtualPid};
 use crate::process::Process;
 use crate::thread::Thread;
@@ -116,7 +116,8 @@ impl Tasks {
 
     /// Returns the threads that wait on a channel, longest waiter first.
     pub fn blocked_on(&self, channel: &Channel) -> Vec<Tid> {
-        self.waiters.on(channel).collect()
+        // Most stops and steps ask for a channel on which nobody waits.
+        if self.waiters.has_any_on(channel) { self.waiters.on(channel).collect() } else { Vec::new() }
     }
 
     /// Returns the virtual tid for the diagnostic log, which must not panic if the thread is gone.

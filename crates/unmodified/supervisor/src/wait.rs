@@ -240,6 +240,11 @@ impl Waiters {
         self.by_channel.get(channel).map(BTreeMap::values).unwrap_or_default().copied()
     }
 
+    /// Returns whether [`Waiters::on`] has any thread.
+    pub fn has_any_on(&self, channel: &Channel) -> bool {
+        self.by_channel.get(channel).is_some()
+    }
+
     pub fn has_shared_futexes(&self) -> bool {
         let first = Channel::Futex(FutexKey::Shared { file_id: String::new(), offset: 0 });
         matches!(self.by_channel.others.range(first..).next(), Some((Channel::Futex(_), _)))

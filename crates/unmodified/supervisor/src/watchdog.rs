@@ -5,6 +5,8 @@
 //!
 //! Both stops use `SIGSTOP`, which no program can block. That for a sleep goes to the process. An
 //! *interrupt* goes to the thread, so it never merges with the `SIGSTOP` that stands for a timer.
+//!
+//! The thread also bounds how long `master_pipe.rs` holds lines back.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -19,10 +21,13 @@ use splitbrain_core::base::thread_status::ThreadStatus;
 use splitbrain_sys::{ptrace, user_cpu_time};
 
 use crate::ids::{Pid, Tid};
+use crate::master_pipe;
 use crate::process::proc_text;
 
 /// How often the watchdog polls while a tracee runs. Otherwise it backs off to the maximum.
 const POLL_INTERVAL: Duration = Duration::from_millis(4);
+/// The interval until a tracee first has to be stopped, which most never do. Each poll costs several ptrace stops' time.
+const FIRST_POLL_INTERVAL: Duration = Duration::from_millis(16);
 const MAX_POLL_INTERVAL: Duration = Duration::from_millis(64);
 /// The most that [`Trigger::not_before`] delays an interrupt, because not only probes need one.
 const MAX_INTERRUPT_DELAY: Duration = Duration::from_millis(80);
@@ -62,6 +67,7 @@ struct Watched {
     is_urgent: Arc<AtomicBool>,
     has_interrupted: bool,
     has_ended_sleep: bool,
+    has_ever_stopped_tracee: bool,
     is_over_limit: bool,
     is_paused: bool,
     long_run: Option<LongRun>,
@@ -142,19 +148,24 @@ impl Watchdog {
 
     fn monitor(&self, limit: Duration) {
         let mut last_resumes = 0;
-        let mut interval = POLL_INTERVAL;
+        let mut interval = FIRST_POLL_INTERVAL;
         let cpu_limit_ms = cpu_limit_ms();
         loop {
             thread::sleep(interval);
+            master_pipe::flush();
             let mut watched = self.lock();
             let has_resumed = watched.resumes != last_resumes;
             last_resumes = watched.resumes;
-            interval = if watched.running.is_none() { MAX_POLL_INTERVAL.min(interval * 2) } else { POLL_INTERVAL };
             match watched.running {
                 Some(_) if watched.is_paused && !has_resumed => {}
                 Some((pid, tid)) if !has_resumed => watched.check(pid, tid, limit, cpu_limit_ms),
                 _ => watched.long_run = None,
             }
+            interval = match watched.running {
+                None => MAX_POLL_INTERVAL.min(interval * 2),
+                Some(_) if watched.has_ever_stopped_tracee => POLL_INTERVAL,
+                Some(_) => FIRST_POLL_INTERVAL,
+            };
         }
     }
 }
@@ -187,10 +198,12 @@ impl Watched {
         if status.is_some_and(|status| status.state == 'S') {
             log::debug!(target: SCHEDULER, "host tid {tid} is stopped, because it sleeps in the kernel");
             self.has_ended_sleep = true;
+            self.has_ever_stopped_tracee = true;
             let _ = kill(tid.as_pid(), Signal::SIGSTOP);
         } else if self.trigger.take_if(is_due).is_some() {
             log::debug!(target: SCHEDULER, "host tid {tid} is interrupted, because it computes for long");
             self.has_interrupted = ptrace::stop_thread(pid, tid.as_pid()).is_ok();
+            self.has_ever_stopped_tracee = true;
             run.user_time = user_time;
             run.debugger_stops = 0;
         }

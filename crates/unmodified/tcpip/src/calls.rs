@@ -52,11 +52,11 @@ impl Stack {
         let socket = &mut self.sockets[id];
         (socket.is_orphan, socket.is_read_shut, socket.is_write_shut) = (true, true, true);
         self.close_stream(id);
-        if let Some(socket) = self.sockets.by_id.get(&id)
+        if let Some(socket) = self.sockets.by_id.get(id)
             && socket.connection.as_ref().is_none_or(|it| it.state == TcpState::Closed)
         {
             self.release_port(id);
-            self.sockets.by_id.remove(&id);
+            self.sockets.by_id.remove(id);
         }
         self.settle();
     }
@@ -73,7 +73,7 @@ impl Stack {
     #[must_use]
     pub fn is_lingering(&self, id: SocketId) -> bool {
         let is_unacknowledged = |state| matches!(state, TcpState::FinWait1 | TcpState::Closing | TcpState::LastAck);
-        self.sockets.by_id.get(&id).is_some_and(|socket| socket.is_orphan && is_unacknowledged(socket.state()))
+        self.sockets.by_id.get(id).is_some_and(|socket| socket.is_orphan && is_unacknowledged(socket.state()))
     }
 
     /// Returns `SO_RCVTIMEO` or `SO_SNDTIMEO`.
@@ -247,7 +247,7 @@ impl Stack {
             let is_foreign_connection = socket.owner.is_some() && socket.peer.is_some();
             (socket.transport, socket.family) == (transport, family) && is_active && !is_foreign_connection
         };
-        let summary = |(&id, socket): (&SocketId, &Socket)| {
+        let summary = |(id, socket): (SocketId, &Socket)| {
             let queues = match (&socket.listener, &socket.connection) {
                 (Some(listener), _) => [listener.queue.len() as u64, listener.backlog as u64],
                 (_, Some(connection)) => [connection.receiver.unread(), connection.sender.queued()],

@@ -32,11 +32,18 @@ impl Stack {
     /// Sets the monotonic time and the date, both in nanoseconds, and fires the timers that are due.
     pub fn advance(&mut self, now: Nanoseconds, date: Nanoseconds) {
         (self.now, self.date) = (now, date);
-        while let Some(&(_, id)) =
-            self.deadlines.first().into_iter().chain(self.expiries.first()).min().filter(|(at, _)| *at <= now)
+        while let Some(&(at, id)) = self.first_timer()
+            && at <= now
         {
             self.drive(id, TcpConnection::on_timer);
             self.settle();
+        }
+    }
+
+    fn first_timer(&self) -> Option<&(Nanoseconds, SocketId)> {
+        match (self.deadlines.first(), self.expiries.first()) {
+            (Some(deadline), Some(expiry)) => Some(deadline.min(expiry)),
+            (timer, None) | (None, timer) => timer,
         }
     }
 
@@ -205,7 +212,7 @@ impl Stack {
         let socket = &mut self.sockets[id];
         (socket.is_read_shut, socket.is_write_shut) = (true, true);
         if socket.is_orphan {
-            self.sockets.by_id.remove(&id);
+            self.sockets.by_id.remove(id);
         }
     }
 

@@ -26,19 +26,19 @@ pub struct Forecast<'a> {
 impl Stack {
     /// Returns `None` if the calls on a socket cannot be predicted now. That can be outdated too.
     pub fn forecast(&mut self, id: SocketId) -> Option<Forecast<'_>> {
-        let socket = self.sockets.by_id.get_mut(&id)?;
+        let socket = self.sockets.by_id.get_mut(id)?;
         socket.has_forecast = true;
         let mut local_peer = None;
         if socket.connection.as_ref()?.is_local {
             // A read opens the window, and data that either end has held back would then arrive at once.
             let (ends, has_sent_all) = ([socket.peer?, socket.local], socket.has_sent_all());
-            let peer = self.sockets.by_id.get_mut(local_peer.insert(*self.connections.get(&ends)?))?;
+            let peer = self.sockets.by_id.get_mut(*local_peer.insert(*self.connections.get(&ends)?))?;
             peer.forecast_of_peer = Some(id);
             if !(has_sent_all && peer.has_sent_all() && peer.is_steady()) {
                 return None;
             }
         }
-        let socket = self.sockets.by_id.get_mut(&id).filter(|socket| socket.is_steady())?;
+        let socket = self.sockets.by_id.get_mut(id).filter(|socket| socket.is_steady())?;
         let connection = socket.connection.as_mut()?;
         let send_room = connection.send_room(&socket.options);
         Some(Forecast { unread: connection.receiver.unread_data(), send_room, local_peer })
@@ -49,14 +49,24 @@ impl Stack {
         self.sockets.outdated.pop()
     }
 
-    /// Returns whether [`Stack::advance`] to this time would fire a timer, which forecasts do not cover.
+    /// Returns whether [`Stack::advance`] to this time would fire a timer that forecasts do not cover.
+    ///
+    /// They cover an acknowledgement to another node, which is often due just when the program reads the data.
     #[must_use]
     pub fn has_timer_due(&self, now: Nanoseconds) -> bool {
-        [&self.deadlines, &self.expiries].iter().any(|timers| timers.first().is_some_and(|(at, _)| *at <= now))
+        if self.expiries.first().is_some_and(|(at, _)| *at <= now) {
+            return true;
+        }
+        let mut due = self.deadlines.iter().take_while(|(at, _)| *at <= now);
+        due.any(|(_, id)| !self.sockets[*id].only_acknowledges_to_other_node(now))
     }
 }
 
 impl Socket {
+    fn only_acknowledges_to_other_node(&self, now: Nanoseconds) -> bool {
+        self.connection.as_ref().is_some_and(|it| !it.is_local && it.only_acknowledges_at(now, &self.options))
+    }
+
     fn is_steady(&self) -> bool {
         self.state() == TcpState::Established
             && self.connection.as_ref().is_some_and(|it| it.receiver.urgent.is_none() && !it.sender.is_finished)

@@ -14,7 +14,7 @@
 //! # Files, in reading order
 //! | file | job |
 //! |---|---|
-//! | `stack.rs`, `socket.rs` | the state |
+//! | `stack.rs`, `socket.rs`, `id_map.rs` | the state |
 //! | `calls.rs` | the socket calls that both protocols have |
 //! | `driver.rs` | moves packets, and fires timers |
 //! | `ports.rs`, `routes.rs` | `bind`, which socket gets a packet, and which address sends one |
@@ -33,6 +33,7 @@ mod calls;
 mod datagram;
 mod driver;
 mod forecast;
+mod id_map;
 mod listener;
 mod localhost;
 mod message;
@@ -54,6 +55,7 @@ mod wire;
 
 pub use calls::{Queue, SocketSummary};
 pub use forecast::Forecast;
+pub use id_map::IdMap;
 pub use message::{ReadRequest, ReadResult, WriteRequest};
 pub use options::{CORE_BUFFER_BYTES, Direction, OptionValue};
 pub use packet::{Hop, OutgoingPacket};

@@ -87,7 +87,7 @@ impl Stack {
         }
         for child in queue {
             self.disconnect_stream(child);
-            self.sockets.by_id.remove(&child);
+            self.sockets.by_id.remove(child);
         }
     }
 

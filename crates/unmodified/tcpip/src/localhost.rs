@@ -36,7 +36,7 @@ impl Stack {
         let Some(shared) = &mut self.shared else { return Vec::new() };
         let mut changes = Vec::new();
         for id in std::mem::take(&mut shared.changed) {
-            let socket = self.sockets.by_id.get(&id).filter(|socket| socket.holds_port && socket.owner.is_none());
+            let socket = self.sockets.by_id.get(id).filter(|socket| socket.holds_port && socket.owner.is_none());
             let claim = socket.map(|socket| claim_of(socket, self.now));
             let old = match &claim {
                 Some(claim) => shared.published.insert(id, claim.clone()),
@@ -55,7 +55,7 @@ impl Stack {
         if let Some(old) = shared.stand_ins.remove(&(change.node, change.socket)) {
             self.sockets[old].is_orphan = true;
             self.release_port(old);
-            self.sockets.by_id.remove(&old);
+            self.sockets.by_id.remove(old);
         }
         if let Some(claim) = &change.claim {
             let id = self.sockets.add(stand_in(change.node, claim));
@@ -70,12 +70,12 @@ impl Stack {
     /// unacknowledged segments of the other connections. The stack must not be used afterwards.
     pub fn close_all(&mut self) -> Vec<OutgoingPacket> {
         let is_open = |socket: &Socket| !socket.is_orphan && socket.parent.is_none() && socket.owner.is_none();
-        let open: Vec<_> = self.sockets.by_id.iter().filter(|(_, it)| is_open(it)).map(|(id, _)| *id).collect();
+        let open: Vec<_> = self.sockets.by_id.iter().filter(|(_, it)| is_open(it)).map(|(id, _)| id).collect();
         for id in open {
             let sent = self.outbox.len();
             self.close(id);
             // A connection that lives on sends the same segments below.
-            if self.sockets.by_id.contains_key(&id) {
+            if self.sockets.by_id.contains(id) {
                 self.outbox.truncate(sent);
             }
         }

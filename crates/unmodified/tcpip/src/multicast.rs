@@ -119,7 +119,7 @@ impl Stack {
     /// Returns the groups of which the node is a member on the interface with this index.
     #[must_use]
     pub fn groups(&self, interface: u32) -> BTreeSet<IpAddr> {
-        let memberships = self.sockets.by_id.values().flat_map(|socket| &socket.memberships);
+        let memberships = self.sockets.by_id.iter().flat_map(|(_, socket)| &socket.memberships);
         memberships.filter(|it| it.device as u32 == interface).map(|it| it.group).chain(ALL_NODES).collect()
     }
 
@@ -130,8 +130,8 @@ impl Stack {
         };
         let admits = |it: &Membership| it.source.is_none_or(|wanted| wanted == source);
         let node_is_member = || {
-            let sockets = self.sockets.by_id.keys();
-            ALL_NODES.contains(&group) || sockets.flat_map(memberships).any(admits)
+            let sockets = self.sockets.by_id.iter();
+            ALL_NODES.contains(&group) || sockets.flat_map(|(id, _)| memberships(&id)).any(admits)
         };
         let mut recipients = self.candidates(SocketProtocol::Udp, packet, device);
         // By default a socket also gets the groups that other sockets have joined.

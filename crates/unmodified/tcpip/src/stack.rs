@@ -8,6 +8,7 @@ use rustix::event::PollFlags;
 use splitbrain_core::base::{Draw, NodeName};
 use splitbrain_core::wire::ports::PortClaim;
 
+use crate::id_map::IdMap;
 use crate::packet::{NetPacket, OutgoingPacket};
 use crate::routes::Routes;
 use crate::socket::{Socket, SocketId, SocketProtocol};
@@ -75,7 +76,7 @@ pub struct Wakeup {
 #[derive(Debug, Default)]
 pub struct Sockets {
     /// A socket is changed only through [`Sockets::get_mut`] or by indexing, which outdates its forecast.
-    pub by_id: BTreeMap<SocketId, Socket>,
+    pub by_id: IdMap<SocketId, Socket>,
     pub outdated: Vec<SocketId>,
     last_id: u64,
 }
@@ -118,6 +119,12 @@ impl Stack {
         self.wakeups.push(Wakeup { socket, events });
     }
 
+    /// Returns the wakeups that have not been taken.
+    #[must_use]
+    pub fn wakeups(&self) -> &[Wakeup] {
+        &self.wakeups
+    }
+
     /// Returns the wakeups since the last call.
     pub fn take_wakeups(&mut self) -> Vec<Wakeup> {
         std::mem::take(&mut self.wakeups)
@@ -132,9 +139,14 @@ impl Sockets {
     }
 
     pub fn get_mut(&mut self, id: SocketId) -> Option<&mut Socket> {
-        let socket = self.by_id.get_mut(&id)?;
-        self.outdated.extend(std::mem::take(&mut socket.has_forecast).then_some(id));
-        self.outdated.extend(socket.forecast_of_peer.take());
+        let socket = self.by_id.get_mut(id)?;
+        if socket.has_forecast {
+            socket.has_forecast = false;
+            self.outdated.push(id);
+        }
+        if let Some(peer) = socket.forecast_of_peer.take() {
+            self.outdated.push(peer);
+        }
         Some(socket)
     }
 }
@@ -143,7 +155,7 @@ impl Index<SocketId> for Sockets {
     type Output = Socket;
 
     fn index(&self, id: SocketId) -> &Socket {
-        self.by_id.get(&id).expect("the socket is open")
+        self.by_id.get(id).expect("the socket is open")
     }
 }
 

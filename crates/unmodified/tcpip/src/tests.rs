@@ -200,7 +200,7 @@ proptest! {
         }
         world.wait(1_000 * SECOND);
         for stack in &world.stacks {
-            prop_assert!(stack.sockets.by_id.is_empty() && stack.ports.is_empty() && stack.connections.is_empty());
+            prop_assert!(stack.sockets.by_id.iter().next().is_none() && stack.ports.is_empty() && stack.connections.is_empty());
             prop_assert!(stack.deadlines.is_empty() && stack.expiries.is_empty());
         }
     }
@@ -490,4 +490,21 @@ fn a_full_receive_buffer_drops_datagrams() {
     }
     world.wait(SECOND);
     assert_eq!(std::iter::from_fn(|| world.read(SERVER, receiver, 9).ok()).count(), 277);
+}
+
+#[test]
+fn forecasts_cover_an_acknowledgement_but_no_retransmission() {
+    let mut world = World::new(1);
+    let [client, server] = world.connect();
+    world.write(CLIENT, client, b"ping").unwrap();
+    world.step(SECOND);
+    let stack = &mut world.stacks[SERVER];
+    assert_eq!(stack.next_deadline(), Some(world.now));
+    assert!(!stack.has_timer_due(world.now));
+
+    let forecast = |stack: &mut Stack| stack.forecast(server).map(|it| (it.unread.to_vec(), it.send_room)).unwrap();
+    let before = forecast(stack);
+    stack.advance(world.now, 0);
+    assert_eq!(forecast(stack), before);
+    assert!(world.stacks[CLIENT].has_timer_due(world.now + SECOND));
 }

@@ -17,7 +17,7 @@ impl Network {
         self.stack.pop_outdated()
     }
 
-    /// Returns whether the next call would fire a timer, which forecasts do not cover.
+    /// Returns whether the next call would fire a timer that forecasts do not cover.
     pub fn has_timer_due(&self, clock: &Clock) -> bool {
         self.stack.has_timer_due(clock.now())
     }

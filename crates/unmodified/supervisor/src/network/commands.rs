@@ -78,6 +78,9 @@ impl Network {
 
     /// Logs what background processes have written since their command exited.
     pub fn log_late_output(&mut self, tasks: &Tasks) -> io::Result<()> {
+        if self.late_output.is_empty() {
+            return Ok(());
+        }
         for output in self.late_output.values_mut() {
             output.move_to(&mut io::stderr())?;
         }

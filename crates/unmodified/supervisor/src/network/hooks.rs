@@ -73,6 +73,9 @@ impl Supervisor {
     /// Notifies all who wait for the sockets that have changed. Returns whether any has.
     pub fn pass_on_wakeups(&mut self) -> bool {
         let Some(network) = &mut self.network else { return false };
+        if network.stack.wakeups().is_empty() {
+            return false;
+        }
         let wakeups = network.stack.take_wakeups();
         for wakeup in &wakeups {
             let network = self.network.as_mut().expect(HAS_NETWORK);
@@ -84,7 +87,7 @@ impl Supervisor {
                 self.kernel_signals.note_progress();
             }
         }
-        !wakeups.is_empty()
+        true
     }
 
     /// Handles a message from `sender`.

@@ -33,6 +33,8 @@ pub(super) struct Requests {
     open: BTreeMap<String, OpenRequest>,
     /// The connections that wait for the next request of a client.
     idle: BTreeMap<String, SocketId>,
+    /// Whether the connections have nothing to do until one of them gets a wakeup.
+    is_settled: bool,
     /// How many commands were started.
     commands: u64,
     /// The responses that have not been sent yet, with their clients.
@@ -115,16 +117,33 @@ impl Network {
             }
             Access::Adapter(_) => return None,
         };
+        self.requests.is_settled = false;
         self.requests.open.insert(client.to_owned(), OpenRequest { msg_id, operation, transport });
         command
+    }
+
+    /// Notes that something has happened to a socket.
+    pub(super) fn wake_gateway(&mut self, socket: SocketId) {
+        if self.requests.is_settled && self.may_be_of_gateway(socket) {
+            self.requests.is_settled = false;
+        }
+    }
+
+    fn may_be_of_gateway(&self, socket: SocketId) -> bool {
+        self.tokens.get(socket).is_none()
     }
 
     /// Sends and receives on the gateway's connections, and collects complete responses.
     pub(super) fn exchange_requests(&mut self) {
         let Some(Access::Gateway(gateway, port)) = self.config.access else { return };
+        if self.requests.is_settled && !self.stack.wakeups().iter().any(|it| self.may_be_of_gateway(it.socket)) {
+            return;
+        }
+        // On localhost a connection may lead to another node. Then even a read in vain affects the order of packets.
+        self.requests.is_settled = !self.config.is_on_localhost();
         let address = if self.config.is_on_localhost() { Ipv4Addr::LOCALHOST } else { self.config.address };
         let stack = &mut self.stack;
-        let Requests { open, idle, responses, .. } = &mut self.requests;
+        let Requests { open, idle, responses, is_settled, .. } = &mut self.requests;
         // The program has closed these, or has sent something that answers no request.
         idle.retain(|_, socket| {
             let is_stale = stack.poll(*socket).contains(PollFlags::IN);
@@ -144,6 +163,8 @@ impl Network {
                 })
             });
             let is_open = exchange.proceed(stack, socket);
+            // Only much room causes a wakeup.
+            *is_settled &= exchange.unsent.is_empty();
             let answer = gateway::answer(gateway, operation, Received { bytes: &exchange.received, is_all: !is_open });
             let answer = match answer {
                 Some(answer) => answer,
@@ -151,6 +172,8 @@ impl Network {
                 None if exchange.unsent.is_empty() => Err(Failure::unknown("the server has closed the connection")),
                 None => Err(Failure::refused("the server takes no connection")),
             };
+            // The connection may be stale already.
+            *is_settled = false;
             idle.insert(client.clone(), socket);
             responses.push((client.clone(), response(operation, answer, *msg_id)));
             false

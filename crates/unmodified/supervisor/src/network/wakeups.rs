@@ -41,6 +41,7 @@ impl Network {
     /// Notifies those who wait for a socket, directly or through epoll. Returns the threads whose `close` has stopped lingering.
     pub(super) fn notify_waiters(&mut self, wakeup: &Wakeup, tasks: &mut Tasks) -> Vec<Tid> {
         let &Wakeup { socket, events } = wakeup;
+        self.wake_gateway(socket);
         tasks.waiters.notify(&Channel::Socket(socket));
         for instance in self.epolls.wake(EpollMember::Socket(socket), events) {
             tasks.waiters.notify(&Channel::Epoll(instance));

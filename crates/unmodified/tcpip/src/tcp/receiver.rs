@@ -102,6 +102,9 @@ impl Receiver {
 
     /// Returns the ranges for a SACK option: the one that has changed last, and then the highest ones.
     pub fn early_ranges(&self) -> Vec<Range<u64>> {
+        if !self.has_gaps() {
+            return Vec::new();
+        }
         let ranges = self.early.iter().rev().map(|(start, data)| *start..start + data.len() as u64);
         let (latest, others): (Vec<_>, Vec<_>) = ranges.partition(|range| range.contains(&self.latest_early));
         latest.into_iter().chain(others).take(MAX_SACK_RANGES).collect()

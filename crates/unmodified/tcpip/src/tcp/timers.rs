@@ -31,15 +31,23 @@ impl TcpConnection {
         match self.state {
             TcpState::Closed | TcpState::TimeWait => None,
             TcpState::SynSent | TcpState::SynReceived => earliest([Some(self.next_syn_at()), self.give_up_at(options)]),
-            _ => earliest([
-                self.acks.due,
-                self.uncork_at,
-                self.sender.recovery.deadline(),
-                self.window_probe_at(),
-                self.keepalive_at(options),
-                self.give_up_at(options),
-            ]),
+            _ => earliest([self.acks.due, self.deadline_of_sender(options)]),
         }
+    }
+
+    /// Returns whether no timer but that of an acknowledgement is due.
+    pub fn only_acknowledges_at(&self, now: Nanoseconds, options: &SocketOptions) -> bool {
+        self.state == TcpState::Established && !has_passed(self.deadline_of_sender(options), now)
+    }
+
+    fn deadline_of_sender(&self, options: &SocketOptions) -> Option<Nanoseconds> {
+        earliest([
+            self.uncork_at,
+            self.sender.recovery.deadline(),
+            self.window_probe_at(),
+            self.keepalive_at(options),
+            self.give_up_at(options),
+        ])
     }
 
     /// Returns when the connection ends without a packet or a wakeup. That needs no step of its own.
