@@ -121,6 +121,9 @@ impl ChangeRecorder {
 
     /// Writes the changes of a step to the journal, before another node can take a step.
     pub fn end_step(&mut self) {
+        if self.unwritten.is_empty() {
+            return;
+        }
         let transitions = std::mem::take(&mut self.unwritten).into_values().flatten();
         let records: Vec<_> = transitions.map(JournalRecord::Change).collect();
         if !records.is_empty() {

@@ -31,13 +31,16 @@ impl Deref for Syscall {
 }
 
 /// The argument registers that are not yet decoded.
-pub struct RawArgs(std::array::IntoIter<u64, 6>);
+pub struct RawArgs {
+    registers: [u64; 6],
+    next: usize,
+}
 
 impl RawArgs {
     /// Skips the next argument, and returns its index, by which a handler can replace it.
     pub fn take_index(&mut self) -> usize {
-        let index = 6 - self.0.len();
-        self.0.next();
+        let index = self.next;
+        self.next += 1;
         index
     }
 
@@ -55,16 +58,12 @@ pub trait FromArgs {
 impl Registers {
     /// Decodes the first arguments of the syscall.
     pub fn decode<T: FromArgs>(&self) -> T {
-        RawArgs(self.args().into_iter()).take()
+        self.decode_at(0)
     }
 
     /// Decodes the argument at an index. This is for code that replaces one kind of argument in many syscalls.
     pub fn decode_at<T: FromArgs>(&self, index: usize) -> T {
-        let mut args = RawArgs(self.args().into_iter());
-        for _ in 0..index {
-            args.0.next();
-        }
-        args.take()
+        T::from_args(&mut RawArgs { registers: self.args(), next: index })
     }
 }
 
@@ -72,7 +71,8 @@ macro_rules! from_one_register {
     ($($type:ty = |$register:ident| $value:expr;)*) => {$(
         impl FromArgs for $type {
             fn from_args(args: &mut RawArgs) -> Self {
-                let $register = args.0.next().expect("a syscall has at most six arguments");
+                let index = args.take_index();
+                let $register = args.registers[index];
                 $value
             }
         }
@@ -310,7 +310,7 @@ mod tests {
     use super::*;
 
     fn decode<T: FromArgs>(registers: [u64; 6]) -> T {
-        RawArgs(registers.into_iter()).take()
+        RawArgs { registers, next: 0 }.take()
     }
 
     #[test]

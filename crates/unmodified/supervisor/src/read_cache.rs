@@ -13,16 +13,18 @@ use crate::ids::Tid;
 
 /// The longest read that is cached, and how much is kept on either side of it.
 const REACH_BYTES: u64 = 512;
+const MAX_BYTES: usize = 3 * REACH_BYTES as usize;
 
 thread_local! {
-    static CACHE: RefCell<ReadCache> = const { RefCell::new(ReadCache { tid: None, start: 0, bytes: Vec::new() }) };
+    static CACHE: RefCell<ReadCache> = const { RefCell::new(ReadCache { tid: None, start: 0, length: 0, bytes: [0; MAX_BYTES] }) };
 }
 
 struct ReadCache {
     /// `None` if the bytes are stale.
     tid: Option<Tid>,
     start: Address,
-    bytes: Vec<u8>,
+    length: usize,
+    bytes: [u8; MAX_BYTES],
 }
 
 /// Passes bytes of a tracee to `decode`. On a miss, `fetch` fills a buffer from an address, and returns whether it could.
@@ -40,12 +42,12 @@ pub fn read<T>(
     }
     CACHE.with_borrow_mut(|cache| {
         let end = address.wrapping_sub(cache.start).saturating_add(length);
-        if cache.tid != Some(tid) || end > cache.bytes.len() as u64 {
+        if cache.tid != Some(tid) || end > cache.length as u64 {
             // Another page may have another protection, and reading it could make it resident.
             let (before, after) = (offset.min(REACH_BYTES), (MIN_PAGE_BYTES - offset - length).min(REACH_BYTES));
             cache.start = address - before;
-            cache.bytes.resize((before + length + after) as usize, 0);
-            cache.tid = fetch(cache.start, &mut cache.bytes).then_some(tid);
+            cache.length = (before + length + after) as usize;
+            cache.tid = fetch(cache.start, &mut cache.bytes[..cache.length]).then_some(tid);
         }
         cache.tid.map(|_| decode(&cache.bytes[(address - cache.start) as usize..][..length as usize]))
     })

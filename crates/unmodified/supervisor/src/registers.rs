@@ -85,7 +85,7 @@ impl Registers {
     }
 
     pub fn can_have_trap_mark(&self) -> bool {
-        [libc::SYS_read, libc::SYS_write, libc::SYS_writev, libc::SYS_epoll_pwait].contains(&self.number())
+        matches!(self.number(), libc::SYS_read | libc::SYS_write | libc::SYS_writev | libc::SYS_epoll_pwait)
     }
 
     /// Turns the registers at the exit of a rewritten syscall into those at the exit of `original`.

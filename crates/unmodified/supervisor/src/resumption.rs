@@ -41,7 +41,7 @@ impl Supervisor {
         // For a wait on any thread, the kernel looks at every tracee. That is needed only if it may hold
         // back the report until the other threads of the process have been reaped.
         let thread = &self.tasks[tid];
-        let is_in_exec = [libc::SYS_execve, libc::SYS_execveat].contains(&thread.last_syscall);
+        let is_in_exec = matches!(thread.last_syscall, libc::SYS_execve | libc::SYS_execveat);
         let has_followers = tid == Tid::leader_of(thread.pid) && self.tasks[thread.pid].threads.len() > 1;
         let wanted = (!is_in_exec && !has_followers).then_some(tid);
         loop {

@@ -143,7 +143,7 @@ pub(super) fn sample_work(process: &mut Process, registers: &Registers) -> Optio
 
 /// Starts the samples again at any syscall but a read of a clock.
 pub(super) fn note_syscall(process: &mut Process, number: i64) {
-    if [libc::SYS_clock_gettime, libc::SYS_gettimeofday, libc::SYS_getrusage].contains(&number) {
+    if matches!(number, libc::SYS_clock_gettime | libc::SYS_gettimeofday | libc::SYS_getrusage) {
         return;
     }
     let had_stopped = process.spin.has_stopped_sampling();
