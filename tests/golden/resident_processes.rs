@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::process::Child;
 
-use crate::support::binary::kill;
+use crate::support::binary::{Run, kill, launcher_in, stdout_of};
 use crate::support::project::{Project, quoted};
 use crate::support::waiting::wait_until;
 
@@ -58,6 +58,16 @@ fn the_record_of_a_case_does_not_depend_on_the_case_before() {
     for file in ["trace.jsonl", "history.jsonl", "transcript.txt", "nodes/c1/log", "nodes/s1/data/log"] {
         assert_eq!(fs::read(record.join(file)).unwrap(), fs::read(project.join("alone").join(file)).unwrap(), "{file}");
     }
+}
+
+#[test]
+fn waiting_nodes_give_way_when_fds_run_out() {
+    let clients = "cluster servers=1 clients=20\nput c1 x 1\nexpect get c1 x == 1\n";
+    let servers = "cluster servers=20 clients=1\nput c1 x 1\nexpect get c1 x == 1\n";
+    let project = Project::with_scripts(&[("a.txt", servers), ("b.txt", clients)]);
+    let mut command = launcher_in("sh", &project.join("."));
+    command.args(["-c", r#"ulimit -n 80 && exec "$0" test --accept -j 1"#, env!("CARGO_BIN_EXE_master")]);
+    assert!(stdout_of(&Run::begin(&mut command, "").end()).contains("2 accepted"));
 }
 
 /// Starts a suite, and waits for its second case, in which `s1` is reused and `c1` waits for the third.

@@ -366,7 +366,13 @@ impl Launcher {
 
     /// Returns a process that waits for its assignment: that of an earlier run, or a new one.
     fn resident(&self, residents: &ResidentNodes) -> Result<NodePipes, SystemError> {
-        let Some(mut pipes) = residents.take(self.name) else { return self.spawn_built_in("resident", &[]) };
+        let Some(mut pipes) = residents.take(self.name) else {
+            return self.spawn_built_in("resident", &[]).or_else(|_| {
+                // The waiting processes count against the limits on fds and pids.
+                residents.kill_waiting();
+                self.spawn_built_in("resident", &[])
+            });
+        };
         log::info!(target: PROCESSES, "{} has pid {}", self.name, pipes.process.pid());
         // The node could not report that its log cannot be created.
         open_log(&self.log)?;

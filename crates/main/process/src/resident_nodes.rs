@@ -80,13 +80,19 @@ impl ResidentNodes {
         }
         waiting.push_back((name, pipes));
     }
+
+    /// Kills the processes that wait for a run.
+    pub(super) fn kill_waiting(&self) {
+        let mut waiting = self.waiting.take();
+        // All are killed before the first is waited for.
+        for (_, pipes) in &mut waiting {
+            pipes.close();
+        }
+    }
 }
 
 impl Drop for ResidentNodes {
     fn drop(&mut self) {
-        // All are killed before the first is waited for.
-        for (_, pipes) in self.waiting.get_mut() {
-            pipes.close();
-        }
+        self.kill_waiting();
     }
 }

@@ -2,6 +2,8 @@
 //!
 //! Each write wakes the master, and so costs two context switches. But the master limits the real time of each step, and
 //! must not blame one for those after it. So the watchdog's thread sends what it finds held.
+//!
+//! If the supervisor is killed, the held lines are lost, and the master reports its death at an earlier step.
 
 use std::io::{self, Write as _};
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -21,7 +21,7 @@ pub struct ResidentChild {
     child: Child,
     output: ResidentOutput,
     processes: ChildProcesses,
-    has_exited: bool,
+    is_reaped: bool,
 }
 
 impl ResidentChild {
@@ -34,7 +34,7 @@ impl ResidentChild {
         let stdout = child.stdout.take().expect("started with a pipe");
         let stderr = child.stderr.take().expect("started with a pipe");
         let output = ResidentOutput { stdout, stderr };
-        let resident = Self { child, output, processes: processes.clone(), has_exited: false };
+        let resident = Self { child, output, processes: processes.clone(), is_reaped: false };
         rustix::io::ioctl_fionbio(&resident.output.stderr, true)?;
         Ok(resident)
     }
@@ -45,7 +45,7 @@ impl ResidentChild {
     /// The exit status cannot be read.
     ///
     /// # Panics
-    /// If the child [has exited](Self::has_exited).
+    /// If an earlier request has ended the child.
     pub fn request(&mut self, request: &[u8]) -> io::Result<(ExitStatus, Capture)> {
         let input = self.child.stdin.as_mut().expect("open until the child has exited");
         // An error means that the child has exited, and its exit status says more.
@@ -62,14 +62,16 @@ impl ResidentChild {
         Ok((self.wait()?, stderr))
     }
 
-    /// Returns whether the last request has ended the child.
+    /// Returns whether the child has exited, in its last request or since.
     #[must_use]
     pub fn has_exited(&self) -> bool {
-        self.has_exited
+        // An idle child writes nothing, so any event is the end of the pipe.
+        let mut stdout = [PollFd::new(self.output.stdout.as_fd(), PollFlags::POLLIN)];
+        self.is_reaped || poll(&mut stdout, PollTimeout::ZERO) == Ok(1)
     }
 
     fn wait(&mut self) -> io::Result<ExitStatus> {
-        self.has_exited = true;
+        self.is_reaped = true;
         self.child.stdin = None;
         self.processes.wait(&mut self.child)
     }
@@ -77,7 +79,7 @@ impl ResidentChild {
 
 impl Drop for ResidentChild {
     fn drop(&mut self) {
-        if !self.has_exited {
+        if !self.is_reaped {
             // Every request has its result, so the exit status does not matter.
             let _ = self.wait();
         }
@@ -128,6 +130,15 @@ mod tests {
         assert_eq!(result_of(&mut child, "kept=3"), (Some(0), String::new()));
         assert!(!child.has_exited());
         assert_eq!(result_of(&mut child, "echo last >&2; exit $kept"), (Some(3), "last\n".to_owned()));
+        assert!(child.has_exited());
+    }
+
+    #[test]
+    fn a_death_between_requests_is_noticed() {
+        let mut child = shell(&ChildProcesses::default());
+        assert_eq!(result_of(&mut child, ":").0, Some(0));
+        ShutdownStage::Killed.apply(pid_of(&child.child));
+        child.output.stdout.read_to_end(&mut Vec::new()).unwrap();
         assert!(child.has_exited());
     }
 

@@ -19,6 +19,7 @@ use crate::shared::waiting::listen;
 use crate::subcommands::run::{ResidentMaster, run_in};
 
 /// With more memory than this, the process exits after its run, which also frees the memory of its nodes.
+/// Memory is measured only on Linux.
 const MAX_KEPT_BYTES: u64 = 64 << 20;
 
 /// Serves requests until the input ends, or until a run ends this process. Returns the verdict of that run.
