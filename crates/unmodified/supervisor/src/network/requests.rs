@@ -139,7 +139,7 @@ impl Network {
         if self.requests.is_settled && !self.stack.wakeups().iter().any(|it| self.may_be_of_gateway(it.socket)) {
             return;
         }
-        // On localhost a connection may lead to another node. Then even a read in vain affects the order of packets.
+        // On localhost a connection may lead to another node, so the gateway polls in every step.
         self.requests.is_settled = !self.config.is_on_localhost();
         let address = if self.config.is_on_localhost() { Ipv4Addr::LOCALHOST } else { self.config.address };
         let stack = &mut self.stack;
