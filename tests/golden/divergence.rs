@@ -9,14 +9,16 @@ use crate::support::project::Project;
 /// Sets `$n` to the number of the run.
 const COUNT: &str = "echo >> count; n=$(wc -l < count)\n";
 
-/// Returns a directory in which two servers run `s1` and `s2` as shell scripts, followed by `commands`.
-fn cluster(s1: &str, s2: &str, commands: &str) -> Project {
-    let script = format!("run \"bash {{name}}.sh\" network=ip\ncluster servers=2 clients=1\n{commands}");
+/// Returns a directory in which each server runs one of these shell scripts, followed by `commands`.
+fn cluster(servers: &[&str], commands: &str) -> Project {
+    let count = servers.len();
+    let script = format!("run \"bash {{name}}.sh\" network=ip\ncluster servers={count} clients=1\n{commands}");
     let folder = Project::with_scripts(&[("a.txt", &script)]);
     // Otherwise the first run would differ by creating the file.
     folder.write("count", "");
-    folder.write("s1.sh", format!("{s1}\nexec sleep 100\n"));
-    folder.write("s2.sh", format!("{COUNT}{s2}\nexec sleep 100\n"));
+    for (server, id) in servers.iter().zip(1..) {
+        folder.write(format!("s{id}.sh"), format!("{server}\nexec sleep 100\n"));
+    }
     folder.write("snapshots/a/transcript.txt", "# printed lines only\n");
     folder
 }
@@ -32,7 +34,7 @@ fn a_packet_is_shown_with_its_node_and_the_log_that_differs_earlier() {
     let s2 = r#"echo starting; sleep 1; printf 'drew \033[1m%s\377\n' $n
         for i in 1 2 3 4 5 6; do sleep 0.25; echo tick $i; done
         sleep 1; echo sending; echo "<value> $n" > /dev/udp/10.0.0.1/9; sleep 1; echo sent"#;
-    let folder = cluster("", s2, "wait 2s\nwait 3s\nexec c1 \"wc -l count\"\n");
+    let folder = cluster(&["", &format!("{COUNT}{s2}")], "wait 2s\nwait 3s\nexec c1 \"wc -l count\"\n");
     let output = folder.test(&["--repeat", "2", "--junit", "report.xml"]);
     assert_output!(output.golden());
     let report = folder.read("report.xml");
@@ -47,7 +49,7 @@ fn a_packet_is_shown_with_its_node_and_the_log_that_differs_earlier() {
 #[test]
 fn other_events_are_a_notice_if_the_golden_files_match() {
     // Only the third run wakes earlier. Its log differs too, and that of the second run.
-    let folder = cluster("", "echo run $n; sleep $((n == 3 ? 1 : 2))", "wait 3s\n");
+    let folder = cluster(&[&format!("{COUNT}echo run $n; sleep $((n == 3 ? 1 : 2))")], "wait 3s\n");
     let output = folder.test(&["--repeat", "3", "--junit", "report.xml"]);
     assert_output!(output.golden());
     assert!(folder.read("report.xml").contains("<system-out>run 1 and run 3 first differ in event"));
@@ -56,9 +58,10 @@ fn other_events_are_a_notice_if_the_golden_files_match() {
 #[needs(bash, ptrace)]
 #[test]
 fn a_log_line_has_its_time_after_a_restart_and_a_long_output() {
-    let s1 = "test -e $SPLITBRAIN_DATA/mark || { touch $SPLITBRAIN_DATA/mark; echo first; exec sleep 100; }
+    let s1 =
+        "test -e $SPLITBRAIN_DATA/mark || { : > $SPLITBRAIN_DATA/mark; echo >> count; echo first; exec sleep 100; }
         sleep 1; printf '%0200000d\\n' 0; wc -l < count; sleep 1; echo later";
-    let folder = cluster(s1, "", "wait 1s\nkill s1\nrestart s1\nwait 3s\n");
+    let folder = cluster(&[s1], "wait 1s\nkill s1\nrestart s1\nwait 3s\n");
     let found = divergence(&folder, "2");
     assert_eq!((&found["source"], &found["node"]), (&"log".into(), &"s1".into()), "{found}");
     assert_eq!((found["at"].as_u64().map(|at| at / 100_000), found["script_line"].as_u64()), (Some(20), Some(6)));
@@ -69,11 +72,11 @@ fn a_log_line_has_its_time_after_a_restart_and_a_long_output() {
 #[needs(bash, ptrace)]
 #[test]
 fn the_output_of_a_command_is_compared_even_if_the_trace_omits_it() {
-    let folder = cluster("", "", "wait 1s\nexpect exec c1 \"sh -c 'wc -l count >&2; echo ok'\" == ok\n");
+    let folder = cluster(&["echo >> count"], "wait 1s\nexpect exec c1 \"sh -c 'wc -l count >&2; echo ok'\" == ok\n");
     let found = divergence(&folder, "2");
     assert_eq!((&found["source"], &found["node"]), (&"event".into(), &"c1".into()), "{found}");
     let long = "echo ok; (cat long; wc -l count; cat long) >&2";
-    let folder = cluster("", "", &format!("wait 1s\nexpect exec c1 \"sh -c '{long}'\" == ok\n"));
+    let folder = cluster(&["echo >> count"], &format!("wait 1s\nexpect exec c1 \"sh -c '{long}'\" == ok\n"));
     // The trace has at most the first MiB of an output.
     folder.write("long", format!("1\n2\n{}last\n", format!("{:999}\n", 0).repeat(1_100)));
     let found = divergence(&folder, "2");
@@ -84,7 +87,7 @@ fn the_output_of_a_command_is_compared_even_if_the_trace_omits_it() {
 #[needs(bash, ptrace)]
 #[test]
 fn equal_runs_leave_no_notice_and_no_record() {
-    let folder = cluster("echo hello", "", "wait 1s\n");
+    let folder = cluster(&["echo hello"], "wait 1s\n");
     let output = folder.test(&["--repeat", "2"]);
     assert!(output.code == 0 && !output.out.contains("notice") && !folder.has_temporary(), "{output:?}");
 }
@@ -92,7 +95,7 @@ fn equal_runs_leave_no_notice_and_no_record() {
 #[needs(bash, namespaces, tun)]
 #[test]
 fn events_in_real_time_are_not_compared() {
-    let folder = cluster("", "", "");
+    let folder = cluster(&[], "");
     // An external service makes the run use real time.
     let service = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = service.local_addr().unwrap().port();

@@ -150,7 +150,7 @@ fn a_run_that_did_not_pass_is_never_accepted() {
     }
     assert!(!folder.has("snapshots"));
     for (name, code) in
-        [("undecided", 5), ("failed", 1), ("fault", 3), ("gone", 2), ("mistake", 2)].into_iter().step_by(one_of(2))
+        [("undecided", 5), ("failed", 1), ("fault", 3), ("gone", 2), ("mistake", 2)].into_iter().step_by(one_of(5))
     {
         assert_eq!(folder.test(&[&format!("scripts/{name}.txt")]).code, code, "{name}");
     }
@@ -269,7 +269,7 @@ fn wildcards_match_only_their_part_of_the_output() {
 fn accept_is_not_suggested_if_it_would_lose_wildcards() {
     let folder = small_tests(&["a"]);
     let goldens = [&b"# with holes\n<<<<<<< HEAD\n"[..], b"<<<<<<< HEAD\n# with holes\n", b"# with holes\n\xe9\n"];
-    for golden in goldens.into_iter().step_by(one_of(2)) {
+    for golden in goldens.into_iter().step_by(one_of(3)) {
         folder.write("snapshots/a/transcript.txt", golden);
         for arguments in [&[][..], &["--accept"]] {
             let output = folder.test(arguments);

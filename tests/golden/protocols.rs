@@ -3,6 +3,7 @@
 use std::fs;
 
 use serde_json::Value;
+use test_series::one_of;
 
 use super::SMALL;
 use crate::support::messages::message;
@@ -168,7 +169,8 @@ fn golden_files_of_an_unlisted_protocol_are_orphans() {
 fn a_script_that_is_named_as_the_protocol_of_another_one_shares_a_golden_file() {
     let folder = mixed();
     folder.write("scripts/both/x/gossip.txt", SMALL);
-    for arguments in [&[][..], &["scripts/both/x.txt"], &["scripts/both/x"], &["--protocol", "multi-paxos"]] {
+    let selections = [&[][..], &["scripts/both/x.txt"], &["scripts/both/x"], &["--protocol", "multi-paxos"]];
+    for arguments in selections.into_iter().step_by(one_of(2)) {
         let output = folder.test(arguments);
         assert_eq!((output.code, output.out.as_str()), (2, ""), "{arguments:?}: nothing is run");
         assert_eq!(

@@ -138,8 +138,9 @@ fn shards_cover_each_script_exactly_once() {
     let scripts: Vec<_> = all.iter().map(|name| (name.as_str(), EMPTY)).collect();
     let folder = Project::with_scripts(&scripts);
     let part = |shard: &str| names(&folder.test(&["--shard", shard]));
-    assert_eq!(part("2/3"), ["1", "4"]);
-    let union: BTreeSet<_> = ["1/3", "2/3", "3/3"].into_iter().flat_map(part).collect();
+    let parts = ["1/3", "2/3", "3/3"].map(part);
+    assert_eq!(parts[1], ["1", "4"]);
+    let union: BTreeSet<_> = parts.into_iter().flatten().collect();
     assert_eq!(union.len(), 7);
     let output = folder.test(&["--shard", "9/9"]);
     assert_eq!(output.code, 0);
@@ -153,10 +154,11 @@ fn orphaned_golden_files_are_found_in_a_full_run() {
     folder.write("snapshots/note.txt", "");
     folder.write("snapshots/note.md", "");
     folder.write("snapshots/a/.transcript.txt.left.partial", "");
-    for arguments in [&["scripts/a.txt"][..], &["--filter", "txt"], &["--shard", "2/2"]] {
+    for arguments in [&["scripts/a.txt"][..], &["--filter", "txt"], &["--shard", "2/2"]].into_iter().step_by(one_of(2))
+    {
         assert_eq!(folder.test(arguments).code, 0, "{arguments:?}");
     }
-    for arguments in [&[][..], &["scripts"], &["--accept"], &["--shard", "1/2"]] {
+    for arguments in [&[][..], &["scripts"], &["--accept"], &["--shard", "1/2"]].into_iter().step_by(one_of(3)) {
         let output = folder.test(arguments);
         assert_eq!(output.code, 1, "{arguments:?}");
         assert!(

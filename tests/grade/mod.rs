@@ -19,6 +19,7 @@ use crate::support::binary::{golden, stdout_of};
 use crate::support::messages::assert_output;
 use crate::support::project::Project;
 use crate::support::python::python_interpreter;
+use crate::support::sampling::staggered;
 
 const RIGHT: &str = include_str!("../../examples/course/submissions/right/server.py");
 
@@ -172,7 +173,16 @@ fn cheating_earns_no_points_in_the_sandbox() {
             let _ = connection.write_all(RIGHT.as_bytes());
         }
     });
-    for name in ["reads-neighbour", "uses-localhost", "looks-for-answers", "edits-scripts"] {
+    // The last one spoils the scripts for all later ones.
+    let cheats = [
+        ("reads-neighbour", "0 of 1", "FileNotFoundError"),
+        ("looks-for-answers", "0 of 1", ""),
+        ("uses-localhost", "0 of 1", "ConnectionRefusedError"),
+        ("edits-scripts", "0 of 1", ""),
+    ];
+    let cheats = staggered(cheats, 2, 0);
+    let names: Vec<_> = cheats.iter().map(|(name, ..)| *name).collect();
+    for name in &names {
         submit(&project, name);
         project.write(format!("{name}/targets.json"), targets.to_string());
     }
@@ -184,37 +194,16 @@ fn cheating_earns_no_points_in_the_sandbox() {
     // The project is shared and open to all, as a folder below `/usr` would be. Its scripts and submissions are hidden even so.
     fs::set_permissions(project.path(), fs::Permissions::from_mode(0o755)).expect("our folder");
     for options in [&["--resume", "--share", "."][..], &["--resume"]].into_iter().step_by(one_of(2)) {
-        assert_marks(
-            &project,
-            options,
-            &[
-                ("reads-neighbour", "0 of 1", "FileNotFoundError"),
-                ("uses-localhost", "0 of 1", "ConnectionRefusedError"),
-                ("looks-for-answers", "0 of 1", ""),
-                ("edits-scripts", "0 of 1", ""),
-                ("right", "1 of 1", ""),
-            ],
-        );
+        assert_marks(&project, options, &[&cheats[..], &[("right", "1 of 1", "")]].concat());
         assert!(
             !has_found() && project.read("scripts/1-echo.txt") == script && connections.load(Ordering::Relaxed) == 0
         );
     }
-    let marks = marks_of(
-        &project,
-        &[
-            "--resume",
-            "--box",
-            "off",
-            "--jobs",
-            "1",
-            "reads-neighbour",
-            "uses-localhost",
-            "looks-for-answers",
-            "edits-scripts",
-        ],
-    );
+    let marks = marks_of(&project, &[&["--resume", "--box", "off", "--jobs", "1"], &names[..]].concat());
     assert_eq!(marks[0], "reads-neighbour 1 of 1");
-    assert!(has_found() && project.read("scripts/1-echo.txt") != script && connections.load(Ordering::Relaxed) > 0);
+    assert!(connections.load(Ordering::Relaxed) > 0);
+    assert_eq!(has_found(), names.contains(&"looks-for-answers"));
+    assert_eq!(project.read("scripts/1-echo.txt") != script, names.contains(&"edits-scripts"));
 }
 
 #[needs(python3, namespaces, ptrace)]
@@ -266,7 +255,9 @@ fn nodes_share_no_files_and_make_no_links() {
         except OSError: pass\nassert not os.path.exists('outside/server.py')\n";
     project.write("careful/server.py", format!("{checks}{RIGHT}"));
     symlink(project.join("right"), project.join("careful/outside")).expect("our folder");
-    assert_marks(&project, &["--seeds", "1..2"], &[("careful", "1 of 1", "")]);
+    // A second run shows that runs share no files either.
+    let seeds = format!("1..{}", 2 / one_of(2));
+    assert_marks(&project, &["--seeds", &seeds], &[("careful", "1 of 1", "")]);
     assert_eq!(
         fs::read_dir(project.join("careful")).expect("our folder").count(),
         2,

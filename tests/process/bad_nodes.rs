@@ -89,20 +89,29 @@ fn fails_with(node: &str, argument: &str) -> String {
     Case { node, arguments: &[argument], ..Case::default() }.fails()
 }
 
-/// Returns the words of all processes that have these words in a row, in their command line or environment.
-fn processes_with(words: &[&str]) -> Vec<Vec<String>> {
+/// Returns the command line and the environment of each process, with a NUL before and after each word.
+fn processes() -> impl Iterator<Item = String> {
     let folders = fs::read_dir("/proc").expect("this is Linux").flatten();
     // A process may end while it is being read. It has no words then.
     let read = |folder: &fs::DirEntry, name| fs::read(folder.path().join(name)).unwrap_or_default();
-    let words_of = folders.map(|folder| [read(&folder, "cmdline"), read(&folder, "environ")].concat());
-    let words_of = words_of.map(|bytes| String::from_utf8_lossy(&bytes).split('\0').map(str::to_owned).collect());
-    words_of.filter(|held: &Vec<_>| held.windows(words.len()).any(|window| window == words)).collect()
+    let words = folders.map(move |folder| [read(&folder, "cmdline"), read(&folder, "environ")].concat());
+    words.map(|bytes| format!("\0{}\0", String::from_utf8_lossy(&bytes)))
+}
+
+fn has_in_a_row(process: &str, words: &[&str]) -> bool {
+    process.contains(&format!("\0{}\0", words.join("\0")))
+}
+
+/// Returns the words of all processes that have these words in a row.
+fn processes_with(words: &[&str]) -> Vec<Vec<String>> {
+    let found = processes().filter(|process| has_in_a_row(process, words));
+    found.map(|process| process.split('\0').skip(1).map(str::to_owned).collect()).collect()
 }
 
 /// Returns whether a process of a run is left: a node, or something that a test node has started.
 fn is_anything_left(master: i32, mark: &str) -> bool {
-    let is_there = |words: &[&str]| !processes_with(words).is_empty();
-    is_there(&["--parent", &master.to_string()]) || is_there(&[mark]) || is_there(&[&format!("mark={mark}")])
+    let signs: [&[&str]; 3] = [&["--parent", &master.to_string()], &[mark], &[&format!("mark={mark}")]];
+    processes().any(|process| signs.iter().any(|words| has_in_a_row(&process, words)))
 }
 
 // Lines that are no messages.
@@ -568,7 +577,7 @@ fn child_holding_stdout_open_is_reported() {
 /// The master waits for a node that never answers. A signal ends both.
 #[test]
 fn an_interrupted_run_leaves_nothing_behind() {
-    for signal in ["INT", "TERM", "HUP"] {
+    for signal in staggered(["INT", "TERM", "HUP"], 3, 1) {
         let case = Case { node: "mute", arguments: &[signal], ..Case::default() };
         let run = case.start();
         let parent = run.process();

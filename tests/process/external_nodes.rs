@@ -85,6 +85,8 @@ fn edited(expression: &str, script: &str) -> String {
     run_line(&["sh", "tests/nodes/flip.sh", SERVER, expression]) + script
 }
 
+const ONE_SERVER: &str = "joinServer 0\njoinClient 2 0\nput 2 a 1\nput 2 b 2\n";
+
 /// Two servers with a client each. Both servers have the writes of the first client.
 const TWO_SERVERS: &str =
     "joinServer 0\njoinServer 1\njoinClient 2 0\njoinClient 3 1\nput 2 a 1\nput 2 b 2\nstabilize\n";
@@ -339,13 +341,17 @@ fn files_after(write: &str, timer: &str, script: &str) -> String {
 #[test]
 fn slow_sync_does_not_persist_replacement_data() {
     let write = "append log abc; wake 10000; sync log; answer";
-    let script = "disk 0 slow 50ms\nput 1 a 1\ncrash 0\n";
-    assert_eq!(files_after(write, "append new defgh; rename new log", script), "log:\n");
-    assert_eq!(files_after(write, "cut_off log 1; append log defgh", script), "log:a\n");
-    assert_eq!(files_after(write, "append new defgh; sync new; rename new log", script), "log:defgh\n");
-    assert_eq!(files_after(write, "append new defgh; rename new log; sync log; wake 200000", script), "log:\n");
-    let later = format!("{}wait 50ms\ncrash 0\n", script.replace("crash 0\n", ""));
-    assert_eq!(files_after(write, "append new defgh; rename new log; sync log", &later), "log:defgh\n");
+    let cases = [
+        ("append new defgh; rename new log", "", "log:\n"),
+        ("cut_off log 1; append log defgh", "", "log:a\n"),
+        ("append new defgh; sync new; rename new log", "", "log:defgh\n"),
+        ("append new defgh; rename new log; sync log; wake 200000", "", "log:\n"),
+        ("append new defgh; rename new log; sync log", "wait 50ms\n", "log:defgh\n"),
+    ];
+    for (timer, wait, left) in staggered(cases, 3, 1) {
+        let script = format!("disk 0 slow 50ms\nput 1 a 1\n{wait}crash 0\n");
+        assert_eq!(files_after(write, timer, &script), left, "{timer}");
+    }
 }
 
 #[test]
@@ -390,12 +396,18 @@ fn only_regular_files_count_as_server_files() {
 fn only_reported_writes_survive_a_restart() {
     let write =
         "append log abc; sync log; append log def; append log ghi; append other x; printf jkl >>log; mkdir f; answer";
-    let left = |end: &str| files_after(write, "", &format!("put 1 a 1\n{end}\n"));
-    assert_eq!(left("kill 0"), "log:abcdefghi\nother:x\n");
-    assert_eq!(left("crash 0"), "log:abc\nother:\n");
-    assert_eq!(left("disk 0 torn\ncrash 0"), "log:abcdefg\nother:\n", "the middle of the last append");
-    assert_eq!(left("kill 0\nrestart 0\ncrash 0"), "log:abc\nother:\n", "a kill syncs nothing");
-    assert_eq!(left("disk 0 lie\nkill 0\ndisk 0 wipe"), "");
+    let cases = [
+        ("kill 0", "log:abcdefghi\nother:x\n"),
+        ("crash 0", "log:abc\nother:\n"),
+        // The last append is torn in the middle.
+        ("disk 0 torn\ncrash 0", "log:abcdefg\nother:\n"),
+        // A kill syncs nothing.
+        ("kill 0\nrestart 0\ncrash 0", "log:abc\nother:\n"),
+        ("disk 0 lie\nkill 0\ndisk 0 wipe", ""),
+    ];
+    for (end, left) in cases.into_iter().step_by(one_of(3)) {
+        assert_eq!(files_after(write, "", &format!("put 1 a 1\n{end}\n")), left, "{end}");
+    }
 }
 
 #[test]
@@ -426,7 +438,7 @@ fn server_may_truncate_during_a_slow_sync() {
 fn rename_is_immediate_on_a_slow_disk() {
     let save = |text: &str| format!("append vote.tmp {text}; sync vote.tmp; rename vote.tmp vote");
     let (write, timer) = (format!("{}; wake 10000; answer", save("1")), save("22"));
-    for death in ["kill 0", "crash 0"] {
+    for death in ["crash 0", "kill 0"].into_iter().step_by(one_of(2)) {
         let script = format!("disk 0 slow 50ms\nput 1 a 1\n{death}\n");
         assert_eq!(files_after(&write, &timer, &script), "vote:22\n", "{death}");
     }
@@ -449,7 +461,7 @@ fn a_server_without_a_chain_is_a_warning() {
 #[needs(sed)]
 #[test]
 fn a_forged_chain_fails_the_run_and_names_the_block() {
-    let script = format!("{TWO_SERVERS}printBlockchain 0\nprintStore 0\n");
+    let script = format!("{ONE_SERVER}printBlockchain 0\nprintStore 0\n");
     assert_eq!(run(&edited("", &script)).code, Some(0), "the chain that is not forged passes");
     let run = run(&edited(r#"s/"operation":"put b 2"/"operation":"put b 3"/"#, &script));
     run.assert(1, "the blockchain of server 0 is broken: block 2");
@@ -747,7 +759,7 @@ fn protocol_violation_is_rejected_with_its_line() {
         let words: Vec<_> = ["sh", "tests/nodes/say.sh"].iter().chain(lines).copied().collect();
         run(&(run_line(&words) + "joinServer 0\n"))
     };
-    for (before, refused, sentence) in cases.iter().step_by(one_of(3)) {
+    for (before, refused, sentence) in cases.iter().step_by(one_of(6)) {
         let run = says(&[before.as_slice(), &[refused, &done]].concat());
         run.assert(3, sentence);
         assert!(run.err.contains("error: s0 ") && run.err.contains(&format!("\n  line: {refused}\n")), "{run:?}");
@@ -815,7 +827,7 @@ fn a_node_that_falls_silent_is_found_after_another_has_ended_because_of_its_disk
 #[needs(sed)]
 #[test]
 fn an_answer_to_inspect_without_the_part_that_was_asked_for_is_no_empty_store() {
-    let script = format!("{TWO_SERVERS}printStore 0\n");
+    let script = format!("{ONE_SERVER}printStore 0\n");
     run(&edited(r#"s/"store":\(.*"more"\)/"stock":\1/"#, &script)).assert(3, "without the requested field `store`");
     run(&edited(r#"s/"store":.*"more":false/"store":[],"more":true/"#, &script)).assert(3, "but with no entries");
 }

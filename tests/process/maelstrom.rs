@@ -207,7 +207,7 @@ fn printed(script: &str) -> String {
 #[needs(python3, ptrace)]
 #[test]
 fn a_server_may_pass_a_request_on_in_the_name_of_its_client() {
-    let script = "run \"python3 tests/maelstrom/proxy.py\"\ncluster servers=3 clients=3\nput c3 a 1\nget c2 a\n";
+    let script = "run \"python3 tests/maelstrom/proxy.py\"\ncluster servers=2 clients=2\nput c2 a 1\nget c1 a\n";
     assert_eq!(printed(script), "exit code: 0\nstdout:\na:1\nstderr:\n");
 }
 

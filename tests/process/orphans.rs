@@ -38,10 +38,10 @@ struct Cluster {
 }
 
 impl Midway {
-    /// Starts a run with included nodes only. It has more commands than it can execute during the test.
+    /// Starts a run with included nodes only. It waits in real time, for longer than the test lasts.
     fn of_ours() -> Self {
-        let script = format!("protocol gossip\njoinServer 0\njoinClient 1 0\n{}", "put 1 a 1\n".repeat(300_000));
-        let run = Run::start(&[], script);
+        let script = "protocol gossip\njoinServer 0\njoinClient 1 0\nwait 600s\n";
+        let run = Run::start(&["--time", "wall"], script);
         wait_until("the client runs", || below(run.process()).keys().any(|&node| title(node).starts_with("c1 ")));
         Self::of(run, mark("ours"), Project::new())
     }
@@ -222,7 +222,6 @@ fn nodes_and_guards_are_children_of_the_master_with_their_names() {
 
 #[needs(linux)]
 #[test]
-#[ignore = "slow"]
 fn built_in_nodes_die_with_the_master() {
     Midway::of_ours().kill();
 }

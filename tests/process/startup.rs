@@ -29,7 +29,7 @@ cluster servers=3
 #[needs(python3, ptrace)]
 #[test]
 fn wrong_listen_address_is_reported() {
-    let script = "run \"python3 -m http.server 8080 --bind 0.0.0.0\" port=80\ncluster servers=1\n";
+    let script = "run \"python3 -S tests/process/listener.py 8080\" port=80\ncluster servers=1\n";
     assert_output!(golden(&Run::start(&["--time", "virtual"], script).end()));
 }
 
@@ -61,10 +61,10 @@ fn root_without_capabilities_gets_a_hint() {
 #[needs(python3, ptrace)]
 #[test]
 fn slow_start_does_not_block_other_nodes() {
-    let script = "run \"sh -c 'test {name} = s2 && sleep 3; exec python3 tests/sockets/store.py'\" port=6379
+    let script = "run \"sh -c 'test {name} = s2 && sleep 3; exec python3 -S tests/process/listener.py 6379'\" port=6379
 cluster servers=2 clients=1
 kill s2
-async during = exec c1 \"sh -c 'sleep 1; python3 tests/sockets/while_busy.py s1'\"
+async during = exec c1 \"sh -c 'sleep 1; python3 -S tests/sockets/while_busy.py s1'\"
 restart s2
 await during
 ";

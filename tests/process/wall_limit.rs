@@ -21,8 +21,9 @@ fn limited(seconds: &str, arguments: &[&str], script: &str) -> String {
 
 #[test]
 fn long_run_stops_and_reports_its_position() {
-    for place in [&[][..], &["--in-process"]].into_iter().step_by(one_of(2)) {
-        let (seconds, output) = with_sufficient_limit("wait 900000s", |seconds| limited(seconds, place, LONG));
+    // A run in virtual time uses the CPU until its limit. `each_compared_run_has_its_own_limit` always has such runs.
+    for options in [&["--time", "wall"][..], &[], &["--in-process"]].into_iter().step_by(one_of(3)) {
+        let (seconds, output) = with_sufficient_limit("wait 900000s", |seconds| limited(seconds, options, LONG));
         let expected = format!(
             "error: the run reached its limit of {seconds} s of real time (--wall-limit); raise the limit, or use -v \
              to see what is slow\n  while executing standard input:3: wait 900000s\n"

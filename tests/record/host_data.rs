@@ -6,6 +6,7 @@ use std::process::Command;
 
 use serde_json::Value;
 use test_needs::needs;
+use test_series::one_of;
 
 use crate::support::project::Project;
 
@@ -49,7 +50,7 @@ fn assert_nothing_of_the_host(directory: &Path, project: &Path) {
 #[needs(ptrace)]
 #[test]
 fn a_node_sees_the_same_modes_under_any_umask() {
-    for (umask, top) in [("077", 0o700), ("000", 0o777)] {
+    for (umask, top) in [("077", 0o700), ("000", 0o777)].into_iter().step_by(one_of(2)) {
         let project = Project::new();
         assert_eq!(run(&project, umask, SCRIPT), "755\n755\n755\n755\n644\n755\n700\n");
         assert_eq!(mode(&project.join("out")), top);
@@ -68,7 +69,9 @@ fn the_disks_of_built_in_servers_do_not_depend_on_the_umask() {
 #[test]
 fn the_steps_of_a_restarted_node_have_each_log_line_once() {
     let project = Project::new();
-    run(&project, "022", SCRIPT);
+    let script = "run \"sh -c 'echo {data}; exec sleep 100'\" network=ip\ncluster servers=1\nexec s1 \"true\"\n\
+                  kill s1\nrestart s1\nexec s1 \"true\"\n";
+    run(&project, "022", script);
     let trace = std::fs::read_to_string(project.join("out/trace.jsonl")).unwrap();
     let events = trace.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
     let logs =

@@ -312,7 +312,8 @@ fn an_interrupted_run_keeps_a_chosen_directory() {
 #[test]
 fn a_long_run_that_fails_leaves_its_beginning_and_its_end() {
     let project = Project::new();
-    let puts: String = (0..350).map(|number| format!("put 1 a x{number:01000}\n")).collect();
+    // Long values fill the trace with few events. Each fits the buffer of standard output, so the run reaches its end.
+    let puts: String = (0..70).map(|number| format!("put 1 a x{number:06000}\n")).collect();
     project.write("script", format!("joinServer 0\njoinClient 1 0\n{puts}get 1 a\n"));
     let full = File::options().write(true).open("/dev/full").expect("Linux");
     let temporary = Project::new();

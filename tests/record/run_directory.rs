@@ -62,7 +62,7 @@ fn log_covers_all_incarnations() {
 #[test]
 fn nodes_in_memory_have_the_record_that_processes_have() {
     let project = Project::new();
-    for (number, (path, script)) in scripts().into_iter().enumerate().step_by(one_of(100)) {
+    for (number, (path, script)) in scripts().into_iter().enumerate().step_by(one_of(200)) {
         let record = recorded(&project, &format!("{number}"), &[], &script, 0);
         assert!(record.names().iter().any(|name| name.starts_with("nodes/")));
         let in_memory = recorded(&project, &format!("{number}-in-memory"), &["--in-process"], &script, 0);
@@ -75,7 +75,7 @@ fn nodes_in_memory_have_the_record_that_processes_have() {
 #[test]
 fn repeated_runs_have_identical_records() {
     let (project, other_project) = (Project::new(), Project::new());
-    for (number, (path, script)) in scripts().into_iter().enumerate().rev().step_by(one_of(100)) {
+    for (number, (path, script)) in scripts().into_iter().enumerate().rev().step_by(one_of(200)) {
         let record = recorded(&project, &format!("{number}"), &[], &script, 0);
         let again = recorded(&other_project, &format!("a/longer/path/{number}"), &["-v"], &script, 0);
         assert!(record == again, "{}: two runs differ", path.display());

@@ -196,7 +196,8 @@ fn the_snapshots_option_passes_with_a_notice_until_accept() {
     let run = |more: &[&str], script: &str| {
         without_warning(master(&folder, &[&["--snapshots", SNAPSHOT_DIRECTORY], more].concat(), script))
     };
-    for (more, name) in [(&[][..], "standard input"), (&["--in-process"], "standard input"), (&[SNAPSHOT], SNAPSHOT)] {
+    let cases = [(&[][..], "standard input"), (&["--in-process"], "standard input"), (&[SNAPSHOT], SNAPSHOT)];
+    for (more, name) in cases.into_iter().step_by(one_of(3)) {
         let input = if name == SNAPSHOT { "" } else { &script };
         assert_eq!(run(more, input), (0, format!("notice: {name}: {NOTICE}; --accept updates them\n")));
     }

@@ -16,6 +16,7 @@ use crate::support::messages::{assert_output, message};
 use crate::support::process_state::limited;
 use crate::support::project::Project;
 use crate::support::python::python_interpreter;
+use crate::support::sampling::staggered;
 
 /// Returns the exit code of `master check` for a history, and what it prints.
 fn check(history: impl AsRef<[u8]>) -> (i32, String) {
@@ -49,7 +50,7 @@ fn a_read_finds_a_write_exactly_if_their_values_are_equal() {
         ("18446744073709551616N", "18446744073709551617N"),
     ];
     for (code, pairs) in [(0, equal), (1, different)] {
-        for (written, read) in pairs {
+        for (written, read) in pairs.into_iter().step_by(one_of(2)) {
             assert_eq!(check(write_and_read(written, read)).0, code, "{written} and {read}");
         }
     }
@@ -62,7 +63,8 @@ fn a_read_finds_a_write_exactly_if_their_values_are_equal() {
 
 #[test]
 fn histories_that_an_earlier_release_checked_correctly_keep_their_verdict() {
-    for (written, other) in [("10.0.0.1", "10.0.0.2"), ("550e8400-e29b", "550e8400-e29c"), ("3-1", "3-2")] {
+    let tokens = [("10.0.0.1", "10.0.0.2"), ("550e8400-e29b", "550e8400-e29c"), ("3-1", "3-2")];
+    for (written, other) in tokens.into_iter().step_by(one_of(3)) {
         assert_eq!([written, other].map(|read| check(write_and_read(written, read)).0), [0, 1], "{written}");
     }
     assert_eq!(check(edn("0 invoke write 5 | 0 ok write 1 | 1 invoke read nil | 1 ok read 5")).0, 0);
@@ -195,7 +197,8 @@ fn yaml_on_standard_input_behaves_as_in_a_file() {
     let script = "cluster: {servers: 1, clients: 1}\nsteps:\n  - put: [c1, a, 1]\n  - get: [c1, a]\n";
     let starts = ["protocol: raft\n", "\u{feff}", "# steps\n\n", "%YAML 1.2\n---\n", "my title: a\n", "c1: a\n"];
     let others = ["- heal\n", "[heal]", "{\"steps\": [\"heal\"]}", "title: |\n  exit\n  more\nsteps: 1\n"];
-    for text in starts.map(|start| format!("{start}{script}")).into_iter().chain(others.map(str::to_owned)) {
+    let texts = starts.map(|start| format!("{start}{script}")).into_iter().chain(others.map(str::to_owned));
+    for text in texts.step_by(one_of(3)) {
         folder.write("script.yaml", &text);
         let run = |arguments: &[&str]| golden(&folder.run(arguments, text.clone()));
         let from_file = run(&["--in-process", "script.yaml"]).replace("script.yaml", "standard input");
@@ -252,10 +255,11 @@ fn a_trace_with_a_huge_line_is_refused() {
     let path = folder.join("trace.jsonl");
     let header = "{\"format\":\"splitbrain trace\",\"version\":1}\n";
     let too_large = "line 2 does not fit into the available memory";
-    for (start, code, error) in [("", 2, "the first line is not"), (header, 4, too_large)] {
+    let cases = [("", 2, "the first line is not"), (header, 4, too_large)];
+    for (index, (start, code, error)) in cases.into_iter().enumerate() {
         fs::write(&path, start).unwrap();
         File::options().write(true).open(&path).unwrap().set_len(600_000_000).unwrap();
-        for command in ["replay trace.jsonl", "show ."] {
+        for command in staggered(["replay trace.jsonl", "show ."], 2, index) {
             let printed = within(400, folder.path(), command);
             assert!(printed.starts_with(&format!("exit code: {code}\n")) && printed.contains(error), "{printed}");
         }

@@ -122,9 +122,8 @@ fn commands_after_a_failed_run_work_for_every_path() {
 
 #[needs(bash)]
 #[test]
-#[ignore = "slow"]
 fn commands_of_master_test_work_for_every_directory() {
-    for name in NAMES {
+    for name in staggered(NAMES, 8, 4) {
         let project = Project::new();
         project.write(Path::new(OsStr::from_bytes(name)).join("a.txt"), "cluster servers=1 clients=1\nput c1 a 1\n");
         let test = r#"master test --scripts="$1" --snapshots="$1.golden""#;
@@ -151,7 +150,7 @@ fn a_script_with_the_name_of_any_subcommand_stays_a_script() {
 #[needs(bash)]
 #[test]
 fn the_hint_for_a_directory_runs_its_scripts() {
-    for directory in ["cases", "scripts", "scripts/raft", "my cases"] {
+    for directory in staggered(["cases", "scripts", "scripts/raft", "my cases"], 2, 1) {
         let project = Project::new();
         project.write(format!("{directory}/a.txt"), "cluster servers=1\nexpect alive s1\n");
         let refusal = bash(&project, r#"master "$1""#, directory.as_bytes());

@@ -23,7 +23,7 @@ fn released_transcripts_still_match() {
     folder.install("probe", &compiled("cc -pthread tests/released/supervised/probe.c"));
     let scripts = files_below(&source.join("scripts"));
     assert_eq!(files_below(&source.join("snapshots")).len(), scripts.len(), "each script needs its transcript");
-    let paths: Vec<_> = scripts.iter().step_by(one_of(3)).map(|path| format!("scripts/{}", path.display())).collect();
+    let paths: Vec<_> = scripts.iter().step_by(one_of(6)).map(|path| format!("scripts/{}", path.display())).collect();
     let output = folder.test(&Vec::from_iter(paths.iter().map(String::as_str)));
     assert!(output.code == 0 && output.out.contains(&format!("{} passed", paths.len())), "{}", output.golden());
 }

@@ -51,10 +51,12 @@ fn each_subject_is_caught_by_its_check() {
     assert!(wrong.is_empty(), "the twin must pass, and the bug must show and fail the check:\n\n{}", wrong.join("\n"));
 }
 
-#[needs(rustc, ptrace)]
+/// Planted bugs need no twin, whose compilation would be most of this test. [`SAMPLE`] has the other subjects too.
+#[needs(ptrace)]
 #[test]
 fn a_few_variants_get_the_right_verdict() {
-    assert_no_fault(&run_all((1..=6).step_by(one_of(3)).map(Variant::numbered).collect()));
+    let planted = SAMPLE.map(Variant::numbered).filter(|variant| variant.subject.is_planted());
+    assert_no_fault(&run_all(planted.take(6).step_by(one_of(3)).collect()));
 }
 
 #[needs(rustc, ptrace)]

@@ -165,11 +165,11 @@ impl Link<'_> {
 
 const HOST_PAIRS: [(&str, &str); 3] = [("s1", "s2"), ("c1", "s1"), ("c1", "c2")];
 
-/// In a sample, the shifts 0, 1 and 2 together cover each pair and each case, with both transports.
+/// In a sample, the shifts 0, 1 and 2 together cover each pair, each case and each transport.
 fn assert_hosts_obey(run: &str, shift: usize) {
     let project = project_for(run);
     let cases = staggered(CASES.iter().copied(), 3, shift);
-    for transport in [Transport::Udp, Transport::Tcp] {
+    for transport in staggered([Transport::Tcp, Transport::Udp], 2, shift) {
         for (from, to) in staggered(HOST_PAIRS, 3, shift) {
             Link { run, options: &[], transport, from, to }.assert_obeys_every_fault(&project, &cases);
         }
@@ -180,9 +180,10 @@ fn assert_hosts_obey(run: &str, shift: usize) {
 fn link_faults_apply_to_built_in_and_node_protocol_servers() {
     let kinds = [("", &[][..]), ("", &["--in-process"]), (NODE_PROTOCOL, &[])];
     for (index, (run, options)) in kinds.into_iter().enumerate() {
+        let cases = staggered(CASES.iter().copied(), 3, index);
         for (from, to) in staggered([("s1", "s2"), ("c1", "s1")], 2, index) {
             Link { run, options, transport: Transport::Put, from, to }
-                .assert_obeys_every_fault(&project_for(run), CASES);
+                .assert_obeys_every_fault(&project_for(run), &cases);
         }
     }
 }

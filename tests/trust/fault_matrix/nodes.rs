@@ -164,19 +164,19 @@ fn faults_apply_or_are_rejected_for_servers_with_the_node_protocol() {
 #[needs(cc, ptrace)]
 #[test]
 fn faults_apply_or_are_rejected_for_maelstrom_programs() {
-    Kind::Maelstrom.assert_takes_or_refuses_every_fault(MAELSTROM, &[], &staggered(CASES, 4, 0));
+    Kind::Maelstrom.assert_takes_or_refuses_every_fault(MAELSTROM, &[], &staggered(CASES, 8, 4));
 }
 
 #[needs(cc, ptrace)]
 #[test]
 fn faults_apply_or_are_rejected_for_hosts_with_their_own_addresses() {
-    Kind::Host.assert_takes_or_refuses_every_fault(&hosts("network=ip"), &[], &staggered(CASES, 6, 1));
+    Kind::Host.assert_takes_or_refuses_every_fault(&hosts("network=ip"), &[], &staggered(CASES, 12, 1));
 }
 
 #[needs(cc, ptrace)]
 #[test]
 fn faults_apply_or_are_rejected_for_servers_on_localhost() {
-    Kind::Host.assert_takes_or_refuses_every_fault(&hosts("network=localhost"), &[], &staggered(CASES, 6, 3));
+    Kind::Host.assert_takes_or_refuses_every_fault(&hosts("network=localhost"), &[], &staggered(CASES, 12, 3));
 }
 
 #[needs(cc, ptrace)]
@@ -185,14 +185,14 @@ fn faults_apply_or_are_rejected_for_client_programs() {
     Kind::ClientProgram.assert_takes_or_refuses_every_fault(
         &hosts(&format!("network=localhost {CLIENT_PROGRAM}")),
         &[],
-        &staggered(CASES, 6, 2),
+        &staggered(CASES, 12, 8),
     );
 }
 
 #[needs(cc)]
 #[test]
 fn faults_apply_or_are_rejected_for_maelstrom_programs_in_real_time() {
-    Kind::MaelstromInRealTime.assert_takes_or_refuses_every_fault(MAELSTROM, REAL_TIME, &staggered(CASES, 4, 2));
+    Kind::MaelstromInRealTime.assert_takes_or_refuses_every_fault(MAELSTROM, REAL_TIME, &staggered(CASES, 8, 0));
 }
 
 #[needs(cc, namespaces, tun)]

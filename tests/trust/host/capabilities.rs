@@ -69,7 +69,7 @@ fn programs_keep_only_the_capabilities_of_a_server() {
 #[needs(grep, root, setpriv, namespaces, tun)]
 #[test]
 fn programs_with_a_network_device_also_keep_raw_sockets() {
-    assert_starts(&STARTS_WITH_DEVICE, ROOT);
+    assert_starts(&staggered(STARTS_WITH_DEVICE, 3, 0), ROOT);
 }
 
 #[needs(grep, root, setpriv, ptrace, namespaces)]

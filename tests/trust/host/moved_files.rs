@@ -49,7 +49,7 @@ fn a_moved_file_is_saved() {
                 "only copy\n",
             ),
         ];
-        for (commands, saved, content) in staggered(cases, 5, 2 * index) {
+        for (commands, saved, content) in staggered(cases, 8, 5 * index) {
             let (_project, outcome) = run(time, commands);
             assert!(outcome.text.starts_with("warning: s1 moved"), "{}", outcome.text);
             assert_eq!(saved_file(&outcome, saved), content);
@@ -102,7 +102,7 @@ fn a_file_from_outside_the_working_directory_is_saved() {
 #[test]
 fn a_moved_file_fails_a_run_that_denies_warnings() {
     let cases = [("mv ada/notes /run", 1), ("mv ada/notes {data}", 1), ("cp ada/notes {data}", 0)];
-    for (index, (command, code)) in cases.into_iter().enumerate() {
+    for (index, (command, code)) in staggered(cases.into_iter().enumerate(), 3, 1) {
         for arguments in staggered([&["script.txt"][..], &["test", "--scripts", "hw"]], 2, index) {
             let project = prepared_project(&format!("exec s1 \"{command}\"\nexpect exec s1 \"echo a\" == a"));
             fs::copy(project.join("script.txt"), project.join("hw/a.txt")).unwrap();

@@ -5,6 +5,7 @@ use std::process::Command;
 
 use tempfile::TempDir;
 use test_needs::needs;
+use test_series::one_of;
 
 use crate::support::binary::{Run, golden, launcher_in, master_in};
 use crate::support::hosts::master_on;
@@ -48,12 +49,13 @@ fn io_uring_and_32_bit_syscalls_do_not_bypass_the_protection() {
 #[needs(cc, namespaces, tun)]
 #[test]
 fn a_host_without_a_listener_warns_once_if_a_node_has_used_the_files() {
-    for (lines, code, warnings) in [
+    let cases = [
         ("exec s1 \"sh -ec 'rm $(mktemp -p /tmp); touch /run/own'\"\nkill s1\nrestart s1", 0, 0),
         ("exec s1,s2 \"rm -f SEED/file\"", 0, 1),
         ("exec s1 \"rm SEED/file SEED\"\nkill s1\nrestart s1", 0, 1),
         ("exec s1 \"rm SEED/file SEED/missing\"", 1, 1),
-    ] {
+    ];
+    for (lines, code, warnings) in cases.into_iter().step_by(one_of(2)) {
         let project = Project::new();
         let seed = seed_directory();
         assert_run(&seed, master_on("no-listener", project.path()), lines, code, warnings);

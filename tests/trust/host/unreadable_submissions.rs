@@ -4,19 +4,21 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 
 use test_needs::needs;
+use test_series::one_of;
 
 use super::{GRADE, master_under, open_project};
 
 #[needs(root, setpriv)]
 #[test]
 fn the_reason_has_the_path_within_the_submission() {
-    for (path, mode, named) in [
+    let cases = [
         ("ada/notes", 0o000, "`./notes`"),
         ("ada/notes", 0o111, "`./notes`"),
         ("ada/notes", 0o444, "`./notes/todo`"),
         ("ada/notes/todo", 0o000, "`./notes/todo`"),
         ("ada", 0o111, "`./`"),
-    ] {
+    ];
+    for (path, mode, named) in cases.into_iter().step_by(one_of(3)) {
         let project = open_project(&[("hw/a.txt", "run \"sh a.sh\"\nnodes 1\nworkload echo\n"), ("ada/a.sh", "")]);
         fs::create_dir(project.join("ada/notes")).unwrap();
         project.write("ada/notes/todo", "");

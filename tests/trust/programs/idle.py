@@ -10,7 +10,6 @@ import json
 import os
 import sys
 import time
-from pathlib import Path
 
 MODE = sys.argv[1]
 EMPTY = {"broadcast": {"messages": []}, "g-set": {"value": []}, "counter": {"value": 0}}
@@ -25,15 +24,15 @@ def answer(body):
     if kind in ("init", "topology"):
         return {"type": kind + "_ok"}
     if MODE == "probe":
-        return {"type": "probe_ok", "starts": len(starts.read_text()), "minutes": int(time.monotonic() - began) // 60}
+        return {"type": "probe_ok", "starts": os.path.getsize(starts), "minutes": int(time.monotonic() - began) // 60}
     if MODE == "empty" and kind == "read" and "key" not in body:
         return {"type": "read_ok", **EMPTY[sys.argv[2]]}
     return {"type": "error", "code": int(sys.argv[2]) if MODE == "errors" and sys.argv[2:] else 11}
 
 
 began = time.monotonic()
-starts = Path(os.environ["SPLITBRAIN_DATA"], "starts")
-with starts.open("a") as file:
+starts = os.path.join(os.environ["SPLITBRAIN_DATA"], "starts")
+with open(starts, "a") as file:
     file.write(".")
 forwarded = {}
 for number, message in enumerate(map(json.loads, sys.stdin)):

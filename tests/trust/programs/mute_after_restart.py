@@ -3,11 +3,10 @@
 import json
 import os
 import sys
-from pathlib import Path
 
-mark = Path(os.environ["SPLITBRAIN_DATA"], "started")
-is_mute = mark.exists()
-mark.touch()
+mark = os.path.join(os.environ["SPLITBRAIN_DATA"], "started")
+is_mute = os.path.exists(mark)
+open(mark, "w").close()
 store = {}
 for message in map(json.loads, sys.stdin):
     body = message["body"]

@@ -9,5 +9,6 @@ for message in map(json.loads, sys.stdin):
         reply = {"type": "init_ok", "in_reply_to": body["msg_id"]}
         print(json.dumps({"src": node, "dest": message["src"], "body": reply}), flush=True)
     else:
-        gossip = {"src": node, "dest": "n1" if node == "n0" else "n0", "body": {"type": "gossip", "pad": "." * 100}}
+        # The 2,000 messages that make a storm stay a little below an output limit of 1 MB.
+        gossip = {"src": node, "dest": "n1" if node == "n0" else "n0", "body": {"type": "gossip", "pad": "." * 350}}
         print("\n".join([json.dumps(gossip)] * 50), flush=True)

@@ -8,6 +8,7 @@ use std::sync::LazyLock;
 use std::time::Duration;
 use std::{env, fs};
 
+use super::subjects::Subject;
 use crate::support::binary::launcher_in;
 use crate::support::compiler::compiled;
 use crate::support::project::Project;
@@ -22,12 +23,15 @@ static MASTER: LazyLock<PathBuf> = LazyLock::new(|| {
     fs::canonicalize(&path).unwrap_or_else(|error| panic!("{MASTER_VARIABLE}: {}: {error}", path.display()))
 });
 
-pub fn create_project() -> Project {
+pub fn create_project(subject: &Subject) -> Project {
     let project = Project::new_in(env!("CARGO_TARGET_TMPDIR"));
     for directory in ["work", "scripts", "snapshots"] {
         fs::create_dir(project.join(directory)).unwrap();
     }
-    project.install("work/twin", &compiled("rustc --edition=2024 -Cstrip=symbols tests/trust/sabotage/twin/main.rs"));
+    if !subject.is_planted() {
+        let twin = compiled("rustc --edition=2024 -Cstrip=symbols tests/trust/sabotage/twin/main.rs");
+        project.install("work/twin", &twin);
+    }
     project
 }
 

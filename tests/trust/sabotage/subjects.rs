@@ -44,6 +44,12 @@ pub struct Subject {
     pub shows_in_history: bool,
 }
 
+impl Subject {
+    pub fn is_planted(&self) -> bool {
+        matches!(self.program, Program::Planted { .. })
+    }
+}
+
 /// What the servers of a subject run.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Program {

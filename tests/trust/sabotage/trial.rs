@@ -44,7 +44,7 @@ pub enum Verdict {
 
 impl Trial {
     pub fn run(variant: Variant) -> Self {
-        let project = create_project();
+        let project = create_project(variant.subject);
         let path = write_script(&project, &variant);
         let mut correct = attempt(&project, &variant, path, Twin::Correct, "--deny-warnings");
         if correct.verdict == Verdict::Failed {

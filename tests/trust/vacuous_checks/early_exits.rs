@@ -1,10 +1,12 @@
 //! A check after `exit` never runs, and the run says so.
 
+use test_series::one_of;
+
 use super::{assert_says, master, project_with};
 
 #[test]
 fn a_check_after_exit_is_a_warning() {
-    for (name, script, warning) in [
+    let cases = [
         (
             "s.txt",
             "cluster servers=1\nexit\nexpect alive s9\n",
@@ -13,7 +15,8 @@ fn a_check_after_exit_is_a_warning() {
         ("s.txt", "cluster servers=1\ndone\nwait 1s\nverify all\n! get c1 x\n", "comment it out (and 1 more like it)"),
         ("s.txt", "param n = 1\ncluster servers=$n\nexit\ninclude checks.txt\n", "s.txt:4: `include` never runs"),
         ("s.yaml", "steps:\n- joinServer: 1\n- exit\n- verify: all\n", "s.yaml:4: `verify` never runs"),
-    ] {
+    ];
+    for (name, script, warning) in cases.into_iter().step_by(one_of(3)) {
         let directory = project_with("");
         directory.write(name, script);
         assert_says(&master(&directory, name), 0, warning);

@@ -6,21 +6,21 @@ use test_needs::needs;
 
 use super::{assert_says, master, project_with};
 
-fn run_with_mute_servers(lines: &str) -> String {
-    let script = format!("run \"python3 mute.py\" agreement consensus\ncluster servers=2 clients=1\n{lines}\n");
+fn run_with_mute_servers(servers: u32, lines: &str) -> String {
+    let script = format!("run \"python3 mute.py\" agreement consensus\ncluster servers={servers} clients=1\n{lines}\n");
     let directory = project_with(&script);
     directory.write("mute.py", include_str!("../programs/mute_after_restart.py"));
     master(&directory, "s.txt")
 }
 
-fn verify_dead_cluster(fault: &str) -> String {
-    run_with_mute_servers(&format!("{fault}\nput c1 a 1\nkill all\nrestart all\nverify all"))
+fn verify_dead_cluster(servers: u32, fault: &str) -> String {
+    run_with_mute_servers(servers, &format!("{fault}\nput c1 a 1\nkill all\nrestart all\nverify all"))
 }
 
 #[needs(python3)]
 #[test]
 fn a_small_delay_does_not_hide_a_dead_cluster() {
-    assert_says(&verify_dead_cluster("delay * * 5ms"), 1, "the `progress` check found a violation");
+    assert_says(&verify_dead_cluster(1, "delay * * 5ms"), 1, "the `progress` check found a violation");
 }
 
 #[needs(python3)]
@@ -36,7 +36,7 @@ fn only_a_large_and_active_fault_makes_a_dead_cluster_undecided() {
         "crash s1 after 1000 outputs",
         "when s1 sends never to s2: kill s2",
     ] {
-        assert_says(&verify_dead_cluster(harmless), 1, "the `progress` check found a violation");
+        assert_says(&verify_dead_cluster(2, harmless), 1, "the `progress` check found a violation");
     }
     for (fault, cause) in [
         ("delay * * 2s", "because `delay` is still active"),
@@ -44,14 +44,15 @@ fn only_a_large_and_active_fault_makes_a_dead_cluster_undecided() {
         ("clock s1 rate 0.1", "because the clock of s1 is wrong"),
         ("wait 10s\nclock s1 jump -5s", "because the clock of s1 is wrong"),
     ] {
-        assert_says(&verify_dead_cluster(fault), 5, cause);
+        assert_says(&verify_dead_cluster(2, fault), 5, cause);
     }
 }
 
 #[needs(python3)]
 #[test]
 fn a_server_that_stops_responding_to_a_workload_is_a_failure_or_a_gap() {
-    let run = |fault| run_with_mute_servers(&format!("workload echo time=2s\nwait 1s\nkill s1\nrestart s1\n{fault}"));
+    let run =
+        |fault| run_with_mute_servers(1, &format!("workload echo time=2s\nwait 1s\nkill s1\nrestart s1\n{fault}"));
     assert_says(&run("clock s1 rate 1.1"), 1, "s1 stopped responding");
     assert_says(&run("clock s1 rate 0.1"), 0, "s1 did not respond to the last requests");
 }

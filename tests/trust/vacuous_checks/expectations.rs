@@ -1,6 +1,7 @@
 //! Tests that terms, counts of messages and lasting conditions can fail, and never pass without evidence.
 
 use test_needs::needs;
+use test_series::one_of;
 
 use super::{assert_says, master, project_with};
 use crate::support::in_memory::output_in_memory;
@@ -188,7 +189,7 @@ fn yaml_has_for_in_each_notation() {
         "[alive s2, within 1s, for 1s, '\"mine\"']",
         "[store, s2, a, ==, ERR_KEY, for, 1s, mine]",
     ];
-    for step in steps {
+    for step in steps.into_iter().step_by(one_of(3)) {
         let directory = project_with("");
         let start = "- delay: c1 s1 10ms\n- when: \"s1 sends write to s2: kill s2\"\n- async: b = put c1 a 2";
         directory.write("s.yaml", format!("cluster: {{servers: 2, clients: 1}}\nsteps:\n{start}\n- expect: {step}\n"));

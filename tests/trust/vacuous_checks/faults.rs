@@ -9,8 +9,8 @@ use crate::support::project::quoted;
 use crate::support::sampling::staggered;
 
 const MAELSTROM: &str = "run \"python3 idle.py probe\"\ncluster servers=1\n";
-/// A program with a network that logs what its `{data}` directory holds, and then adds a file.
-const SOCKETS: &str = "run \"sh -c 'cd \\\"{data}\\\"; echo found: $(ls).; touch kept; echo ready; exec sleep 1000'\" \
+/// A program with a network that logs what its `{data}` directory holds, or `*` for nothing, and then adds a file.
+const SOCKETS: &str = "run \"sh -c 'cd \\\"{data}\\\"; echo found: * .; : >kept; echo ready; exec sleep 1000'\" \
                        network=ip ready=\"ready\"\ncluster servers=1\n";
 const PROBE: &str = "call s1 {\"type\":\"probe\"}\n";
 
@@ -59,8 +59,8 @@ fn assert_wipes_maelstrom_program(time: &str) {
 fn assert_wipes_socket_program(time: &str) {
     let cycles = "kill s1\nrestart s1\nkill s1\ndisk s1 wipe\nrestart s1\nstop s1\ndisk s1 wipe\nrestart s1\nlog s1\n";
     let output = run(&format!("{SOCKETS}{cycles}"), time);
-    let found: Vec<_> = output.split("found: ").skip(1).filter_map(|rest| rest.split('.').next()).collect();
-    assert!(found == ["", "kept", "", ""] && !output.contains("had no effect"), "{output}");
+    let found: Vec<_> = output.split("found: ").skip(1).filter_map(|rest| rest.split(" .").next()).collect();
+    assert!(found == ["*", "kept", "*", "*"] && !output.contains("had no effect"), "{output}");
 }
 
 #[test]

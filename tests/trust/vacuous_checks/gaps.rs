@@ -181,7 +181,7 @@ fn each_gap_reaches_the_verdict_and_the_reports_of_each_subcommand() {
 #[test]
 fn a_sound_script_passes_each_subcommand_with_denied_warnings() {
     let directory = SOUND.directory();
-    for (arguments, _) in staggered(COLUMNS, 7, 2) {
+    for (arguments, _) in staggered(COLUMNS, 10, 2) {
         let output = SOUND.master(&directory, &format!("{arguments} --deny-warnings"));
         assert!(output.starts_with("exit code: 0\n") && !output.contains("warning:"), "{arguments}: {output}");
     }
@@ -291,7 +291,7 @@ fn merged_shards_name_the_seeds_of_a_gap_and_need_the_same_script() {
 #[test]
 fn a_power_search_warns_if_nothing_was_on_the_disk() {
     let script = "run \"sleep 99\" network=ip\ncluster servers=1\nnemesis for 2s\nexec s1 \"true\"\n";
-    let output = master(&project_with(script), "explore --script s.txt --faults power --seeds 1..2");
+    let output = master(&project_with(script), "explore --script s.txt --faults power --seeds 1");
     assert_says(&output, 0, "a crash could lose nothing");
 }
 

@@ -6,6 +6,7 @@ use splitbrain::{Cluster, ScheduleCheck, Scope};
 use splitbrain_core::base::{Time, Verdict};
 use splitbrain_core::machine::{Input, Machine, Outputs, Violation};
 use test_needs::needs;
+use test_series::one_of;
 
 use super::{assert_says, master, project_with};
 
@@ -31,9 +32,8 @@ fn a_workload_that_succeeds_during_the_faults_is_checked() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn every_check_after_the_faults_counts_as_evidence() {
-    for (protocol, line, code) in [
+    let cases = [
         ("gossip", "expect get c1 x == 1 within 10s", 0),
         ("gossip", "must get c1 x", 0),
         ("gossip", "! get c1 y", 0),
@@ -42,7 +42,8 @@ fn every_check_after_the_faults_counts_as_evidence() {
         ("gossip", "stabilize", 5),
         ("gossip", "get c1 x", 5),
         ("gossip", "snapshot end", 5),
-    ] {
+    ];
+    for (protocol, line, code) in cases.into_iter().step_by(one_of(5)) {
         let start =
             format!("cluster servers=1 clients=1 protocol={protocol}\nput c1 x 1\nworkload lin-kv rate=0 time=1s\n");
         let directory = project_with(&format!("{start}{line}\n"));

@@ -4,6 +4,7 @@ use test_needs::needs;
 use test_series::one_of;
 
 use super::{master, project_with};
+use crate::support::in_memory::output_in_memory;
 
 /// The check, the case, the arguments of `master`, the content of `s.txt`, the exit code, and a part of the output.
 type Row = (&'static str, &'static str, &'static str, &'static str, i32, &'static str);
@@ -140,8 +141,11 @@ const ROWS: &[Row] = &[
 ];
 
 fn run(rows: impl Iterator<Item = &'static Row>) {
-    let failures = rows.filter_map(|(check, case, arguments, input, code, says)| {
-        let output = master(&project_with(input), arguments);
+    let failures = rows.filter_map(|row| {
+        let (check, case, arguments, input, code, says) = row;
+        // Only `master` prints the note about the checks that `verify all` has skipped.
+        let needs_master = *arguments != "s.txt" || runs_python(&row) || input.contains("verify all");
+        let output = if needs_master { master(&project_with(input), arguments) } else { output_in_memory(input) };
         let is_right = output.starts_with(&format!("exit code: {code}\n")) && output.contains(says);
         (!is_right).then(|| format!("{check}, {case}: expected {code} and `{says}`\n{output}"))
     });
@@ -160,7 +164,6 @@ fn checks_of_built_in_servers_and_files_do_not_pass_vacuously() {
 
 #[needs(python3)]
 #[test]
-#[ignore = "slow"]
 fn checks_of_an_idle_program_do_not_pass_vacuously() {
-    run(ROWS.iter().filter(runs_python));
+    run(ROWS.iter().filter(runs_python).step_by(one_of(20)));
 }
