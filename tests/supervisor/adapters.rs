@@ -7,13 +7,14 @@ use std::process::Command;
 use test_needs::needs;
 
 use super::disk_examples::run as run_with_debian_path;
+use super::setup::sample;
 use crate::support::binary::{Run, golden};
 use crate::support::messages::assert_output;
 use crate::support::python::python_interpreter;
 
-const RUN: &str = "run \"python3 -S server.py\" port=80 adapter=\"python3 -S adapter.py {name} {data}\"\n";
+const RUN: &str = "run \"python3 -S server.py\" port=80 adapter=\"bash adapter.sh {name} {data}\"\n";
 /// For requests that the adapter does not pass on to its server.
-const RUN_IDLE: &str = "run \"sleep 1000\" network=ip adapter=\"python3 -S adapter.py {name} {data}\"\n";
+const RUN_IDLE: &str = "run \"sleep 1000\" network=ip adapter=\"bash adapter.sh {name} {data}\"\n";
 
 fn run(script: &str) -> String {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/supervisor/adapters");
@@ -21,7 +22,7 @@ fn run(script: &str) -> String {
     output.replace(directory.to_str().unwrap(), "DIRECTORY")
 }
 
-#[needs(python3, ptrace)]
+#[needs(bash, python3, ptrace)]
 #[test]
 fn an_adapter_lives_on_and_is_replaced_after_a_timeout_an_exit_or_a_restart() {
     let script = r#"cluster servers=2
@@ -40,18 +41,16 @@ call s2 {"type":"who"}
     assert_output!(run(&format!("{RUN_IDLE}{script}")));
 }
 
-#[needs(python3, ptrace)]
+#[needs(bash, ptrace)]
 #[test]
 fn a_line_that_is_no_reply_stops_the_run() {
-    let lines = ["connected", r#"{"body":{"type":"x"}}"#, r#"{"body":{"type":"x","in_reply_to":7}}"#];
-    let outputs = lines.map(|text| {
-        run(&format!("{RUN_IDLE}cluster servers=1\ncall s1 {}\n", serde_json::json!({"type": "print", "text": text})))
-    });
+    let outputs = ["print_text", "omit_id", "reply_to_7"]
+        .map(|kind| run(&format!("{RUN_IDLE}cluster servers=1\ncall s1 {{\"type\":\"{kind}\"}}\n")));
     assert_output!(outputs.join("\n"));
 }
 
 /// With one adapter for both clients, the one that waits for s1 would hold up the requests to s2.
-#[needs(python3, ptrace)]
+#[needs(bash, python3, ptrace)]
 #[test]
 fn adapters_at_client_nodes_are_behind_the_faults_and_do_not_wait_for_each_other() {
     let script = |place: &str| {
@@ -60,10 +59,12 @@ fn adapters_at_client_nodes_are_behind_the_faults_and_do_not_wait_for_each_other
             "{RUN}cluster servers=2 clients=1\ncut c1 s1\nworkload echo at={place} rate=10 time=2s\nwait 2s\n{count}\n"
         )
     };
-    assert_output!(["servers", "clients"].map(|place| run(&script(place))).join("\n"));
+    for place in sample(2, ["clients", "servers"]) {
+        assert_output!(format!("adapters_at_{place}_with_a_cut"), run(&script(place)));
+    }
 }
 
-#[needs(python3, ptrace)]
+#[needs(bash, python3, ptrace)]
 #[test]
 fn a_final_request_is_repeated_and_an_adapter_that_keeps_failing_is_reported() {
     let with_flag = |flag: &str| RUN.replace("{data}", &format!("{{data}} {flag}"));
@@ -75,14 +76,14 @@ fn a_final_request_is_repeated_and_an_adapter_that_keeps_failing_is_reported() {
     assert_output!(scripts.map(|script| run(&script)).join("\n"));
 }
 
-#[needs(python3, ptrace)]
+#[needs(bash, ptrace)]
 #[test]
 fn an_adapter_that_never_works_gives_no_verdict_on_the_servers() {
-    let with_adapter = |command: &str| RUN_IDLE.replace("python3 -S adapter.py", command);
+    let with_adapter = |command: &str| RUN_IDLE.replace("bash adapter.sh", command);
     let rest = "cluster servers=1 clients=1\nworkload g-set rate=4 time=1s";
     let scripts = [
         format!("{}{rest}\n", with_adapter("no-such-adapter")),
-        format!("{}{rest}\n", with_adapter("python3 -Sc 'import no_such_driver'")),
+        format!("{}{rest}\n", with_adapter("sh -c 'echo no such driver >&2; exit 1'")),
         format!("{RUN_IDLE}{rest} at=clients\ncut c1 s1\n"),
         format!("{RUN_IDLE}cluster servers=1 clients=1\nworkload durable time=1s at=clients\njoinServer 2\n"),
     ];

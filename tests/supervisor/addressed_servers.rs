@@ -47,7 +47,7 @@ fn a_workload_skips_other_programs_in_either_order() {
         format!("{WORKER}\ncluster servers=1\n{MIRROR}\njoinClient 1 1\n{at_clients}"),
         format!("{STORE}\njoinServer 1\nworkload durable time=1s\n{WORKER}\njoinServer 2"),
     ]);
-    for script in sample(5, scripts) {
+    for script in sample(7, scripts) {
         assert_exits(0, &[&script]);
     }
 }
@@ -85,7 +85,7 @@ fn a_request_that_no_server_takes_is_a_script_error() {
 fn no_request_or_reply_is_mistaken_for_a_message_of_the_harness() {
     let kinds = ["init", "execute", "end", "signal", "input", "timer", "init_ok", "done", "give_up", "tcp:80", "icmp"];
     let mut bodies = Vec::new();
-    for kind in kinds {
+    for kind in sample(3, kinds) {
         bodies.push(json!({"type": kind}));
         bodies.push(json!({"type": kind, "number": 9, "words": ["true"], "errors_apart": true, "text": "x"}));
         bodies.push(json!({"type": kind, "packet": "00", "adapter_server": "s7"}));

@@ -11,13 +11,14 @@ use std::process::Command;
 use test_needs::needs;
 use test_series::one_of;
 
-use super::setup::{IDLE_SERVER, sample};
+use super::setup::IDLE_SERVER;
 use crate::support::binary::{Run, golden, kill, sleepers, stdout_of};
 use crate::support::manual::Page;
 use crate::support::messages::{assert_output, message};
 use crate::support::ports::Ports;
 use crate::support::project::Project;
 use crate::support::python::python_interpreter;
+use crate::support::sampling::staggered;
 use crate::support::waiting::{TIMEOUT, holds_within};
 
 const PAGE: Page<'_> = Page(include_str!("../../docs/guides/any-program.md"));
@@ -55,9 +56,9 @@ struct Service<'a> {
     answer: &'a str,
 }
 
-/// Applies every `step`-th network fault and process fault to s1, and checks after each that a client notices the fault
-/// and its end.
-fn meets_faults(folder: &Path, service: &Service<'_>, step: usize) {
+/// Applies every `step`-th network fault and process fault to s1, from the index `first` on. Checks after each that a
+/// client notices the fault and its end.
+fn meets_faults(folder: &Path, service: &Service<'_>, step: usize, first: usize) {
     let Service { start, port, question, answer } = service;
     let [one, two] = ["s1", "s2"].map(|server| format!("\"{}\"", question.replace("SERVER", server)));
     let ask = format!("expect exec c1 {one} == {answer} within 20s");
@@ -73,7 +74,7 @@ fn meets_faults(folder: &Path, service: &Service<'_>, step: usize) {
         format!("pause s1\n{time_out}\nresume s1\n{ask}\n"),
         format!("kill s1\n{time_out}\nrestart s1\n{ask}\n"),
     ];
-    let faults: String = sample(step, faults).collect();
+    let faults: String = staggered(faults, step, first).concat();
     stdout_of(&Run::start_in(folder, &[], format!("{start}\n{ask}\n{faults}")).end());
 }
 
@@ -84,7 +85,7 @@ fn every_fault_reaches_a_server_with_sockets() {
     let folder = folder();
     let start = "run \"python3 kv.py {name} {name}\" network=ip port=80\ncluster servers=2 clients=1";
     let question = "python3 kv.py ask SERVER copy x here";
-    meets_faults(folder.path(), &Service { start, port: 80, question, answer: "here" }, 1);
+    meets_faults(folder.path(), &Service { start, port: 80, question, answer: "here" }, 1, 0);
     let script = "run \"python3 kv.py s1 s1\" network=ip port=80\ncluster servers=2 clients=1\n! exec c1 \"false\"\n! crash s1 after 1 output\n\
                   ! exec s2 \"python3 kv.py ask 192.0.2.1 get x\" within 300ms\n";
     assert_eq!(golden(&folder.run(&[], script)), "exit code: 0\nstdout:\nstderr:\n");
@@ -97,7 +98,7 @@ fn every_fault_reaches_redis() {
                  cluster servers=2 clients=1";
     let question = "redis-cli -h SERVER ping";
     let folder = Project::new();
-    meets_faults(folder.path(), &Service { start, port: 6379, question, answer: "PONG" }, 4);
+    meets_faults(folder.path(), &Service { start, port: 6379, question, answer: "PONG" }, 8, 0);
 }
 
 /// The faults follow the script of the manual, in which a member that was cut off catches up.
@@ -108,18 +109,15 @@ fn every_fault_reaches_etcd() {
     let start = PAGE.block("text", "etcdctl");
     let question = "sh -c 'etcdctl --endpoints=SERVER:2379 get nothing && echo agreed'";
     let folder = Project::new();
-    meets_faults(folder.path(), &Service { start, port: 2379, question, answer: "agreed" }, 9);
+    meets_faults(folder.path(), &Service { start, port: 2379, question, answer: "agreed" }, 9, 2);
 }
 
 /// A new golden file of such a script has only printed lines, because the times in a transcript differ in each run.
-#[needs(python3, namespaces)]
+#[needs(namespaces)]
 #[test]
-#[ignore = "slow"]
 fn golden_file_captures_socket_program_output() {
-    let folder = folder();
-    fs::create_dir(folder.join("scripts")).expect("a folder of our own");
-    let script = "run \"python3 kv.py s1 s1\" network=ip port=80\ncluster servers=1 clients=1\nexec c1 \"python3 kv.py ask s1 copy x here\"\n";
-    folder.write("scripts/a.txt", script);
+    let folder = Project::new();
+    folder.write("scripts/a.txt", format!("{IDLE_SERVER}exec s1 \"echo here\"\n"));
     for arguments in [&["test", "--accept"][..], &["test"]] {
         let output = folder.run(arguments, "");
         assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
@@ -148,26 +146,28 @@ fn packets_in(file: &Path) -> (usize, usize) {
     (packets, lost)
 }
 
-#[needs(python3, namespaces)]
+#[needs(bash, namespaces)]
 #[test]
-#[ignore = "slow"]
 fn packets_are_written_for_wireshark() {
-    let folder = folder();
-    let ask = "\"python3 kv.py ask s1 get x\"";
-    let script = format!(
-        "run \"python3 kv.py s1 s1\" network=ip port=80\ncluster servers=1 clients=1\nexec c1 {ask}\ncut c1 s1\n! exec c1 {ask} within 2s\n"
-    );
+    let folder = Project::new();
+    // Nothing listens, so each attempt that reaches s1 is a SYN and a reset.
+    let script = r#"run "sleep infinity" network=ip
+cluster servers=1 clients=1
+! exec c1 "bash -c ': < /dev/tcp/s1/80; : < /dev/tcp/s1/80'"
+cut c1 s1
+! exec c1 "bash -c ': < /dev/tcp/s1/80'" within 2s
+"#;
     let file = folder.join("run.pcapng");
     // The second run replaces the file that the first has written.
     for _ in 0..2 {
-        let output = folder.run(&["--pcap", "run.pcapng"], script.as_str());
+        let output = folder.run(&["--pcap", "run.pcapng"], script);
         assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
     }
     let (packets, lost) = packets_in(&file);
     assert!(lost > 0 && packets > lost + 3, "{lost} of {packets}");
     // A file that is no capture must not be replaced.
     fs::write(&file, "mine").expect("it can be written");
-    let output = folder.run(&["--pcap", "run.pcapng"], script.as_str());
+    let output = folder.run(&["--pcap", "run.pcapng"], script);
     assert_eq!((output.status.code(), fs::read(&file).expect("it is there")), (Some(2), b"mine".to_vec()));
 }
 
@@ -270,10 +270,13 @@ fn redis_with_a_promoted_replica_is_not_linearizable() {
 #[needs(etcd, ptrace)]
 #[test]
 fn the_answers_of_etcd_are_linearizable_in_a_partition() {
-    let script = PAGE
-        .block("text", "gateway=etcd")
-        .replace("rate=20 time=10s", &format!("rate={} time={}s", 20 / one_of(4), 10 / one_of(2)))
-        .replace("wait 4s", &format!("wait {}s", 4 / one_of(2)));
+    let mut script = PAGE.block("text", "gateway=etcd").to_owned();
+    // Only CI runs the script at its full length.
+    if one_of(2) > 1 {
+        script = script.replace("rate=20 time=10s", "rate=5 time=5s").replace("wait 4s", "wait 2s");
+        // Slow clocks save the heartbeats of the ten seconds that follow the workload.
+        script += "wait 1s\nclock all rate 0.01\n";
+    }
     // Some requests must meet the partition.
     let output = Run::start(&[], script + "require availability < 1\n").end();
     assert!(golden(&output).starts_with("exit code: 0\nstdout:\nlin-kv: valid\n"), "{}", golden(&output));
@@ -290,19 +293,19 @@ fn store_that_replicates_once_is_not_linearizable() {
     assert!(printed.contains(&message("not-linearizable", &["0"])), "{printed}");
 }
 
-#[needs(grep, "redis-server", "redis-cli", ptrace)]
+#[needs(ptrace)]
 #[test]
 fn command_identifies_the_leader() {
-    let script = "run \"redis-server --protected-mode no --save '' --dir {data}\" network=ip port=6379
-role \"sh -c 'redis-cli -h {name} role | grep -q master'\"
-cluster servers=2 clients=1
-exec c1 \"redis-cli -h s2 replicaof s1 6379\"
+    let script = r#"run "sleep infinity" network=ip
+role "test -e {data}/leads"
+cluster servers=2
+exec s1 "touch {data}/leads"
 expect leader == s1
 kill leader
 expect not alive s1
-exec c1 \"redis-cli -h s2 replicaof no one\"
+exec s2 "touch {data}/leads"
 expect leader == s2 within 5s
-";
+"#;
     let output = Run::start(&[], script).end();
     assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
     let without = script.lines().filter(|line| !line.starts_with("role")).collect::<Vec<_>>().join("\n");
@@ -438,7 +441,7 @@ cluster servers=2
 
 /// Faults do not affect connections to the outside. A connection that fails must be an error for the program, and not
 /// an empty answer.
-#[needs(python3, namespaces, tun)]
+#[needs(bash, namespaces, tun)]
 #[test]
 fn nodes_reach_what_the_script_names_outside_and_nothing_else() {
     let service = TcpListener::bind("127.0.0.1:0").expect("a free port");
@@ -450,11 +453,7 @@ fn nodes_reach_what_the_script_names_outside_and_nothing_else() {
             let _ = connection.write_all(b"from outside\n");
         }
     });
-    let ask = |host: &str, port: u16| {
-        format!(
-            "\"python3 -Sc 'import socket; print(socket.create_connection((\\\"{host}\\\", {port})).recv(99).decode().strip())'\""
-        )
-    };
+    let ask = |host: &str, port: u16| format!("\"bash -c 'cat < /dev/tcp/{host}/{port}'\"");
     let (known, gone, itself) = (ask("db", port), ask("gone", closed), ask("localhost", port));
     let script = format!(
         "run \"sleep 600\" network=ip outside=\"db=localhost:{port} gone=localhost:{closed}\"

@@ -1,7 +1,7 @@
 //! Tests that a file in the host's `/tmp` or `/dev/shm` is saved before a node removes or replaces it.
 
-use std::fs::{self, File};
-use std::os::unix::fs::MetadataExt as _;
+use std::fs::{self, File, Permissions};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -9,11 +9,12 @@ use test_needs::needs;
 
 use super::setup::{IDLE_SERVER, sample};
 use crate::support::binary::{golden, master_in};
+use crate::support::files::files_below;
 use crate::support::hosts::master_on;
 use crate::support::project::Project;
+use crate::support::sampling::staggered;
 
 const HOSTS: [Option<&str>; 2] = [None, Some("docker")];
-const PREPARE: &str = "mkdir -p a/b; echo one > top; chmod 640 top; echo two > a/b/deep; ln -s top link";
 
 /// Lines of the shell for a prepared directory `$1`, the files that it has afterwards, and those that are saved.
 const REMOVALS: [(&str, &str, &str); 14] = [
@@ -64,30 +65,42 @@ fn shell_in(directory: &Path, lines: &str) -> String {
 
 fn prepared_in(parent: &str) -> Project {
     let directory = Project::new_in(parent);
-    directory.shell(PREPARE);
+    directory.write("a/b/deep", "two\n");
+    directory.write("top", "one\n");
+    fs::set_permissions(directory.join("top"), Permissions::from_mode(0o640)).unwrap();
+    symlink("top", directory.join("link")).unwrap();
     directory
 }
 
 fn files_in(directory: &Path) -> String {
-    if directory.exists() {
-        shell_in(directory, "find . ! -type d -printf '%P\\n' | sort | xargs")
-    } else {
-        String::new()
+    if !directory.exists() {
+        return String::new();
     }
+    let files: Vec<_> = files_below(directory).iter().map(|file| file.display().to_string()).collect();
+    files.join(" ")
 }
 
 fn describe(directory: &Path, files: &str) -> Vec<String> {
-    let describe = |file| shell_in(directory, &format!("readlink {file} || {{ stat -c '%a %y' {file}; cat {file}; }}"));
-    files.split_whitespace().map(describe).collect()
+    files.split_whitespace().map(|file| describe_file(&directory.join(file))).collect()
 }
 
-fn assert_removals_are_saved(host: Option<&'static str>, first_commands: &str) {
+/// Returns the target of a link, or the mode, the modification time and the content of a file.
+fn describe_file(path: &Path) -> String {
+    if let Ok(target) = fs::read_link(path) {
+        return target.display().to_string();
+    }
+    let metadata = path.metadata().unwrap();
+    format!("{:o} {:?} {}", metadata.mode(), metadata.modified().unwrap(), fs::read_to_string(path).unwrap())
+}
+
+/// `shift` selects the sample of the removals. It must be even, because the note names the first file, in `/tmp`.
+fn assert_removals_are_saved(host: Option<&'static str>, first_commands: &str, shift: usize) {
     let project = prepared_in("/tmp");
     let mut commands = vec![first_commands.to_owned()];
     let mut cases = Vec::new();
     let mut saved_files = 0;
     let removals = REMOVALS.into_iter().flat_map(|removal| [("/tmp", removal), ("/dev/shm", removal)]);
-    for (number, (parent, (lines, left, saved))) in sample(5, removals).enumerate() {
+    for (number, (parent, (lines, left, saved))) in staggered(removals, 9, shift).into_iter().enumerate() {
         project.write(format!("{number}.sh"), lines);
         let original = prepared_in(parent);
         commands.push(format!("exec s1 \"sh -e {number}.sh {}\"", original.path().display()));
@@ -106,24 +119,17 @@ fn assert_removals_are_saved(host: Option<&'static str>, first_commands: &str) {
     }
 }
 
-#[needs(xargs, sed, find, cc, ptrace)]
+#[needs(sed, find, cc, ptrace)]
 #[test]
 fn a_removal_reaches_the_host_after_the_original_is_saved() {
-    for host in HOSTS {
-        assert_removals_are_saved(host, "");
+    let restart = "kill s1\nrestart s1";
+    let cases = [(None, "", 0), (None, restart, 0), (Some("docker"), "", 6), (Some("docker"), restart, 6)];
+    for (host, first_commands, shift) in sample(3, cases) {
+        assert_removals_are_saved(host, first_commands, shift);
     }
 }
 
-#[needs(xargs, sed, find, cc, ptrace)]
-#[test]
-#[ignore = "slow"]
-fn a_restarted_node_saves_originals_too() {
-    for host in HOSTS {
-        assert_removals_are_saved(host, "kill s1\nrestart s1");
-    }
-}
-
-#[needs(xargs, find, cc, ptrace)]
+#[needs(cc, ptrace)]
 #[test]
 fn files_of_nodes_and_of_the_project_and_failed_removals_leave_nothing() {
     for host in sample(2, HOSTS) {

@@ -30,11 +30,12 @@ fn run(directory: &Path, seed: usize, script: &str) -> (Vec<Value>, usize) {
 #[test]
 fn batches_change_no_event_and_no_log() {
     let directory = Project::with_program("program", "cc tests/supervisor/batches.c");
+    let script = SCRIPT.replace("wait 40ms", &format!("wait {}ms", 40 / one_of(2)));
     // There are no batches while a `when` is pending.
-    let unbatched = SCRIPT.replace("wait 0ms", "when s1 dies: heal");
+    let unbatched = script.replace("wait 0ms", "when s1 dies: heal");
     for seed in (1..=24).step_by(one_of(24)) {
         let (expected, none) = run(directory.path(), seed, &unbatched);
-        let (events, saved) = run(directory.path(), seed, SCRIPT);
+        let (events, saved) = run(directory.path(), seed, &script);
         assert!(none == 0 && saved > 20, "seed {seed}: {none} and {saved} steps ran ahead");
         for (event, expected) in events.iter().zip(&expected) {
             assert_eq!(event, expected, "seed {seed}");

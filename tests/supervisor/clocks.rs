@@ -98,8 +98,11 @@ fn a_new_certificate_is_valid_with_a_date_and_gets_a_hint_without() {
     let client = "exec c1 \"/usr/bin/python3 -Sc 'import ssl; print(len(ssl.get_server_certificate((\\\"s1\\\", 443), \
                   ca_certs=\\\"cert.pem\\\")) > 0)'\"\n";
     let run = |script: String| master(directory.path(), &["--time", "virtual"], &script);
-    assert_eq!(run(format!("date 2099-01-01\n{server}{client}")), "exit code: 0\nstdout:\nTrue\nstderr:\n");
     let verify = "exec s1 \"openssl verify -CAfile cert.pem cert.pem\"\n";
+    let valid = [(format!("{IDLE_SERVER}{verify}"), "cert.pem: OK"), (format!("{server}{client}"), "True")];
+    for (script, printed) in sample(2, valid) {
+        assert_eq!(run(format!("date 2099-01-01\n{script}")), format!("exit code: 0\nstdout:\n{printed}\nstderr:\n"));
+    }
     let cases = [
         (format!("{IDLE_SERVER}{verify}{verify}"), "2000-01-01"),
         (format!("{server}{client}"), "2000-01-01"),

@@ -4,6 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use test_needs::needs;
+use test_series::one_of;
 
 use super::setup::sample;
 use crate::support::binary::{Run, golden};
@@ -15,6 +16,14 @@ use crate::support::waiting::{TIMEOUT, holds_within};
 fn run(program: &str, rest: &str) -> String {
     let script = format!("run \"{program}\"\n{rest}");
     golden(&Run::start(&["--time", "virtual", "--trace-hash"], script).end()).replace(program, "PROGRAM")
+}
+
+/// Checks in CI that a second run has the same output. In `cargo test`, the tests of determinism show that.
+#[track_caller]
+fn assert_repeats_in_ci(output: &str, run: impl Fn() -> String) {
+    if one_of(2) == 1 {
+        assert_eq!(run(), output);
+    }
 }
 
 /// Each wait is one of 250 ms, but `alarm`, which counts seconds: for a time, a thread, a file, a signal or a process.
@@ -32,7 +41,7 @@ fn every_way_to_wait_takes_virtual_time() {
     let output = run();
     let (answers, _) = output.split_once("trace hash").expect("it ends with that");
     assert_output!(answers);
-    assert_eq!(run(), output);
+    assert_repeats_in_ci(&output, run);
 }
 
 /// Signals, processes and files, each compared with what the same program finds when nobody supervises it.
@@ -66,7 +75,7 @@ fn a_program_finds_what_it_finds_on_linux() {
     });
     assert_eq!(plain.len(), cases.len());
     assert_eq!(supervised, plain, "{output}");
-    assert_eq!(run(&program, &format!("nodes 1\n{calls}")), output);
+    assert_repeats_in_ci(&output, || run(&program, &format!("nodes 1\n{calls}")));
 }
 
 /// The errno of each emulated syscall with each kind of bad pointer, compared with a native run.
@@ -126,7 +135,7 @@ fn a_loop_that_waits_for_a_variable_ends() {
 /// differ between servers and between seeds.
 #[track_caller]
 fn gives_unique_ids_that_repeat(program: &str) {
-    let workload = "workload unique-ids rate=50 time=300ms";
+    let workload = format!("workload unique-ids rate=50 time={}ms", 300 / one_of(2));
     let script = &format!("nodes 2\n{workload}\nkill n1\nrestart n1\n{workload}\n");
     let first = run(program, script);
     assert!(first.starts_with("exit code: 0\n"), "{first}");
@@ -222,5 +231,5 @@ fn a_program_in_javascript_continues_after_an_exception() {
     let ask = || run("node tests/maelstrom/interpreter.js", "nodes 1\ncall n0 {\"type\":\"look\"}\n");
     let output = ask();
     assert!(output.contains(r#""caught":["an error"],"id":10000,"now":"2000-01-01T00:00:00."#), "{output}");
-    assert_eq!(ask(), output);
+    assert_repeats_in_ci(&output, ask);
 }

@@ -5,12 +5,14 @@ use std::path::Path;
 
 use test_needs::needs;
 
+use super::setup::sample;
 use crate::support::binary::{Run, golden};
 use crate::support::messages::assert_output;
 use crate::support::project::Project;
 
 /// Each line that is typed at these programs is a shell command.
 const SHELLS: &str = "run \"sh shell.sh\" client=\"sh shell.sh\" network=localhost\ncluster servers=2 clients=1\n";
+const ONE_SHELL: &str = "run \"sh shell.sh\" network=localhost\ncluster servers=1\n";
 
 fn directory() -> Project {
     let directory = Project::new();
@@ -150,7 +152,7 @@ fn without_a_terminal_built_in_commands_stay_and_output_is_only_logged() {
 #[test]
 fn each_read_returns_one_line_and_commands_get_no_input() {
     let script = "par\ns1: dd bs=100 count=1 2>/dev/null | wc -l\ns1: a\ns1: echo b\nend\nexec s1 \"wc -c\"\n";
-    assert_eq!(stdout(&format!("{SHELLS}{script}")), "s1: 1\ns1: b\n0\n");
+    assert_eq!(stdout(&format!("{ONE_SHELL}{script}")), "s1: 1\ns1: b\n0\n");
 }
 
 #[needs(grep, ptrace)]
@@ -159,7 +161,7 @@ fn the_terminal_has_a_name_a_size_and_settings() {
     let script = "s1: tty; stty size; stty rows 50 -icanon; stty size; stty -a | grep -o -- -icanon; echo $TERM\n\
         s1: test -t 1 | test -t 0 || echo a pipe is none\n";
     let expected = "s1: /dev/tty\ns1: 24 80\ns1: 50 80\ns1: -icanon\ns1: dumb\ns1: a pipe is none\n";
-    assert_eq!(stdout(&format!("{SHELLS}{script}")), expected);
+    assert_eq!(stdout(&format!("{ONE_SHELL}{script}")), expected);
 }
 
 #[needs(namespaces, ptrace)]
@@ -240,8 +242,9 @@ fn greets(command: &str, files: &[(&str, &str)]) {
 #[test]
 fn python_reads_lines() {
     let program = "print('start')\nwhile True: print('hello', input('name? '))\n";
-    greets("python3 a.py", &[("a.py", program)]);
-    greets("python3 a.py", &[("a.py", &format!("import readline\n{program}"))]);
+    for import in sample(2, ["import readline\n", ""]) {
+        greets("python3 a.py", &[("a.py", &format!("{import}{program}"))]);
+    }
 }
 
 #[needs(cc, namespaces, ptrace)]
@@ -255,7 +258,6 @@ fn c_reads_lines() {
 
 #[needs(node, namespaces, ptrace)]
 #[test]
-#[ignore = "slow"]
 fn node_reads_lines() {
     let program = "const lines = require('readline').createInterface(process.stdin, process.stdout);\n\
         const ask = () => lines.question('name? ', name => { console.log('hello', name); ask(); });\n\
@@ -275,10 +277,12 @@ fn java_reads_lines() {
 
 #[needs(ruby, perl, namespaces, ptrace)]
 #[test]
-#[ignore = "slow"]
 fn ruby_and_perl_read_lines() {
-    greets("ruby a.rb", &[("a.rb", "puts 'start'\nloop { print 'name? '; puts \"hello #{gets}\" }\n")]);
-    greets("perl a.pl", &[("a.pl", "print \"start\\n\"; while (1) { print 'name? '; print 'hello ' . <STDIN> }\n")]);
+    let perl = "print \"start\n\"; while (1) { print 'name? '; print 'hello ' . <STDIN> }\n";
+    let ruby = "puts 'start'\nloop { print 'name? '; puts \"hello #{gets}\" }\n";
+    for (command, program) in sample(2, [("perl program", perl), ("ruby program", ruby)]) {
+        greets(command, &[("program", program)]);
+    }
 }
 
 #[needs(python3, namespaces, ptrace)]

@@ -201,7 +201,7 @@ fn a_file_behind_a_link_in_the_data_directory_is_not_a_record() {
         ("echo 1 > wal/f; sync", "wal/f", Warning),
         ("echo 1 > /tmp/linked/keys", "/tmp/linked/keys; test -e db", Clean),
     ];
-    for (write, read, expected) in sample(4, cases) {
+    for (write, read, expected) in sample(5, cases) {
         let check = format!("expect {} == 1\n", shell(&format!("cat {read}")).trim_end());
         let script = [IDLE, &links, &shell(write), CRASH, &check].concat();
         assert_outcome(Project::new().path(), &script, expected);

@@ -1,20 +1,22 @@
 # Tries each way to erase or overwrite its own output, and prints a numbered line after each.
 # With the argument `node` it then answers as a node, and with `server` it sleeps.
 # A further argument `hidden` makes it undumpable, which hides its files from a supervisor that is not root.
-import contextlib
 import ctypes
 import fcntl
-import json
 import mmap
 import os
 import sys
-import tempfile
 import time
 
 fd = int(sys.argv[1])
 name = {1: "/dev/stdout", 2: "/dev/stderr"}[fd]
 copy = os.dup2(fd, 57)
-links = tempfile.mkdtemp(dir=os.environ["SPLITBRAIN_DATA"] if sys.argv[2] == "node" else "/tmp")
+libc = ctypes.CDLL(None)
+# Under the supervisor, importing `tempfile` would take longer than the whole test.
+parent = os.environ["SPLITBRAIN_DATA"] if sys.argv[2] == "node" else "/tmp"
+template = ctypes.create_string_buffer(os.fsencode(f"{parent}/linksXXXXXX"))
+libc.mkdtemp(template)
+links = os.fsdecode(template.value)
 os.symlink(name, f"{links}/first")
 os.symlink("first", f"{links}/second")
 os.symlink("/dev/fd", f"{links}/fds")
@@ -22,7 +24,6 @@ paths = [name, f"/dev/fd/{fd}", "/dev/fd/57", f"{links}/second", f"{links}/fds/5
 with open(f"{links}/filler", "w") as filler:
     filler.write("\n" * 40)
 source = os.open(f"{links}/filler", os.O_RDONLY)
-libc = ctypes.CDLL(None)
 FILLER = b"\n" * 40
 PR_SET_DUMPABLE = 4
 if "hidden" in sys.argv:
@@ -55,13 +56,17 @@ attempts = [
 os.write(fd, b"line 0\n")
 number = 0
 for attempt in attempts:
-    with contextlib.suppress(OSError, ValueError):
+    try:
         attempt()
+    except (OSError, ValueError):
+        pass
     number += 1
     os.write(fd, f"line {number}\n".encode())
 for path in paths:
-    with contextlib.suppress(OSError):
+    try:
         os.truncate(path, 0)
+    except OSError:
+        pass
     for reopened in os.open(path, os.O_WRONLY | os.O_TRUNC), os.open(path, os.O_WRONLY), libc.creat(path.encode(), 0):
         number += 1
         os.write(reopened, f"line {number}\n".encode())
@@ -69,7 +74,12 @@ os.write(fd, b"line 29\n")
 
 if sys.argv[2] == "server":
     time.sleep(1000)
-for line in sys.stdin if sys.argv[2] == "node" else []:
+if sys.argv[2] != "node":
+    sys.exit()
+
+import json  # Only a node needs it, and it is slow to import.
+
+for line in sys.stdin:
     message = json.loads(line)
     replies = []
     if "msg_id" in message["body"]:

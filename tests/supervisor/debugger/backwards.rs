@@ -4,17 +4,17 @@ use splitbrain_core::base::Draw;
 use test_needs::needs;
 
 use super::{batch, c_project, gdb, master, project_with, run};
-use crate::support::project::quoted;
 use crate::support::text::assert_in_order;
 
+/// The session leads from a segfault to the write that caused it, and back to the segfault.
 #[needs(cc, gdb, ptrace, fixed_addresses)]
 #[test]
-fn a_watchpoint_leads_from_a_segfault_to_the_write() {
-    let output = gdb(
-        &c_project("\"./p crash\"", "wait 2s"),
-        "",
-        "watch slot; reverse-continue; monitor when; continue; continue",
-    );
+fn a_watchpoint_stops_next_to_the_write_in_both_directions() {
+    let commands = "watch slot; reverse-continue; monitor when; delete; print slot == 0; stepi; print slot == 0; \
+                    reverse-stepi 2; watch slot; continue; delete; print slot == 0; reverse-stepi; print slot == 0; \
+                    continue";
+    let output = gdb(&c_project("\"./p crash\"", "wait 2s"), "", commands);
+    assert_in_order(&output, &["$1 = 0", "$2 = 1", "$3 = 1", "$4 = 0"]);
     assert_in_order(&output, &["evict", "// clears", "New value = (long *) 0x0", "SIGSEGV", "\n1.10"]);
 }
 
@@ -25,15 +25,6 @@ fn the_writer_may_be_a_syscall_or_a_repeated_instruction() {
     let commands = "watch buffer[4096]; reverse-continue; reverse-continue; bt; reverse-continue";
     let output = gdb(&c_project("\"./p fragile\"", "wait 1s"), "", commands);
     assert_in_order(&output, &["New value = 120", "// fills", "New value = 0", "in fragile", "No more reverse"]);
-}
-
-#[needs(cc, gdb, ptrace, fixed_addresses)]
-#[test]
-fn a_watchpoint_stops_next_to_the_write_in_both_directions() {
-    let commands = "watch slot; reverse-continue; delete; print slot == 0; stepi; print slot == 0; \
-                    reverse-stepi 2; watch slot; continue; delete; print slot == 0; reverse-stepi; print slot == 0";
-    let output = gdb(&c_project("\"./p crash\"", "wait 2s"), "", commands);
-    assert_in_order(&output, &["$1 = 0", "$2 = 1", "$3 = 1", "$4 = 0"]);
 }
 
 #[needs(cc, gdb, ptrace, fixed_addresses)]
@@ -75,16 +66,14 @@ fn steps_go_backwards_through_lazy_binding() {
     assert_in_order(&gdb(&project, "--at start", commands), &["$1 = 1"]);
 }
 
-#[needs(cc, gdb, ptrace, fixed_addresses)]
+#[needs(cc, strip, gdb, ptrace, fixed_addresses)]
 #[test]
 fn a_rebuilt_program_ends_the_session() {
     let project = c_project("\"./p crash\"", "wait 1s");
-    let other = project_with("", "cc -w -pthread", "subject.c");
-    let commands = format!("shell mv {} p; reverse-continue", quoted(other.join("p")));
-    assert_in_order(
-        &run(master(&project, "debug s.txt --").args(batch(&commands))),
-        &["was rebuilt", "exit status: 4"],
-    );
+    // This is like a build without `-g`: another file with the same trace.
+    project.shell("strip -g -o rebuilt p");
+    let commands = "shell mv rebuilt p; reverse-continue";
+    assert_in_order(&run(master(&project, "debug s.txt --").args(batch(commands))), &["was rebuilt", "exit status: 4"]);
 }
 
 /// Two threads count to 18 in turns. The model is the counter, and whether a thread stands before its increment.

@@ -2,7 +2,7 @@
 
 use test_needs::needs;
 
-use super::{WITHOUT_SYSTEM_SYMBOLS, batch, c_project, debug, gdb, master, run};
+use super::{WITHOUT_SYSTEM_SYMBOLS, assert_same_as_plain_run, batch, c_project, debug, gdb, master, run};
 use crate::supervisor::setup::sample;
 use crate::support::hosts::master_on;
 use crate::support::project::Project;
@@ -29,14 +29,14 @@ fn gdb_starts_at_the_crash_wherever_the_process_is() {
 #[test]
 fn an_expected_crash_of_an_earlier_command_is_not_the_failure() {
     let project = c_project("\"./p tick\"", "! exec s1 \"./p crash\"\nexpect output s1 contains done within 1s");
-    assert_in_order(&debug(&project, "--core core", &[]), &["p (pid 10100) on s1 has been idle"]);
+    assert_in_order(&debug(&project, "--gdb true", &[]), &["p (pid 10100) on s1 has been idle"]);
 }
 
 #[needs(cc, gdb, ptrace)]
 #[test]
 fn a_time_or_a_line_selects_the_state() {
     let project = c_project("\"./p crash\"", "wait 600ms\nwait 200ms\nkill s1\nwait 1s");
-    for (point, value) in sample(3, [("251ms", 1), ("249ms", 0), ("4", 2), ("5", 3), ("1.5s", 3)]) {
+    for (point, value) in sample(5, [("251ms", 1), ("249ms", 0), ("4", 2), ("5", 3), ("1.5s", 3)]) {
         assert_in_order(&gdb(&project, &format!("s1 --at {point}"), "print other"), &[&format!("$1 = {value}\n")]);
     }
 }
@@ -45,8 +45,11 @@ fn a_time_or_a_line_selects_the_state() {
 #[test]
 fn single_steps_change_nothing_that_the_program_can_see() {
     let project = c_project("\"./p fragile\"", "wait 1s\nlog s1");
-    let output = gdb(&project, "--at start", "break fragile; continue; stepi 700; bt; break spin; continue; next");
+    // The steps end at `dprintf`, which follows all that they could disturb.
+    let commands = "tbreak fragile; continue; tbreak dprintf; stepi 700; bt; break spin; continue; next";
+    let output = gdb(&project, "--at start", commands);
     assert_in_order(&output, &["// reads", "dprintf", "// has spun"]);
+    assert_same_as_plain_run(&project, &output);
 }
 
 #[needs(cc, gdb, ptrace)]
@@ -108,9 +111,7 @@ fn time_in_the_debugger_does_not_count_towards_the_step_limit() {
             .args(batch(&commands)))
     });
     assert_in_order(&output, &["slept", "$1 = 1"]);
-    let plain = run(&mut master(&project, "s.txt --trace-hash"));
-    let hash = plain.lines().find(|line| line.starts_with("trace hash: ")).unwrap();
-    assert!(output.contains(hash) && !output.contains("differs from"), "{output}\n{plain}");
+    assert_same_as_plain_run(&project, &output);
 }
 
 #[needs(cc, gdb, ptrace)]
@@ -147,8 +148,11 @@ fn a_default_container_lacks_only_going_backwards() {
 #[needs(sed, gdb, ptrace)]
 #[test]
 fn a_maelstrom_program_can_be_stopped_before_init() {
-    let project = Project::with_script("run \"sh echo.sh\"\ncluster servers=2\nwait 100ms\n");
-    std::fs::copy("tests/maelstrom/echo.sh", project.join("echo.sh")).unwrap();
+    let project = Project::with_script("run \"sed -u -f init.sed\"\ncluster servers=2\nwait 100ms\n");
+    project.write(
+        "init.sed",
+        r#"/"init"/!d; s/lockstep/x/; s/dest/src/; s/src/dest/; s/msg_id/in_reply_to/; s/"init/&_ok/"#,
+    );
     let output = gdb(&project, "s2 --at start", "set breakpoint pending on; break write; continue; x/s $rsi");
     assert_in_order(&output, &["init_ok", "on s2 starts"]);
 }

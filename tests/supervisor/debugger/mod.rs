@@ -1,10 +1,12 @@
-//! Tests `master debug` with the real gdb. Each session also checks that the trace hash is that of a plain run.
+//! Tests `master debug` with the real gdb. Each session also checks that it has not changed the run.
 
 mod backwards;
 mod forwards;
 mod tools;
 
 use std::process::{Command, Output};
+
+use test_series::one_of;
 
 use crate::support::binary::{Run, master_in};
 use crate::support::project::Project;
@@ -34,10 +36,19 @@ fn master(project: &Project, words: &str) -> Command {
 /// Returns standard output, followed by standard error.
 fn debug(project: &Project, options: &str, arguments: &[&str]) -> String {
     let output = run(master(project, &format!("debug s.txt --trace-hash {options}")).args(arguments));
+    assert!(output.contains("trace hash: ") && !output.contains("differs from"), "{output}");
+    // `master` has compared the session with a run of its own, so only CI adds a plain run for every session.
+    if one_of(2) == 1 {
+        assert_same_as_plain_run(project, &output);
+    }
+    output
+}
+
+#[track_caller]
+fn assert_same_as_plain_run(project: &Project, output: &str) {
     let plain = run(&mut master(project, "s.txt --trace-hash"));
     let hash = plain.lines().find(|line| line.starts_with("trace hash: ")).unwrap();
     assert!(output.contains(hash) && !output.contains("differs from"), "{output}\n{plain}");
-    output
 }
 
 fn gdb(project: &Project, options: &str, commands: &str) -> String {

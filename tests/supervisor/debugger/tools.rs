@@ -32,7 +32,7 @@ fn a_core_file_has_each_thread_once_and_outlives_the_node() {
 fn a_shell_has_a_copy_of_the_files_before_and_after_a_power_loss() {
     let lines = "exec s1 \"sh -c 'echo t > /tmp/own'\"\ncrash s1\nrestart s1\nexec s1 \"cat {data}/file\"";
     let project = c_project("\"./p recover {data}/file\"", lines);
-    for (line, content) in sample(2, [(4, "su"), (6, "ssu"), (5, "s")]) {
+    for (line, content) in sample(3, [(5, "s"), (4, "su"), (6, "ssu")]) {
         let output =
             debug(&project, &format!("s1 --at {line} --shell -- -c"), &["cat data/file tmp/own; ls tmp; rm data/file"]);
         assert!(output.starts_with(&format!("{content}t\nown\nstopped: ")), "{output}");
