@@ -11,6 +11,10 @@ use super::setup::{IDLE_SERVER, sample};
 use crate::support::binary::{Run, golden, master_in};
 use crate::support::hosts::master_on;
 use crate::support::project::{Project, quoted};
+use crate::support::sampling::staggered;
+
+/// In the C locale, each process of coreutils saves about 70 syscalls.
+const RUN: &str = "run \"sleep 1000\" env=LC_ALL=C";
 
 /// Creates the directory `$1`, the file `$1.file` and the link `$1.link`.
 const PREPARE: &str = "mkdir -p $1/a/b/c/d/e $1/empty; echo one > $1/top; echo two > $1/a/b/c/d/e/deep; \
@@ -68,7 +72,7 @@ impl Entries {
         let work = self.work.path();
         fs::write(work.join("lines.sh"), lines).unwrap();
         let script = format!(
-            "{IDLE_SERVER}exec s1 \"sh {options} lines.sh {} {{data}}\" within 60s\n",
+            "{RUN} network=ip\ncluster servers=1\nexec s1 \"sh {options} lines.sh {} {{data}}\" within 60s\n",
             self.directory.path().display()
         );
         let mut master = host.map_or_else(|| master_in(work), |host| master_on(host, work));
@@ -99,12 +103,11 @@ fn programs_see_the_real_types() {
 
 #[needs(grep, xargs, find, cc, tar, ptrace)]
 #[test]
-#[ignore = "slow"]
 fn a_removed_tree_stays_on_the_host() {
     let entries = Entries::new("/tmp");
     let original = entries.on_host(DESCRIBE);
-    for host in [None, Some("docker")] {
-        for line in REMOVERS {
+    for host in sample(2, [None, Some("docker")]) {
+        for line in sample(REMOVERS.len(), REMOVERS) {
             entries.in_node(host, "virtual", "-e", line);
             assert_eq!(entries.on_host(DESCRIBE), original, "{host:?}: {line}");
         }
@@ -209,10 +212,12 @@ fn a_copied_link_in_the_copy_of_the_project_leads_to_a_copy() {
     let targets = Vec::from_iter(sample(3, TARGETS.split(' '))).join(" ");
     project.write("copy.sh", COPIERS.replace("TARGETS", &targets));
     let original = in_project(DESCRIBE);
-    let script = "run \"sleep 1000\" network=localhost\ncluster servers=1\nexec s1 \"sh -e copy.sh ./.seed {data}\"\n\
-                  exec s1 \"sync\"\ncrash s1\nrestart s1\nexec s1 \"grep -q changed own-r/top\"\n";
+    let script = format!(
+        "{RUN} network=localhost\ncluster servers=1\nexec s1 \"sh -e copy.sh ./.seed {{data}}\"\n\
+         exec s1 \"sync\"\ncrash s1\nrestart s1\nexec s1 \"grep -q changed own-r/top\"\n"
+    );
     for mut master in sample(2, [master_in(project.path()), master_on("docker", project.path())]) {
-        let output = Run::begin(&mut master, script).end();
+        let output = Run::begin(&mut master, script.as_str()).end();
         assert!(output.status.success(), "{}", golden(&output));
         assert_eq!(in_project(DESCRIBE), original);
     }
@@ -239,11 +244,13 @@ fn shell_in(directory: &Path, lines: &str) -> String {
 fn assert_originals_survive(host: Option<&str>, time: &str, folder: &str, kinds: &[&str]) {
     let project = Project::new();
     let describe = "find . | sort; cat top .hidden/top";
-    let mut script = vec![format!("run \"sleep 1000\" network=ip folder={folder}\ncluster servers=1\n")];
+    let mut script = vec![format!("{RUN} network=ip folder={folder}\ncluster servers=1\n")];
     let mut originals = Vec::new();
     let cases = OPERATIONS.iter().flat_map(|operation| kinds.iter().map(move |kind| (operation, kind)));
-    // The sample has every second operation, each with the next kind.
-    for (number, (operation, kind)) in sample(2 * kinds.len() + 1, cases).enumerate() {
+    // The samples of two hosts together have every second operation, each with the next kind.
+    let step = 2 * kinds.len() + 1;
+    let shift = if host.is_some() { step } else { 0 };
+    for (number, (operation, kind)) in staggered(cases, 2 * step, shift).into_iter().enumerate() {
         // With an empty `IFS`, the paths in variables need no quotes.
         project.write(format!("{number}.sh"), format!("IFS=\n{operation}"));
         let (parent, prefix) = kind.rsplit_once('/').unwrap();
@@ -283,7 +290,7 @@ fn a_crash_undoes_copies_and_removals_of_shared_entries_but_keeps_output() {
     let project = Project::new();
     project.shell("mkdir -p .seed/a .out; echo one | tee f .seed/a/top; ln -s ../f .seed/relative");
     let script = format!(
-        r#"run "sleep 1000" network=ip folder={{copy}}
+        r#"{RUN} network=ip folder={{copy}}
 cluster servers=1
 exec s1 "sh -ec 'ln -s \"$0\"/.out logs; echo result > logs/r; cp -r .seed db; sync' {}"
 exec s1 "sh -ec 'echo new > db/wal; cp -r db checkpoint; sync .; rm -r .seed/*; test ! -e .seed/a'"

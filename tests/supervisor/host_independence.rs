@@ -54,15 +54,15 @@ fn the_user_is_the_same_whoever_runs_master() {
         let script = format!("run \"sleep 9\" network=ip {options}\ncluster servers=1\nexec s1 \"sh probe.sh\"\n");
         output_after(launch, directory.path(), &script)
     };
-    let users = ["user=db", "user=root", "user=nobody"].map(|options| (options, identity("exec", options)));
-    for (options, expected) in sample(3, &users) {
-        let output = output_after(AS_OTHER_USER, directory.path(), &probe(options));
+    for user in sample(3, ["db", "root", "nobody"]) {
+        let options = format!("user={user}");
+        let expected = identity("exec", &options);
+        assert_output!(format!("identity_of_{user}"), expected);
+        let output = output_after(AS_OTHER_USER, directory.path(), &probe(&options));
         assert_eq!(output, format!("{expected}ready\n{expected}"));
     }
-    let named = users.map(|(options, output)| format!("{options}\n{output}"));
-    assert_output!(named.join("\n"));
     directory.write("probe.sh", "id -u");
-    assert_ne!(identity("exec", ""), identity(AS_OTHER_USER, ""));
+    assert_eq!(identity(AS_OTHER_USER, ""), "4321\n");
 }
 
 #[needs(xargs, grep, namespaces, ptrace, root, setpriv)]

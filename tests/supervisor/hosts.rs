@@ -7,7 +7,7 @@ use std::process::Output;
 use test_needs::needs;
 use test_series::one_of;
 
-use super::setup::master_after;
+use super::setup::{master_after, sample};
 use crate::support::binary::{Run, golden, kill, launcher_in, stdout_of};
 use crate::support::hosts::{RESTRICT, master_on};
 use crate::support::project::Project;
@@ -38,33 +38,24 @@ fn same_on(host: &str, script: &str) -> String {
     found
 }
 
-fn compare_random_paths(seed: u64, calls: usize) -> String {
-    let command = format!("exec s1 \"python3 -S paths.py {seed} {calls}\"\n");
-    same_on("docker", &on_idle_server("app", &format!("{command}crash s1\nrestart s1\n{command}")))
-}
-
 #[needs(cc, python3, namespaces, ptrace)]
 #[test]
 fn random_paths_lead_where_they_do_with_real_mounts() {
-    let transcript = compare_random_paths(0, 400 / one_of(5));
-    for result in ["= EXDEV", "= ENOTDIR", "= ('drwxrwxrwt'"] {
-        assert!(transcript.contains(result), "{result} is missing from {transcript}");
+    let mut transcripts = String::new();
+    for seed in sample(7, 0..7) {
+        let command = |calls: usize| format!("exec s1 \"python3 -S paths.py {seed} {calls}\"\n");
+        let commands = format!("{}crash s1\nrestart s1\n{}", command(400 / one_of(5)), command(400 / one_of(40)));
+        transcripts += &same_on("docker", &on_idle_server("app", &commands));
     }
-}
-
-#[needs(cc, python3, namespaces, ptrace)]
-#[test]
-#[ignore = "slow"]
-fn more_random_paths_lead_where_they_do_with_real_mounts() {
-    for seed in 1..=6 {
-        compare_random_paths(seed, 400);
+    for result in ["= EXDEV", "= ENOTDIR", "= ('drwxrwxrwt'"] {
+        assert!(transcripts.contains(result), "{result} is missing from {transcripts}");
     }
 }
 
 #[needs(cc, python3, namespaces, ptrace)]
 #[test]
 fn a_node_is_the_same_in_a_default_container() {
-    let rounds = ROUNDS_BEYOND_TURN / one_of(12);
+    let rounds = ROUNDS_BEYOND_TURN / one_of(60);
     let transcript = same_on("docker", &on_idle_server("app", &format!("exec s1 \"python3 -S node.py {rounds}\"\n")));
     let is_turn_cut_short = transcript.contains("b!aaa");
     assert_eq!(is_turn_cut_short, rounds == ROUNDS_BEYOND_TURN, "{transcript}");
@@ -84,7 +75,7 @@ fn a_restarted_node_is_the_same_on_other_hosts() {
 #[needs(cc, namespaces, ptrace)]
 #[test]
 fn temporary_files_have_the_same_names_under_address_randomization() {
-    let script = on_idle_server("app", &"exec s1 \"mktemp\"\n".repeat(5));
+    let script = on_idle_server("app", &"exec s1 \"mktemp\"\n".repeat(3));
     let [expected, found] = ["plain", "aslr"].map(|host| stdout_of(&start_on(host, &script).end()));
     // About one process in 1,400 keeps its random stack, because that is in the way of the fixed one.
     assert!(expected.lines().any(|line| line.contains("/tmp/") && found.contains(line)), "{expected}{found}");

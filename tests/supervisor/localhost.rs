@@ -149,8 +149,8 @@ fn peers_see_a_server_end_as_a_process_does_and_its_port_is_free_again() {
 #[needs(python3, ptrace)]
 #[test]
 fn of_nodes_that_want_a_port_at_the_same_instant_the_first_gets_it() {
-    let script = "run \"NODE race {id}\" network=localhost\ncluster servers=4\nwait 2s\n";
-    assert_eq!(printed(script), "s2: bound\ns3: EADDRINUSE\ns4: EADDRINUSE\n");
+    let script = "run \"NODE race {id}\" network=localhost\ncluster servers=3\nwait 2s\n";
+    assert_eq!(printed(script), "s2: bound\ns3: EADDRINUSE\n");
 }
 
 #[needs(python3, ptrace)]

@@ -7,9 +7,10 @@ use crate::support::binary::golden;
 use crate::support::compiler::compiled_from;
 use crate::support::project::Project;
 
-const IDLE: &str = "run \"sleep 1000\" network=ip\ncluster servers=1\n";
+/// In the C locale, each process of coreutils saves about 70 syscalls.
+const IDLE: &str = "run \"sleep 1000\" network=ip env=LC_ALL=C\ncluster servers=1\n";
 /// Each line that is typed at these servers is a shell command, in which `$1` is the server's number.
-const SHELLS: &str = "run \"sh shell.sh {id}\" network=ip console=terminal\ncluster servers=2\n";
+const SHELLS: &str = "run \"sh shell.sh {id}\" network=ip console=terminal env=LC_ALL=C\ncluster servers=2\n";
 const BANNER: &str = r#"printf 'Assertion output will be sent to: "%s"\n\n' "$ANTITHESIS_SDK_LOCAL_OUTPUT""#;
 
 fn shell_project() -> Project {
@@ -33,14 +34,24 @@ fn check_ends(project: &Project, start: &str, step: usize, rows: &[(&str, i32)])
     }
 }
 
-/// Checks a server that copies the file `line` to the file of assertions, and then sleeps.
-fn check_buffered_writer(project: &Project, command: &str) {
-    let start = format!("run \"{command}\" network=ip");
-    for (condition, code) in [("true", 0), ("false", 1)] {
-        project.write("line", assertion(condition));
-        check(project, &[], &format!("{start}\ncluster servers=1\nwait 2s\ncrash s1\n"), code);
+/// Checks that a script passes with a warning, which `--deny-warnings` turns into a failure.
+#[track_caller]
+fn check_warning(script: &str) {
+    for (options, code) in sample(2, [(&[][..], 0), (&["--deny-warnings"], 1)]) {
+        let output = check(&shell_project(), options, script, code);
+        assert!(output.contains("warning: "), "{script}\n{output}");
     }
-    check(project, &[], &format!("{start} console=terminal\ncluster servers=1\nwait 2s\n"), 1);
+}
+
+/// Checks every `step`-th case of a server that copies the file `line` to the file of assertions, and then sleeps.
+fn check_buffered_writer(project: &Project, command: &str, step: usize) {
+    let cases = [("", "false", "crash s1", 1), ("", "true", "crash s1", 0), ("console=terminal", "false", "", 1)];
+    for (option, condition, end, code) in sample(step, cases) {
+        project.write("line", assertion(condition));
+        let script = format!("run \"{command}\" network=ip {option}\ncluster servers=1\nwait 2s\n{end}\n");
+        let output = check(project, &[], &script, code);
+        assert_eq!(output.contains("NaN"), code == 1, "{output}");
+    }
 }
 
 fn assertion(condition: &str) -> String {
@@ -59,17 +70,20 @@ fn an_assertion_is_true_as_in_python_or_else_undecided() {
         (&["\"false\"", "False"], 5),
     ];
     let project = shell_project();
-    let script = format!("{IDLE}exec s1 \"sh -c 'cat line > $ANTITHESIS_SDK_LOCAL_OUTPUT'\"\nkill s1\nrestart s1\n");
-    for (conditions, code) in conditions {
-        for condition in sample(8, conditions) {
-            project.write("line", assertion(condition));
-            check(&project, &[], &script, code);
+    let copy = format!("{IDLE}exec s1 \"sh -c 'cat line > $ANTITHESIS_SDK_LOCAL_OUTPUT'\"\n");
+    for end in sample(2, ["", "kill s1\nrestart s1\n"]) {
+        let script = format!("{copy}{end}");
+        for (conditions, code) in conditions {
+            for condition in sample(8, conditions) {
+                project.write("line", assertion(condition));
+                check(&project, &[], &script, code);
+            }
         }
+        project.write("line", &assertion("true")[..30]);
+        check(&project, &[], &script, 5);
     }
-    project.write("line", &assertion("true")[..30]);
-    check(&project, &[], &script, 5);
     project.write("line", "");
-    assert!(check(&project, &[], &script, 0).contains("wrote nothing"));
+    assert!(check(&project, &[], &format!("{copy}kill s1\nrestart s1\n"), 0).contains("wrote nothing"));
 }
 
 #[needs(ptrace, cc)]
@@ -85,7 +99,7 @@ int main(void) {
     pause();
 }"#;
     project.install("p", &compiled_from("cc p.c", &[("p.c", source)]));
-    check_buffered_writer(&project, "./p");
+    check_buffered_writer(&project, "./p", 2);
 }
 
 #[needs(ptrace, perl)]
@@ -93,7 +107,7 @@ int main(void) {
 fn a_runtime_that_calls_isatty_flushes_each_assertion() {
     let project = shell_project();
     project.write("p.pl", "open I, 'line'; open O, '>>', $ENV{ANTITHESIS_SDK_LOCAL_OUTPUT}; print O <I>; sleep 99");
-    check_buffered_writer(&project, "perl p.pl");
+    check_buffered_writer(&project, "perl p.pl", 3);
 }
 
 #[needs(namespaces, tun)]
@@ -112,7 +126,7 @@ fn the_banner_of_the_sdk_is_no_response() {
     project.write("b.sh", format!("test $ANTITHESIS_OUTPUT_DIR && {BANNER}; exec \"$@\""));
     let reply = r#"s/"src"/"to"/; s/"dest"/"src"/; s/"to"/"dest"/; s/msg_id/in_reply_to/; s/"type":"[a-z]*/&_ok/"#;
     project.write("echo.sed", format!("{reply}; s/lockstep/ignored/"));
-    let (echo, workload) = ("sh b.sh sed -uf echo.sed", "cluster servers=1\nworkload echo time=1s\n");
+    let (echo, workload) = ("sh b.sh sed -uf echo.sed", "cluster servers=1\nworkload echo time=300ms\n");
     check(&project, &[], &format!("run \"{echo}\"\n{workload}"), 0);
     check(&project, &[], &format!("run \"sleep 1000\" network=ip adapter=\"{echo}\"\n{workload}"), 0);
     let commands = r#"read="sh b.sh cat {data}/{key}" write="sh -c 'echo {value} > {data}/{key}'""#;
@@ -144,7 +158,7 @@ fn a_snapshot_needs_state_or_output() {
     check_ends(
         &project,
         SHELLS,
-        2,
+        3,
         &[("all: sleep 1; echo a\nsnapshot a", 5), ("all: true\nsnapshot a", 0), ("s1: echo a\nsnapshot a", 0)],
     );
     check_ends(
@@ -166,19 +180,19 @@ fn equal_outputs_are_whole_responses() {
     check_ends(
         &shell_project(),
         SHELLS,
-        3,
+        5,
         &[
             ("all: true\nexpect outputs equal", 5),
             ("all: echo Unknown command; echo Type help\nexpect outputs equal", 5),
             ("all: sleep 0.1; echo $1\nexpect outputs equal", 5),
             ("all: sleep 0.1; echo $1\nexpect outputs equal within 1s", 1),
             ("all: sleep 0.$1; echo a\nexpect outputs equal within 1s", 0),
-            ("all: echo a\nexpect outputs equal\nall: echo $1", 0),
             ("all: echo a; sleep $1; echo b\nexpect outputs equal", 0),
+            ("all: echo a\nexpect outputs equal\nall: echo $1", 0),
             ("all: echo a; (sleep 0.5; echo $1) &\nexpect outputs equal\nwait 5s", 0),
             ("all: echo a; (sleep 3; echo $1) &\nexpect outputs equal\nwait 5s", 0),
-            ("all: echo a; sleep 2; echo $1\nexpect outputs equal", 5),
             ("all: echo a\nexpect outputs equal s1", 1),
+            ("all: echo a; sleep 2; echo $1\nexpect outputs equal", 5),
         ],
     );
 }
@@ -255,9 +269,7 @@ fn a_command_that_never_ran_is_no_expected_failure() {
 #[needs(ptrace)]
 #[test]
 fn agreement_is_not_ignored_silently() {
-    let script = "run \"sleep 1000\" agreement consensus network=ip\ncluster servers=1\nexpect alive s1\n";
-    check(&shell_project(), &[], script, 0);
-    check(&shell_project(), &["--deny-warnings"], script, 1);
+    check_warning("run \"sleep 1000\" agreement consensus network=ip\ncluster servers=1\nexpect alive s1\n");
 }
 
 #[needs(ptrace)]
@@ -266,13 +278,9 @@ fn doubtful_passes_on_consoles_are_warnings() {
     let cases =
         ["all: echo a; (sleep 0.5; echo $1) &\nexpect outputs equal\nwait 5s", "s1: kill -SEGV $$\nexpect exit s1"];
     for lines in sample(2, cases) {
-        let script = format!("{SHELLS}{lines}\n");
-        check(&shell_project(), &[], &script, 0);
-        check(&shell_project(), &["--deny-warnings"], &script, 1);
+        check_warning(&format!("{SHELLS}{lines}\n"));
     }
-    let silent = "run \"sleep 9\" network=ip\ncluster servers=1\nexpect not output s1 contains PANIC\n";
-    check(&shell_project(), &[], silent, 0);
-    check(&shell_project(), &["--deny-warnings"], silent, 1);
+    check_warning("run \"sleep 9\" network=ip\ncluster servers=1\nexpect not output s1 contains PANIC\n");
 }
 
 #[test]
@@ -306,7 +314,7 @@ fn a_get_does_not_pass_because_of_quotes() {
 fn a_negation_does_not_pass_because_of_quotes_or_a_missing_program() {
     check_ends(
         &shell_project(),
-        SHELLS,
+        &SHELLS.replace("servers=2", "servers=1"),
         3,
         &[
             ("expect not exec s1 \"echo red\" == 'red'", 5),
@@ -394,7 +402,6 @@ fn a_crash_during_a_shutdown_fails_the_run() {
 
 #[needs(namespaces, tun)]
 #[test]
-#[ignore = "slow"]
 fn a_crash_during_a_shutdown_fails_a_run_in_real_time() {
     check_shutdowns("wall");
 }

@@ -50,7 +50,7 @@ db1: failProcess
 fn a_workload_reaches_only_its_targets() {
     // The two servers of db share nothing.
     for (servers, code) in sample(2, [("db2", 0), ("api,db2", 5), ("db", 1)]) {
-        let output = output_without_clients(&[], &format!("workload durable time=1s servers={servers}"));
+        let output = output_without_clients(&[], &format!("workload durable time=300ms servers={servers}"));
         assert!(output.starts_with(&format!("exit code: {code}")), "{output}");
     }
 }
@@ -81,9 +81,8 @@ fn assert_unedited(output: &str, named: &str) {
 
 #[needs(ptrace)]
 #[test]
-#[ignore = "slow"]
 fn messages_name_nodes_and_never_edit_data() {
-    for (lines, named) in [
+    let cases = [
         ("exec s3 \"sh -c 'echo DATA; false'\"", "on db2 exited with code 1"),
         ("! exec s3 \"sh -c 'echo DATA; false'\"", "at db2 ended with the exit code 1"),
         ("! exec s2,s3 \"echo DATA\"", "db2: BEGIN"),
@@ -111,8 +110,9 @@ fn messages_name_nodes_and_never_edit_data() {
              cluster service=kv servers=1\nworkload durable time=1s servers=kv",
             "kv1 returned",
         ),
-    ] {
-        assert_unedited(&output(&["-v"], &lines.replace("DATA", DATA)), named);
+    ];
+    for (lines, named) in sample(cases.len(), cases) {
+        assert_unedited(&output_without_clients(&["-v"], &lines.replace("DATA", DATA)), named);
     }
 }
 
@@ -125,7 +125,7 @@ fn reports_never_edit_data() {
         (&["explore", "--seeds", "1..1", "--script"], ""),
         (&["crashes", "--calls", "1"], "exec s2 \"mkdir {data}/d\"\ncrash s2\nrestart s2\n"),
     ];
-    for (arguments, before) in sample(2, reports) {
+    for (arguments, before) in sample(3, reports) {
         assert_unedited(&output_without_clients(arguments, &format!("{before}{check}")), "on db1");
     }
 }

@@ -4,6 +4,7 @@ import errno
 import socket
 import struct
 import sys
+import threading
 import time
 
 GROUP_V4, GROUP_V6 = "239.7.7.7", "ff02::77"
@@ -34,7 +35,7 @@ def sink():
         kept.append(listener.accept())
 
 
-def wait_for_failure(how):
+def wait_for_failure(how, results):
     line = socket.socket()
     if how == "keepalive":
         line.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
@@ -55,7 +56,17 @@ def wait_for_failure(how):
             line.send(b"x")
         line.recv(1)
     except OSError as error:
-        print(f"{how}: {errno.errorcode[error.errno]} after {time.monotonic() - start:.0f} s")
+        results[how] = f"{errno.errorcode[error.errno]} after {time.monotonic() - start:.0f} s"
+
+
+def wait_for_failures(*cases):
+    results = {}
+    threads = [threading.Thread(target=wait_for_failure, args=(how, results)) for how in cases]
+    for thread in threads:
+        thread.start()
+    for how, thread in zip(cases, threads):
+        thread.join()
+        print(f"{how}: {results[how]}")
 
 
 globals()[sys.argv[1]](*sys.argv[2:])

@@ -3,6 +3,7 @@
 use std::process::Command;
 
 use test_needs::needs;
+use test_series::one_of;
 
 use super::setup::sample;
 use crate::support::binary::{Run, golden, master_in};
@@ -51,19 +52,25 @@ fn assert_once(output: &str, parts: &[&str]) {
 #[test]
 fn everything_before_the_loop_happens_once_and_records_are_equal() {
     let edits = "mkdir d && echo new >> d/f; echo new >> log; sed -i s/1/11/ state; cp -p log d; ln d/f d/g";
+    // Finding the loop takes a second of CPU time, so only CI meets it again and compares two records.
+    let has_all_cases = one_of(2) == 1;
+    let later_loop = if has_all_cases { "kill s2\nrestart s2\nexec s2 \"./counter\"\n" } else { "" };
     let project = project_with(&format!(
         "run \"sh -c 'echo up; exec sleep 1000'\" network=ip\ncluster servers=2\n\
          exec s1 \"sh -c 'mkdir /tmp/d {{data}}/d {{data}}.d && echo created'\"\nexec s2 \"false\"\n\
-         exec s2 \"sh -c '{edits}'\"\ncrash s1\nrestart s1\n{SPIN}kill s2\nrestart s2\nexec s2 \"./counter\"\n"
+         exec s2 \"sh -c '{edits}'\"\ncrash s1\nrestart s1\n{SPIN}{later_loop}"
     ));
-    for record in ["a", "b"] {
+    for record in sample(2, ["a", "b"]) {
         project.shell("rm -rf d; echo old > log; echo 1 > state");
         let output = golden(&project.run_line(&format!("--out {record} s.txt")));
         assert_once(&output, &["exit code: 1\n", "created\n", "failed: "]);
         assert!(!output.contains("may not repeat"), "{output}");
         assert_eq!(project.shell("test ! -e a/nodes/changed-files; cat d/f log state"), "new\nold\nnew\n11\n");
     }
-    assert_eq!(project.shell("diff -r a b; cat a/nodes/s1/log"), "up\nup\n");
+    if has_all_cases {
+        project.shell("diff -r a b");
+    }
+    assert_eq!(project.shell("cat a/nodes/s1/log"), "up\nup\n");
     assert_once(&project.shell("cat a/nodes/spin-loops.json"), &["finder"]);
     golden(&project.run_line("--out a --force"));
     project.shell("test ! -e a/nodes/spin-loops.json");

@@ -12,19 +12,20 @@ const PROGRAM: &str =
 
 #[needs(grep, namespaces, ptrace)]
 #[test]
-#[ignore = "slow"]
 fn an_option_is_neither_lost_nor_gained() {
     let unsynced_name = "exec s1 \"sh -c 'echo > {data}/f; sync {data}/f'\"\ncrash s1\nrestart s1\n";
+    let loses_name = format!("{unsynced_name}exec s1 \"test ! -e {{data}}/f\"");
     // Each option has commands that pass only if s1 has it.
-    for (option, check) in [
-        ("disk=posix", &*format!("{unsynced_name}exec s1 \"test ! -e {{data}}/f\"")),
+    let cases = [
         ("env=A=chosen", "exec s1 \"grep chosen /tmp/seen\""),
+        ("disk=posix", &loses_name),
         ("folder=/usr", "exec s1 \"grep -x /usr /tmp/seen\""),
         ("user=chosen", "expect exec s1 \"id -un\" == chosen"),
         ("names=db{id}", "exec s1 \"grep -w db1 /etc/hosts\""),
         ("console=terminal", "s1: printStore\nexec s1 \"grep printStore /tmp/typed\""),
-    ] {
-        for (first, second, code) in [(option, "", 0), ("", option, 1)] {
+    ];
+    for (option, check) in sample(cases.len(), cases) {
+        for (first, second, code) in sample(2, [(option, "", 0), ("", option, 1)]) {
             let script = format!(
                 "{PROGRAM} ready=up {first}\ncluster servers=1\n{PROGRAM} {second}\njoinServer 2\ncrash s1\nrestart s1\n{check}\n"
             );

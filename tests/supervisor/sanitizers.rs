@@ -112,8 +112,13 @@ fn a_report_from_any_process_is_a_warning() {
 fn a_race_in_a_server_that_keeps_running_is_shown() {
     let project = sanitized("thread");
     let script = "run \"./p race stay\" network=ip\ncluster servers=1\nwait 1s\n";
-    check(&project, "--deny-warnings", script, 1, &["ThreadSanitizer: data race", "sanitized.c:12 in reset_term"]);
-    check(&project, "", &format!("{script}exec s1 \"false\""), 1, &["Previous write of size 4"]);
+    let cases: [(_, _, &[&str]); 2] = [
+        ("--deny-warnings", "", &["ThreadSanitizer: data race", "sanitized.c:12 in reset_term"]),
+        ("", "exec s1 \"false\"", &["Previous write of size 4"]),
+    ];
+    for (arguments, end, parts) in sample(2, cases) {
+        check(&project, arguments, &format!("{script}{end}"), 1, parts);
+    }
 }
 
 #[needs(gcc, go, ptrace)]

@@ -27,15 +27,12 @@ fn blocking_calls_signals_and_epoll_behave_as_on_linux() {
 #[needs(python3, ptrace)]
 #[test]
 fn timers_find_a_dead_peer() {
-    let cases = ["keepalive", "user-timeout", "retransmission", "connect", "connect-timeout"];
-    let start = |(index, case)| {
-        format!("async a{index} = exec c1 \"python3 -S peers.py wait_for_failure {case}\" within 2000s\n")
-    };
-    let starts: String = cases.iter().enumerate().map(start).collect();
+    let cases = "keepalive user-timeout retransmission connect connect-timeout";
     // `wait` skips idle time, whereas `await` polls in each millisecond.
     let script = format!(
-        "run \"python3 -S peers.py sink\" port=80\ncluster servers=1 clients=1\n{starts}wait 1s\nkill s1\n\
-         wait 1000s\nawait a0\nawait a1\nawait a2\nawait a3\nawait a4\n"
+        "run \"python3 -S peers.py sink\" port=80\ncluster servers=1 clients=1\n\
+         async failures = exec c1 \"python3 -S peers.py wait_for_failures {cases}\" within 2000s\n\
+         wait 1s\nkill s1\nwait 1000s\nawait failures\n"
     );
     assert_output!(output_of(programs(), &script));
 }

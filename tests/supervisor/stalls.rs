@@ -12,10 +12,12 @@ use crate::support::compiler::compiled;
 use crate::support::messages::assert_output;
 use crate::support::project::Project;
 
+const RANDOM_SERVER: &str = "run \"sleep 1000\" network=ip threads=random\ncluster servers=1\n";
 const BANK: &str = include_str!("../../examples/races/bank.txt");
 /// The first seed that finds the overdraft with GCC on x86-64. Other code may need a longer search.
 const FAILING_SEED: usize = 8;
-const FAILING_SEED_WHEN_STRIPPED: usize = 20;
+/// The same for single runs with random stalls, without a search.
+const FAILING_SEED_WHEN_STRIPPED: usize = 3;
 
 /// The script that a search saves for [`bank`].
 static OVERDRAFT: LazyLock<String> = LazyLock::new(|| find_overdraft(&bank(), FAILING_SEED));
@@ -54,8 +56,20 @@ fn transcript_of_overdraft(directory: &Project, script: &str) -> String {
     transcript
 }
 
-fn transcript_of_finding(directory: &Project, first_seed: usize) -> String {
-    transcript_of_overdraft(directory, &find_overdraft(directory, first_seed))
+fn transcript_of_finding(directory: &Project) -> String {
+    transcript_of_overdraft(directory, &find_overdraft(directory, 1))
+}
+
+/// Returns the time and the script line of each stall in a run directory.
+fn recorded_stalls(directory: &Project, record: &str) -> Vec<(u64, String)> {
+    let trace = directory.read(format!("{record}/trace.jsonl"));
+    let events = trace.lines().map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap());
+    let stalls = events.filter(|event| event["kind"] == "stalled");
+    stalls.map(|event| (event["at"].as_u64().unwrap(), event["command"].as_str().unwrap().to_owned())).collect()
+}
+
+fn lines_of(stalls: &[(u64, String)]) -> String {
+    stalls.iter().map(|(_, command)| format!("{command}\n")).collect()
 }
 
 #[needs(ptrace, cc)]
@@ -104,17 +118,26 @@ fn stalls_need_no_fault_period_but_other_faults_do() {
     let (directory, script) = (bank(), BANK.replace("./bank", "./bank fixed").replace("nemesis for 1ms\n", ""));
     let output = search(&directory, &script, "1");
     assert!(output.starts_with("exit code: 0") && !output.contains("warning"), "{output}");
-    let output = run(&directory, &["explore", "--faults", "all,threads", "--seeds", "1", "--script"], &script);
-    assert!(output.starts_with("exit code: 5") && output.contains("checks nothing after the faults"), "{output}");
-    let output = search(&directory, "run \"sleep 1000\" network=ip\ncluster servers=1\n", "1");
-    assert!(output.starts_with("exit code: 5") && output.contains("checks nothing after the faults"), "{output}");
+    let without_checks = "run \"sleep 1000\" network=ip\ncluster servers=1\n";
+    for (faults, script) in sample(2, [("all,threads", &*script), ("threads", without_checks)]) {
+        let output = run(&directory, &["explore", "--faults", faults, "--seeds", "1", "--script"], script);
+        assert!(output.starts_with("exit code: 5") && output.contains("checks nothing after the faults"), "{output}");
+    }
 }
 
 #[needs(ptrace, cc)]
 #[test]
 fn stripped_program_has_stall_locations() {
     let directory = Project::with_program("bank", "cc -s -pthread examples/races/bank.c");
-    let transcript = transcript_of_finding(&directory, FAILING_SEED_WHEN_STRIPPED);
+    // A search would spend most of its time on shrinking, which does not depend on symbols.
+    let random = format!("{RANDOM_SERVER}expect exec s1 \"./bank\" == 30\n");
+    let overdraws = |seed: usize| {
+        run(&directory, &["--seed", &seed.to_string(), "--out", "record", "--force"], &random).contains("\"-40\"")
+    };
+    assert!((FAILING_SEED_WHEN_STRIPPED..100).any(overdraws));
+    let stalls = lines_of(&recorded_stalls(&directory, "record"));
+    let scripted = random.replace("threads=random\n", &format!("threads=scripted\n{stalls}"));
+    let transcript = transcript_of_overdraft(&directory, &scripted);
     assert!(transcript.contains(" in bank:0x"), "{transcript}");
 }
 
@@ -123,7 +146,7 @@ fn stripped_program_has_stall_locations() {
 #[ignore = "slow"]
 fn a_search_finds_a_gap_between_channel_operations_of_a_stripped_go_program() {
     let directory = Project::with_program("bank", "go -ldflags=-s tests/supervisor/stalls/bank.go");
-    let transcript = transcript_of_finding(&directory, 1);
+    let transcript = transcript_of_finding(&directory);
     assert!(transcript.contains(" in main.withdraw, before a "), "{transcript}");
 }
 
@@ -131,7 +154,7 @@ fn a_search_finds_a_gap_between_channel_operations_of_a_stripped_go_program() {
 #[test]
 #[ignore = "slow"]
 fn a_search_finds_a_gap_in_the_c_code_of_a_go_program() {
-    let transcript = transcript_of_finding(&Project::with_program("bank", "go tests/supervisor/stalls/bank_cgo.go"), 1);
+    let transcript = transcript_of_finding(&Project::with_program("bank", "go tests/supervisor/stalls/bank_cgo.go"));
     assert!(transcript.contains(" in withdraw, before pthread_mutex_"), "{transcript}");
 }
 
@@ -170,15 +193,16 @@ exec s1 "sh -c 'exec ./bank'"
 #[test]
 fn random_stalls_repeat_and_leave_a_correct_program_correct() {
     let directory = Project::with_program("neighbours", "cc -O1 -pthread tests/supervisor/stalls/neighbours.c -ldl");
-    let script = "run \"sleep 1000\" network=ip threads=random\ncluster servers=1\nexec s1 \"./neighbours\"\n";
+    let script = format!("{RANDOM_SERVER}exec s1 \"./neighbours\"\n");
     let mut has_stalled_at_lock = false;
-    for seed in 1..=6 {
-        let [first, second] = [(); 2].map(|()| run(&directory, &["-v", "--seed", &seed.to_string()], script));
+    // With GCC on x86-64, the first of these seeds has the shortest run that stalls at the lock.
+    for (index, seed) in ["5", "1", "2", "3", "4", "6"].into_iter().enumerate() {
+        let [first, second] = [(); 2].map(|()| run(&directory, &["-v", "--seed", seed], &script));
         assert!(first.starts_with("exit code: 0") && first.contains("| 2000 3\n"), "{first}");
         assert_eq!(first, second);
         has_stalled_at_lock |= first.contains(" in add, before pthread_mutex_");
         // Which seeds stall there depends on the compiler, so the sample cannot be fixed.
-        if has_stalled_at_lock && seed >= 6 / one_of(6) {
+        if has_stalled_at_lock && index + 1 >= 6 / one_of(6) {
             break;
         }
     }
@@ -191,19 +215,17 @@ fn recorded_stalls_repeat_a_run_whose_node_starts_several_times_at_one_instant()
     let directory = Project::new();
     let start = "run \"sh -c 'while cat /etc/passwd; do sleep 1; done >/dev/null'\" network=ip";
     let restarts = 6 / one_of(3);
-    let rest = format!("cluster servers=1\n{}wait 3s\n", "kill s1\nrestart s1\n".repeat(restarts));
+    let seconds = 3 / one_of(3);
+    let rest = format!("cluster servers=1\n{}wait {seconds}s\n", "kill s1\nrestart s1\n".repeat(restarts));
     let stalls_of = |name: &str, seed: &str, options: &str| -> Vec<(u64, String)> {
         let output = run(&directory, &["--seed", seed, "--out", name], &format!("{start} {options}{rest}"));
         assert!(output.starts_with("exit code: 0") && !output.contains("warning"), "{output}");
-        let trace = fs::read_to_string(directory.join(name).join("trace.jsonl")).unwrap();
-        let events = trace.lines().map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap());
-        let stalls = events.filter(|event| event["kind"] == "stalled");
-        stalls.map(|event| (event["at"].as_u64().unwrap(), event["command"].as_str().unwrap().to_owned())).collect()
+        recorded_stalls(&directory, name)
     };
     let mut later = 0;
     for seed in sample(4, ["1", "2", "3", "4"]) {
         let random = stalls_of(&format!("random-{seed}"), seed, "threads=random\n");
-        let lines: String = random.iter().map(|(_, command)| format!("{command}\n")).collect();
+        let lines = lines_of(&random);
         assert_eq!(stalls_of(&format!("scripted-{seed}"), seed, &format!("threads=scripted\n{lines}")), random);
         later += lines.matches(&format!(" incarnation {restarts}")).count();
     }
@@ -227,7 +249,7 @@ exec s1 \"./neighbours\"
 #[needs(ptrace, python3)]
 #[test]
 fn a_run_of_a_maelstrom_program_with_stalls_can_be_replayed() {
-    let program = "import json, os, sys
+    let program = "import json, sys
 for line in sys.stdin:
     message = json.loads(line)
     body = message['body']
@@ -236,10 +258,10 @@ for line in sys.stdin:
 ";
     let directory = Project::new();
     directory.write("echo.py", program);
-    let script = "run \"python3 echo.py\" threads=scripted
+    let script = "run \"python3 -S echo.py\" threads=scripted
 stall n0 for 70ms at \"syscall read\" after 100ms
 nodes 1
-workload echo rate=20 time=1s
+workload echo rate=20 time=300ms
 ";
     let output = run(&directory, &["-v", "--out", "run"], script);
     assert!(output.starts_with("exit code: 0") && output.contains("~ n0 thread 1 held for 70 ms"), "{output}");
@@ -270,12 +292,13 @@ fn stalls_that_could_have_no_effect_are_refused() {
     assert_output!(outputs.join("\n"));
 }
 
-#[needs(ptrace, python3)]
+#[needs(ptrace)]
 #[test]
 fn a_program_that_accepts_lockstep_is_refused() {
-    let directory = Project::with_files(&[("register.py", include_str!("../../examples/register.py"))]);
-    let script = "run \"python3 register.py\"\njoinServer 0\nnemesis for 1ms\n";
-    let output = run(&directory, &[], &script.replace("py\"", "py\" threads=random"));
+    let node = format!("{}begin\nwhile take; do finish; done\n", include_str!("../nodes/speak.sh"));
+    let directory = Project::with_files(&[("node.sh", &node)]);
+    let script = "run \"sh node.sh\"\njoinServer 0\nnemesis for 1ms\n";
+    let output = run(&directory, &[], &script.replace(".sh\"", ".sh\" threads=random"));
     assert!(output.starts_with("exit code: 3") && output.contains("s0 cannot have stalls"), "{output}");
     let output = search(&directory, script, "1");
     assert!(output.starts_with("exit code: 2") && output.contains("s0 cannot have stalls"), "{output}");

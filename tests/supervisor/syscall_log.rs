@@ -26,8 +26,25 @@ fn show(directory: &Path, script: &str, options: &str) -> Output {
     Run::begin(master_in(directory).args(["show", "--syscalls"]).args(options.split(' ')), "").end()
 }
 
-/// Returns the log of a script, after checking that it repeats and does not change the run.
-fn checked_log(master: impl Fn(&Path) -> Command, directory: &Project, script: &str, code: i32) -> String {
+/// A further run with which a log is compared.
+#[derive(Clone, Copy)]
+enum Comparison {
+    /// It must have the same lines.
+    SecondLog,
+    /// It must have the same trace.
+    RunWithoutLog,
+}
+
+const BOTH: &[Comparison] = &[Comparison::SecondLog, Comparison::RunWithoutLog];
+
+/// Returns the log of a script, after these comparisons. CI always makes both.
+fn checked_log(
+    master: impl Fn(&Path) -> Command,
+    directory: &Project,
+    script: &str,
+    code: i32,
+    comparisons: &[Comparison],
+) -> String {
     directory.write("script.txt", script);
     let run = |words: &[&str]| {
         let output = Run::begin(master(directory.path()).args(words).args(["script.txt", "--trace-hash"]), "").end();
@@ -36,12 +53,20 @@ fn checked_log(master: impl Fn(&Path) -> Command, directory: &Project, script: &
         let hash = errors.lines().find(|line| line.starts_with("trace hash: ")).unwrap().to_owned();
         (hash, String::from_utf8(output.stdout).unwrap())
     };
-    let [(hash, log), (_, again)] = [(); 2].map(|()| run(&["show", "--syscalls"]));
-    assert_eq!(hash, run(&[]).0);
-    let [lines, lines_again] = [&log, &again].map(|log| Vec::from_iter(log.lines().filter(|line| repeats(line))));
+    let (hash, log) = run(&["show", "--syscalls"]);
+    for comparison in if one_of(2) == 1 { BOTH } else { comparisons } {
+        match comparison {
+            Comparison::SecondLog => assert_same_lines(&log, &run(&["show", "--syscalls"]).1),
+            Comparison::RunWithoutLog => assert_eq!(hash, run(&[]).0),
+        }
+    }
+    log
+}
+
+fn assert_same_lines(log: &str, again: &str) {
+    let [lines, lines_again] = [log, again].map(|log| Vec::from_iter(log.lines().filter(|line| repeats(line))));
     assert_eq!(lines.iter().zip(&lines_again).find(|(one, other)| one != other), None);
     assert_eq!(lines.len(), lines_again.len());
-    log
 }
 
 /// Returns whether a line must be in every log. On arm64 the dynamic loader aligns each library, and unmaps what is left
@@ -74,20 +99,20 @@ fn portable(log: &str) -> String {
 fn files_signals_and_exits_appear_as_the_program_sees_them() {
     let script =
         format!("{IDLE_SERVER}exec s1 \"./program files {{data}}\"\nexec s1 \"./program signals\" within 5s\n");
-    assert_output!(portable(&checked_log(master_in, &program(), &script, 0)));
+    assert_output!(portable(&checked_log(master_in, &program(), &script, 0, &[])));
 }
 
 #[needs(ptrace, cc, fixed_addresses)]
 #[test]
 fn peers_and_a_deadlock_appear_in_the_time_of_the_run() {
-    assert_output!(portable(&checked_log(master_in, &program(), REQUEST, 0)));
+    assert_output!(portable(&checked_log(master_in, &program(), REQUEST, 0, &[])));
 }
 
 #[needs(ptrace, cc)]
 #[test]
 fn a_maelstrom_node_is_logged_until_its_crash() {
     let script = "run \"./program maelstrom\"\ncluster servers=1\nwait 2s\n";
-    let log = portable(&checked_log(master_in, &program(), script, 3));
+    let log = portable(&checked_log(master_in, &program(), script, 3, &[]));
     assert_output!(log.split_inclusive('\n').filter(|line| line.contains(" s1 [")).collect::<String>());
 }
 
@@ -96,7 +121,7 @@ fn a_maelstrom_node_is_logged_until_its_crash() {
 fn a_power_loss_cuts_off_a_syscall() {
     let script = "run \"sh -c 'sleep 1; ./program files {data}'\" network=ip\ncluster servers=1\n\
                   crash s1 after 3 calls\nwait 2s\n";
-    let log = checked_log(master_in, &program(), script, 0);
+    let log = checked_log(master_in, &program(), script, 0, &[]);
     assert!(log.contains("/file>, 0x8, 1) = ? (never returned)") && !log.contains("fsync("), "{log}");
 }
 
@@ -104,7 +129,7 @@ fn a_power_loss_cuts_off_a_syscall() {
 #[test]
 fn threads_stalls_and_forks_run_as_without_the_log() {
     let directory = program();
-    let rounds = 200 / one_of(10);
+    let rounds = 200 / one_of(40);
     let script = |mode: &str| {
         format!(
             "run \"sleep 1000\" network=ip threads={mode}\ncluster servers=1\n\
@@ -113,7 +138,8 @@ fn threads_stalls_and_forks_run_as_without_the_log() {
     };
     let scripted = "scripted\nstall s1 for 5ms at \"syscall write\"\nstall s1 for 2ms at \"count\" hit 2";
     let modes = sample(2, [scripted, "random"]);
-    let logs: Vec<_> = modes.map(|mode| checked_log(master_in, &directory, &script(mode), 0)).collect();
+    let logs: Vec<_> =
+        modes.map(|mode| checked_log(master_in, &directory, &script(mode), 0, &[Comparison::RunWithoutLog])).collect();
     let log = &logs[0];
     assert_eq!(log.matches(", \"\", 0) = 0").count(), 3 * rounds);
     for part in ["\"\", 0) = 0 <0.005000>", "[\"echo\", \"replaced\"], ...) = 0"] {
@@ -127,7 +153,7 @@ fn threads_stalls_and_forks_run_as_without_the_log() {
 #[test]
 fn the_log_repeats_without_namespaces_and_with_random_addresses() {
     let script = format!("{REQUEST}exec s1 \"./program files /tmp\"\n");
-    let log = checked_log(|directory| master_on("docker", directory), &program(), &script, 0);
+    let log = checked_log(|directory| master_on("docker", directory), &program(), &script, 0, &[Comparison::SecondLog]);
     for part in ["futex(#1, FUTEX_WAIT", "fsync(3</tmp/file>) = 0", "<TCP:[s1:80->c1:"] {
         assert!(log.contains(part), "{part}: {log}");
     }
@@ -138,8 +164,13 @@ fn the_log_repeats_without_namespaces_and_with_random_addresses() {
 #[ignore = "slow"]
 fn go_runs_as_without_the_log() {
     let script = format!("{IDLE_SERVER}exec s1 \"sh -c 'sleep 1 | ./program'\" within 30s\n");
-    let log =
-        checked_log(master_in, &Project::with_program("program", "go tests/supervisor/blocked_read.go"), &script, 0);
+    let log = checked_log(
+        master_in,
+        &Project::with_program("program", "go tests/supervisor/blocked_read.go"),
+        &script,
+        0,
+        BOTH,
+    );
     assert!(log.contains("] epoll_pwait("), "{log}");
 }
 
@@ -151,7 +182,7 @@ fn etcd_runs_as_without_the_log() {
                   --listen-peer-urls http://{address}:2380 --initial-advertise-peer-urls http://{name}:2380 \
                   --listen-client-urls http://{address}:2379 --advertise-client-urls http://{name}:2379\" gateway=etcd\n\
                   cluster servers=3\nworkload lin-kv rate=20 time=2s\nwait 1s\npartition s1 | s2 s3\nwait 500ms\nheal\n";
-    let log = checked_log(master_in, &Project::new(), script, 0);
+    let log = checked_log(master_in, &Project::new(), script, 0, BOTH);
     assert!(log.contains("] fdatasync(") && log.contains("->s2:2380]>"));
 }
 

@@ -108,7 +108,8 @@ def directories():
 def order_of_processes():
     reader, writer = os.pipe()
     signal.signal(signal.SIGALRM, lambda *_: os.write(writer, b"!"))
-    for name, rounds in ((b"a", int(sys.argv[1])), (b"b", 15)):
+    busy_rounds = int(sys.argv[1])
+    for name, rounds in ((b"a", busy_rounds), (b"b", min(busy_rounds, 15))):
         if os.fork() == 0:
             signal.setitimer(signal.ITIMER_REAL, 0.001, 0.001)
             for count in range(rounds):
