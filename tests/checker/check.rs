@@ -26,7 +26,11 @@ fn recorded_history_passes_and_a_tampered_one_fails() {
     let folder = Project::new();
     let record = folder.join("record");
     let script = "scripts/consensus/a-leader-that-crashes-is-replaced.txt";
-    let run = Command::new(env!("CARGO_BIN_EXE_master")).args([script, "--out"]).arg(&record).output().unwrap();
+    let run = Command::new(env!("CARGO_BIN_EXE_master"))
+        .args([script, "--in-process", "--out"])
+        .arg(&record)
+        .output()
+        .unwrap();
     assert!(run.status.success());
     let judged = Command::new(env!("CARGO_BIN_EXE_master")).arg("check").arg(&record).output().unwrap();
     assert!(golden(&judged).contains("history.jsonl: holds: "), "{}", golden(&judged));
@@ -243,7 +247,7 @@ fn histories_from_other_tools_are_checked() {
             1,
         ),
     ];
-    for (what, history, options, code) in cases.into_iter().step_by(one_of(3)) {
+    for (what, history, options, code) in cases.into_iter().step_by(one_of(5)) {
         let output = output_of(&history, &options);
         assert!(output.starts_with(&format!("exit code: {code}\n")), "{what}: {output}");
     }

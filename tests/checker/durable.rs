@@ -5,6 +5,7 @@ use std::fs;
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
+use crate::support::in_memory::output_in_memory;
 use crate::support::messages::{assert_output, message};
 use crate::support::project::{Project, quoted};
 use crate::support::python::python_word;
@@ -31,7 +32,8 @@ fn writes_that_lying_disks_lose_are_listed() {
     let script = "protocol raft\ncluster servers=2\nwait 1s\nworkload durable rate=20 time=1s\nwait 300ms\ndisk all lie\n\
                   wait 800ms\ncrash all\nrestart all\n";
     assert_output!(assert_verdict(script, 1, &message("lost-writes", &[])));
-    assert_verdict(&script.replace("disk all lie\n", ""), 0, "durable: valid");
+    let honest = output_in_memory(&script.replace("disk all lie\n", ""));
+    assert!(honest.starts_with("exit code: 0\n") && honest.contains("durable: valid"), "{honest}");
 }
 
 #[test]

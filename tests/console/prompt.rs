@@ -13,6 +13,7 @@ use crate::support::messages::message;
 use crate::support::project::{Project, quoted};
 use crate::support::pseudo_terminal::PseudoTerminal;
 use crate::support::pseudo_terminal::seen::Seen;
+use crate::support::sampling::staggered;
 
 /// Types lines at the prompt of a terminal without a line editor. Returns the standard output and standard error of
 /// `master`, and its exit code. Both streams are pipes, so that they do not contain what the terminal shows.
@@ -89,7 +90,7 @@ fn pasted_lines_are_executed_one_by_one() {
 
 #[test]
 fn a_long_paste_with_editing_keys_is_executed_without_a_further_key() {
-    let mut seen = Seen::start("xterm", &Command::new(env!("CARGO_BIN_EXE_master")));
+    let mut seen = Seen::start("xterm", Command::new(env!("CARGO_BIN_EXE_master")).arg("--in-process"));
     seen.wait_for("> ");
     // The left arrow puts the `ö` into the middle of each value.
     let lines: Vec<_> = (0..50).map(|key| format!("put c1 k{key} ab\u{1b}[Dö\rget c1 k{key}\r")).collect();
@@ -105,7 +106,7 @@ fn a_long_paste_with_editing_keys_is_executed_without_a_further_key() {
 /// Ctrl-C drops the line, as in a shell, and the cluster stays.
 #[test]
 fn an_interruption_drops_the_line_that_is_typed_and_says_how_to_leave() {
-    for (last, code) in [("\u{3}", 130), ("\u{4}", 0), ("exit\r", 0), ("quit\r", 0)] {
+    for (last, code) in staggered([("\u{3}", 130), ("\u{4}", 0), ("exit\r", 0), ("quit\r", 0)], 4, 0) {
         let mut seen = Seen::start("xterm", &Command::new(env!("CARGO_BIN_EXE_master")));
         seen.wait_for("> ");
         for line in ["cluster servers=1 clients=1", "put c1 a 1"] {
@@ -220,13 +221,14 @@ fn a_terminal_shows_a_warning_once() {
     const WARNING: &str = "server 1 is already dead";
     let folder = Project::new();
     folder.write("a.txt", "cluster servers=1\nkill s1\nkill s1\n");
-    for (command, shown, written) in [
+    let cases = [
         ("master -v a.txt", 1, 0),
         ("master a.txt", 1, 0),
         ("master -v a.txt > out", 1, 1),
         ("master -v a.txt 2> out", 1, 1),
         ("master -v a.txt > out 2>&1", 0, 1),
-    ] {
+    ];
+    for (command, shown, written) in staggered(cases, 2, 0) {
         folder.write("out", "");
         let mut shell = Command::new("sh");
         let command = format!("{command}; echo the end");
@@ -461,9 +463,9 @@ fn a_saved_delay_does_not_change_the_lines_before_it() {
             "protocol raft\n{start}\nwait 1s\nlet old = leader\ndelay old * 2s\nexpect leader != old within 5s\n\
              when s2 dies: disk s2 slow 1s\nkill s2\nrestart s2\nwait 5s\nexit\n"
         );
-        assert_eq!(type_at_the_prompt(&["--out", &path("typed")], &lines).2, Some(0));
+        assert_eq!(type_at_the_prompt(&["--in-process", "--out", &path("typed")], &lines).2, Some(0));
         let mut master = Command::new(env!("CARGO_BIN_EXE_master"));
-        master.args(["--out", &path("read"), &path("typed/script.txt")]).output().expect("it ends");
+        master.args(["--in-process", "--out", &path("read"), &path("typed/script.txt")]).output().expect("it ends");
         let trace = |record: &str| fs::read_to_string(path(&format!("{record}/trace.jsonl"))).expect("a file");
         assert_eq!(trace("typed"), trace("read"));
     }
@@ -510,9 +512,9 @@ fn consensus_servers_that_join_one_by_one_behave_as_in_a_script() {
     let cases = [("raft", split, "exit\n"), ("multi-paxos", split, "exit\n"), ("raft", "", "\x04")];
     for (protocol, rest, end) in cases.into_iter().step_by(one_of(3)) {
         let script = format!("protocol {protocol}\n{joins}{rest}");
-        let (out, err, code) = type_at_the_prompt(&["-v"], &format!("{script}{end}"));
+        let (out, err, code) = type_at_the_prompt(&["-v", "--in-process"], &format!("{script}{end}"));
         assert_eq!(code, Some(0), "{err}");
-        assert_eq!(out, String::from_utf8_lossy(&Run::start(&["-v"], script).end().stdout));
+        assert_eq!(out, String::from_utf8_lossy(&Run::start(&["-v", "--in-process"], script).end().stdout));
     }
 }
 

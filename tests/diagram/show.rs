@@ -130,7 +130,11 @@ fn a_record_is_shown_as_its_run() {
     let folder = Project::new();
     let record = folder.join("record");
     let script = "scripts/consensus/a-leader-that-crashes-is-replaced.txt";
-    let run = Command::new(env!("CARGO_BIN_EXE_master")).args([script, "--out"]).arg(&record).output().unwrap();
+    let run = Command::new(env!("CARGO_BIN_EXE_master"))
+        .args([script, "--in-process", "--out"])
+        .arg(&record)
+        .output()
+        .unwrap();
     assert!(run.status.success());
     assert_eq!(output_of(&["show", record.to_str().unwrap()]), output_of(&["show", script]));
 }
@@ -198,7 +202,7 @@ fn oversized_svg_is_rejected() {
 fn planted_bugs_are_shown() {
     let mut scripts: Vec<_> = fs::read_dir("tests/planted").unwrap().map(|entry| entry.unwrap().path()).collect();
     scripts.sort();
-    let step = one_of(7);
+    let step = one_of(14);
     let verdicts = scripts.iter().step_by(step).map(|script| {
         let bug = script.file_stem().unwrap().to_str().unwrap();
         let output = output_of(&["show", script.to_str().unwrap(), "--plant", bug]);
@@ -218,7 +222,11 @@ fn planted_bugs_are_shown() {
 fn diagram_of(script: &str) -> Diagram {
     let folder = Project::new();
     let record = folder.join("record");
-    Run::start(&["--out", record.to_str().expect("UTF-8")], script).end();
+    let mut arguments = vec!["--out", record.to_str().expect("UTF-8")];
+    if !script.starts_with("run ") {
+        arguments.push("--in-process");
+    }
+    Run::start(&arguments, script).end();
     read_diagram(&fs::read(record.join("trace.jsonl")).expect("a trace")[..]).expect("a trace")
 }
 
@@ -311,7 +319,7 @@ fn the_missed_write_of_a_command_is_found_by_its_words() {
         (r#"exec s1 "sh -c 'echo red' get size" == blue"#, false),
         (r#"not exec s1 "sh -c 'echo blue' get color" == blue"#, false),
     ];
-    for (expectation, is_missed) in cases.into_iter().step_by(one_of(2)) {
+    for (expectation, is_missed) in cases.into_iter().step_by(one_of(4)) {
         let script = "run \"sleep 9\" network=ip\ncluster servers=1\nexec s1 \"true put color blue\"\n";
         let diagram = diagram_of(&format!("{script}expect {expectation}\n"));
         let write = is_missed.then_some(diagram.operations[0].begun.event);
@@ -453,7 +461,11 @@ fn truncated_record_is_shown_up_to_its_end() {
     let folder = Project::new();
     let record = folder.join("record");
     let script = "scripts/cs380d/partition.txt";
-    let run = Command::new(env!("CARGO_BIN_EXE_master")).args([script, "--out"]).arg(&record).output().unwrap();
+    let run = Command::new(env!("CARGO_BIN_EXE_master"))
+        .args([script, "--in-process", "--out"])
+        .arg(&record)
+        .output()
+        .unwrap();
     assert!(run.status.success());
     let trace = fs::read_to_string(record.join("trace.jsonl")).unwrap();
     let (whole, omission) = (trace.lines().count(), "{\"kind\":\"omitted\",\"lines\":7}\n");

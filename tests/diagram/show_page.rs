@@ -13,11 +13,11 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use test_needs::needs;
-use test_series::one_of;
 
 use crate::support::binary::{Run, kill, master_in};
 use crate::support::messages::assert_output;
 use crate::support::project::Project;
+use crate::support::sampling::staggered;
 
 /// A script with losses, a restart, and a value that would be executed if the page did not escape it.
 const SCRIPT: &str = "cluster servers=3 clients=2 protocol=raft\nloss * * 10%\nput c1 a 1\nprintStore s1\n\
@@ -61,7 +61,7 @@ fn pages_show_their_runs() {
         the_page_opens_on_the_operation_that_why_names,
         two_runs_open_with_their_first_difference_in_the_middle,
     ];
-    let tests: Vec<_> = tests.iter().step_by(one_of(3)).map(|prepare| prepare()).collect();
+    let tests: Vec<_> = staggered(tests, 5, 1).into_iter().map(|prepare| prepare()).collect();
     let folder = Project::new();
     let mut window =
         format!("<!doctype html><pre id=\"result\"></pre><script>{}</script>", include_str!("show_page/frames.js"));
@@ -340,6 +340,7 @@ fn result_in_browser(folder: &Project, page: &str) -> Value {
     command.args([
         "--headless",
         "--disable-gpu",
+        "--disable-software-rasterizer",
         "--disable-quic",
         "--no-first-run",
         "--disable-background-networking",

@@ -48,22 +48,22 @@ const WORKLOAD: &str = "workload register rate=10 time=2s clients=3";
 fn a_probe_passes_only_if_the_named_servers_serve_in_time() {
     let project = fragile_project();
     let cases = [
+        ("sound", "probe within 1s of=s2", 1),
         ("sound", "probe within 1s of=s1 each=all", 0),
         ("sound", "wait 3s\nprobe within 1s", 0),
         ("sound", "probe within 1s each=reads", 1),
         ("sound", "require ops > 0\nprobe", 1),
-        ("sound", "probe within 1s of=s2", 1),
         ("slow", "probe within 7s", 1),
+        ("sound", "load 20 of=s1\nwait 3s\nload\nrequire ok > 40", 0),
         ("slow", "probe within 9s", 0),
         ("stuck", "probe\nkill s1\nrestart s1\nprobe within 5s", 1),
-        ("sound", "load 20 of=s1\nwait 3s\nload\nrequire ok > 40", 0),
         ("sound", "load 20\nwait 5s\nload\nwait 9s\nrequire ops > 80\nrequire ops < 120", 0),
         ("sound", "load 20\nwait 3s\nload\nrequire ok > 40", 1),
         ("sound", "load of=s1", 2),
         ("deaf", "probe\nstop s2 within 10ms timeout=kill\nrestart s2", 0),
         ("deaf", "probe\nstop s2 within 10ms\nrestart s2", 1),
     ];
-    for (variant, lines, code) in cases.into_iter().step_by(one_of(4)) {
+    for (variant, lines, code) in cases.into_iter().step_by(one_of(6)) {
         master(&project, "", &store(variant, 2, &format!("{WORKLOAD}\n{lines}")), code);
     }
 }

@@ -6,8 +6,10 @@ use test_series::one_of;
 
 use crate::support::binary::golden;
 use crate::support::project::Project;
+use crate::support::sampling::staggered;
 
 const HOSTS: &str = "run \"sleep infinity\" network=ip\ncluster servers=2 clients=1\n";
+const SERVERS: &str = "run \"sleep infinity\" network=ip\ncluster servers=2\n";
 const ONE_HOST: &str = "run \"sleep infinity\" network=ip\ncluster servers=1\n";
 const STORE: &str = "cluster servers=1 clients=1\n";
 const CHECK: &str = "expect alive s1\n";
@@ -87,11 +89,12 @@ fn the_run_without_faults_heals_the_network_as_a_schedule_does() {
 #[test]
 fn only_an_earlier_fault_excuses_load_and_then_with_a_warning() {
     let fails_after = |seconds: u32| format!("async a = exec c1 \"sh -c 'sleep {seconds}; false'\"\nwait 2s\n");
-    for (lines, code) in [
+    let cases = [
         (fails_after(1) + "kill s1", 1),
         (fails_after(3) + "kill s1", 0),
         (fails_after(3) + "heal\nnetwork reset\nmend s1 s2\nresume s1", 1),
-    ] {
+    ];
+    for (lines, code) in staggered(cases, 3, 1) {
         let project = Project::with_script(&format!("{HOSTS}nemesis begin\n{lines}\nnemesis end\nawait a\n"));
         assert_eq!(project.run_line("s.txt").status.code(), Some(code), "{lines}");
         if code == 0 {
@@ -138,23 +141,15 @@ fn commands_that_miss_the_faults_are_a_warning() {
 #[needs(ptrace)]
 #[test]
 fn load_that_was_over_tests_only_recovery_and_only_if_it_is_read_back() {
-    let search = |check: &str| {
-        let script =
-            format!("{ONE_HOST}async a = exec s1 \"sh -c 'mkdir {{data}}/a; sync'\"\nawait a\nnemesis for 1s\n{check}");
-        golden(
-            &Project::with_script(&script).run_line("explore --script s.txt --seeds 1 --faults power --deny-warnings"),
-        )
-    };
-    let output = search("exec s1 \"test -d {data}/a\"\n");
-    assert!(
-        output.starts_with("exit code: 0\n") && output.contains("0 during faults, so only recovery was tested"),
-        "{output}"
-    );
-    let output = search(CHECK);
-    assert!(
-        output.starts_with("exit code: 1\n") && output.contains(NOT_READ) && !output.contains("only recovery"),
-        "{output}"
-    );
+    let load = "async a = exec s1 \"sh -c 'mkdir {data}/a; sync'\"\nawait a\n";
+    let only_recovery = "0 during faults, so only recovery was tested";
+    let cases = [("exec s1 \"test -d {data}/a\"\n", 0, only_recovery), (CHECK, 1, NOT_READ)];
+    for (check, code, words) in staggered(cases, 2, 0) {
+        let project = Project::with_script(&format!("{ONE_HOST}{load}nemesis for 1s\n{check}"));
+        let output = golden(&project.run_line("explore --script s.txt --seeds 1 --faults power --deny-warnings"));
+        assert!(output.starts_with(&format!("exit code: {code}\n")) && output.contains(words), "{output}");
+        assert_eq!(output.contains("only recovery"), code == 0, "{output}");
+    }
 }
 
 #[test]
@@ -176,7 +171,7 @@ fn requests_that_miss_the_faults_are_a_warning_unless_the_search_tests_recovery(
 #[needs(ptrace)]
 #[test]
 fn a_command_that_has_ended_before_the_faults_is_no_check_of_them() {
-    for ending in ["", "nemesis for 1s\nawait a\n"] {
+    for ending in staggered(["", "nemesis for 1s\nawait a\n"], 2, 1) {
         let project = Project::with_script(&format!("{ONE_HOST}async a = exec s1 \"true\"\nwait 1s\n{ending}"));
         let (code, report) = search(&project, "--seeds 1");
         assert_eq!((code, &report["undecided"]), (5, &json!("nothing_judged")), "{report}");
@@ -187,7 +182,7 @@ fn a_command_that_has_ended_before_the_faults_is_no_check_of_them() {
 #[test]
 fn excused_failures_are_counted_and_load_that_always_fails_is_a_warning() {
     let lines = "nemesis begin\nasync a = exec s1,s2 \"sleep 5\"\nwait 5s\nnemesis end\nawait a\n";
-    let script = format!("{HOSTS}exec s1 \"mkdir {{data}}/a\"\n{lines}{CHECK}");
+    let script = format!("{SERVERS}exec s1 \"mkdir {{data}}/a\"\n{lines}{CHECK}");
     let (code, report) = search(&Project::with_script(&script), "--seeds 1 --faults power");
     let load = json!({"operations": 3, "during_faults": 2, "failed": 2, "no_traffic_seen": true});
     assert_eq!(report["tried"]["evidence"]["load"], load);
@@ -195,11 +190,11 @@ fn excused_failures_are_counted_and_load_that_always_fails_is_a_warning() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn the_faults_of_the_script_are_no_effect_of_the_search() {
-    for own in ["", "delay * * 5ms", "kill s1\nrestart s1", "pause s1\nresume s1", "clock s1 jump +1s"] {
+    let own_faults = ["", "delay * * 5ms", "kill s1\nrestart s1", "pause s1\nresume s1", "clock s1 jump +1s"];
+    for own in staggered(own_faults, 5, 2) {
         let script = format!("{STORE}put c1 x 1\n{own}\nget c1 x\nnemesis for 1s\n{CHECK}");
-        assert_warning(&script, "network", Some("no fault had an effect"));
+        assert_warning_up_to(3 / one_of(3), &script, "network", Some("no fault had an effect"));
     }
 }
 
@@ -228,15 +223,15 @@ fn only_an_expectation_about_data_reads_it_back() {
     ];
     for (claim, words) in cases.into_iter().step_by(one_of(3)) {
         let script = format!("cluster servers=1 clients=1 protocol=raft\nput c1 a 1\nnemesis for 3s\nexpect {claim}\n");
-        assert_warning(&script, "power", words);
+        assert_warning_up_to(3 / one_of(3), &script, "power", words);
     }
 }
 
 #[needs(ptrace)]
 #[test]
 fn the_timer_of_a_server_is_no_work_of_a_command_that_sleeps() {
-    let hosts = HOSTS.replace("sleep infinity", "sh -c 'while :; do sleep 1; done'");
-    let lines = "nemesis begin\nasync a = exec s2 \"sleep 8\"\nwait 7s\nnemesis end\n";
+    let hosts = SERVERS.replace("sleep infinity", "sh -c 'while :; do sleep 1; done'");
+    let lines = "nemesis begin\nasync a = exec s2 \"sleep 5\"\nwait 4s\nnemesis end\n";
     assert_warning_up_to(3 / one_of(3), &format!("{hosts}{lines}{CHECK}"), "all", Some(IDLE));
 }
 
@@ -245,7 +240,8 @@ fn the_timer_of_a_server_is_no_work_of_a_command_that_sleeps() {
 fn the_evidence_says_without_a_warning_that_the_load_had_no_traffic() {
     let seeds = if one_of(3) == 1 { "1..3" } else { "2" };
     let search = format!("explore --script s.txt --seeds {seeds} --jobs 1 --deny-warnings");
-    for (load, is_silent) in [("sleep 4", true), ("for i in 1 2 3 4; do echo > /dev/udp/s1/9; sleep 1; done", false)] {
+    let loads = [("sleep 4", true), ("for i in 1 2 3 4; do echo > /dev/udp/s1/9; sleep 1; done", false)];
+    for (load, is_silent) in staggered(loads, 2, 1) {
         let lines = format!("async a = exec c1 \"bash -c '{load}'\"\nnemesis for 3s\nawait a\n");
         let project = Project::with_script(&format!("{HOSTS}{lines}{CHECK}"));
         let output = golden(&project.run_line(&search));

@@ -3,11 +3,11 @@
 use std::fs;
 
 use test_needs::needs;
-use test_series::one_of;
 
 use crate::support::binary::golden;
 use crate::support::messages::assert_output;
 use crate::support::project::Project;
+use crate::support::sampling::staggered;
 
 /// Runs `master` with a script in `s.txt`, in which `PYTHON` stands for the interpreter.
 fn master(directory: &Project, script: &str, arguments: &str) -> String {
@@ -72,7 +72,7 @@ fn only_load_may_fail_and_only_after_a_fault() {
         ("nemesis begin\ncut c1 s1\nmust exec c1 \"false\"\nnemesis end", 1),
         ("nemesis begin\ncut c1 s1\nwait 1s\nnemesis end\nexec c1 \"false\"", 1),
     ];
-    for (lines, code) in cases.into_iter().step_by(one_of(2)) {
+    for (lines, code) in staggered(cases, 4, 2) {
         let script = format!("run \"sleep 1000\" network=ip\ncluster servers=1 clients=1\n{lines}\n");
         let output = in_new_directory(&script, "s.txt");
         assert!(output.starts_with(&format!("exit code: {code}\n")), "{lines}\n{output}");
@@ -92,7 +92,8 @@ fn a_search_warns_unless_a_check_follows_a_mark() {
     let search = |lines: &str| {
         in_new_directory(&format!("cluster servers=2\n{lines}\n"), "explore --script s.txt --seeds 1 --jobs 1")
     };
-    for lines in ["expect alive s1", "expect alive s1\nnemesis for 100ms", "nemesis for 100ms\nsnapshot state"] {
+    let unchecked = ["expect alive s1", "expect alive s1\nnemesis for 100ms", "nemesis for 100ms\nsnapshot state"];
+    for lines in staggered(unchecked, 3, 1) {
         assert!(search(lines).contains("only unexpected exits and failed assertions can be found"), "{lines}");
     }
     let checked = search("nemesis for 1s\nexpect alive s1");
@@ -132,12 +133,12 @@ fn with_consoles(lines: &str, arguments: &str) -> String {
 #[needs(python3, ptrace)]
 #[test]
 fn a_fault_can_follow_a_typed_line_at_once_only_in_a_period() {
-    let check = "all: show\nexpect outputs equal\n";
-    let outside = with_consoles(&format!("s1: a\ncut s1 s2\n{check}"), "s.txt");
-    assert!(outside.starts_with("exit code: 0\n"), "{outside}");
-    let inside = with_consoles(&format!("nemesis begin\ns1: a\ncut s1 s2\nwait 1s\nnemesis end\n{check}"), "s.txt");
     let difference = r#"line 1 is "value a" on s1, but "value" on s2"#;
-    assert!(inside.starts_with("exit code: 1\n") && inside.contains(difference), "{inside}");
+    let cases = [("s1: a\ncut s1 s2", 0, ""), ("nemesis begin\ns1: a\ncut s1 s2\nwait 1s\nnemesis end", 1, difference)];
+    for (lines, code, part) in staggered(cases, 2, 1) {
+        let output = with_consoles(&format!("{lines}\nall: show\nexpect outputs equal\n"), "s.txt");
+        assert!(output.starts_with(&format!("exit code: {code}\n")) && output.contains(part), "{output}");
+    }
 }
 
 #[needs(python3, ptrace, namespaces)]

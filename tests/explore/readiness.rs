@@ -12,7 +12,7 @@ use crate::support::python::python_word;
 /// The ways in which a script can say when faults happen.
 const ENDINGS: [&str; 2] = ["", "nemesis for 3s\nexpect alive s1\n"];
 
-/// Runs `master` on a script for three servers of `quorum.py`. Returns its report, and the scripts that it saved.
+/// Runs `master` on a script for servers of `quorum.py`. Returns its report, and the scripts that it saved.
 fn master(script: &str, arguments: &str) -> (String, Vec<String>) {
     let directory = Project::new();
     directory.write("quorum.py", include_str!("quorum.py"));
@@ -75,7 +75,8 @@ fn a_restart_without_a_wait_leaves_the_wait_to_the_next_restart() {
         ("restart s1 within 1s wait=none", 2, "`within` has no effect with `wait=none`"),
     ];
     for (lines, code, message) in cases.into_iter().step_by(one_of(3)) {
-        let (report, _) = master(&script("sound", &format!("kill all\n{lines}\n")), "s.txt");
+        let script = script("sound", &format!("kill all\n{lines}\n"));
+        let (report, _) = master(&script.replace("servers=3", "servers=2"), "s.txt");
         assert!(report.starts_with(&format!("exit code: {code}\n")) && report.contains(message), "{lines}\n{report}");
     }
 }

@@ -359,7 +359,8 @@ fn persistent_sets_prune_states_but_no_terminal_state() {
 /// Nominating the leader changes nothing, and must not look like a schedule that runs in a circle.
 #[test]
 fn a_fault_without_effect_is_no_endless_exchange() {
-    searched((&raft::PROTOCOL).into(), scope(1, 1, 3), &[]).0.assert_holds();
+    let faults = if one_of(2) == 1 { 3 } else { 2 };
+    searched((&raft::PROTOCOL).into(), scope(1, 1, faults), &[]).0.assert_holds();
 }
 
 fn explored(arguments: &str) -> String {

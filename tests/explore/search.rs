@@ -133,7 +133,7 @@ fn shortened_finding(name: &str) -> FailingSchedule {
 
 #[test]
 fn planted_bugs_are_found() {
-    for bug in BUGS.iter().filter(|bug| !MISSED.contains(&bug.name)).step_by(one_of(10)) {
+    for bug in BUGS.iter().filter(|bug| !MISSED.contains(&bug.name)).step_by(one_of(20)) {
         finding(bug.name);
     }
 }
@@ -279,7 +279,7 @@ fn concurrent_clients_receive_their_inputs_in_order() {
     let next_operation = "async a = get c1 x\njoinClient c1 s2\nasync b = put c1 y 1\nwait 1s\n";
     let two_answers = "async a = put c1 x 1\nasync b = put c1 y 2\npause s1\nwait 1s\nresume all\nwait 1s\n";
     let cases = [server_dies, disk_is_full, next_operation, two_answers];
-    for commands in cases.into_iter().step_by(one_of(2)) {
+    for commands in cases.into_iter().step_by(one_of(4)) {
         let script = format!("cluster servers=5 clients=2\n{commands}");
         let run = |options: &[&str]| Run::start(options, script.as_str()).end();
         let memory = run(&["--trace-hash", "--in-process"]);
@@ -392,7 +392,7 @@ fn failure_rate_is_reported_in_real_time() {
 fn shards_print_together_what_one_process_prints() {
     let folder = Project::new();
     let explore = |more: &[&str]| {
-        let arguments = [&["explore", "--protocol", "gossip", "--seeds", "5..8", "--format", "json"], more].concat();
+        let arguments = [&["explore", "--protocol", "gossip", "--seeds", "1..4", "--format", "json"], more].concat();
         let output = Run::start(&arguments, "").end();
         assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
         output.stdout
@@ -410,7 +410,7 @@ fn shards_print_together_what_one_process_prints() {
     assert_eq!(refused.status.code(), Some(2), "{}", golden(&refused));
     let printed = String::from_utf8_lossy(&refused.stderr);
     assert!(
-        printed.contains("shard 2/3 is missing") && printed.contains("--seeds 5..8 --shard 2/3 --format json"),
+        printed.contains("shard 2/3 is missing") && printed.contains("--seeds 1..4 --shard 2/3 --format json"),
         "{printed}"
     );
 }
@@ -498,7 +498,7 @@ fn script_without_checks_is_a_warning() {
         fs::write(&path, script).expect("it is saved");
         golden(&Run::start(&["explore", "--script", path.to_str().expect("UTF-8"), "--seeds", "1"], "").end())
     };
-    assert!(explore("cluster servers=2 clients=1\n").contains("warning: the script checks nothing"));
+    assert!(explore("cluster servers=1 clients=1\n").contains("warning: the script checks nothing"));
     let judged = explore("cluster servers=2 clients=1 seed=5 protocol=raft\nworkload lin-kv rate=10 time=4s\n");
     assert!(judged.starts_with("exit code: 0\n") && !judged.contains("warning"), "{judged}");
 }

@@ -57,6 +57,11 @@ fn loners() -> Cluster {
     Cluster::new(|_| Loner::default())
 }
 
+/// An invariant that the first write violates.
+fn has_no_writes(servers: &[(NodeName, &Loner)]) -> Result<(), String> {
+    if servers.iter().any(|(_, loner)| loner.writes > 0) { Err("one".to_owned()) } else { Ok(()) }
+}
+
 /// A loner that reports its digest.
 #[derive(Default)]
 struct OpenLoner(Loner);
@@ -208,7 +213,6 @@ fn a_failed_run_draws_its_own_machine_and_offers_no_other() {
 #[test]
 fn the_verdict_of_a_diagram_is_that_of_the_run() {
     static STARTS: AtomicU64 = AtomicU64::new(0);
-    let few = |servers: &[(NodeName, &Loner)]| if servers[0].1.writes > 0 { Err("one".to_owned()) } else { Ok(()) };
     let fickle = Cluster::new(|_| {
         let mut loner = Loner::default();
         let value = splitbrain_core::store::Value::text(&STARTS.fetch_add(1, Ordering::Relaxed).to_string());
@@ -219,7 +223,11 @@ fn the_verdict_of_a_diagram_is_that_of_the_run() {
     });
     for (cluster, script, verdict) in [
         (loners(), "cluster servers=1 clients=1\nput c1 x 1\n", "✓ no check failed"),
-        (loners().with_invariant("no writes", few), STALE_READ, "✗ no writes: one (after a step of s1 at 0.001000)"),
+        (
+            loners().with_invariant("no writes", has_no_writes),
+            STALE_READ,
+            "✗ no writes: one (after a step of s1 at 0.001000)",
+        ),
         (loners(), "heel\n", "✗ error: "),
         (loners(), "cluster servers=1 clients=1\nverify all\n", "? no verdict"),
         (fickle, STALE_READ, "a server is not deterministic"),
@@ -243,9 +251,11 @@ fn page_of_failure(assertion: impl FnOnce()) -> String {
 #[test]
 fn a_failed_assertion_leaves_a_page_and_names_it() {
     let scope = Scope { servers: 1, operations: 2, faults: 1 };
+    // The first write ends a schedule, which leaves little to shrink.
+    let read_only = loners().with_invariant("no writes", has_no_writes);
     for (page, verdict) in [
         (page_of_failure(|| loners().run(STALE_READ).assert_passed()), "✗ not linearizable"),
-        (page_of_failure(|| loners().assert_survives(1..=50)), "✗ read-your-writes"),
+        (page_of_failure(|| read_only.assert_survives(1..=50)), "✗ no writes"),
         (page_of_failure(|| _ = loners().explore_scope(scope).assert_holds()), "✗ read-your-writes"),
     ] {
         assert!(page.contains(verdict), "{}", page.split("</title>").next().unwrap());
@@ -276,7 +286,10 @@ fn a_schedule_in_which_a_server_panics_is_drawn() {
 #[test]
 fn a_search_prints_a_panic_once() {
     let test = "library::search::a_schedule_in_which_a_server_panics_is_drawn";
-    let output = Command::new(env::current_exe().unwrap()).args([test, "--exact", "--nocapture"]).output().unwrap();
+    let mut suite = Command::new(env::current_exe().unwrap());
+    // Resolving a backtrace takes longer than the search.
+    suite.env("RUST_BACKTRACE", "0");
+    let output = suite.args([test, "--exact", "--nocapture"]).output().unwrap();
     let printed = String::from_utf8(output.stderr).unwrap();
     let counts = ["one write is enough", "other panics are still printed"].map(|text| printed.matches(text).count());
     assert_eq!(counts, [1, 1], "{printed}");

@@ -33,7 +33,7 @@ fn small_script_is_measured_under_gossip() {
     let script = "cluster servers=2 clients=1\nput c1 x 1\nget c1 x\n";
     let table = compared(&["--protocols", "gossip"], script);
     assert_output!(table);
-    let transcript = golden(&Run::start(&["-v"], script).end());
+    let transcript = golden(&Run::start(&["-v", "--in-process"], script).end());
     assert!(transcript.contains("end: 5 messages, 0 lost, 0 in flight"), "{transcript}");
 }
 
@@ -43,9 +43,9 @@ fn small_script_is_measured_under_gossip() {
 #[test]
 fn small_script_is_measured_under_consensus() {
     let script = "cluster servers=3 clients=1\nput c1 x 1\nget c1 x\n";
-    let table = compared(&["--protocols", "multi-paxos,gossip"], script);
+    let table = compared(&["--in-process", "--protocols", "multi-paxos,gossip"], script);
     assert_output!(table);
-    let transcript = golden(&Run::start(&["-v", "--protocol", "multi-paxos"], script).end());
+    let transcript = golden(&Run::start(&["-v", "--in-process", "--protocol", "multi-paxos"], script).end());
     assert!(transcript.contains("end: 29 messages, 0 lost, 0 in flight"), "{transcript}");
 }
 
@@ -55,7 +55,7 @@ fn small_script_is_measured_under_consensus() {
 fn documented_comparison_matches_its_output() {
     let page = include_str!("../../docs/guides/comparing.md");
     let script = Page(page).block("", "isolate s3");
-    let output = compared(&["--protocols", "multi-paxos,gossip"], script);
+    let output = compared(&["--in-process", "--protocols", "multi-paxos,gossip"], script);
     let table = output.split("stdout:\n").nth(1).expect("a table");
     let head: String = table.split_inclusive('\n').take(7).collect();
     assert!(page.contains(&head), "{head}");
@@ -79,7 +79,7 @@ fn documented_cost_of_a_constrained_election_is_current() {
 #[test]
 fn partitioned_leader_does_not_count_as_leader() {
     let script = "cluster servers=3 clients=1\nput c1 x 1\nisolate leader\nwait 3s\nheal\nput c1 x 2\n";
-    let table = compared(&["--protocols", "multi-paxos"], script);
+    let table = compared(&["--in-process", "--protocols", "multi-paxos"], script);
     assert_eq!(figure(&table, "time without a leader"), "1.199000");
     assert_eq!(figure(&table, "leader changes"), "1");
 }
@@ -90,7 +90,7 @@ fn partitioned_leader_does_not_count_as_leader() {
 fn deaf_or_paused_leader_does_not_count_as_leader() {
     let script = "cluster servers=3 clients=1\nput c1 x 1\ncut s1,s2 -> leader\nwait 3s\npause leader\nwait 1s\n\
                   resume leader\nwait 3s\n";
-    let table = compared(&["--protocols", "multi-paxos"], script);
+    let table = compared(&["--in-process", "--protocols", "multi-paxos"], script);
     assert_eq!(figure(&table, "time without a leader"), "2.199000");
     assert_eq!(figure(&table, "leader changes"), "1");
 }
@@ -101,7 +101,7 @@ fn deaf_or_paused_leader_does_not_count_as_leader() {
 fn leader_without_a_majority_does_not_count_as_leader() {
     let script = "cluster servers=3 clients=1\nput c1 x 1\nwait 1s\nhold s3 s1\nwait 100ms\nrelease s3 s1\ncrash s2\n\
                   wait 100ms\nhold s3 -> s1\nwait 100ms\nrelease s3 -> s1\n";
-    let table = compared(&["--protocols", "multi-paxos"], script);
+    let table = compared(&["--in-process", "--protocols", "multi-paxos"], script);
     assert_eq!(figure(&table, "time without a leader"), "0.402000");
     assert_eq!(figure(&table, "leader changes"), "0");
 }

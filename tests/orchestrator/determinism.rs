@@ -1,5 +1,5 @@
-//! Tests that a script always gives the same output: many runs of the program, while other processes keep all
-//! processors busy, have one trace hash.
+//! Tests that a script always gives the same output: many runs of the program, while other processes keep
+//! processors busy, have one trace hash. With `SPLITBRAIN_TESTS=all`, all processors are busy.
 
 use std::collections::BTreeMap;
 use std::process::{Child, Command, Stdio};
@@ -60,10 +60,11 @@ fn run(arguments: &[&str]) -> (String, String) {
 #[test]
 fn all_runs_on_a_loaded_machine_have_one_trace_hash() {
     let cores = thread::available_parallelism().map_or(2, usize::from);
-    let mut busy: Vec<_> = (0..cores).map(|_| Busy::start()).collect();
+    let mut busy: Vec<_> = (0..cores).step_by(one_of(cores)).map(|_| Busy::start()).collect();
     let mut runs: BTreeMap<(String, String), usize> = BTreeMap::new();
     for _ in 0..RUNS / one_of(25) / CONCURRENT_RUNS {
-        for thread in [(); CONCURRENT_RUNS].map(|()| thread::spawn(|| run(&[]))) {
+        let threads: Vec<_> = (0..CONCURRENT_RUNS).step_by(one_of(2)).map(|_| thread::spawn(|| run(&[]))).collect();
+        for thread in threads {
             *runs.entry(thread.join().expect("the run passes")).or_default() += 1;
         }
     }
@@ -74,7 +75,7 @@ fn all_runs_on_a_loaded_machine_have_one_trace_hash() {
 
     let (only, _) = runs.first_key_value().expect("one");
     assert_eq!(*only, run(&["--in-process"]), "in memory");
-    assert_ne!(only.1, run(&["--seed", "8"]).1, "another seed is another run");
+    assert_ne!(only.1, run(&["--in-process", "--seed", "8"]).1, "another seed is another run");
 }
 
 /// Processes handle messages that arrive at one instant at the same time. In memory they are handled one after the

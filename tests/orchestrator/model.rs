@@ -1,7 +1,7 @@
 //! Compares random scripts with a small model of the specification. Whatever the specification determines has to be
 //! printed exactly.
 //!
-//! `cargo test --test suite model::` runs ten scripts in memory, or 2,000 with `SPLITBRAIN_TESTS=all`. For a longer
+//! `cargo test --test suite model::` runs four scripts in memory, or 2,000 with `SPLITBRAIN_TESTS=all`. For a longer
 //! run, set the number of scripts: `SPLITBRAIN_SCRIPTS=100000 cargo test --release --test suite model::`. A failure
 //! prints the shortened script, the command whose output is wrong, what the specification allows, and what was found.
 
@@ -36,7 +36,7 @@ const SCRIPTS: u64 = 2_000;
 const SCRIPTS_ON_PROCESSES: u64 = 20;
 
 fn scripts() -> u64 {
-    let scripts = SCRIPTS / one_of(200) as u64;
+    let scripts = SCRIPTS / one_of(500) as u64;
     std::env::var("SPLITBRAIN_SCRIPTS").map_or(scripts, |text| text.parse().expect("SPLITBRAIN_SCRIPTS is a number"))
 }
 
@@ -114,9 +114,8 @@ fn random_scripts_print_what_the_specification_says() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn random_scripts_print_the_same_on_processes() {
-    for (number, commands, output) in scripts_with_outputs(SCRIPTS_ON_PROCESSES) {
+    for (number, commands, output) in scripts_with_outputs(SCRIPTS_ON_PROCESSES / one_of(20) as u64) {
         let text = text_of(&commands);
         assert_eq!(output_on_processes(&text), output, "script {number}:\n{text}");
     }

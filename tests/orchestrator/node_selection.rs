@@ -135,7 +135,7 @@ fn a_role_a_name_and_an_exclusion_do_what_the_server_itself_does() {
     for (lines, names) in cases {
         // With `s2,` before it, the exclusion would exclude s2 as well.
         let fits = |line: &str, name: &str| !(line.contains(",@") && name.contains(' '));
-        for line in lines.iter().step_by(one_of(6)) {
+        for line in lines.iter().step_by(one_of(12)) {
             let expected = effects(line, "s1");
             for name in names.iter().filter(|name| fits(line, name)) {
                 let found = effects(line, name);

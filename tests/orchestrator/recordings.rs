@@ -15,6 +15,7 @@ use splitbrain_orchestrator::{
 };
 use splitbrain_protocols::{PROTOCOLS, Protocol, node};
 use splitbrain_standalone::node::recording::Recorder;
+use test_series::one_of;
 
 use crate::support::messages::message;
 
@@ -162,7 +163,7 @@ fn recording_of_a_killed_node_may_end_anywhere() {
         let first = text.find('\n').unwrap() + 1;
         let within_letters = (first..text.len()).filter(|end| !text.is_char_boundary(*end)).take(5);
         assert!(within_letters.clone().count() > 3);
-        for end in (first..text.len()).step_by(text.len() / 100).chain(within_letters) {
+        for end in (first..text.len()).step_by(text.len() / 100 * one_of(4)).chain(within_letters) {
             let replayed = replay(&text.as_bytes()[..end]).unwrap_or_else(|error| panic!("{end}: {error}"));
             unanswered += u32::from(replayed.end == RecordingEnd::Unanswered);
         }

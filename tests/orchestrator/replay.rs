@@ -41,7 +41,7 @@ fn steps_of(trace: &str) -> u64 {
 
 #[test]
 fn every_repository_script_replays() {
-    let part = one_of(16);
+    let part = one_of(32);
     let mut all_steps = 0;
     for (path, text) in scripts().into_iter().step_by(part) {
         let trace = trace_in_memory(&text);
@@ -146,7 +146,8 @@ fn record_replays_on_processes_and_in_memory() {
     let (_folder, path) = record(EVERYTHING);
     let steps = steps_of(&fs::read_to_string(format!("{path}/trace.jsonl")).expect("a trace"));
     let file = format!("{path}/trace.jsonl");
-    for arguments in [vec!["replay", &path], vec!["replay", &path, "--in-process"], vec!["replay", &file]] {
+    let commands = [vec!["replay", &path], vec!["replay", &file], vec!["replay", &path, "--in-process"]];
+    for arguments in staggered(commands, 2, 0) {
         let output = master(&arguments, "");
         let expected =
             format!("{path}/trace.jsonl: replayed {steps} steps of 4 nodes {}\n", message("replay-matches", &[]));

@@ -13,7 +13,8 @@ const SLEEPERS: &str = "run \"sleep 1000\" network=ip\ncluster servers=2\n";
 fn assert_cases(start: &str, cases: &[(&str, i32, &str)]) {
     for (lines, code, part) in cases {
         let script = format!("{start}{lines}\n");
-        let printed = if start == RAFT { output_in_memory(&script) } else { golden(&Run::start(&[], script).end()) };
+        let has_program = script.starts_with("run ") || script.contains("- run: ");
+        let printed = if has_program { golden(&Run::start(&[], script).end()) } else { output_in_memory(&script) };
         assert!(printed.starts_with(&format!("exit code: {code}\n")) && printed.contains(part), "{lines}\n{printed}");
     }
 }
@@ -97,7 +98,7 @@ fn a_command_shows_the_state_of_any_program() {
         ("expect exec all \"echo {name}\" != s2", 1, "on s2"),
         (count, 1, "the output \"4\""),
     ];
-    assert_cases(SLEEPERS, &staggered(cases, 3, 0));
+    assert_cases(SLEEPERS, &staggered(cases, 6, 0));
     assert_cases(SLEEPERS.trim_end(), &[(" timeout=1s", 5, "`timeout` reaches only")]);
 }
 

@@ -10,6 +10,7 @@ use splitbrain_core::trace::TraceHash;
 use splitbrain_orchestrator::{InMemory, Interruption, Spawner};
 use splitbrain_process::Processes;
 use splitbrain_protocols::PROTOCOLS;
+use test_series::one_of;
 
 use crate::support::files::scripts;
 use crate::support::in_memory::{Run, Setup, run};
@@ -34,9 +35,8 @@ fn traced(text: &str, form: OutputForm, spawner: impl Spawner + 'static) -> (Run
 /// Without an observer of lines, messages are not encoded. The transcript has times, losses and changes, and so shows
 /// any difference.
 #[test]
-#[ignore = "slow"]
 fn tracing_does_not_change_in_memory_output() {
-    for (path, text) in scripts() {
+    for (path, text) in scripts().into_iter().step_by(one_of(160)) {
         for form in [OutputForm::Plain, OutputForm::Transcript] {
             let (with_lines, _) = traced(&text, form, InMemory);
             let without_lines = run(&text, gossip(form, InMemory), Vec::new());

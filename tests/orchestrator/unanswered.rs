@@ -30,7 +30,7 @@ fn run_without_any_response_ends_with_a_warning() {
         // `expect not answered` excuses an operation, but a later `await` expects an answer again.
         "async a = put c1 x 2\nexpect not answered a within 1s\nget c2 x\nawait a\n",
     ];
-    for rest in cases.into_iter().step_by(one_of(4)) {
+    for rest in cases.into_iter().step_by(one_of(5)) {
         let (last, codes) = last_line(rest);
         let line = &format!("unanswered: {}", message("unanswered", &["2", "standard input:"]));
         assert!(last.starts_with(line), "{rest}{last}");
@@ -53,7 +53,7 @@ fn expected_failures_and_answered_requests_are_not_counted() {
         "restart all\nget c1 nothing\n",
         "async a = put c1 x 2\nrestart all\nawait a\n",
     ];
-    for rest in cases.into_iter().step_by(one_of(2)) {
+    for rest in cases.into_iter().step_by(one_of(3)) {
         let (last, codes) = last_line(rest);
         assert!(!last.contains("unanswered"), "{rest}{last}");
         assert_eq!(codes, [0, 0], "{rest}");
@@ -78,8 +78,11 @@ fn unanswered_requests_are_reported_before_accept() {
     let folder = Project::new();
     let script = format!("{NO_MAJORITY}put c1 x 2\nsnapshot end of=s1\n");
     let accept = |options: &[&str]| {
-        let output =
-            Run::start_in(folder.path(), &[&["--snapshots", "golden", "--accept"], options].concat(), script.as_str());
+        let output = Run::start_in(
+            folder.path(),
+            &[&["--in-process", "--snapshots", "golden", "--accept"], options].concat(),
+            script.as_str(),
+        );
         golden(&output.end())
     };
     let printed = accept(&["--strict"]);

@@ -165,8 +165,7 @@ impl SourceFile {
             1
         };
         let crate_root = name.split('/').take(depth).collect::<Vec<_>>().join("/");
-        let lines: Vec<_> = text.lines().map(|line| line.split("//").next().unwrap_or_default()).collect();
-        Self { name: name.to_owned(), crate_root, text: text.to_owned(), code: lines.join("\n") }
+        Self { name: name.to_owned(), crate_root, text: text.to_owned(), code: without_comments(text) }
     }
 
     /// Returns the path of the file's module, which is empty for `lib.rs` and `main.rs`.
@@ -216,6 +215,23 @@ impl SourceFile {
         }
         resolved
     }
+}
+
+/// Removes everything from `//` to the end of its line.
+fn without_comments(text: &str) -> String {
+    let mut code = String::new();
+    let mut rest = text;
+    // In an unoptimized build, searching for a character is much faster than searching for a string.
+    while let Some((before, after)) = rest.split_once('/') {
+        code.push_str(before);
+        if after.starts_with('/') {
+            rest = &after[after.find('\n').unwrap_or(after.len())..];
+        } else {
+            code.push('/');
+            rest = after;
+        }
+    }
+    code + rest
 }
 
 fn is_in_identifier(character: char) -> bool {
@@ -300,10 +316,11 @@ fn read_source_files() -> Vec<SourceFile> {
     files
 }
 
-/// Returns `FILE:LINE` for each line of code that matches.
-fn lines_where(files: &[SourceFile], matches: impl Fn(&SourceFile, &str) -> bool) -> Vec<String> {
-    let lines = files.iter().flat_map(|file| (1..).zip(file.code.lines()).map(move |line| (file, line)));
-    let matching = lines.filter(|(file, (_, line))| matches(file, line));
+/// Returns `FILE:LINE` for each line of code that contains `text` and matches.
+fn lines_with(text: &str, matches: impl Fn(&SourceFile, &str) -> bool) -> Vec<String> {
+    let files = source_files().iter().filter(|file| file.code.contains(text));
+    let lines = files.flat_map(|file| (1..).zip(file.code.lines()).map(move |line| (file, line)));
+    let matching = lines.filter(|(file, (_, line))| line.contains(text) && matches(file, line));
     matching.map(|(file, (number, _))| format!("{}:{number}", file.name)).collect()
 }
 
@@ -458,22 +475,21 @@ fn time_and_randomness_enter_in_few_files() {
 /// An item that users must not see belongs in a crate that the root does not re-export.
 #[test]
 fn few_items_are_hidden_from_the_documentation() {
-    let hidden = lines_where(source_files(), |_, line| line.contains("doc(hidden)"));
+    let hidden = lines_with("doc(hidden)", |_, _| true);
     assert!(hidden.len() <= 20, "at most 20 items may be `doc(hidden)`: {hidden:#?}");
 }
 
 /// Code that only the programs need belongs in an optional crate.
 #[test]
 fn little_code_depends_on_the_feature_programs() {
-    let conditions = lines_where(source_files(), |_, line| line.contains(r#"feature = "programs""#));
+    let conditions = lines_with(r#"feature = "programs""#, |_, _| true);
     assert!(conditions.len() <= 10, "at most 10 conditions may name the feature `programs`: {conditions:#?}");
 }
 
 /// Elsewhere, a condition may only leave out a whole module or crate, or replace a single syscall.
 #[test]
 fn little_code_outside_the_platform_module_depends_on_the_operating_system() {
-    let is_condition = |file: &SourceFile, line: &str| line.contains("target_os") && !file.name.contains("/platform/");
-    let conditions = lines_where(source_files(), is_condition);
+    let conditions = lines_with("target_os", |file, _| !file.name.contains("/platform/"));
     assert!(conditions.len() <= 25, "add a method to `Platform` instead: {conditions:#?}");
 }
 
@@ -520,7 +536,7 @@ fn no_path_attribute_leaves_its_crate() {
         let crate_root = in_repository(&file.crate_root).canonicalize().unwrap();
         !target.canonicalize().is_ok_and(|target| target.starts_with(crate_root))
     };
-    assert_none("`#[path]` must stay inside its crate", &lines_where(source_files(), leaves));
+    assert_none("`#[path]` must stay inside its crate", &lines_with("#[path", leaves));
 }
 
 #[test]

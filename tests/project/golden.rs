@@ -17,7 +17,7 @@ use splitbrain_orchestrator::Interruption;
 use test_series::one_of;
 
 /// One of this many shards is the sample. The number is odd, because the cases of two protocols alternate.
-const SHARDS: usize = 31;
+const SHARDS: usize = 61;
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))

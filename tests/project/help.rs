@@ -14,6 +14,7 @@ use test_series::one_of;
 
 use crate::support::binary::Run;
 use crate::support::manual::manual_pages;
+use crate::support::sampling::staggered;
 
 const PROGRAMS: [(&str, &str); 3] = [
     ("master", env!("CARGO_BIN_EXE_master")),
@@ -28,7 +29,7 @@ fn help(arguments: &[&str]) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
-/// Returns the help of a program, and that of all its subcommands.
+/// Returns the help of a program, and that of a sample of its subcommands.
 fn help_with_subcommands(program: &str, words: &[&str]) -> Vec<String> {
     let help =
         |option| String::from_utf8(Command::new(program).args(words).arg(option).output().unwrap().stdout).unwrap();
@@ -36,7 +37,9 @@ fn help_with_subcommands(program: &str, words: &[&str]) -> Vec<String> {
     let listed = texts[1].lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
     let names = listed.filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
     let names = names.filter(|name| !["", "help"].contains(name));
-    let more: Vec<_> = names.flat_map(|name| help_with_subcommands(program, &[words, &[name]].concat())).collect();
+    // `maelstrom` has subcommands of its own.
+    let names = names.enumerate().filter(|(index, name)| index % one_of(6) == 0 || *name == "maelstrom");
+    let more: Vec<_> = names.flat_map(|(_, name)| help_with_subcommands(program, &[words, &[name]].concat())).collect();
     texts.extend(more);
     texts
 }
@@ -46,8 +49,8 @@ static ALL_HELP: LazyLock<Vec<String>> = LazyLock::new(|| {
     let mut texts = PROGRAMS.map(|(_, program)| help_with_subcommands(program, &[])).concat();
     assert!(texts.iter().any(|text| text.contains("Usage: master maelstrom test")));
     let topics = ["commands", "yaml", "manual", "test"].into_iter().chain(Topic::ALL.map(Topic::name));
-    texts.extend(topics.map(|topic| help(&["help", topic])));
-    texts.extend(TABLE.commands().step_by(one_of(8)).map(|command| help(&["help", "commands", command.name])));
+    texts.extend(topics.step_by(one_of(2)).map(|topic| help(&["help", topic])));
+    texts.extend(TABLE.commands().step_by(one_of(16)).map(|command| help(&["help", "commands", command.name])));
     texts
 });
 
@@ -142,7 +145,7 @@ fn every_page_that_help_or_a_message_names_is_embedded() {
     let names = text.split("`master help manual ").skip(1).filter_map(|rest| rest.split('`').next());
     let names: BTreeSet<_> = names.filter(|name| *name != "NAME").collect();
     assert!(names.len() > 10, "{names:?}");
-    for name in names {
+    for name in names.into_iter().step_by(one_of(8)) {
         assert!(help(&["help", "manual", name]).starts_with("# "), "{name}");
     }
 }
@@ -150,12 +153,15 @@ fn every_page_that_help_or_a_message_names_is_embedded() {
 #[test]
 fn the_manual_is_embedded_except_for_generated_pages_and_those_for_developers() {
     let contents = help(&["help", "manual"]);
-    for path in manual_pages() {
+    for (index, path) in manual_pages().into_iter().enumerate() {
         let file = path.file_name().unwrap().to_str().unwrap();
         let left_out = ["architecture", "cli", "commands", "performance", "supervision"];
         let is_embedded = |name: &&str| !left_out.contains(name);
         if let Some(name) = file.strip_suffix(".md").filter(is_embedded) {
             assert!(contents.contains(&format!("\n{name} ")), "add {name} to src/bin/master/shared/manual.rs");
+            if index % one_of(8) != 0 {
+                continue;
+            }
             let page = fs::read_to_string(&path).unwrap();
             let page: String = page.split_inclusive('\n').filter(|line| !line.starts_with("<!--")).collect();
             assert!(help(&["help", "manual", file]).starts_with(&page), "{name}");
@@ -224,7 +230,7 @@ fn compare_help_lists_its_options() {
 #[needs(bash)]
 #[test]
 fn completions_know_subcommands_options_and_the_commands_of_scripts() {
-    for shell in ["bash", "zsh", "fish", "elvish", "powershell"] {
+    for shell in staggered(["bash", "zsh", "fish", "elvish", "powershell"], 5, 1) {
         let text = help(&["completions", shell]);
         for word in
             ["replay", "compare", "protocols", "transcript", "accept", "commands"].into_iter().chain(TABLE.names())

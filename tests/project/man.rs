@@ -10,6 +10,7 @@ use test_needs::needs;
 use test_series::one_of;
 
 use crate::support::project::Project;
+use crate::support::sampling::staggered;
 
 /// Returns the exit code and the standard error of `master man`.
 fn man(directory: &Path) -> (i32, String) {
@@ -60,20 +61,21 @@ fn each_section_of_the_options_reference_has_a_page() {
 fn pages_format_without_warnings_and_keep_their_text() {
     let directory = Project::new();
     man(directory.path());
-    for name in names_in(directory.path()).into_iter().step_by(one_of(8)) {
+    for name in names_in(directory.path()).into_iter().step_by(one_of(26)) {
         let text = formatted(&directory.join(&name));
         assert!(text.contains("\nNAME\n") && text.contains("\nSEE ALSO\n"), "{text}");
         assert_eq!(text.lines().find(|line| line.chars().count() > 80), None, "{name}");
     }
     let page = |name: &str| words(&formatted(&directory.join(name)));
-    for (name, part) in [
+    let parts = [
         ("master-explore-merge.1", "SYNOPSIS master explore merge [OPTIONS]"),
         ("master.1", "EXIT STATUS 0 passed 1 an `expect` command"),
         ("master.1", "NOTES `master help commands` lists"),
         ("master-maelstrom-test.1", "--node-count 5 --time-limit 20"),
         ("client.1", r"printf 'put a 1\nget a\n' | client 1"),
         ("server.1", "--listen <ADDRESS>"),
-    ] {
+    ];
+    for (name, part) in staggered(parts, 3, 1) {
         assert!(page(name).contains(part), "{part}\n{}", page(name));
     }
     // Examples have quotes and backslashes, and wrapped lines may begin with a period.
@@ -105,7 +107,7 @@ fn nothing_is_written_if_something_else_has_the_name_of_a_page() {
         |path| fs::create_dir(path).unwrap(),
         |path| symlink("absent", path).unwrap(),
     ];
-    for create in obstacles {
+    for create in staggered(obstacles, 3, 0) {
         let directory = Project::new();
         create(&directory.join("server.1"));
         let (code, error) = man(directory.path());

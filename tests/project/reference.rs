@@ -9,6 +9,7 @@ use splitbrain_script as script;
 use splitbrain_script::{CommandInfo, DIRECTIVES, Phase, Source, Topic, hint_in_yaml};
 
 use crate::support::generated::assert_current;
+use crate::support::sampling::staggered;
 
 const PROGRAMS: [(&str, &str); 3] = [
     ("master", env!("CARGO_BIN_EXE_master")),
@@ -40,9 +41,11 @@ fn link(name: &str) -> String {
 
 #[test]
 fn generated_options_are_current() {
-    let on_terminal = |columns| PROGRAMS.map(|program| help_texts(program, &[], columns)).concat();
-    let texts = on_terminal("40");
-    assert_eq!(texts, on_terminal("200"));
+    let narrow = PROGRAMS.map(|program| help_texts(program, &[], "40"));
+    for (program, texts) in staggered(PROGRAMS.into_iter().zip(&narrow), 3, 1) {
+        assert_eq!(*texts, help_texts(program, &[], "200"));
+    }
+    let texts = narrow.concat();
     let links: Vec<_> = texts.iter().map(|(name, _)| link(name)).collect();
     let sections: Vec<_> = texts.iter().map(|(name, help)| format!("## `{name}`\n\n```text\n{help}```\n")).collect();
     assert_current("docs/reference/cli.md", &format!("{}\n\n{}", links.join(",\n"), sections.join("\n")));

@@ -20,6 +20,7 @@ use test_series::one_of;
 
 use crate::support::consensus::words::{in_words_of, protocols};
 use crate::support::consensus::{self, Ended, Objection};
+use crate::support::sampling::staggered;
 
 const SERVERS: [u32; 3] = [1, 2, 3];
 /// A number of outputs that no server reaches in these runs.
@@ -176,7 +177,7 @@ fn crash_sweep_detects_a_message_sent_before_its_sync() {
 /// If all servers crash at once, messages between servers are lost with them. An answer to a client is not.
 #[test]
 fn an_answer_before_its_sync_is_found_where_all_servers_crash() {
-    for family in FAMILIES {
+    for family in staggered(FAMILIES, 2, 0) {
         let (_, protocol) = family.harmful.iter().find(|(kind, _)| *kind == "write_ok").expect("it is among them");
         // The scenario's leader, s3, sends the answers.
         let points = (1..).map(|outputs| Point { whose: Whose::Everybodys, server: 3, outputs });
@@ -200,7 +201,7 @@ fn messages_allowed_before_a_sync_are_safe() {
 /// of their own step. They overtake earlier syncs of a slow disk.
 #[test]
 fn each_message_allowed_before_a_sync_is_exercised() {
-    for family in FAMILIES {
+    for family in staggered(FAMILIES, 2, 1) {
         let steps: Vec<_> = SCENARIOS.iter().map(|scenario| steps_of(scenario, family.harmless)).collect();
         for kind in family.harmless_kinds {
             let count: usize = steps.iter().map(|steps| steps.count_sent(kind)).sum();

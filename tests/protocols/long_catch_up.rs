@@ -101,7 +101,8 @@ fn catches_up_in_pieces(protocol: &'static Protocol) {
 /// them has to keep the pieces that have arrived.
 #[test]
 fn a_log_that_takes_longer_than_a_round_to_adopt_is_adopted() {
-    let value = "v".repeat(200_000);
+    // Wide characters give a value its size with less to parse.
+    let value = "🦀".repeat(200_000 / "🦀".len());
     let puts: String = (0..8).map(|number| format!("put c1 k{number} {value}\n")).collect();
     let script = format!(
         "cluster servers=3 clients=1\ndelay * -> * 50ms\nisolate s3\nput c1 a 1\n{puts}\
@@ -119,7 +120,7 @@ fn a_log_that_takes_longer_than_a_round_to_adopt_is_adopted() {
 /// Returns the lengths of the pieces that reach s3, which has missed 30 values of 10 kB. It must have caught up within
 /// so many seconds after the commands of `comeback`.
 fn pieces_for_s3(protocol: &'static Protocol, comeback: &str, seconds: u32) -> Vec<usize> {
-    let value = "v".repeat(10_000);
+    let value = "🦀".repeat(10_000 / "🦀".len());
     let puts: String = (0..30).map(|number| format!("put c1 k{number} {value}\n")).collect();
     let script = format!(
         "cluster servers=3 clients=1\nnominate s1\ncrash s3\n{puts}{comeback}\n\
@@ -144,7 +145,7 @@ fn blocks_on_a_slow_link_are_sent_once() {
         ("crash s2\nrate s1 -> s3 200kbit\nrestart s3\nnominate s3", 15, 1),
         ("rate s1,s2 -> s3 200kbit\nrestart s3", 15, 2),
     ];
-    for (index, protocol) in protocols().enumerate() {
+    for (index, protocol) in protocols().enumerate().step_by(one_of(2)) {
         for (comeback, seconds, links) in staggered(cases, 5, 3 * index) {
             let bytes: usize = pieces_for_s3(protocol, comeback, seconds).iter().sum();
             assert!((300_000..links * 330_000).contains(&bytes), "{}: {bytes} bytes after {comeback}", protocol.name);
@@ -164,7 +165,7 @@ fn a_long_piece_that_is_lost_is_sent_again() {
 /// The slowest link would take 20 s for each of these pieces.
 #[test]
 fn a_lost_piece_is_soon_sent_again_after_a_pause_and_in_answer_to_a_pull() {
-    let put = format!("put c1 x {}", "v".repeat(200_000));
+    let put = format!("put c1 x {}", "🦀".repeat(200_000 / "🦀".len()));
     let after_pause = format!("pause s3\n{put}\nwait 10s\nresume s3\nwait 1s\ndrop next accept s1 -> s3\n{put}");
     let pulled = format!("isolate s3\n{put}\ndrop next blocks s2 -> s3\nmend s2 s3");
     for (index, protocol) in protocols().enumerate() {

@@ -1,5 +1,4 @@
-//! Tests scripts with mistakes, and wrong command lines, with the program `master`: what it prints, and that it starts
-//! nothing.
+//! Tests scripts with mistakes, and wrong command lines: what `master` prints, and that it starts nothing.
 //!
 //! Each case has a snapshot in `tests/script/snapshots/` with exit code, standard output and standard error. The last section
 //! has scripts that only look wrong, and are executed.
@@ -9,7 +8,9 @@ use std::io::pipe;
 use std::process::{Command, Output, Stdio};
 
 use splitbrain_core::base::limits;
+use test_series::one_of;
 
+use super::refusals::{refusal_of, refused_use};
 use crate::support::binary::{Run, assert_left, golden};
 use crate::support::messages::{assert_output, message};
 use crate::support::project::Project;
@@ -23,24 +24,14 @@ fn master(arguments: &[&str], script: impl Into<Vec<u8>>) -> Output {
 
 /// Returns what `master` prints for a script that it has to refuse.
 fn refused(script: impl Into<Vec<u8>>) -> String {
-    refused_use(&[], script)
-}
-
-/// Returns what `master` prints for a script and arguments that it has to refuse.
-fn refused_use(arguments: &[&str], script: impl Into<Vec<u8>>) -> String {
-    let output = master(arguments, script);
-    assert_eq!(output.status.code(), Some(2), "{}", golden(&output));
-    assert!(output.stdout.is_empty(), "{}", golden(&output));
-    let printed = golden(&output);
-    assert!(!printed.contains("repeat:"), "a run began:\n{printed}");
-    printed
+    refusal_of(script.into(), None)
 }
 
 /// A binary file is reported as one mistake, and not as one for each line.
 #[test]
 fn program_as_script_is_rejected() {
     let program = fs::read("/bin/sh").expect("it is readable");
-    let output = refused(program);
+    let output = refused_use(&[], program);
     let sentence =
         "error: the file is binary or uses another encoding; a script must be UTF-8 text\n --> standard input:1:1\n";
     assert!(output.contains(&format!("{sentence}\n1 error; {}\n", message("nothing-started", &[]))), "{output}");
@@ -55,7 +46,7 @@ fn run_output_as_script_is_rejected() {
 
 /// Returns what `master` prints for a script that it has to execute without any message.
 fn carried_out(script: impl Into<Vec<u8>>) -> String {
-    let output = master(&[], script);
+    let output = master(&["--in-process"], script);
     assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
     assert_eq!(String::from_utf8_lossy(&output.stderr), "");
     String::from_utf8(output.stdout).unwrap()
@@ -117,8 +108,8 @@ fn invalid_condition_is_rejected() {
 
 #[test]
 fn deeply_nested_condition_is_rejected() {
-    let many = "when 0 sends write to 1: ".repeat(10_000);
-    assert_output!(refused(format!("{NODES}{many}cut 0 1\n")));
+    let many = "when 0 sends write to 1: ".repeat(10_000 / one_of(100));
+    assert_output!(refused_use(&[], format!("{NODES}{many}cut 0 1\n")));
 }
 
 #[test]
@@ -259,7 +250,7 @@ fn oversized_literal_is_rejected() {
     let deep = "[".repeat(limits::LITERAL_DEPTH + 1);
     let lines = [
         format!("c1: put 'deep' {deep}"),
-        format!("c1: put 'endless' {}", "[".repeat(100_000)),
+        format!("c1: put 'endless' {}", "[".repeat(100_000 / one_of(100))),
         format!("c1: put 'long' {}", "9".repeat(limits::LITERAL_DIGITS + 1)),
         format!("c1: put 'hexadecimal' 0x{}", "f".repeat(5_000)),
     ];
@@ -295,7 +286,7 @@ fn leader_command_under_a_leaderless_protocol_is_rejected() {
 fn command_unsupported_by_one_listed_protocol_is_rejected() {
     let both = "protocol multi-paxos gossip\ncluster servers=3 clients=1\n";
     assert_output!(refused(format!("{both}crash leader\nnominate 1\ndrop promise s1 s2\nhold write s1 s2\n")));
-    let output = master(&["--protocol", "multi-paxos"], format!("{both}wait 1s\nnominate 1\n"));
+    let output = master(&["--in-process", "--protocol", "multi-paxos"], format!("{both}wait 1s\nnominate 1\n"));
     assert_eq!(output.status.code(), Some(0), "one that is chosen is the only one\n{}", golden(&output));
 }
 
@@ -307,7 +298,7 @@ fn the_first_of_several_protocols_runs() {
         output.lines().find(|line| line.starts_with("trace hash: ")).expect("it was asked for").to_owned()
     };
     let [first, same, other] = [&[][..], &["--protocol", "multi-paxos"], &["--protocol", "gossip"]]
-        .map(|chosen| hash(&[&["--trace-hash"], chosen].concat()));
+        .map(|chosen| hash(&[&["--trace-hash", "--in-process"], chosen].concat()));
     assert_eq!(first, same);
     assert_ne!(first, other);
 }
@@ -600,16 +591,22 @@ fn a_negative_number_is_refused_as_a_value() {
 #[test]
 fn script_in_utf_16_is_rejected() {
     let encoded = |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>();
-    assert!(refused(encoded("\u{feff}joinServer 0\r\nheel\r\n")).contains(&message("suggestion", &["`heal`"])));
-    assert!(refused(encoded("joinServer 0\r\n")).contains("uses another encoding"), "without a mark it is UTF-8");
+    assert!(
+        refused_use(&[], encoded("\u{feff}joinServer 0\r\nheel\r\n")).contains(&message("suggestion", &["`heal`"]))
+    );
+    assert!(
+        refused_use(&[], encoded("joinServer 0\r\n")).contains("uses another encoding"),
+        "without a mark it is UTF-8"
+    );
 }
 
 // What is too long.
 
 #[test]
 fn line_over_the_limit_is_rejected() {
-    let value = "x".repeat(limits::SCRIPT_LINE_BYTES);
-    assert_output!(refused(format!("{NODES}put 2 a {value}\nget 2\n")));
+    // Wide characters reach the limit with less to parse.
+    let value = "🦀".repeat(limits::SCRIPT_LINE_BYTES / "🦀".len());
+    assert_output!(refused_use(&[], format!("{NODES}put 2 a {value}\nget 2\n")));
 }
 
 #[test]
@@ -618,7 +615,7 @@ fn script_over_the_limit_is_rejected() {
     let mut script = b"joinServer 0\n".to_vec();
     script.extend(b"wait 1us # and-once-more-for-as-long-as-it-takes-to-fill-a-whole-script\n".repeat(1_100_000));
     assert!(script.len() > limits::SCRIPT_BYTES);
-    assert_output!(refused(script));
+    assert_output!(refused_use(&[], script));
 }
 
 // Several at once.
@@ -626,7 +623,7 @@ fn script_over_the_limit_is_rejected() {
 #[test]
 fn errors_are_reported_in_script_order() {
     let script = "seed x\njoinServer 0\njoinClient 1 2\nput 1 a\nfoo\nget(1 a)\nstabilise\n";
-    assert_output!(refused(script));
+    assert_output!(refused_use(&[], script));
 }
 
 #[test]
@@ -826,7 +823,7 @@ fn valid_crash_and_fault_syntax_is_accepted() {
     let script = "joinServer 0\njoinClient 1 0\nput(1, a, 1)\ncrash(0, after, 1, output)\nput 1 b 2\nrestart(s0)\n\
                   disk(0, slow, 5ms)\nprintStore 0\njoinClient 1 0\nput 1 c 3\ndisk s0 heal\ncrash 0\nrestart 0\n\
                   printStore 0\n";
-    let output = master(&[], script);
+    let output = master(&["--in-process"], script);
     assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
     assert_eq!(String::from_utf8_lossy(&output.stdout), "a:1\na:1\nc:3\n");
 }

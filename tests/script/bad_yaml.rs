@@ -1,5 +1,4 @@
-//! Tests scripts in YAML with errors, with the program `master`: what it prints, which place it names, and that it
-//! starts nothing.
+//! Tests scripts in YAML with errors: what `master` prints, which place it names, and that it starts nothing.
 //!
 //! Each case has a snapshot in `tests/script/snapshots/` with exit code, standard output and standard error.
 
@@ -8,7 +7,7 @@ use splitbrain_core::base::limits;
 use splitbrain_script as script;
 use splitbrain_script::{Notation, Source};
 
-use crate::support::binary::{Run, golden};
+use super::refusals::{refusal_of, refused_use};
 use crate::support::messages::assert_output;
 
 /// Three servers and a client.
@@ -16,12 +15,7 @@ const CLUSTER: &str = "cluster: {servers: 3, clients: 1}\n";
 
 /// Returns what `master` prints for a document that it has to refuse.
 fn refused(document: impl Into<Vec<u8>>) -> String {
-    let output = Run::start(&["--format", "yaml"], document).end();
-    assert_eq!(output.status.code(), Some(2), "{}", golden(&output));
-    assert!(output.stdout.is_empty(), "{}", golden(&output));
-    let printed = golden(&output);
-    assert!(!printed.contains("repeat:"), "a run began:\n{printed}");
-    printed
+    refusal_of(document.into(), Some(Notation::Yaml))
 }
 
 /// Returns what `master` prints for steps that it has to refuse, in a document with a cluster.
@@ -43,7 +37,7 @@ macro_rules! cases {
 
 // The document.
 cases! {
-    top_level_list_is_rejected: refused("- heal\n");
+    top_level_list_is_rejected: refused_use(&["--format", "yaml"], "- heal\n");
     top_level_string_is_rejected: refused("--- heal\n");
     unknown_top_level_key_is_rejected: refused("cluster: {servers: 1}\nstep:\n  - heal\n");
     top_level_command_is_rejected: refused("---\nprotocol: raft\nsteps: []\n");

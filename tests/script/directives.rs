@@ -7,6 +7,7 @@ use splitbrain_script::{Notation, Source, format_source, parse, schema};
 
 use crate::support::binary::master_in;
 use crate::support::project::{Project, RunOutput};
+use crate::support::sampling::staggered;
 
 const CLUSTER: &str = "cluster servers=2 clients=1\n";
 
@@ -44,6 +45,8 @@ fn only_declared_names_are_replaced() {
 #[test]
 fn errors_show_the_line_that_was_written_or_meant() {
     let deep = format!("{}heal\n{}", "repeat 1\n".repeat(9), "end\n".repeat(9));
+    // The inner blocks count as lines, and take less time to expand than commands.
+    let long = format!("repeat 999\nrepeat 999\n{}heal\n{}", "repeat 1\n".repeat(6), "end\n".repeat(8));
     let wide: Vec<_> = (0..9).map(|index| format!("param p{index} = 1 | 2")).collect();
     let scripts = [
         "cluster servers=2\nrepeat 5 as index\n  cut s1 s$index\nend",
@@ -62,7 +65,7 @@ fn errors_show_the_line_that_was_written_or_meant() {
         "repeat 0\nheal\nend",
         "repeat 2\nheal",
         "repeat 3 times:\nheal\nend",
-        "repeat 999\nrepeat 999\nheal\nend\nend",
+        &long,
         &deep,
         &wide.join("\n"),
         "include .",
@@ -83,13 +86,13 @@ fn a_failure_names_the_included_line_and_can_be_repeated() {
         ("parts/b.yaml", "param: {n: 9, key: x, value: $i}\nsteps:\n- put: [c1, $key, $value]\n- include: c.txt\n"),
         ("parts/c.txt", "\nexpect get c1 $key == 1\n"),
     ]);
-    assert_eq!(master(&folder, "a.txt").code, 0);
+    assert_eq!(master(&folder, "--in-process a.txt").code, 0);
     let failed = master(&folder, "-v --set n=2 --set key=y --out record a.txt");
     let note = "parts/c.txt:2, included at parts/b.yaml:4, included at a.txt:4, round 2 of 2";
     for part in ["failed: a.txt:4: ", note, "repeat: master --set 'n=2' --set 'key=y' "] {
         assert!(failed.code == 1 && failed.err.contains(part), "{failed:?}");
     }
-    for command in ["run", "compare", "show", "crashes", "explore --script"] {
+    for command in staggered(["run", "compare", "show", "crashes", "explore --script"], 3, 0) {
         let output = master(&folder, &format!("{command} a.txt --set kye=1"));
         assert!(output.code == 2 && output.err.contains("did you mean `key`?"), "{output:?}");
     }
@@ -106,7 +109,7 @@ fn a_late_warning_names_the_included_line_and_is_logged_once() {
         ("a", "cluster servers=3\ninclude b\nwait 1s\n"),
         ("b", "drop write s1 -> s2\nrepeat 2\nloss s1 s3 5%\nend\n"),
     ]);
-    let output = master(&folder, "a");
+    let output = master(&folder, "--in-process a");
     for note in ["is at b:1, included at a:2", "ran 2 times, last at b:3, round 2 of 2"] {
         assert!(output.err.contains(note), "{output:?}");
     }
@@ -141,7 +144,7 @@ fn yaml_knows_the_names_from_other_files() {
         ("db", "run \"serve\" network=ip\ncluster service=db servers=2\n"),
         ("b", "steps: [include: db, db2: hello, crash: [db1, db2]]"),
     ]);
-    let output = master(&folder, "a");
+    let output = master(&folder, "--in-process a");
     assert_eq!((output.code, output.out.matches("a:1").count()), (0, 2), "{output:?}");
     assert_eq!(master(&folder, "early").code, 2);
     assert_eq!(master(&folder, "fmt --to lines b").out, "include db\ndb2: hello\ncrash db1,db2\n");

@@ -187,7 +187,7 @@ fn script_with_directives_equals_its_expansion() {
     let directory = Project::new();
     let mut valid = 0;
     let mut differences = Vec::new();
-    let seeds: Vec<_> = (0..CASES).step_by(one_of(30)).collect();
+    let seeds: Vec<_> = (0..CASES).step_by(one_of(100)).collect();
     for &seed in &seeds {
         let case = Case::random(seed);
         let script = case.with_directives(directory.path());

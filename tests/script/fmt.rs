@@ -33,7 +33,7 @@ fn formatted(arguments: &[&str], script: &str) -> String {
 
 #[test]
 fn every_script_round_trips_in_both_notations() {
-    for (path, text) in scripts().into_iter().step_by(one_of(12)) {
+    for (path, text) in scripts().into_iter().step_by(one_of(24)) {
         let name = path.display().to_string();
         let script = read(&name, &text);
         for notation in Notation::ALL {
@@ -106,8 +106,12 @@ fn fmt(folder: &Project, line: &str) -> RunOutput {
 
 #[test]
 fn the_scripts_of_the_repository_and_of_the_readme_are_formatted() {
-    let output = Run::start_in(env!("CARGO_MANIFEST_DIR").as_ref(), &["fmt", "--check", "scripts"], "").end();
-    assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
+    let paths = scripts().into_iter().step_by(one_of(16)).map(|(path, _)| Path::new("scripts").join(path));
+    let mut master = master_in(env!("CARGO_MANIFEST_DIR").as_ref());
+    let output = Run::begin(master.args(["fmt", "--check"]).args(paths), "").end();
+    let printed = golden(&output);
+    // An included file that is not formatted is only a warning.
+    assert!(output.status.success() && !printed.contains("not formatted"), "{printed}");
     let sessions = Page(include_str!("../../README.md")).blocks("console");
     let shown = sessions.iter().flat_map(|session| session.split("$ ")).filter_map(|part| part.strip_prefix("cat "));
     let scripts: Vec<_> = shown.filter_map(|part| part.split_once('\n')).collect();
@@ -217,11 +221,10 @@ fn input_notation_can_be_specified() {
 
 /// The transcript of a script does not depend on whether it is written as lines or as YAML.
 #[test]
-#[ignore = "slow"]
 fn every_script_in_yaml_gives_the_transcript_that_it_gives_in_lines() {
     let folder = Project::new();
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    for (path, text) in scripts() {
+    for (path, text) in scripts().into_iter().step_by(one_of(160)) {
         let name = path.display().to_string();
         let yaml = folder.join("script.yaml");
         let script = read(&name, &text);

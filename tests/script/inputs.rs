@@ -95,7 +95,7 @@ fn datum() -> impl Strategy<Value = String> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(ProptestConfig::default().cases.div_ceil(one_of(12) as u32)))]
+    #![proptest_config(ProptestConfig::with_cases(ProptestConfig::default().cases.div_ceil(one_of(32) as u32)))]
 
     #[test]
     fn any_string_is_a_key_or_value(key in datum(), from in datum(), to in datum()) {
@@ -152,10 +152,10 @@ fn a_part_of_the_name_of_a_protocol_gets_a_suggestion() {
     }
 }
 
-#[needs(python3, ptrace)]
+#[needs(ptrace)]
 #[test]
 fn hashes_of_a_server_without_a_blockchain_fail_the_run() {
-    let output = Run::start(&[], "run \"python3 \"\nnodes 1\nsnapshot a parts=hashes\n").end();
+    let output = Run::start(&[], "run \"sleep 9\" network=ip\ncluster servers=1\nsnapshot a parts=hashes\n").end();
     assert_eq!(output.status.code(), Some(1), "{}", golden(&output));
-    assert!(golden(&output).contains("requires a blockchain, but there is none on n0"), "{}", golden(&output));
+    assert!(golden(&output).contains("requires a blockchain, but there is none on s1"), "{}", golden(&output));
 }

@@ -40,7 +40,7 @@ fn formatted(text: &str) -> String {
 }
 
 fn case_count() -> u32 {
-    200 / one_of(8) as u32
+    200 / one_of(20) as u32
 }
 
 fn check<S: Strategy>(strategy: &S, test: impl Fn(S::Value)) {

@@ -9,5 +9,6 @@ mod inputs;
 mod layout;
 mod notes;
 mod piped_scripts;
+mod refusals;
 mod suggestions;
 mod unreplaced_names;

@@ -86,7 +86,7 @@ fn similar_failures_are_folded_only_within_one_line() {
     let round = "async w$i = put c1 a 1\nexpect not answered w$i for 1s";
     let script = format!("cluster servers=1 clients=1\ninclude b\nrepeat 30 as i\n{round}\nend\n");
     let folder = Project::with_scripts(&[("a", &script), ("b", "expect not alive s1\nexpect not alive s1\n")]);
-    let output = golden(&folder.run(&["scripts/a"], ""));
+    let output = golden(&folder.run(&["--in-process", "scripts/a"], ""));
     assert_eq!(output.matches("failed: scripts/a:2:").count(), 2, "{output}");
     assert_eq!(output.matches("failed: scripts/a:5:").count(), 3, "{output}");
     assert!(output.contains("27 more like this failure"), "{output}");
@@ -94,6 +94,6 @@ fn similar_failures_are_folded_only_within_one_line() {
 
 #[test]
 fn an_empty_log_names_the_command_for_the_replicated_log() {
-    let output = golden(&Run::start(&[], "cluster servers=3 protocol=raft\nlog s1\n").end());
+    let output = golden(&Run::start(&["--in-process"], "cluster servers=3 protocol=raft\nlog s1\n").end());
     assert!(output.contains("`printLog`"), "{output}");
 }

@@ -5,6 +5,7 @@ use std::process::{Command, Output, Stdio};
 
 fn master() -> Command {
     let mut master = Command::new(env!("CARGO_BIN_EXE_master"));
+    master.arg("--in-process");
     master.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
     master
 }

@@ -34,13 +34,18 @@ fn damage(cluster: &Cluster, server: u32) {
     fs::write(path, log).unwrap();
 }
 
-/// Returns a single server's cluster with 60 blocks, and the printed chain. The server has left.
+/// Returns the length of a single server's chain, which spans several checkpoints.
+fn blocks() -> usize {
+    60 / one_of(3)
+}
+
+/// Returns a single server's cluster with so many [`blocks`], and the printed chain. The server has left.
 fn single_server(protocol: &'static str) -> (Cluster, Vec<String>) {
     let mut cluster = Cluster::planned(Plan { servers: 1, ..Plan::of(protocol) });
     cluster.start_with(1, &OFTEN);
-    put(&cluster, 60, 0);
+    put(&cluster, blocks(), 0);
     let chain = cluster.ask(1, "printBlockchain");
-    assert_eq!(read_chain(&chain).len(), 60);
+    assert_eq!(read_chain(&chain).len(), blocks());
     cluster.leave(1);
     (cluster, chain)
 }
@@ -59,7 +64,7 @@ fn the_whole_chain_is_printed_after_a_restart_with_a_good_damaged_or_missing_che
             }
             cluster.start_with(1, &OFTEN);
             wait_until("the last block is decided", || cluster.ask(1, "printBlockchain") == chain);
-            assert_eq!(cluster.ask(1, "printLog").len(), if protocol == "gossip" { 0 } else { 60 });
+            assert_eq!(cluster.ask(1, "printLog").len(), if protocol == "gossip" { 0 } else { blocks() });
             let warning = "warning: data/server-1/checkpoint: it is damaged, or has an unknown format; rebuilding the \
                            checkpoint from the log";
             cluster.server(1).wait_for_remark("restarted with the data on its disk");

@@ -10,6 +10,7 @@ use test_series::one_of;
 
 use super::harness::{Cluster, Console, Plan, ended};
 use crate::support::process_state::limited;
+use crate::support::sampling::staggered;
 use crate::support::waiting::wait_until;
 
 const PAXOS: &str = "multi-paxos";
@@ -51,13 +52,18 @@ fn assert_load(cluster: &mut Cluster, operations: u64, clients: u64, others: &[&
 #[test]
 fn each_benchmark_operation_is_counted_and_committed_once() {
     let mut cluster = Cluster::of_three(PAXOS);
-    assert_load(&mut cluster, 500 / one_of(10) as u64, 8, &[]);
-    assert_load(&mut cluster, 20, 3, &["--reads", "100"]);
-    assert_load(&mut cluster, 20, 3, &["--reads", "50", "--value-size", "0"]);
-    assert_load(&mut cluster, 8 / one_of(8) as u64, 2 / one_of(2) as u64, &["--value-size", "524288"]);
-    assert_load(&mut cluster, 1, 1, &[]);
-    // More clients than operations.
-    assert_load(&mut cluster, 3, 5, &[]);
+    let loads = [
+        (500, 8, &[][..]),
+        (20, 3, &["--reads", "50", "--value-size", "0"]),
+        (20, 3, &["--reads", "100"]),
+        (8, 2, &["--value-size", "524288"]),
+        // More clients than operations.
+        (3, 5, &[]),
+        (1, 1, &[]),
+    ];
+    for (operations, clients, others) in staggered(loads, 3, 1) {
+        assert_load(&mut cluster, operations, clients, others);
+    }
     let output = bench(&cluster, &["--operations", "10", "--clients", "2"]);
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(
@@ -163,7 +169,7 @@ fn unwritable_report_is_rejected_before_the_benchmark() {
 #[test]
 fn invalid_benchmark_is_rejected() {
     let cluster = Cluster::planned(Plan::by_port(PAXOS));
-    for arguments in [
+    let cases = [
         &["--value-size", "524289"][..],
         &["--clients", "0"],
         &["--clients", "1001"],
@@ -172,7 +178,8 @@ fn invalid_benchmark_is_rejected() {
         &["--operations", "5", "--duration", "1s"],
         &["--duration", "5"],
         &["--format", "xml"],
-    ] {
+    ];
+    for arguments in staggered(cases, 3, 0) {
         let output = bench(&cluster, arguments);
         assert_eq!(output.status.code(), Some(2), "{arguments:?}: {output:?}");
     }

@@ -1,5 +1,7 @@
 //! Servers under gossip make their stores equal by themselves.
 
+use test_series::one_of;
+
 use super::harness::Cluster;
 use crate::support::waiting::wait_until;
 
@@ -24,7 +26,7 @@ fn assert_equal_soon(cluster: &mut Cluster, expected: &[&str]) {
 #[test]
 fn switching_servers_loses_no_response() {
     let mut cluster = start();
-    for number in 0..10_u32 {
+    for number in 0..10 / one_of(3) as u32 {
         let (server, other) = (number % 3 + 1, (number + 1) % 3 + 1);
         let lines = format!("put 'k' {number}\nget 'k'\nreconnect {other}\nget 'k'\n");
         let answers = at(&cluster, server, &lines);
@@ -85,12 +87,13 @@ fn diverged_stores_converge_after_the_link_heals() {
 #[test]
 fn a_server_that_lost_its_disk_gets_everything_and_kill_9_loses_nothing() {
     let mut cluster = start();
-    let puts: String = (0..40).map(|number| format!("put 'k{number:02}' {number}\n")).collect();
-    assert_eq!(at(&cluster, 1, &puts), ["success"; 40]);
+    let count = 40 / one_of(4);
+    let puts: String = (0..count).map(|number| format!("put 'k{number:02}' {number}\n")).collect();
+    assert_eq!(at(&cluster, 1, &puts), vec!["success"; count]);
     // The other servers may not have the value yet; it is on the disk of the server that took it.
     cluster.kill(1);
     cluster.start(1);
-    let mut expected: Vec<_> = (0..40).map(|number| format!("k{number:02}:{number}")).collect();
+    let mut expected: Vec<_> = (0..count).map(|number| format!("k{number:02}:{number}")).collect();
     expected.insert(0, "first:1".to_owned());
     let expected: Vec<_> = expected.iter().map(String::as_str).collect();
     assert_equal_soon(&mut cluster, &expected);

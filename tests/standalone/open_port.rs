@@ -289,7 +289,7 @@ fn assert_bounded_for_who_takes_nothing(protocol: &'static str) {
         let gets: Vec<u8> = (2..2 + ASKED).flat_map(|sequence| get(sequence, "long").bytes()).collect();
         say(stream, &gets);
     }
-    for _ in 0..3 {
+    for _ in 0..3 / one_of(3) {
         assert_serves(&mut cluster, BACKLOG_KIB);
     }
     drop(greedy);

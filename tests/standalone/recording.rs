@@ -9,6 +9,7 @@ use test_series::one_of;
 use super::harness::{Cluster, Plan, ended};
 use crate::orchestrator::recordings::{self, difference, with_line};
 use crate::support::messages::assert_output;
+use crate::support::sampling::staggered;
 use crate::support::waiting::wait_until;
 
 fn replay(file: &Path) -> Output {
@@ -63,13 +64,15 @@ fn recorded(protocol: &'static str) -> (Cluster, u32) {
 
 fn assert_replayed(protocol: &'static str) {
     let (cluster, killed) = recorded(protocol);
-    for name in ["server-1", "server-2", "server-3", "again", "client-1", "client-2"] {
+    let killed_name = format!("server-{killed}");
+    let [next, last] = [killed, killed + 1].map(|server| format!("server-{}", server % 3 + 1));
+    for name in staggered([killed_name.as_str(), &next, "again", &last, "client-1", "client-2"], 2, 0) {
         let file = cluster.path(&format!("{name}.jsonl"));
         let output = replay(&file);
         let printed = String::from_utf8_lossy(&output.stdout).into_owned();
         assert_eq!((output.status.code(), output.stderr.as_slice()), (Some(0), [].as_slice()), "{output:?}");
         assert!(printed.contains(" identically"), "{printed}");
-        let was_killed = name == format!("server-{killed}");
+        let was_killed = name == killed_name;
         assert!(was_killed || !printed.contains("was killed"), "{name} left when it was told to: {printed}");
         assert_cut_off(&file);
         assert_changed(&file);
@@ -119,8 +122,11 @@ fn gossip_session_replays_identically() {
 
 #[test]
 fn replay_reports_each_outcome() {
-    let (cluster, killed) = recorded("gossip");
-    let file = cluster.path(&format!("server-{}.jsonl", killed % 3 + 1));
+    let mut cluster = Cluster::planned(Plan::by_port("gossip"));
+    cluster.start_with(3, &["--record", "server.jsonl"]);
+    assert_eq!(cluster.answers(1, "reconnect 3\nput 'a' 1\n"), ["success"]);
+    cluster.leave(3);
+    let file = cluster.path("server.jsonl");
     let text = fs::read_to_string(&file).expect("a recording");
     let place = |name: &str| cluster.path(name);
     // The recording ends with its first input, without outputs.
@@ -131,7 +137,7 @@ fn replay_reports_each_outcome() {
     fs::write(place("newer.jsonl"), text.replacen("\"version\":2", "\"version\":3", 1)).expect("a file");
     let files = [file, place("cut.jsonl"), place("changed.jsonl"), place("garbage.jsonl"), place("newer.jsonl")];
     let shown: Vec<_> = files.iter().map(|file| shown(&replay(file))).collect();
-    assert_output!(shown.join("\n").replace(&format!("server-{}", killed % 3 + 1), "server"));
+    assert_output!(shown.join("\n"));
 }
 
 /// A recording never replaces another file.

@@ -43,7 +43,7 @@ fn assert_rejected(cluster: &Cluster, plan: &Plan, why: &str) {
 
 #[test]
 fn a_client_exits_if_every_running_server_rejects_it() {
-    for (servers, client, why) in mismatches().into_iter().step_by(one_of(4)) {
+    for (servers, client, why) in mismatches().into_iter().step_by(one_of(7)) {
         let mut cluster = Cluster::with_secrets(servers.clone());
         cluster.start(1);
         assert_rejected(&cluster, &client, why);

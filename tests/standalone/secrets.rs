@@ -178,7 +178,7 @@ fn unauthenticated_connections_evict_only_each_other_and_print_a_bounded_number_
     // Connections wait for their introduction both before and after a replayed offer.
     let open = |index: usize| {
         let mut stream = connect(cluster.port(1));
-        if index.is_multiple_of(one_of(32)) {
+        if index.is_multiple_of(one_of(128)) {
             say(&mut stream, first_frame(&recording));
             assert!(hear_bytes(&mut stream).is_some());
         }

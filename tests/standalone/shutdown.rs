@@ -30,7 +30,7 @@ fn at_the_end_of_its_input_a_client_waits_for_all_answers() {
 #[test]
 fn no_answer_is_lost_when_the_input_has_ended_long_before() {
     let mut cluster = Cluster::planned(Plan::of("multi-paxos"));
-    let mut clients: Vec<_> = (1..=24).step_by(one_of(4)).map(|number| cluster.client(number)).collect();
+    let mut clients: Vec<_> = (1..=24).step_by(one_of(8)).map(|number| cluster.client(number)).collect();
     for client in &mut clients {
         client.console.type_line("put 'a' 1");
         client.console.end_input();

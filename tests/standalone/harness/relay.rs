@@ -38,6 +38,8 @@ impl Relay {
                 let Ok(far) = TcpStream::connect((Ipv4Addr::LOCALHOST, server)) else { continue };
                 let began = shared.silences.load(Ordering::Relaxed);
                 for (from, to) in [(&near, &far), (&far, &near)] {
+                    // Otherwise small frames wait for delayed acknowledgments. This fails if the end is already closed.
+                    let _ = to.set_nodelay(true);
                     let ends = [from, to].map(|end| end.try_clone().expect("a socket"));
                     let mut recordings = shared.recordings.lock().unwrap();
                     let (shared, index) = (Arc::clone(&shared), recordings.len());
