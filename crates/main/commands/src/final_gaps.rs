@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 
+use memchr::memmem;
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::wire::assertion::{ASSERTION_VARIABLES, ASSERTIONS_FILE};
 
@@ -60,8 +61,8 @@ fn has_assertions(path: &str, max_bytes: u64) -> bool {
     }
     // The search only serves a warning, and an argument need not be a file that the master may read.
     let Ok(bytes) = fs::read(path) else { return false };
-    let text = String::from_utf8_lossy(&bytes);
+    let contains = |text: &str| memmem::find(&bytes, text.as_bytes()).is_some();
     // A program that links this crate contains the signs too, but also the supervisor's own path.
     let mut signs = ASSERTION_VARIABLES.iter().map(|(name, _)| *name).chain(["import antithesis", "from antithesis"]);
-    signs.any(|sign| text.contains(sign)) && !text.contains(ASSERTIONS_FILE)
+    signs.any(contains) && !contains(ASSERTIONS_FILE)
 }

@@ -5,7 +5,7 @@ use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::sync::Arc;
 
 use splitbrain_container::debug_link::NodeMoment;
@@ -96,9 +96,19 @@ fn check(setup: &DebugSetup, options: &DebugOptions) -> Result<(), ToolError> {
 }
 
 fn check_gdb(program: &OsStr) -> Result<(), ToolError> {
-    let Err(error) = Command::new(program).arg("--version").output() else { return Ok(()) };
+    let Err(error) = try_to_start(program) else { return Ok(()) };
     let source = io::Error::other(format!("{error}; install gdb, or use --core, --shell or --listen"));
     Err(SystemError { attempt: format!("start `{}`", program.display()), source }.into())
+}
+
+/// Does not wait for the version, because gdb takes a tenth of a second to load its libraries.
+fn try_to_start(gdb: &OsStr) -> io::Result<()> {
+    let mut command = Command::new(gdb);
+    command.arg("--version").stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+    let mut child = command.spawn()?;
+    child.kill()?;
+    child.wait()?;
+    Ok(())
 }
 
 fn check_new(path: &Path) -> Result<(), ToolError> {

@@ -13,7 +13,7 @@ use crate::registers::Registers;
 impl Process {
     /// Returns whether one of its threads has got its `SIGTRAP` from a breakpoint of ours.
     pub fn is_at_breakpoint(&self, tid: Tid) -> io::Result<bool> {
-        if self.breakpoints.is_empty() && !self.spin.has_breakpoints() {
+        if !self.has_breakpoints() {
             return Ok(false);
         }
         if ptrace::getsiginfo(tid.as_pid())?.si_code != BREAKPOINT_SI_CODE {
@@ -36,6 +36,9 @@ impl Process {
 
     /// Reads memory as far as it is mapped, and as it would be without breakpoints.
     pub fn read_without_breakpoints(&self, start: Address, length: usize) -> Vec<u8> {
+        if !self.has_breakpoints() {
+            return self.memory.peek_bytes(start, length);
+        }
         // The range may begin or end within a breakpoint.
         let skipped = start as usize % BREAKPOINT.len();
         let aligned_start = start - skipped as u64;
@@ -58,6 +61,10 @@ impl Process {
             registers_before_breakpoint(tid)?.store(tid)?;
         }
         Ok(())
+    }
+
+    fn has_breakpoints(&self) -> bool {
+        !self.breakpoints.is_empty() || self.spin.has_breakpoints()
     }
 
     /// Returns the code that a breakpoint at this address replaces, if there can be one.

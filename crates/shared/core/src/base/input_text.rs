@@ -97,7 +97,7 @@ fn normalize(c: char) -> Option<char> {
 /// Returns the text with ordinary spaces and quotes in place of look-alikes, and without invisible characters.
 #[must_use]
 pub fn typed(text: &str) -> Cow<'_, str> {
-    if text.is_ascii() || first_disguised(text).is_none() {
+    if first_disguised(text).is_none() {
         return Cow::Borrowed(text);
     }
     text.chars().filter_map(normalize).collect()
@@ -121,6 +121,9 @@ pub fn byte_before_typing(text: &str, at: usize) -> usize {
 /// Returns the first invisible character, or look-alike of a space or a quote, with its byte position.
 #[must_use]
 pub fn first_disguised(text: &str) -> Option<(usize, char)> {
+    if text.is_ascii() {
+        return None;
+    }
     text.char_indices().find(|(_, c)| normalize(*c) != Some(*c))
 }
 

@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::os::unix::fs::MetadataExt as _;
 use std::rc::Rc;
 
-use gimli::{BaseAddresses, CieOrFde, EhFrame, LittleEndian, UnwindSection as _};
+use gimli::{BaseAddresses, CieOrFde, EhFrame, EhFrameOffset, LittleEndian, UnwindSection as _};
 use object::{Object as _, ObjectSection as _, ObjectSegment as _, ObjectSymbol as _, ObjectSymbolTable as _};
 use object::{RelocationTarget, SymbolKind};
 
@@ -267,13 +267,20 @@ fn symbols(object: &object::File<'_>) -> Vec<ElfFunction> {
 
 /// Returns the functions in `.text` that `.eh_frame` describes.
 fn unwound_functions(object: &object::File<'_>) -> Option<Vec<ElfFunction>> {
-    let (section, text) = (object.section_by_name(".eh_frame")?, object.section_by_name(".text")?);
-    let (frames, bases) =
-        (EhFrame::new(section.data().ok()?, LittleEndian), BaseAddresses::default().set_eh_frame(section.address()));
-    let (mut entries, mut functions) = (frames.entries(&bases), Vec::new());
+    let section = object.section_by_name(".eh_frame")?;
+    let text = object.section_by_name(".text")?;
+    let frames = EhFrame::new(section.data().ok()?, LittleEndian);
+    let bases = BaseAddresses::default().set_eh_frame(section.address());
+    // Thousands of functions share a few common entries, so each is parsed once.
+    let mut common_entries = BTreeMap::new();
+    let mut common_entry_at = |offset: EhFrameOffset| {
+        common_entries.entry(offset.0).or_insert_with(|| frames.cie_from_offset(&bases, offset)).clone()
+    };
+    let mut entries = frames.entries(&bases);
+    let mut functions = Vec::new();
     while let Ok(Some(entry)) = entries.next() {
         if let CieOrFde::Fde(partial) = entry
-            && let Ok(frame) = partial.parse(EhFrame::cie_from_offset)
+            && let Ok(frame) = partial.parse(|_, _, offset| common_entry_at(offset))
             && frame.initial_address().checked_sub(text.address()).is_some_and(|offset| offset < text.size())
         {
             let start = frame.initial_address();
