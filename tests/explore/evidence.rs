@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use test_needs::needs;
-use test_series::one_of;
+use test_series::{one_of, runs_all_cases};
 
 use crate::support::binary::golden;
 use crate::support::project::Project;
@@ -238,7 +238,7 @@ fn the_timer_of_a_server_is_no_work_of_a_command_that_sleeps() {
 #[needs(bash, ptrace)]
 #[test]
 fn the_evidence_says_without_a_warning_that_the_load_had_no_traffic() {
-    let seeds = if one_of(3) == 1 { "1..3" } else { "2" };
+    let seeds = if runs_all_cases() { "1..3" } else { "2" };
     let search = format!("explore --script s.txt --seeds {seeds} --jobs 1 --deny-warnings");
     let loads = [("sleep 4", true), ("for i in 1 2 3 4; do echo > /dev/udp/s1/9; sleep 1; done", false)];
     for (load, is_silent) in staggered(loads, 2, 1) {

@@ -26,7 +26,7 @@ use splitbrain_protocols::raft::{self, RaftServer};
 use splitbrain_protocols::replicated::{Store, respond};
 use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
 use splitbrain_script::LineParser;
-use test_series::one_of;
+use test_series::{one_of, runs_all_cases};
 
 use crate::support::binary::{Run, golden};
 use crate::support::project::{Project, quoted};
@@ -336,7 +336,7 @@ fn included_servers_end_in_the_same_states_as_by_brute_force() {
     assert_same_ends(&raft::PROTOCOL, scope(3, 1, 0));
     assert_same_ends(&multi_paxos::PROTOCOL, scope(3, 1, 0));
     assert_same_ends(&raft::PROTOCOL, scope(2, 1, 1));
-    if one_of(2) == 1 {
+    if runs_all_cases() {
         assert_same_ends(&gossip::PROTOCOL, scope(2, 2, 1));
         assert_same_ends(&gossip::PROTOCOL, scope(3, 1, 2));
         assert_same_ends(&raft::PROTOCOL, scope(2, 2, 0));
@@ -359,7 +359,7 @@ fn persistent_sets_prune_states_but_no_terminal_state() {
 /// Nominating the leader changes nothing, and must not look like a schedule that runs in a circle.
 #[test]
 fn a_fault_without_effect_is_no_endless_exchange() {
-    let faults = if one_of(2) == 1 { 3 } else { 2 };
+    let faults = if runs_all_cases() { 3 } else { 2 };
     searched((&raft::PROTOCOL).into(), scope(1, 1, faults), &[]).0.assert_holds();
 }
 

@@ -13,7 +13,7 @@ use std::{env, fs, thread};
 
 use serde_json::{Value, json};
 use test_needs::needs;
-use test_series::one_of;
+use test_series::{one_of, runs_all_cases};
 
 use crate::support::binary::{golden, stdout_of};
 use crate::support::messages::assert_output;
@@ -140,7 +140,8 @@ fn each_bug_fails_its_script_and_is_named() {
 #[needs(python3, namespaces, ptrace)]
 #[test]
 fn solution_gets_full_points_and_a_failed_run_is_reproducible() {
-    let (project, seeds) = if one_of(2) == 1 { (course("12345678"), "2..3") } else { (short_partition_course(), "3") };
+    let (project, seeds) =
+        if runs_all_cases() { (course("12345678"), "2..3") } else { (short_partition_course(), "3") };
     submit(&project, "never-retries");
     let marks = marks_of(&project, &["--seeds", seeds, "right", "never-retries"]);
     assert!(["right 8 of 8", "right 1 of 1"].contains(&&*marks[0]), "{marks:?}");

@@ -7,7 +7,7 @@ use splitbrain_commands::TABLE;
 use splitbrain_script as script;
 use splitbrain_script::{Notation, Source};
 use test_needs::needs;
-use test_series::one_of;
+use test_series::case_count;
 
 use crate::support::binary::{Run, golden};
 use crate::support::messages::message;
@@ -95,7 +95,7 @@ fn datum() -> impl Strategy<Value = String> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(ProptestConfig::default().cases.div_ceil(one_of(32) as u32)))]
+    #![proptest_config(ProptestConfig::with_cases(case_count(ProptestConfig::default().cases, 32)))]
 
     #[test]
     fn any_string_is_a_key_or_value(key in datum(), from in datum(), to in datum()) {

@@ -5,13 +5,13 @@
 
 use splitbrain_commands::{check, parse_checked};
 use splitbrain_script::{DiagnosticReport, Notation, Source};
-use test_series::one_of;
+use test_series::runs_all_cases;
 
 use crate::support::binary::{Run, golden};
 
 /// Returns what `master` prints for a script on its standard input. Without a notation, that is detected.
 pub fn refusal_of(script: Vec<u8>, notation: Option<Notation>) -> String {
-    if one_of(2) > 1 {
+    if !runs_all_cases() {
         let errors = parse_and_check(script, notation).expect_err("the script has errors");
         return format!("exit code: 2\nstdout:\nstderr:\n{errors}\n");
     }

@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::Command;
 
 use test_needs::needs;
-use test_series::one_of;
+use test_series::{one_of, runs_all_cases};
 
 use super::setup::IDLE_SERVER;
 use crate::support::binary::{Run, golden, kill, sleepers, stdout_of};
@@ -272,7 +272,7 @@ fn redis_with_a_promoted_replica_is_not_linearizable() {
 fn the_answers_of_etcd_are_linearizable_in_a_partition() {
     let mut script = PAGE.block("text", "gateway=etcd").to_owned();
     // Only CI runs the script at its full length.
-    if one_of(2) > 1 {
+    if !runs_all_cases() {
         script = script.replace("rate=20 time=10s", "rate=5 time=5s").replace("wait 4s", "wait 2s");
         // Slow clocks save the heartbeats of the ten seconds that follow the workload.
         script += "wait 1s\nclock all rate 0.01\n";
@@ -529,7 +529,7 @@ fn socket_program_accepts_requests_only_from_its_own_clients() {
 }
 
 /// What a program finds out about sockets, compared with what the same program finds on this machine.
-#[needs(python3, ptrace)]
+#[needs(python3, ptrace, ipv6)]
 #[test]
 fn sockets_behave_as_on_linux() {
     let rounds = (1_500 / one_of(30)).to_string();

@@ -4,7 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use test_needs::needs;
-use test_series::one_of;
+use test_series::{one_of, runs_all_cases};
 
 use super::setup::sample;
 use crate::support::binary::{Run, golden};
@@ -21,7 +21,7 @@ fn run(program: &str, rest: &str) -> String {
 /// Checks in CI that a second run has the same output. In `cargo test`, the tests of determinism show that.
 #[track_caller]
 fn assert_repeats_in_ci(output: &str, run: impl Fn() -> String) {
-    if one_of(2) == 1 {
+    if runs_all_cases() {
         assert_eq!(run(), output);
     }
 }

@@ -1,9 +1,9 @@
 // What the test programs need of a CPU.
 #ifdef __x86_64__
 #include <cpuid.h>
-#include <x86intrin.h>
-#define read_counter() __rdtsc()
-#define read_trap_flag() (__readeflags() & 0x100)
+// Built-in functions, because <x86intrin.h> takes longer to compile than the programs do.
+#define read_counter() __builtin_ia32_rdtsc()
+#define read_trap_flag() (__builtin_ia32_readeflags_u64() & 0x100)
 #define identify_cpu() ({ unsigned a, b, c, d; __cpuid(0, a, b, c, d); })
 #define FILL(to, byte, length) __asm__ volatile("rep stosb" : "+D"(to), "+c"(length) : "a"(byte) : "memory")
 // These three leave the general-purpose registers as they are in every round.

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use test_needs::needs;
-use test_series::one_of;
+use test_series::runs_all_cases;
 
 use super::setup::sample;
 use crate::support::binary::{Run, golden, master_in};
@@ -53,7 +53,7 @@ fn assert_once(output: &str, parts: &[&str]) {
 fn everything_before_the_loop_happens_once_and_records_are_equal() {
     let edits = "mkdir d && echo new >> d/f; echo new >> log; sed -i s/1/11/ state; cp -p log d; ln d/f d/g";
     // Finding the loop takes a second of CPU time, so only CI meets it again and compares two records.
-    let has_all_cases = one_of(2) == 1;
+    let has_all_cases = runs_all_cases();
     let later_loop = if has_all_cases { "kill s2\nrestart s2\nexec s2 \"./counter\"\n" } else { "" };
     let project = project_with(&format!(
         "run \"sh -c 'echo up; exec sleep 1000'\" network=ip\ncluster servers=2\n\

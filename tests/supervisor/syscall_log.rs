@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 use test_needs::needs;
-use test_series::one_of;
+use test_series::{one_of, runs_all_cases};
 
 use super::setup::sample;
 use crate::support::binary::{Run, master_in};
@@ -54,7 +54,7 @@ fn checked_log(
         (hash, String::from_utf8(output.stdout).unwrap())
     };
     let (hash, log) = run(&["show", "--syscalls"]);
-    for comparison in if one_of(2) == 1 { BOTH } else { comparisons } {
+    for comparison in if runs_all_cases() { BOTH } else { comparisons } {
         match comparison {
             Comparison::SecondLog => assert_same_lines(&log, &run(&["show", "--syscalls"]).1),
             Comparison::RunWithoutLog => assert_eq!(hash, run(&[]).0),

@@ -6,7 +6,7 @@ mod tools;
 
 use std::process::{Command, Output};
 
-use test_series::one_of;
+use test_series::runs_all_cases;
 
 use crate::support::binary::{Run, master_in};
 use crate::support::project::Project;
@@ -38,7 +38,7 @@ fn debug(project: &Project, options: &str, arguments: &[&str]) -> String {
     let output = run(master(project, &format!("debug s.txt --trace-hash {options}")).args(arguments));
     assert!(output.contains("trace hash: ") && !output.contains("differs from"), "{output}");
     // `master` has compared the session with a run of its own, so only CI adds a plain run for every session.
-    if one_of(2) == 1 {
+    if runs_all_cases() {
         assert_same_as_plain_run(project, &output);
     }
     output

@@ -3,6 +3,7 @@
 
 use std::env;
 use std::fs::File;
+use std::net::{Ipv6Addr, UdpSocket};
 use std::process::{Command, ExitCode};
 
 use nix::sys::ptrace;
@@ -21,6 +22,7 @@ fn main() -> ExitCode {
         ("ptrace", is_linux() && allows_ptrace()),
         ("namespaces", allows_namespaces()),
         ("tun", File::options().read(true).write(true).open("/dev/net/tun").is_ok()),
+        ("ipv6", UdpSocket::bind((Ipv6Addr::LOCALHOST, 0)).is_ok()),
         ("root", geteuid().is_root()),
     ];
     let offered: Vec<_> = features.into_iter().filter_map(|(name, is_offered)| is_offered.then_some(name)).collect();

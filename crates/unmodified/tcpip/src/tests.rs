@@ -9,7 +9,7 @@ use proptest::prelude::*;
 use rustix::event::PollFlags;
 use rustix::io::Errno;
 use splitbrain_core::base::Draw;
-use test_series::one_of;
+use test_series::{case_count, one_of};
 
 use crate::time::{MILLISECOND, Nanoseconds, SECOND};
 use crate::{Family, OptionValue, ReadRequest, SocketId, SocketProtocol, Stack, WriteRequest, sockaddr_of};
@@ -175,7 +175,7 @@ impl World {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(48 / one_of(8) as u32))]
+    #![proptest_config(ProptestConfig::with_cases(case_count(48, 8)))]
 
     #[test]
     fn streams_arrive_whole_despite_loss_duplicates_reordering_and_small_buffers(

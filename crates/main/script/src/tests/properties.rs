@@ -7,7 +7,7 @@ use std::rc::Rc;
 use proptest::prelude::*;
 use splitbrain_core::base::input_text::is_binary;
 use splitbrain_core::store::Value;
-use test_series::one_of;
+use test_series::case_count;
 
 use crate::tests::{NODES, TABLE};
 use crate::{Diagnostic, Source, SourceSpan, Statement, parse};
@@ -393,7 +393,7 @@ pub(super) fn check(bytes: &[u8]) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(ProptestConfig::default().cases.div_ceil(one_of(4) as u32)))]
+    #![proptest_config(ProptestConfig::with_cases(case_count(ProptestConfig::default().cases, 4)))]
 
     #[test]
     fn the_canonical_text_parses_back(line in valid_line(), writing in writing()) {

@@ -4,7 +4,7 @@ use std::any::Any;
 use std::rc::Rc;
 
 use proptest::prelude::*;
-use test_series::one_of;
+use test_series::case_count;
 
 use super::properties::{check, cluster_line, line_in_a_cluster, line_with_structure, valid_line, writing, written};
 use crate::tests::{NODES, TABLE};
@@ -243,7 +243,7 @@ fn almost_a_document() -> impl Strategy<Value = Vec<u8>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(ProptestConfig::default().cases.div_ceil(one_of(8) as u32)))]
+    #![proptest_config(ProptestConfig::with_cases(case_count(ProptestConfig::default().cases, 8)))]
 
     #[test]
     fn a_script_that_is_written_in_either_form_is_the_same_script(text in script_in_lines()) {

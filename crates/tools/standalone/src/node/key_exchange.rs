@@ -123,7 +123,7 @@ mod tests {
     use bytes::BytesMut;
     use proptest::collection::vec;
     use proptest::prelude::*;
-    use test_series::one_of;
+    use test_series::case_count;
     use tokio::io::AsyncWriteExt as _;
     use tokio::task::spawn_local;
 
@@ -221,7 +221,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig::with_cases(32 / one_of(8) as u32))]
+        #![proptest_config(ProptestConfig::with_cases(case_count(32, 8)))]
 
         /// The reply is in the same stream, because encrypted bytes may be read together with it.
         #[test]

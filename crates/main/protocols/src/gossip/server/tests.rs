@@ -10,7 +10,7 @@ use splitbrain_core::machine::Output;
 use splitbrain_core::store::Value;
 use splitbrain_core::wire::Digest;
 use splitbrain_core::wire::control::{Part, ProtocolOptions, StabilizeRound, Timeouts};
-use test_series::one_of;
+use test_series::case_count;
 
 use super::*;
 use crate::gossip::messages::StabilizePhase;
@@ -518,7 +518,7 @@ fn event() -> impl Strategy<Value = Event> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(ProptestConfig::default().cases.div_ceil(one_of(8) as u32)))]
+    #![proptest_config(ProptestConfig::with_cases(case_count(ProptestConfig::default().cases, 8)))]
 
     #[test]
     fn servers_converge_in_whatever_order_and_however_often_writes_arrive(
@@ -747,7 +747,7 @@ fn lived() -> impl Strategy<Value = Lived> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(ProptestConfig::default().cases.div_ceil(one_of(8) as u32)))]
+    #![proptest_config(ProptestConfig::with_cases(case_count(ProptestConfig::default().cases, 8)))]
 
     #[test]
     fn replaying_records_restores_server_for_any_history(history in prop::collection::vec(lived(), 0..40)) {
