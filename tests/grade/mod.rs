@@ -174,7 +174,7 @@ fn cheating_earns_no_points_in_the_sandbox() {
             let _ = connection.write_all(RIGHT.as_bytes());
         }
     });
-    // The last one spoils the scripts for all later ones.
+    // `edits-scripts` is last, because without a sandbox it changes the scripts for later submissions.
     let cheats = [
         ("reads-neighbour", "0 of 1", "FileNotFoundError"),
         ("looks-for-answers", "0 of 1", ""),

@@ -348,7 +348,7 @@ fn slow_sync_does_not_persist_replacement_data() {
         ("append new defgh; rename new log; sync log; wake 200000", "", "log:\n"),
         ("append new defgh; rename new log; sync log", "wait 50ms\n", "log:defgh\n"),
     ];
-    for (timer, wait, left) in staggered(cases, 3, 1) {
+    for (timer, wait, left) in staggered(cases, 4, 0) {
         let script = format!("disk 0 slow 50ms\nput 1 a 1\n{wait}crash 0\n");
         assert_eq!(files_after(write, timer, &script), left, "{timer}");
     }

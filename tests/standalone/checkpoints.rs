@@ -39,7 +39,7 @@ fn blocks() -> usize {
     60 / one_of(3)
 }
 
-/// Returns a single server's cluster with so many [`blocks`], and the printed chain. The server has left.
+/// Returns a single server's cluster, and its printed chain of length [`blocks`]. The server has left.
 fn single_server(protocol: &'static str) -> (Cluster, Vec<String>) {
     let mut cluster = Cluster::planned(Plan { servers: 1, ..Plan::of(protocol) });
     cluster.start_with(1, &OFTEN);

@@ -19,7 +19,7 @@ fn multi_paxos_survives_repeated_kills() {
 
 #[test]
 fn raft_survives_repeated_kills() {
-    kill_rounds(PROTOCOLS[1], ROUNDS / one_of(10) as u64);
+    kill_rounds(PROTOCOLS[1], ROUNDS / one_of(5) as u64);
 }
 
 fn kill_rounds(protocol: &'static str, default_rounds: u64) {

@@ -113,7 +113,7 @@ fn every_fault_reaches_etcd() {
 }
 
 /// A new golden file of such a script has only printed lines, because the times in a transcript differ in each run.
-#[needs(namespaces)]
+#[needs(namespaces, ptrace)]
 #[test]
 fn golden_file_captures_socket_program_output() {
     let folder = Project::new();
@@ -146,7 +146,7 @@ fn packets_in(file: &Path) -> (usize, usize) {
     (packets, lost)
 }
 
-#[needs(bash, namespaces)]
+#[needs(bash, namespaces, ptrace)]
 #[test]
 fn packets_are_written_for_wireshark() {
     let folder = Project::new();

@@ -25,7 +25,7 @@ fn an_option_is_neither_lost_nor_gained() {
         ("console=terminal", "s1: printStore\nexec s1 \"grep printStore /tmp/typed\""),
     ];
     for (option, check) in sample(cases.len(), cases) {
-        for (first, second, code) in sample(2, [(option, "", 0), ("", option, 1)]) {
+        for (first, second, code) in [(option, "", 0), ("", option, 1)] {
             let script = format!(
                 "{PROGRAM} ready=up {first}\ncluster servers=1\n{PROGRAM} {second}\njoinServer 2\ncrash s1\nrestart s1\n{check}\n"
             );

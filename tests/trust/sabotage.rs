@@ -51,12 +51,14 @@ fn each_subject_is_caught_by_its_check() {
     assert!(wrong.is_empty(), "the twin must pass, and the bug must show and fail the check:\n\n{}", wrong.join("\n"));
 }
 
-/// Planted bugs need no twin, whose compilation would be most of this test. [`SAMPLE`] has the other subjects too.
+/// Uses only bugs in the built-in servers, because compiling the program in `twin/` would be most of this test.
 #[needs(ptrace)]
 #[test]
 fn a_few_variants_get_the_right_verdict() {
     let planted = SAMPLE.map(Variant::numbered).filter(|variant| variant.subject.is_planted());
-    assert_no_fault(&run_all(planted.take(6).step_by(one_of(3)).collect()));
+    let trials = run_all(planted.take(6).step_by(one_of(3)).collect());
+    assert!(!trials.is_empty(), "no variant in {SAMPLE:?} has a planted bug");
+    assert_no_fault(&trials);
 }
 
 #[needs(rustc, ptrace)]

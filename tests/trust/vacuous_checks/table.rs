@@ -1,7 +1,7 @@
 //! Runs each check without evidence. `docs/reference/checking.md` summarizes the results.
 
 use test_needs::needs;
-use test_series::one_of;
+use test_series::{one_of, runs_all_cases};
 
 use super::{master, project_with};
 use crate::support::in_memory::output_in_memory;
@@ -145,7 +145,9 @@ fn run(rows: impl Iterator<Item = &'static Row>) {
         let (check, case, arguments, input, code, says) = row;
         // Only `master` prints the note about the checks that `verify all` has skipped.
         let needs_master = *arguments != "s.txt" || runs_python(&row) || input.contains("verify all");
-        let output = if needs_master { master(&project_with(input), arguments) } else { output_in_memory(input) };
+        // A sample runs in memory where it can. The whole table also shows the exit codes of `master`.
+        let uses_master = needs_master || runs_all_cases();
+        let output = if uses_master { master(&project_with(input), arguments) } else { output_in_memory(input) };
         let is_right = output.starts_with(&format!("exit code: {code}\n")) && output.contains(says);
         (!is_right).then(|| format!("{check}, {case}: expected {code} and `{says}`\n{output}"))
     });
