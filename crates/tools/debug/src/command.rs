@@ -106,7 +106,8 @@ fn try_to_start(gdb: &OsStr) -> io::Result<()> {
     let mut command = Command::new(gdb);
     command.arg("--version").stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     let mut child = command.spawn()?;
-    child.kill()?;
+    // A setuid wrapper cannot be killed, and ends by itself.
+    let _ = child.kill();
     child.wait()?;
     Ok(())
 }
