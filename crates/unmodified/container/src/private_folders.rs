@@ -156,8 +156,10 @@ pub(super) fn link_host_entries(
     // What this user may not list stays hidden from the node.
     for entry in fs::read_dir(host).into_iter().flatten().flatten().filter(is_linked) {
         let link = private.join(entry.file_name());
-        if !link.exists() {
-            symlink(style.target(point, &entry.file_name()), link)?;
+        match symlink(style.target(point, &entry.file_name()), link) {
+            // The node may have its own entry. And a name is listed twice if another program replaces it meanwhile.
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+            result => result?,
         }
     }
     Ok(())
@@ -204,5 +206,23 @@ impl RunSkeleton {
             fs::set_permissions(run.join(path), Permissions::from_mode(metadata.mode()))?;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_entry_that_is_listed_twice_gets_one_link() {
+        let host = tempfile::tempdir().unwrap();
+        let private = tempfile::tempdir().unwrap();
+        fs::write(host.path().join("replaced"), "").unwrap();
+        for _ in 0..2 {
+            link_host_entries(Path::new("/tmp"), host.path(), private.path(), LinkStyle::Marked, |_| true).unwrap();
+        }
+        let link = private.path().join("replaced");
+        assert!(host_link_target(&link).is_some());
+        assert!(!link.exists(), "the link leads somewhere only within a node");
     }
 }
