@@ -78,8 +78,9 @@ fn a_program_finds_what_it_finds_on_linux() {
     assert_repeats_in_ci(&output, || run(&program, &format!("nodes 1\n{calls}")));
 }
 
-/// The errno of each emulated syscall with each kind of bad pointer, compared with a native run.
-#[needs(cc, ptrace)]
+/// The errno of each emulated syscall with each kind of bad pointer, compared with a native run. A container's filter
+/// may deny `process_vm_readv`, without which the supervisor ignores page protections.
+#[needs(cc, ptrace, no_seccomp)]
 #[test]
 fn a_bad_pointer_fails_as_on_linux() {
     let path = compiled("cc -pthread tests/supervisor/bad_pointers.c");

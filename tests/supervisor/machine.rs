@@ -22,7 +22,7 @@ fn last_allowed_cpu() -> String {
     list.trim().rsplit([',', '-']).next().unwrap().to_owned()
 }
 
-#[needs(cc, ptrace, taskset)]
+#[needs(cc, ptrace, taskset, holes)]
 #[test]
 fn the_machine_does_not_depend_on_how_master_starts() {
     let directory = with_program();
@@ -100,7 +100,8 @@ exec s1 "cat {data}/outcome"
     assert_eq!(output_of(with_program().path(), script), "ECANCELED\n");
 }
 
-#[needs(cc, ptrace)]
+/// A container's filter refuses the syscall before the supervisor sees it.
+#[needs(cc, ptrace, no_seccomp)]
 #[test]
 fn an_unknown_syscall_fails_and_warns_once() {
     let directory = with_program();

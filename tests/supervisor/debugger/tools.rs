@@ -39,7 +39,7 @@ fn a_shell_has_a_copy_of_the_files_before_and_after_a_power_loss() {
     }
 }
 
-#[needs(ptrace)]
+#[needs(ptrace, holes)]
 #[test]
 fn the_copy_of_a_sparse_file_is_sparse() {
     let create = "sh -c 'cd {data}; truncate -s 1G big; echo end >> big'";

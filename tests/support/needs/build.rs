@@ -1,10 +1,10 @@
 //! Finds out which kernel features this machine offers to tests, and makes Cargo rebuild the tests when programs are
 //! installed or removed.
 
-use std::env;
-use std::fs::File;
+use std::fs::{self, File};
 use std::net::{Ipv6Addr, UdpSocket};
 use std::process::{Command, ExitCode};
+use std::{env, io};
 
 use nix::sys::ptrace;
 use nix::unistd::geteuid;
@@ -23,6 +23,9 @@ fn main() -> ExitCode {
         ("namespaces", allows_namespaces()),
         ("tun", File::options().read(true).write(true).open("/dev/net/tun").is_ok()),
         ("ipv6", UdpSocket::bind((Ipv6Addr::LOCALHOST, 0)).is_ok()),
+        ("no_seccomp", fs::read_to_string("/proc/self/status").is_ok_and(|status| status.contains("Seccomp:\t0"))),
+        ("holes", reports_holes().unwrap_or(false)),
+        ("birth_times", env::temp_dir().metadata().and_then(|directory| directory.created()).is_ok()),
         ("root", geteuid().is_root()),
     ];
     let offered: Vec<_> = features.into_iter().filter_map(|(name, is_offered)| is_offered.then_some(name)).collect();
@@ -52,6 +55,25 @@ fn allows_namespaces() -> bool {
         unshare.arg("--map-root-user");
     }
     succeeds(unshare.args(["--net", "--uts", "--ipc", "--pid", "--fork", "--mount-proc", "true"]))
+}
+
+/// Some file systems, such as fuse-overlayfs, report data throughout a file.
+#[cfg(target_os = "linux")]
+fn reports_holes() -> io::Result<bool> {
+    use std::os::unix::fs::FileExt as _;
+
+    use nix::unistd::{Whence, lseek};
+
+    let path = env::temp_dir().join(format!("splitbrain-holes-{}", std::process::id()));
+    let file = File::create_new(&path)?;
+    fs::remove_file(path)?;
+    file.write_all_at(b"x", 1 << 20)?;
+    Ok(lseek(&file, 0, Whence::SeekData)? > 0)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn reports_holes() -> io::Result<bool> {
+    Ok(false)
 }
 
 fn succeeds(command: &mut Command) -> bool {

@@ -12,13 +12,16 @@ use std::sync::Mutex;
 use proc_macro::{Delimiter, Group, TokenStream, TokenTree};
 
 /// Requirements that are not programs, with their descriptions. `build.rs` probes them.
-const FEATURES: [(&str, &str); 7] = [
+const FEATURES: [(&str, &str); 10] = [
     ("linux", "Linux"),
     ("fixed_addresses", "permission to turn off address randomization"),
     ("ptrace", "ptrace on x86-64 or arm64"),
     ("namespaces", "permission to create namespaces"),
     ("tun", "access to /dev/net/tun"),
     ("ipv6", "IPv6 on the loopback interface"),
+    ("no_seccomp", "a process without a seccomp filter"),
+    ("holes", "a temporary directory that reports the holes of files"),
+    ("birth_times", "a temporary directory that reports birth times"),
     ("root", "root"),
 ];
 

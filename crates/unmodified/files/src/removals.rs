@@ -91,8 +91,11 @@ mod tests {
     use std::fs::File;
     use std::os::unix::ffi::OsStrExt as _;
 
+    use test_needs::needs;
+
     use super::*;
 
+    #[needs(birth_times)]
     #[test]
     fn moved_file_that_cannot_be_described_is_kept_as_a_hard_link() {
         let nodes = tempfile::tempdir().unwrap();
