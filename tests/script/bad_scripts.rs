@@ -1,4 +1,4 @@
-//! Tests scripts with mistakes, and wrong command lines: what `master` prints, and that it starts nothing.
+//! Tests scripts with errors, and wrong command lines: what `master` prints, and that it starts nothing.
 //!
 //! Each case has a snapshot in `tests/script/snapshots/` with exit code, standard output and standard error. The last section
 //! has scripts that only look wrong, and are executed.

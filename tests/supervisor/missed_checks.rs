@@ -126,7 +126,8 @@ fn the_banner_of_the_sdk_is_no_response() {
     project.write("b.sh", format!("test $ANTITHESIS_OUTPUT_DIR && {BANNER}; exec \"$@\""));
     let reply = r#"s/"src"/"to"/; s/"dest"/"src"/; s/"to"/"dest"/; s/msg_id/in_reply_to/; s/"type":"[a-z]*/&_ok/"#;
     project.write("echo.sed", format!("{reply}; s/lockstep/ignored/"));
-    let (echo, workload) = ("sh b.sh sed -uf echo.sed", "cluster servers=1\nworkload echo time=300ms\n");
+    let echo = "sh b.sh sed -uf echo.sed";
+    let workload = "cluster servers=1\nworkload echo time=300ms\n";
     check(&project, &[], &format!("run \"{echo}\"\n{workload}"), 0);
     check(&project, &[], &format!("run \"sleep 1000\" network=ip adapter=\"{echo}\"\n{workload}"), 0);
     let commands = r#"read="sh b.sh cat {data}/{key}" write="sh -c 'echo {value} > {data}/{key}'""#;

@@ -106,7 +106,7 @@ fn try_to_start(gdb: &OsStr) -> io::Result<()> {
     let mut command = Command::new(gdb);
     command.arg("--version").stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     let mut child = command.spawn()?;
-    // A setuid wrapper cannot be killed, and ends by itself.
+    // A setuid wrapper cannot be killed. It exits after printing the version.
     let _ = child.kill();
     child.wait()?;
     Ok(())
