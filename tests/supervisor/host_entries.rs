@@ -114,6 +114,17 @@ fn a_removed_tree_stays_on_the_host() {
     }
 }
 
+#[needs(find, cc, ptrace)]
+#[test]
+fn a_write_through_a_link_into_a_private_tree_spares_the_original() {
+    let entries = Entries::new("/tmp");
+    let lines = "find $1 -name deep -delete; ln -s $1/top $2/alias; echo new > $2/alias; test $(cat $1/top) = new";
+    for host in sample(2, [Some("docker"), None]) {
+        entries.in_node(host, "virtual", "-e", lines);
+        assert_eq!(entries.on_host("cat $1/top"), "one\n", "{host:?}");
+    }
+}
+
 #[needs(find, ptrace)]
 #[test]
 fn directories_in_shared_memory_are_treated_alike() {

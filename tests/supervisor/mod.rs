@@ -43,6 +43,7 @@ mod host_independence;
 mod hosts;
 mod inherited;
 #[cfg(has_supervisor)]
+mod links;
 mod localhost;
 #[cfg(has_supervisor)]
 mod machine;

@@ -49,6 +49,8 @@ pub struct Process {
     pub entered_directory: Option<PathBuf>,
     /// Whether it has changed its user, groups or root directory, and so may see files differently.
     pub has_own_view: bool,
+    /// Whether it or an ancestor has called `chroot`.
+    pub has_called_chroot: bool,
     /// The completed requests of each of its AIO contexts.
     pub aio_contexts: BTreeMap<Address, VecDeque<IoEvent>>,
     pub cpu_time: Nanoseconds,
@@ -89,6 +91,7 @@ impl Process {
             virtual_cwd: None,
             entered_directory: None,
             has_own_view: false,
+            has_called_chroot: false,
             aio_contexts: BTreeMap::new(),
             cpu_time: 0,
             children_cpu_time: 0,
@@ -119,6 +122,7 @@ impl Process {
         self.has_go_filter = parent.has_go_filter;
         self.limits = parent.limits;
         self.has_own_view = parent.has_own_view;
+        self.has_called_chroot = parent.has_called_chroot;
         self.virtual_cwd.clone_from(&parent.virtual_cwd);
         self.entered_directory.clone_from(&parent.entered_directory);
         self.breakpoints = parent.breakpoints.forked();

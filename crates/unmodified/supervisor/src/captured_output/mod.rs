@@ -10,7 +10,7 @@ pub mod state;
 
 use std::fs;
 use std::io::{self, ErrorKind};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use nix::libc;
 use splitbrain_disk::HostInode;
@@ -19,7 +19,6 @@ use crate::arch::Stat;
 use crate::arguments::FcntlArgs;
 use crate::descriptors::{Descriptor, FileKind, fd_link};
 use crate::ids::{Fd, Tid};
-use crate::namespaces::path_map::{LastLink, PathMap};
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
 
@@ -78,13 +77,12 @@ impl Supervisor {
         self.captured_output.contains(file.inode)
     }
 
-    /// Returns whether a path leads a thread to captured output.
+    /// Returns whether a resolved path of a thread leads to captured output.
     pub fn is_output_at(&self, tid: Tid, path: &Path) -> bool {
-        let path = as_seen_by(tid, path);
-        match fs::metadata(&path) {
+        match fs::metadata(path) {
             Ok(file) => self.captured_output.contains(HostInode::of(&file)),
             Err(error) if error.kind() == ErrorKind::PermissionDenied => {
-                fd_named_by(&path).is_some_and(|fd| self.is_hidden_output(tid, fd))
+                fd_named_by(path).is_some_and(|fd| self.is_hidden_output(tid, fd))
             }
             // The program's own syscall reports a path that leads nowhere.
             Err(_) => false,
@@ -124,14 +122,4 @@ fn fd_named_by(path: &Path) -> Option<Fd> {
         return None;
     }
     path.file_name()?.to_str()?.parse().ok().map(Fd)
-}
-
-/// Follows the symbolic links in a path, because `/proc/self` in their targets would mean the supervisor.
-fn as_seen_by(tid: Tid, path: &Path) -> PathBuf {
-    let bytes = path.as_os_str().as_encoded_bytes();
-    let resolved = PathMap::new(&[]).resolve(tid, PathBuf::new(), bytes, LastLink::Follow).on_host;
-    match resolved.strip_prefix("/proc/self").or_else(|_| resolved.strip_prefix("/proc/thread-self")) {
-        Ok(inside) => Path::new("/proc").join(tid.to_string()).join(inside),
-        Err(_) => resolved,
-    }
 }

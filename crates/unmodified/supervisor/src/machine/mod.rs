@@ -10,7 +10,8 @@
 //! | `file_locks.rs` | who holds which lock: `/proc/locks`, and deadlocks |
 //! | `ipc_ids.rs`, `ipc_table.rs` | the ids of System V objects, and `/proc/sysvipc` |
 //! | `user.rs` | the user, if the script names one |
-//! | `paths.rs` | decides whether a path leads to a file of the host or to a virtual one |
+//! | `paths.rs` | the path arguments of syscalls, for their handlers and for the kernel |
+//! | `resolver.rs`, `path_walk.rs` | resolve a path through symlinks, mounts and virtual files |
 //! | `system_files.rs`, `process_files.rs` | the virtual files in `/proc`, `/sys`, `/dev` and `/etc` |
 //! | `virtual_files.rs`, `substitutes.rs` | the anonymous files that stand in for open virtual files |
 //!
@@ -25,8 +26,10 @@ pub mod ipc_table;
 mod journal;
 pub mod limits;
 pub mod mounts;
+pub mod path_walk;
 pub mod paths;
 pub mod process_files;
+mod resolver;
 pub mod sparse_files;
 pub mod substitutes;
 mod system_files;

@@ -1,8 +1,5 @@
-//! Decides where the path of a syscall leads: to a file of the host, or to a virtual one.
-//!
-//! All of `/proc` and `/sys` is virtual, so a file there that has no emulation does not exist. In `/dev`
-//! and `/etc` only some files are. Paths are resolved as text, so a symlink that the user has made into
-//! one of these directories reaches the host's file.
+//! The path arguments of syscalls. Tells a handler whether one leads to a virtual file or to a file of the host, and
+//! by which paths the supervisor and the kernel reach the latter.
 
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, Metadata};
@@ -16,21 +13,18 @@ use rustix::io::Errno;
 use crate::abi::{Address, NULL};
 use crate::action::errno_of;
 use crate::arch;
-use crate::descriptors::{FileKind, fd_link};
+use crate::descriptors::fd_link;
 use crate::ids::{Fd, Tid};
 use crate::machine::host_entries::unfolding::copy_on_write;
-use crate::machine::process_files::process_entry;
-use crate::machine::system_files::{has_virtual_files, system_entry};
-use crate::machine::virtual_files::{Content, VirtualEntry, VirtualFile};
-pub use crate::namespaces::path_map::LastLink;
-use crate::namespaces::path_map::ResolvedPath;
+pub use crate::machine::path_walk::LastLink;
+use crate::machine::path_walk::ResolvedPath;
+use crate::machine::virtual_files::VirtualFile;
 use crate::namespaces::state::PathArgument;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 
 /// Most paths are shorter, and reading `PATH_MAX` bytes is slower.
 const SHORT_PATH_BYTES: usize = 256;
-const MAX_LINKS: usize = 8;
 
 /// The positions of a path and of its directory fd among the arguments of a syscall.
 #[derive(Clone, Copy, Debug)]
@@ -54,8 +48,8 @@ pub struct HostPath {
     /// Whether the kernel must get `for_supervisor`, because the program's path has virtual parts.
     pub is_translated: bool,
     pub last_link: LastLink,
-    /// Its way through the emulated mounts, if there are any.
-    resolved: Option<ResolvedPath>,
+    /// The result of the walk, if the path has needed one.
+    resolved: Option<Box<ResolvedPath>>,
 }
 
 impl LastLink {
@@ -67,12 +61,21 @@ impl LastLink {
 impl PathArg {
     pub const FIRST: Self = Self { dirfd: None, path: 0 };
     pub const FIRST_AT: Self = Self { dirfd: Some(0), path: 1 };
+
+    fn dirfd_in(self, syscall: &Registers) -> Fd {
+        self.dirfd.map_or(Fd::CWD, |index| syscall.decode_at(index))
+    }
 }
 
 impl HostPath {
     pub fn of_fd(tid: Tid, fd: Fd) -> Self {
         let for_supervisor = fd_link(tid, fd).into();
         Self { given: Vec::new(), for_supervisor, is_translated: false, last_link: LastLink::Follow, resolved: None }
+    }
+
+    /// Returns whether the path ends at an entry of the kernel's `/proc`, as `/dev/stdout` does.
+    pub fn is_of_kernel(&self) -> bool {
+        self.resolved.as_ref().is_some_and(|resolved| resolved.is_of_kernel)
     }
 
     pub fn metadata(&self) -> io::Result<Metadata> {
@@ -88,7 +91,10 @@ impl HostPath {
 
     /// Returns the last component of the file's path.
     pub fn file_name(&self) -> String {
-        let given = Path::new(OsStr::from_bytes(&self.given)).file_name().map(OsString::from);
+        // The inode number of a file in `/proc` follows from this name at each lookup, so a link must not change it.
+        let linked = self.resolved.as_deref().filter(|path| path.is_of_kernel && !path.links.is_empty());
+        let text = linked.map_or(&self.given[..], ResolvedPath::host_bytes);
+        let given = Path::new(OsStr::from_bytes(text)).file_name().map(OsString::from);
         let real = || Some(fs::canonicalize(&self.for_supervisor).ok()?.file_name()?.to_owned());
         given.or_else(real).unwrap_or_default().to_string_lossy().into_owned()
     }
@@ -108,21 +114,8 @@ impl Supervisor {
         let (dirfd, given) = self.read_path(tid, syscall, arg)?;
         self.host_entries.note_lookup(&given, syscall.number(), last_link);
         let mut target = self.locate_path(tid, dirfd, given, last_link)?;
-        if let (LastLink::Keep, PathTarget::Host(path)) = (last_link, &mut target) {
-            look_through_host_link(self, tid, dirfd, syscall.number(), path);
-        }
-        if let PathTarget::Host(path) = &mut target
-            && path.given == b".."
-            && let Some(parent) = self.host_entries.parent_of_link_to(fd_link(tid, dirfd).as_ref())
-        {
-            // `find` and `rm -r` leave a deep tree through `..`, and check that they are back where they came from.
-            translate(self, tid, path, self.path_in_node(parent));
-        }
-        if let (Some(namespaces), PathTarget::Host(path)) = (&mut self.namespaces, &mut target)
-            && let Some(mut resolved) = path.resolved.take()
-        {
-            namespaces.followed_links = std::mem::take(&mut resolved.links);
-            namespaces.path_arguments.push(PathArgument { index: arg.path, given: path.given.clone(), resolved });
+        if let PathTarget::Host(path) = &mut target {
+            self.prepare_argument(tid, syscall, arg, path);
         }
         Ok(target)
     }
@@ -136,11 +129,36 @@ impl Supervisor {
         last_link: LastLink,
     ) -> Result<PathTarget, Errno> {
         let (dirfd, given) = self.read_path(tid, syscall, arg)?;
-        // `locate` reports any error of the lookup.
-        if let Ok(PathTarget::Host(entry)) = self.locate_path(tid, dirfd, given, LastLink::Entry) {
-            copy_on_write(self, &entry.for_supervisor, last_link).map_err(errno_of)?;
+        self.host_entries.note_lookup(&given, syscall.number(), last_link);
+        let mut target = self.locate_path(tid, dirfd, given, last_link)?;
+        if let PathTarget::Host(path) = &mut target {
+            if copy_if_shared(self, path).map_err(errno_of)? {
+                return self.locate(tid, syscall, arg, last_link);
+            }
+            self.prepare_argument(tid, syscall, arg, path);
         }
-        self.locate(tid, syscall, arg, last_link)
+        Ok(target)
+    }
+
+    /// Hides the links to the host's entries from a syscall, and notes its argument for redirection.
+    fn prepare_argument(&mut self, tid: Tid, syscall: &Registers, arg: PathArg, path: &mut HostPath) {
+        let dirfd = arg.dirfd_in(syscall);
+        if path.last_link == LastLink::Keep {
+            look_through_host_link(self, tid, dirfd, syscall.number(), path);
+        }
+        if path.given == b".."
+            && let Some(parent) = self.host_entries.parent_of_link_to(fd_link(tid, dirfd).as_ref())
+        {
+            // `find` and `rm -r` leave a deep tree through `..`, and check that they are back where they came from.
+            translate(self, tid, path, self.path_in_node(parent));
+        }
+        if self.has_emulated_mounts(tid)
+            && let Some(namespaces) = &mut self.namespaces
+            && let Some(mut resolved) = path.resolved.as_deref().cloned()
+        {
+            namespaces.followed_links = std::mem::take(&mut resolved.links);
+            namespaces.path_arguments.push(PathArgument { index: arg.path, given: path.given.clone(), resolved });
+        }
     }
 
     /// Returns the directory fd and the text of a path argument.
@@ -153,8 +171,7 @@ impl Supervisor {
                 _ => memory.read_string(address, libc::PATH_MAX as usize)?,
             },
         };
-        let dirfd = arg.dirfd.map_or(Fd::CWD, |index| syscall.decode_at(index));
-        Ok((dirfd, given))
+        Ok((arg.dirfd_in(syscall), given))
     }
 
     pub fn locate_path(
@@ -164,15 +181,21 @@ impl Supervisor {
         given: Vec<u8>,
         last_link: LastLink,
     ) -> Result<PathTarget, Errno> {
-        let mut target = locate_virtual(self, tid, dirfd, given, last_link)?;
-        if let PathTarget::Host(path) = &mut target {
-            let text = if path.is_translated { path.for_supervisor.as_os_str().as_bytes() } else { &path.given };
-            path.resolved = self.resolve_mounts(tid, dirfd, text, last_link);
-            if let Some(ResolvedPath { is_redirected: true, on_host, .. }) = &path.resolved {
-                path.for_supervisor.clone_from(on_host);
-            }
+        if given.is_empty() {
+            return Ok(PathTarget::Host(HostPath::of_fd(tid, dirfd)));
         }
-        Ok(target)
+        let resolved = self.resolve_path(tid, dirfd, &given, last_link)?;
+        let for_supervisor = match resolved {
+            Some(ResolvedPath { content: Some(content), in_node, .. }) => {
+                return Ok(PathTarget::Virtual(VirtualFile { path: in_node.to_string_lossy().into_owned(), content }));
+            }
+            Some(ref path) if path.is_redirected && self.has_emulated_mounts(tid) => path.on_host.clone(),
+            Some(ResolvedPath { after_virtual: Some(ref path), .. }) => path.clone(),
+            _ => anchored(self, tid, dirfd, &given),
+        };
+        let is_translated = resolved.as_ref().is_some_and(|path| path.is_translated);
+        let resolved = resolved.map(Box::new);
+        Ok(PathTarget::Host(HostPath { given, for_supervisor, is_translated, last_link, resolved }))
     }
 
     /// Returns the registers with which the kernel reaches a path.
@@ -191,18 +214,49 @@ impl Supervisor {
         }
     }
 
-    /// Returns the path of a directory fd or of the working directory, if that is virtual.
-    pub fn virtual_directory(&self, tid: Tid, dirfd: Fd) -> Option<String> {
-        if dirfd == Fd::CWD {
-            return self.tasks.process_of(tid).virtual_cwd.clone();
+    /// Like [`Self::with_host_path`], for the two paths of a `link` or a `rename`.
+    pub fn with_host_paths(
+        &self,
+        tid: Tid,
+        syscall: &Registers,
+        paths: [(PathArg, &HostPath); 2],
+    ) -> Result<Registers, Errno> {
+        let mut rewritten = *syscall;
+        let mut strings = Vec::new();
+        for (arg, path) in paths.into_iter().filter(|(_, path)| path.is_translated) {
+            rewritten = rewritten.with_arg(arg.path, self.scratch(tid) + strings.len() as u64);
+            strings.extend(path.for_supervisor.as_os_str().as_bytes());
+            strings.push(0);
         }
-        match &self.descriptor(tid, dirfd).ok()?.kind {
-            FileKind::Substitute(substitute) if matches!(substitute.file.content, Content::Directory(_)) => {
-                Some(substitute.file.path.clone())
-            }
-            _ => None,
+        if strings.len() > libc::PATH_MAX as usize {
+            return Err(Errno::NAMETOOLONG);
+        }
+        if !strings.is_empty() {
+            self.write_scratch(tid, &strings);
+        }
+        Ok(rewritten)
+    }
+}
+
+/// Prefixes a path with the directory in which it starts for a thread.
+fn anchored(supervisor: &Supervisor, tid: Tid, dirfd: Fd, given: &[u8]) -> PathBuf {
+    let prefix = match given.starts_with(b"/") {
+        true if supervisor.tasks.process_of(tid).has_own_view => format!("/proc/{tid}/root"),
+        true => String::new(),
+        false => fd_link(tid, dirfd) + "/",
+    };
+    OsString::from_vec([prefix.as_bytes(), given].concat()).into()
+}
+
+/// Gives the node its own copy of a file that it reaches through an unfolded tree. Returns whether it has made one.
+fn copy_if_shared(supervisor: &mut Supervisor, path: &HostPath) -> io::Result<bool> {
+    for link in path.resolved.iter().flat_map(|resolved| &resolved.links) {
+        if copy_on_write(supervisor, link, LastLink::Keep)? {
+            return Ok(true);
         }
     }
+    // The walk may have kept the last link, or may have left the path to the kernel.
+    copy_on_write(supervisor, &path.for_supervisor, path.last_link)
 }
 
 /// Lets a lookup that does not follow links reach the host's entry, if it ends at the link that stands for that.
@@ -230,148 +284,8 @@ fn look_through_host_link(supervisor: &mut Supervisor, tid: Tid, dirfd: Fd, sysc
 }
 
 /// Lets a path lead to an absolute path of the node.
-fn translate(supervisor: &Supervisor, tid: Tid, path: &mut HostPath, in_node: PathBuf) {
-    path.resolved = supervisor.resolve_mounts(tid, Fd::CWD, in_node.as_os_str().as_bytes(), LastLink::Keep);
+fn translate(supervisor: &mut Supervisor, tid: Tid, path: &mut HostPath, in_node: PathBuf) {
+    path.resolved = supervisor.resolve_mounts(tid, in_node.as_os_str().as_bytes(), LastLink::Keep).map(Box::new);
     path.for_supervisor = path.resolved.as_ref().map_or(in_node, |resolved| resolved.on_host.clone());
     path.is_translated = true;
-}
-
-/// Resolves the parts of a path that are virtual files.
-fn locate_virtual(
-    supervisor: &mut Supervisor,
-    tid: Tid,
-    dirfd: Fd,
-    given: Vec<u8>,
-    last_link: LastLink,
-) -> Result<PathTarget, Errno> {
-    let base = || HostPath::of_fd(tid, dirfd);
-    if given.is_empty() {
-        return Ok(PathTarget::Host(base()));
-    }
-    let is_absolute = given.starts_with(b"/");
-    let virtual_base = if is_absolute { None } else { supervisor.virtual_directory(tid, dirfd) };
-    let has_special = Path::new(OsStr::from_bytes(&given)).iter().any(|part| is_special(part.as_bytes()));
-    let start = match virtual_base.clone() {
-        None if !has_special => None,
-        None if is_absolute => Some(String::new()),
-        None => target_in_node(supervisor, &fd_link(tid, dirfd)),
-        start => start,
-    };
-    if let (Some(start), Ok(text)) = (start, str::from_utf8(&given)) {
-        let (entry, path, was_virtual) = resolve(supervisor, tid, &format!("{start}/{text}"), last_link)?;
-        let real = match entry {
-            Some(VirtualEntry::Virtual(content)) => return Ok(PathTarget::Virtual(VirtualFile { path, content })),
-            Some(VirtualEntry::Host(real)) => Some(real),
-            None => (was_virtual || virtual_base.is_some()).then_some(path),
-        };
-        if let Some(real) = real {
-            return Ok(PathTarget::Host(HostPath {
-                given,
-                for_supervisor: real.into(),
-                is_translated: true,
-                last_link,
-                resolved: None,
-            }));
-        }
-    }
-    let prefix = match is_absolute {
-        true if supervisor.tasks.process_of(tid).has_own_view => format!("/proc/{tid}/root").into_bytes(),
-        true => Vec::new(),
-        false => [base().for_supervisor.as_os_str().as_bytes(), b"/"].concat(),
-    };
-    let for_supervisor = OsString::from_vec([&prefix[..], &given].concat()).into();
-    Ok(PathTarget::Host(HostPath { given, for_supervisor, is_translated: false, last_link, resolved: None }))
-}
-
-/// Walks an absolute path. Returns its entry unless the host has it, the path without `.`, `..` and
-/// virtual links, and whether it has led through a virtual file.
-fn resolve(
-    supervisor: &mut Supervisor,
-    tid: Tid,
-    path: &str,
-    last_link: LastLink,
-) -> Result<(Option<VirtualEntry>, String, bool), Errno> {
-    let components = |path: &str| path.rsplit('/').map(str::to_owned).collect::<Vec<_>>();
-    let mut rest = components(path);
-    let mut walked = Vec::new();
-    let mut links = 0;
-    let mut was_virtual = false;
-    let mut entry = None;
-    while let Some(name) = rest.pop() {
-        if matches!(&entry, Some(VirtualEntry::Virtual(it)) if !matches!(it, Content::Directory(_) | Content::Link(_)))
-        {
-            return Err(Errno::NOTDIR);
-        }
-        match name.as_str() {
-            "" | "." => continue,
-            ".." => drop(walked.pop()),
-            _ => walked.push(name),
-        }
-        // Listing a directory that is merely on the way would cost time for each of its entries.
-        let is_last = rest.iter().all(|name| name.is_empty() || name == ".");
-        entry = entry_at(supervisor, tid, &walked, is_last)?;
-        was_virtual |= entry.is_some();
-        let is_followed = !rest.is_empty() || last_link == LastLink::Follow;
-        if is_followed
-            && let Some(VirtualEntry::Host(real)) = &entry
-            && let Some(target) = way_back(supervisor, real, &rest)
-        {
-            entry = Some(VirtualEntry::Virtual(Content::Link(target)));
-        }
-        match &mut entry {
-            Some(VirtualEntry::Virtual(Content::Link(target))) if is_followed => {
-                links += 1;
-                if links > MAX_LINKS {
-                    return Err(Errno::LOOP);
-                }
-                walked.truncate(if target.starts_with('/') { 0 } else { walked.len() - 1 });
-                rest.extend(components(target));
-                entry = None;
-            }
-            Some(VirtualEntry::Host(real)) => real.extend(rest.drain(..).rev().map(|name| format!("/{name}"))),
-            _ => {}
-        }
-    }
-    Ok((entry, format!("/{}", walked.join("/")), was_virtual))
-}
-
-/// Returns the target of a link of the kernel, such as `/proc/PID/root` or `/proc/PID/fd/3`, if it or the
-/// `rest` of the path may lead to a virtual file.
-fn way_back(supervisor: &Supervisor, link: &str, rest: &[String]) -> Option<String> {
-    let file = fs::metadata(link).ok()?;
-    if let Some(substitute) = supervisor.substitutes.find(&file) {
-        return matches!(substitute.file.content, Content::Directory(_)).then(|| substitute.file.path.clone());
-    }
-    let is_special = rest.iter().any(|name| is_special(name.as_bytes()));
-    if file.is_dir() && is_special { target_in_node(supervisor, link) } else { None }
-}
-
-fn target_in_node(supervisor: &Supervisor, link: &str) -> Option<String> {
-    supervisor.path_in_node(fs::read_link(link).ok()?).into_os_string().into_string().ok()
-}
-
-/// Returns `None` for a file of the host. A directory has its entries only if `is_listed`.
-fn entry_at(
-    supervisor: &mut Supervisor,
-    tid: Tid,
-    path: &[String],
-    is_listed: bool,
-) -> Result<Option<VirtualEntry>, Errno> {
-    let path: Vec<_> = path.iter().map(String::as_str).collect();
-    match path[..] {
-        ["proc", id, ref rest @ ..] if id.starts_with(|first: char| first.is_ascii_digit()) => {
-            process_entry(supervisor, id, rest, is_listed).ok_or(Errno::NOENT).map(Some)
-        }
-        ["proc" | "sys", ..] => system_entry(supervisor, tid, &path.join("/"), is_listed).ok_or(Errno::NOENT).map(Some),
-        [directory, _, ..] if has_virtual_files(directory) => {
-            let entry = system_entry(supervisor, tid, &path.join("/"), false);
-            Ok(entry.filter(|entry| !matches!(entry, VirtualEntry::Virtual(Content::Directory(_)))))
-        }
-        _ => Ok(None),
-    }
-}
-
-/// A path that has no such component, and does not start in a virtual directory, is the host's.
-fn is_special(component: &[u8]) -> bool {
-    matches!(component, b"proc" | b"sys" | b"dev" | b"etc")
 }

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::path::Path;
 use std::sync::LazyLock;
 
 use splitbrain_container::{GAI_CONF, NSSWITCH_CONF, NodeUser, RESOLV_CONF};
@@ -17,7 +18,7 @@ use crate::machine::ipc_table::ipc_table;
 use crate::machine::substitutes::uuid_line;
 use crate::machine::virtual_files::{Content, VirtualEntry};
 use crate::machine::{FREE_MEMORY_BYTES, KERNEL_RELEASE, KERNEL_VERSION, MEMORY_BYTES};
-use crate::network::interfaces::interface_entry;
+use crate::network::interfaces::{SYSFS_DIRECTORIES, interface_entry};
 use crate::random::Random;
 use crate::state::Supervisor;
 use crate::tasks::Tasks;
@@ -128,10 +129,11 @@ const FILES: &[(&str, Source)] = &[
     ("proc/version", Computed(|_| format!("Linux version {KERNEL_RELEASE} (splitbrain) {KERNEL_VERSION}\n"))),
     ("proc/vmstat", Fixed("nr_free_pages 1835008\npgpgin 0\npgpgout 0\npswpin 0\npswpout 0\npgfault 0\npgmajfault 0")),
     (ASSERTIONS_FILE.split_at(1).1, Assertions),
-    ("sys/block/sda/dev", Fixed("8:0")),
-    ("sys/block/sda/queue/rotational", Fixed("0")),
-    ("sys/block/sda/stat", Fixed("0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0")),
-    ("sys/dev/block/8:0", Link(|_, _| "../../block/sda".to_owned())),
+    ("sys/block/sda", Link(|_, _| "../devices/platform/block/sda".to_owned())),
+    ("sys/dev/block/8:0", Link(|_, _| "../../devices/platform/block/sda".to_owned())),
+    ("sys/devices/platform/block/sda/dev", Fixed("8:0")),
+    ("sys/devices/platform/block/sda/queue/rotational", Fixed("0")),
+    ("sys/devices/platform/block/sda/stat", Fixed("0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0")),
     ("sys/devices/system/clocksource/clocksource0/current_clocksource", Fixed(arch::CLOCK_SOURCE)),
     ("sys/devices/system/cpu/cpu0/topology/core_id", Fixed("0")),
     ("sys/devices/system/cpu/cpu0/topology/core_siblings", Fixed("1")),
@@ -162,22 +164,16 @@ const FILES: &[(&str, Source)] = &[
     ("sys/kernel/mm/transparent_hugepage/enabled", Fixed("always madvise [never]")),
 ];
 
-const INTERFACES: &str = "sys/class/net";
 const CGROUPS: &str = "#subsys_name\thierarchy\tnum_cgroups\tenabled\ncpuset\t0\t1\t1\ncpu\t0\t1\t1\ncpuacct\t0\t1\t1\n\
     blkio\t0\t1\t1\nmemory\t0\t1\t1\npids\t0\t1\t1";
 
 static CPUINFO: LazyLock<String> = LazyLock::new(arch::cpuinfo);
 
-/// Returns whether a directory of the host, directly below the root, has some virtual files.
-pub fn has_virtual_files(directory: &str) -> bool {
-    ["dev", "etc"].contains(&directory)
-}
-
 /// Looks up a path without its leading slash. A directory has its entries only if `is_listed`.
 pub fn system_entry(supervisor: &mut Supervisor, tid: Tid, path: &str, is_listed: bool) -> Option<VirtualEntry> {
-    if let Some(rest) = path.strip_prefix(INTERFACES).filter(|rest| rest.is_empty() || rest.starts_with('/')) {
+    if SYSFS_DIRECTORIES.iter().any(|directory| Path::new(path).starts_with(directory)) {
         return match &supervisor.network {
-            Some(network) => interface_entry(&network.interfaces(), rest).map(VirtualEntry::Virtual),
+            Some(network) => interface_entry(&network.interfaces(), path).map(VirtualEntry::Virtual),
             None => Some(VirtualEntry::Host(format!("/{path}"))),
         };
     }
@@ -196,7 +192,7 @@ pub fn system_entry(supervisor: &mut Supervisor, tid: Tid, path: &str, is_listed
 }
 
 fn system_directory(tasks: &Tasks, path: &str, is_listed: bool) -> Option<Vec<String>> {
-    let paths = FILES.iter().map(|(path, _)| *path).chain([INTERFACES]);
+    let paths = FILES.iter().map(|(path, _)| *path).chain(SYSFS_DIRECTORIES);
     let mut names = paths.filter_map(|known| known.strip_prefix(path)?.strip_prefix('/')?.split('/').next());
     if !is_listed {
         return names.next().map(|_| Vec::new());

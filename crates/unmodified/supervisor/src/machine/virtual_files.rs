@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, Metadata};
+use std::path::Path;
 use std::rc::Rc;
 
 use splitbrain_disk::HostInode;
@@ -14,6 +15,13 @@ const MAX_CLOSED: usize = 32;
 pub struct VirtualFile {
     pub path: String,
     pub content: Content,
+}
+
+impl VirtualFile {
+    /// Returns its path, if it is a directory.
+    pub fn directory_path(&self) -> Option<String> {
+        matches!(self.content, Content::Directory(_)).then(|| self.path.clone())
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -69,4 +77,23 @@ impl Substitutes {
         self.by_inode.retain(|inode, _| open.contains(inode));
         self.open_at_last_sweep = self.by_inode.len();
     }
+}
+
+/// Returns whether this is a directory of the host in which some files are virtual.
+pub fn has_virtual_files(directory: &Path) -> bool {
+    matches!(directory.as_os_str().as_encoded_bytes(), b"/dev" | b"/etc")
+}
+
+/// Returns whether an absolute path begins with a directory in which only virtual files exist.
+pub fn is_all_virtual(path: &Path) -> bool {
+    matches!(top_directory(path), b"proc" | b"sys")
+}
+
+/// Returns whether an absolute path begins with a directory that has any virtual files.
+pub fn may_be_virtual(path: &Path) -> bool {
+    matches!(top_directory(path), b"proc" | b"sys" | b"dev" | b"etc")
+}
+
+fn top_directory(path: &Path) -> &[u8] {
+    path.iter().nth(1).unwrap_or_default().as_encoded_bytes()
 }

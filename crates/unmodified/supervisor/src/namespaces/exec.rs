@@ -11,8 +11,8 @@ use rustix::io::Errno;
 
 use crate::abi::{Address, NULL, encode_all};
 use crate::ids::Fd;
+use crate::machine::path_walk::LastLink;
 use crate::memory::UserMemory;
-use crate::namespaces::path_map::LastLink;
 use crate::namespaces::staging::KernelCall;
 use crate::namespaces::state::PathArgument;
 use crate::state::Supervisor;
@@ -43,7 +43,7 @@ pub fn execve(supervisor: &mut Supervisor, call: &mut KernelCall, paths: &[PathA
         if depth == MAX_SCRIPTS {
             return Err(Errno::LOOP);
         }
-        program = supervisor.resolve_mounts(tid, Fd::CWD, &line[0], LastLink::Follow).ok_or(Errno::NOENT)?;
+        program = supervisor.resolve_mounts(tid, &line[0], LastLink::Follow).ok_or(Errno::NOENT)?;
         is_redirected |= program.is_redirected;
         words.splice(..0, line);
     }

@@ -17,7 +17,8 @@ use crate::arguments::Syscall;
 use crate::descriptors::fd_link;
 use crate::ids::Fd;
 use crate::machine::mounts::PRIVATE;
-use crate::namespaces::path_map::{LastLink, PathMap, ResolvedPath};
+use crate::machine::path_walk::{LastLink, ResolvedPath};
+use crate::namespaces::path_map::PathMap;
 use crate::namespaces::staging::KernelCall;
 use crate::namespaces::state::{EmulatedNamespaces, PathArgument};
 use crate::state::Supervisor;
@@ -80,7 +81,7 @@ fn crosses_mounts(map: &PathMap, old: &ResolvedPath, new: &ResolvedPath, is_link
     let from = if is_link { Some(old.in_node.as_path()) } else { old.in_node.parent() };
     let [from, to] = [from, new.in_node.parent()].map(|path| map.mount_point_of(path?));
     // The mount of an open file, as in `/proc/self/fd/3`, is unknown.
-    if from == to || old.in_node == Path::new("/proc") {
+    if from == to || old.is_of_kernel {
         return false;
     }
     let exists = |path: &ResolvedPath| path.on_host.symlink_metadata().is_ok();
@@ -90,9 +91,9 @@ fn crosses_mounts(map: &PathMap, old: &ResolvedPath, new: &ResolvedPath, is_link
     [old, new].iter().all(|path| path.on_host.parent().is_some_and(Path::is_dir))
 }
 
-pub fn getcwd(supervisor: &Supervisor, call: &mut KernelCall, buffer: Iovec) -> Result<(), Errno> {
+pub fn getcwd(supervisor: &mut Supervisor, call: &mut KernelCall, buffer: Iovec) -> Result<(), Errno> {
     let is_removed = !fs::metadata(fd_link(call.tid, Fd::CWD)).is_ok_and(|directory| directory.nlink() > 0);
-    let path = match supervisor.resolve_mounts(call.tid, Fd::CWD, b".", LastLink::Keep) {
+    let path = match supervisor.resolve_mounts(call.tid, b".", LastLink::Keep) {
         Some(path) if !is_removed => [path.in_node.into_os_string().into_vec(), vec![0]].concat(),
         _ => return Ok(()),
     };
@@ -108,7 +109,7 @@ pub fn inotify_add_watch(supervisor: &mut Supervisor, call: &Syscall, fd: Fd, pa
     let tid = call.tid;
     let last_link = if mask & libc::IN_DONT_FOLLOW == 0 { LastLink::Follow } else { LastLink::Keep };
     let given = supervisor.memory(tid).read_string(path, libc::PATH_MAX as usize)?;
-    match supervisor.resolve_mounts(tid, Fd::CWD, &given, last_link).filter(|path| path.is_redirected) {
+    match supervisor.resolve_mounts(tid, &given, last_link).filter(|path| path.is_redirected) {
         Some(path) if path.host_bytes().len() >= libc::PATH_MAX as usize => Err(Errno::NAMETOOLONG),
         Some(path) => {
             let args = [fd.to_arg(), supervisor.scratch_string(tid, path.host_bytes()), mask.into()];

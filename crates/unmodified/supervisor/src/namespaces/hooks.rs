@@ -1,7 +1,5 @@
 //! What the rest of the supervisor calls. With real namespaces, each hook changes nothing.
 
-use std::fs;
-use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
 use nix::libc;
@@ -10,10 +8,9 @@ use rustix::io::Errno;
 use crate::abi::Address;
 use crate::action::SyscallAction;
 use crate::arch;
-use crate::descriptors::fd_link;
 use crate::ids::{Fd, Pid, Tid};
+use crate::machine::path_walk::{LastLink, ResolvedPath};
 use crate::memory::AddressSpace;
-use crate::namespaces::path_map::{LastLink, ResolvedPath};
 use crate::namespaces::staging::KernelCall;
 use crate::namespaces::state::EmulatedNamespaces;
 use crate::namespaces::{exec, files, ipc, sockets, user};
@@ -72,34 +69,28 @@ impl Supervisor {
     /// Returns the path by which the supervisor reaches a path of the node, which may be relative to the master's
     /// working directory.
     pub fn path_on_host(&self, path: &Path, last_link: LastLink) -> PathBuf {
-        resolve_for_supervisor(self, path, last_link).map_or_else(|| path.to_owned(), |path| path.on_host)
+        self.resolve_own_path(path, last_link).map_or_else(|| path.to_owned(), |path| path.on_host)
     }
 
     /// Notes by which path a process has entered its working directory, which may have several.
     pub fn note_entered_directory(&mut self, pid: Pid, path: &Path) {
-        let Some(resolved) = resolve_for_supervisor(self, path, LastLink::Follow) else { return };
+        let Some(resolved) = self.resolve_own_path(path, LastLink::Follow) else { return };
         self.namespaces_mut().paths.prefer(&resolved.in_node);
         self.tasks[pid].entered_directory = Some(resolved.in_node);
     }
 
-    /// Walks a path of a thread through the emulated mounts. Returns `None` if they do not apply to it.
-    pub fn resolve_mounts(&self, tid: Tid, dirfd: Fd, given: &[u8], last_link: LastLink) -> Option<ResolvedPath> {
-        let paths = &self.namespaces.as_ref()?.paths;
-        let process = self.tasks.process_of(tid);
-        let is_in_chroot =
-            process.has_own_view && fs::read_link(format!("/proc/{tid}/root")).is_ok_and(|root| root != Path::new("/"));
-        if is_in_chroot || given.is_empty() || given.len() >= libc::PATH_MAX as usize {
+    /// Returns whether the paths of a thread lead through emulated mounts.
+    pub fn has_emulated_mounts(&self, tid: Tid) -> bool {
+        self.namespaces.is_some() && self.changed_root(tid).is_none()
+    }
+
+    /// Resolves a path that a thread would pass to the kernel unchanged if its mounts were real. Returns `None` if they
+    /// are, or if the lookup fails at a virtual file.
+    pub fn resolve_mounts(&mut self, tid: Tid, given: &[u8], last_link: LastLink) -> Option<ResolvedPath> {
+        if !self.has_emulated_mounts(tid) {
             return None;
         }
-        if given.starts_with(b"/") {
-            return Some(paths.resolve(tid, PathBuf::new(), given, last_link));
-        }
-        let on_host = fs::read_link(fd_link(tid, dirfd)).ok().filter(|start| start.is_absolute())?;
-        let start = match &process.entered_directory {
-            Some(entered) if paths.on_host(entered) == on_host => entered.clone(),
-            _ => paths.in_node(&on_host),
-        };
-        Some(paths.resolve(tid, start, given, last_link))
+        self.resolve_path(tid, Fd::CWD, given, last_link).ok()?
     }
 
     /// For code that only runs on a node with emulated namespaces.
@@ -132,10 +123,4 @@ impl Supervisor {
     pub fn translate_user_at(&self, tid: Tid, address: Address, count: usize) -> Result<(), Errno> {
         self.emulated_id().map_or(Ok(()), |id| self.memory(tid).write_bytes(address, &id.to_le_bytes().repeat(count)))
     }
-}
-
-fn resolve_for_supervisor(supervisor: &Supervisor, path: &Path, last_link: LastLink) -> Option<ResolvedPath> {
-    let paths = &supervisor.namespaces.as_ref()?.paths;
-    let start = paths.in_node(&std::env::current_dir().unwrap_or_default());
-    Some(paths.resolve(Tid::leader_of(Pid::this()), start, path.as_os_str().as_bytes(), last_link))
 }

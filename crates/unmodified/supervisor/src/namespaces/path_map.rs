@@ -1,31 +1,15 @@
 //! Translates between the paths of a node and those of the host, as the kernel would with bind mounts.
 //!
-//! A symlink or `..` can lead into or out of a mount, so paths are walked component by component, by the rules of
-//! path_resolution(7). Where the walk cannot go on, the rest of the path is left to the kernel, which then fails alike.
+//! It only replaces prefixes. `machine/path_walk.rs` deals with symlinks and `..`.
 
 use std::collections::BTreeMap;
-use std::ffi::{OsStr, OsString};
-use std::fs;
-use std::io::ErrorKind;
-use std::os::unix::ffi::OsStrExt as _;
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use splitbrain_container::{PROJECT_FOLDER, RawPath};
 
-use crate::ids::Tid;
-
-/// How many symlinks Linux follows in one path.
-pub const MAX_SYMLINKS: usize = 40;
-
-/// Whether a symlink at the end of a path is followed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LastLink {
-    Follow,
-    /// Only if the path ends with a slash.
-    Keep,
-    /// Never, because the syscall creates, removes or renames the directory entry.
-    Entry,
-}
+/// The map of a node whose mounts are real.
+pub static NO_MOUNTS: PathMap = PathMap { to_host: Prefixes::new(), to_node: Prefixes::new() };
 
 /// Replacements for the beginnings of paths. The longest match applies.
 type Prefixes = BTreeMap<OsString, PathBuf>;
@@ -34,18 +18,6 @@ type Prefixes = BTreeMap<OsString, PathBuf>;
 pub struct PathMap {
     to_host: Prefixes,
     to_node: Prefixes,
-}
-
-/// Where a path leads.
-#[derive(Clone, Debug)]
-pub struct ResolvedPath {
-    /// The node's path without symlinks, as far as it exists.
-    pub in_node: PathBuf,
-    pub on_host: PathBuf,
-    /// Whether the kernel would get elsewhere with the path as it was given.
-    pub is_redirected: bool,
-    /// The symlinks on the way, as paths of the host.
-    pub links: Vec<PathBuf>,
 }
 
 impl PathMap {
@@ -59,6 +31,15 @@ impl PathMap {
             }
         }
         map
+    }
+
+    /// Returns the map of a process whose root is this directory of the host.
+    pub fn of_chroot(root: PathBuf) -> Self {
+        Self::new(&[("/".into(), root.into())])
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.to_host.is_empty()
     }
 
     /// Translates an absolute path of the node that has no symlink and no `..`.
@@ -84,130 +65,9 @@ impl PathMap {
         path.ancestors().find(|ancestor| self.to_host.contains_key(ancestor.as_os_str()))
     }
 
-    /// Walks a path from the node's directory `start`, for a thread.
-    pub fn resolve(&self, tid: Tid, start: PathBuf, given: &[u8], last_link: LastLink) -> ResolvedPath {
-        let mut path =
-            ResolvedPath { on_host: self.on_host(&start), in_node: start, is_redirected: false, links: Vec::new() };
-        let mut rest = Vec::new();
-        path.continue_with(given, &mut rest);
-        // What the end of the path demands of the file: `/` a directory, and `/.` one that exists.
-        let mut suffix = "";
-        while let Some(name) = rest.pop() {
-            match name.as_bytes() {
-                b"" if suffix.is_empty() => suffix = "/",
-                b"" => {}
-                b"." => suffix = "/.",
-                b".." if !path.has_parent_entry() => {
-                    suffix = "/..";
-                    break;
-                }
-                b".." => {
-                    suffix = "/.";
-                    path.pop();
-                    path.jump_to(&self.on_host(&path.in_node));
-                }
-                _ => {
-                    suffix = "";
-                    if !self.enter(tid, &mut path, &name, &mut rest, last_link) {
-                        break;
-                    }
-                }
-            }
-        }
-        let text = path.on_host.as_mut_os_string();
-        text.push(suffix);
-        text.extend(rest.iter().rev().flat_map(|name| [OsStr::new("/"), name]));
-        path.is_redirected &= text.as_bytes() != given;
-        path
-    }
-
-    /// Follows a link such as `/proc/self/fd/3` if the path continues in that directory. Any other link in `/proc` is
-    /// left to the kernel, because it leads to an open file whatever its text says.
-    fn leave_proc(&self, tid: Tid, path: &mut ResolvedPath, rest: &mut Vec<OsString>) -> bool {
-        let mut link = PathBuf::from("/proc");
-        for (remaining, name) in rest.iter().enumerate().skip(1).rev() {
-            link.push(if name == "self" || name == "thread-self" { tid.to_string().into() } else { name.clone() });
-            let Ok(target) = fs::read_link(&link) else { continue };
-            let is_directory = target.is_absolute() && target.is_dir();
-            if is_directory {
-                (path.in_node, path.on_host) = (self.in_node(&target), target);
-                rest.truncate(remaining);
-            }
-            return is_directory;
-        }
-        false
-    }
-
-    /// Goes to an entry of the current directory. Returns `false` if it cannot be looked up.
-    fn enter(
-        &self,
-        tid: Tid,
-        path: &mut ResolvedPath,
-        name: &OsStr,
-        rest: &mut Vec<OsString>,
-        last_link: LastLink,
-    ) -> bool {
-        path.in_node.push(name);
-        path.on_host.push(name);
-        if let Some(source) = self.to_host.get(path.in_node.as_os_str()) {
-            path.jump_to(source);
-            return true;
-        }
-        if path.in_node.as_os_str() == "/proc" {
-            return self.leave_proc(tid, path, rest);
-        }
-        let is_kept = match last_link {
-            LastLink::Follow => false,
-            LastLink::Keep => rest.is_empty(),
-            LastLink::Entry => rest.iter().all(|name| name.is_empty()),
-        };
-        if is_kept {
-            return true;
-        }
-        match fs::read_link(&path.on_host) {
-            Ok(_) if path.links.len() == MAX_SYMLINKS => {
-                // The kernel fails on this path with `ELOOP` too, after the errors that take precedence.
-                path.jump_to("/proc/self/root".repeat(MAX_SYMLINKS).as_ref());
-                false
-            }
-            Ok(target) => {
-                path.links.push(path.on_host.clone());
-                path.pop();
-                path.continue_with(target.as_os_str().as_bytes(), rest);
-                true
-            }
-            // This error means that the file exists, and is no symlink.
-            Err(error) => error.kind() == ErrorKind::InvalidInput,
-        }
-    }
-}
-
-impl ResolvedPath {
-    /// Puts the components of `text` on the stack `rest`.
-    fn continue_with(&mut self, text: &[u8], rest: &mut Vec<OsString>) {
-        if text.starts_with(b"/") {
-            (self.in_node, self.on_host) = ("/".into(), "/".into());
-        }
-        rest.extend(text.rsplit(|byte| *byte == b'/').map(|name| OsStr::from_bytes(name).to_owned()));
-    }
-
-    /// Returns whether `..` can be looked up here. That also works in a working directory that has been removed.
-    fn has_parent_entry(&self) -> bool {
-        self.on_host.join(".").exists() || self.host_bytes().ends_with(b" (deleted)")
-    }
-
-    fn pop(&mut self) {
-        self.in_node.pop();
-        self.on_host.pop();
-    }
-
-    fn jump_to(&mut self, on_host: &Path) {
-        self.is_redirected |= self.on_host != on_host;
-        on_host.clone_into(&mut self.on_host);
-    }
-
-    pub fn host_bytes(&self) -> &[u8] {
-        self.on_host.as_os_str().as_bytes()
+    /// Returns the directory of the host that is mounted at a path of the node.
+    pub fn source_at(&self, point: &Path) -> Option<&Path> {
+        self.to_host.get(point.as_os_str()).map(PathBuf::as_path)
     }
 }
 

@@ -7,8 +7,7 @@ use rustix::io::Errno;
 
 use crate::abi::{Msghdr, NULL, Plain as _};
 use crate::arguments::MsgArgs;
-use crate::ids::Fd;
-use crate::namespaces::path_map::{LastLink, ResolvedPath};
+use crate::machine::path_walk::{LastLink, ResolvedPath};
 use crate::namespaces::staging::KernelCall;
 use crate::state::Supervisor;
 use crate::syscalls::unix_sockets::{AddressBuffer, FAMILY, MAX_ADDRESS_BYTES};
@@ -33,7 +32,7 @@ pub fn redirect_address(supervisor: &mut Supervisor, call: &mut KernelCall) -> R
     // A bad address is left to the kernel.
     let given = path_in(&memory.read_bytes(address, length as usize).unwrap_or_default()).to_vec();
     let last_link = if number == libc::SYS_bind { LastLink::Entry } else { LastLink::Follow };
-    let resolved = supervisor.resolve_mounts(call.tid, Fd::CWD, &given, last_link);
+    let resolved = supervisor.resolve_mounts(call.tid, &given, last_link);
     let Some(resolved) = resolved.filter(|path| path.is_redirected) else { return Ok(()) };
     let mut path = short_path(supervisor, call, &resolved)?;
     // The kernel's name must tell which one the program has given.

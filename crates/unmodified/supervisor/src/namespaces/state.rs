@@ -6,8 +6,9 @@ use std::path::PathBuf;
 use splitbrain_container::EmulatedMounts;
 
 use crate::ids::Pid;
+use crate::machine::path_walk::ResolvedPath;
 use crate::namespaces::ipc_keys::IpcKeys;
-use crate::namespaces::path_map::{PathMap, ResolvedPath};
+use crate::namespaces::path_map::PathMap;
 
 /// The emulated namespaces of a node.
 pub struct EmulatedNamespaces {

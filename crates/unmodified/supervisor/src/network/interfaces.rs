@@ -19,6 +19,9 @@ const IFREQ_BYTES: usize = 40;
 pub const PREFIX_LENGTH: u8 = 8;
 pub const QUEUE_LENGTH: u32 = 1_000;
 
+/// Each interface has a link in the first of these, and a directory in the second.
+pub const SYSFS_DIRECTORIES: [&str; 2] = ["sys/class/net", "sys/devices/virtual/net"];
+
 /// Returns the content of a file about an interface.
 type Describe = fn(&Interface) -> String;
 
@@ -116,11 +119,16 @@ impl Network {
     }
 }
 
-/// Looks up a path below `/sys/class/net`, such as `/eth0/mtu`.
+/// Looks up a path in one of the [`SYSFS_DIRECTORIES`].
 pub fn interface_entry(interfaces: &[Interface], path: &str) -> Option<Content> {
     let named = |name: &str| interfaces.iter().find(|interface| interface.name == name);
-    match path.split('/').skip(1).collect::<Vec<_>>()[..] {
+    let [links, devices] = SYSFS_DIRECTORIES;
+    let below = path.strip_prefix(links).or(path.strip_prefix(devices))?;
+    match below.split('/').skip(1).collect::<Vec<_>>()[..] {
         [] => Some(Content::Directory(interfaces.iter().rev().map(|it| it.name.to_owned()).collect())),
+        [name] if path.starts_with(links) => {
+            named(name).map(|_| Content::Link(format!("../../devices/virtual/net/{name}")))
+        }
         [name] => named(name).map(|_| Content::Directory(SYSFS_FILES.map(|(name, _)| name.to_owned()).into())),
         [name, file] => {
             let (_, describe) = SYSFS_FILES.iter().find(|(known, _)| *known == file)?;

@@ -23,7 +23,7 @@ use crate::ids::{Fd, Tid};
 use crate::machine::inodes::Inodes;
 use crate::machine::mounts::{Mount, PRIVATE, RUN};
 use crate::machine::paths::{LastLink, PathArg, PathTarget};
-use crate::machine::virtual_files::{Content, VirtualFile};
+use crate::machine::virtual_files::{Content, VirtualFile, has_virtual_files};
 use crate::process::fdinfo_field;
 use crate::registers::Registers;
 use crate::state::Supervisor;
@@ -135,13 +135,17 @@ pub fn number_working_directories(supervisor: &mut Supervisor) {
 /// Returns `None` if the kernel has to answer, most likely with an error.
 fn list(supervisor: &mut Supervisor, tid: Tid, file: &Descriptor) -> Option<Listing> {
     match &file.kind {
-        FileKind::Directory => list_host_directory(supervisor, Path::new(&fd_link(tid, file.fd))),
+        FileKind::Directory => {
+            let mut entries = list_host_directory(supervisor, Path::new(&fd_link(tid, file.fd)))?;
+            show_virtual_types(supervisor, tid, file.fd, &mut entries);
+            Some(entries.into())
+        }
         FileKind::Substitute(substitute) => list_virtual_directory(supervisor, tid, &substitute.file.path),
         _ => None,
     }
 }
 
-fn list_host_directory(supervisor: &mut Supervisor, directory: &Path) -> Option<Listing> {
+fn list_host_directory(supervisor: &mut Supervisor, directory: &Path) -> Option<Vec<DirectoryEntry>> {
     let mut entries: Vec<_> = fs::read_dir(directory).ok()?.flatten().map(|entry| (entry.file_name(), entry)).collect();
     entries.retain(|(name, _)| name != BYTECODE_CACHE || !hides_cache(supervisor, &directory.join(name)));
     let own = fs::metadata(directory).ok()?;
@@ -173,7 +177,21 @@ fn list_host_directory(supervisor: &mut Supervisor, directory: &Path) -> Option<
             }
         });
     }
-    Some(listing.into())
+    Some(listing)
+}
+
+/// Gives entries of the host the types of the virtual files that cover them. On some hosts `/etc/resolv.conf` is a link.
+fn show_virtual_types(supervisor: &mut Supervisor, tid: Tid, directory: Fd, entries: &mut [DirectoryEntry]) {
+    if !fs::read_link(fd_link(tid, directory)).is_ok_and(|path| has_virtual_files(&path)) {
+        return;
+    }
+    for entry in entries {
+        if let Ok(PathTarget::Virtual(file)) =
+            supervisor.locate_path(tid, directory, entry.name.clone(), LastLink::Keep)
+        {
+            entry.mode = status_of_virtual(supervisor, &file).mode;
+        }
+    }
 }
 
 fn through_mounts(supervisor: &Supervisor, in_node: Option<&Path>) -> Option<PathBuf> {

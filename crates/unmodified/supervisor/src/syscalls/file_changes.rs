@@ -189,7 +189,8 @@ fn link_or_rename(
         backup = supervisor.back_up(to, replaced)?;
         supervisor.before_replacement(to, replaced);
     }
-    on_success(supervisor.with_host_path(call.tid, call, old_arg, &old)?, move |supervisor, result| {
+    let rewritten = supervisor.with_host_paths(call.tid, call, [(old_arg, &old), (new_arg, &new)])?;
+    on_success(rewritten, move |supervisor, result| {
         supervisor.finish_change(change);
         match replaced {
             // A rename between two names of one file does nothing.

@@ -18,11 +18,11 @@ use crate::arch;
 use crate::arguments::Syscall;
 use crate::descriptors::fd_link;
 use crate::ids::{Fd, Tid};
+use crate::machine::path_walk::MAX_SYMLINKS;
 use crate::machine::paths::{HostPath, LastLink, PathArg, PathTarget};
 use crate::machine::process_files::is_in_host_session;
 use crate::machine::substitutes::open_substitute;
 use crate::machine::virtual_files::{Content, VirtualFile};
-use crate::namespaces::path_map::MAX_SYMLINKS;
 use crate::readiness::is_readable;
 use crate::registers::Registers;
 use crate::sanitizers::OWN_ENVIRONMENT;
@@ -132,6 +132,10 @@ fn open_host_file(
     if is_users_terminal(supervisor, tid, &file) {
         return Some(Err(Errno::NXIO));
     }
+    if is_link_to_stdout(&path) && supervisor.captured_output.contains(HostInode::of(&file)) {
+        // There is nothing to note, and a stop at the exit would change the schedules of released versions.
+        return None;
+    }
     if supervisor.is_terminal(HostInode::of(&file)) {
         return Some(rewrite(open));
     }
@@ -149,7 +153,7 @@ fn open_host_file(
             supervisor.finish_change(change);
             supervisor.note_opened_for_writing(&file);
             // A path such as `/dev/stdout` leads to a file that is open already.
-            if !path.is_translated || !path.for_supervisor.starts_with("/proc") {
+            if !path.is_of_kernel() {
                 supervisor.follow_if_outside(&path.for_supervisor, flags);
             }
             if flags.contains(OFlags::TRUNC) {
@@ -184,6 +188,11 @@ fn end_of_links(mut path: PathBuf) -> PathBuf {
         path.push(target);
     }
     path
+}
+
+/// Container images often link a log file to `/dev/stdout`.
+fn is_link_to_stdout(path: &HostPath) -> bool {
+    path.is_of_kernel() && !path.is_translated && path.for_supervisor.ends_with("fd/1")
 }
 
 fn is_users_terminal(supervisor: &Supervisor, tid: Tid, file: &Metadata) -> bool {

@@ -189,7 +189,9 @@ pub fn change_view(supervisor: &mut Supervisor, call: &Syscall) -> Handled {
         // A path is redirected once it has been looked up.
         supervisor.locate(call.tid, call, PathArg::FIRST, LastLink::Follow)?;
     }
-    supervisor.tasks.process_of_mut(call.tid).has_own_view = true;
+    let process = supervisor.tasks.process_of_mut(call.tid);
+    process.has_own_view = true;
+    process.has_called_chroot |= call.number() == libc::SYS_chroot;
     Ok(PassThrough)
 }
 
@@ -272,7 +274,14 @@ fn report_link(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg, buffer
     let target = match supervisor.locate(call.tid, call, arg, LastLink::Keep)? {
         PathTarget::Virtual(VirtualFile { content: Content::Link(target), .. }) => target.into_bytes(),
         PathTarget::Virtual(_) => return Err(Errno::INVAL),
-        PathTarget::Host(path) if path.is_translated => read_proc_link(supervisor, &path.for_supervisor)?,
+        PathTarget::Host(path) if path.is_of_kernel() => read_proc_link(supervisor, &path.for_supervisor)?,
+        PathTarget::Host(path) if path.is_translated => {
+            fs::read_link(&path.for_supervisor).map_err(errno_of)?.into_os_string().into_vec()
+        }
+        PathTarget::Host(path) if path.given.is_empty() => match read_open_link(supervisor, &path) {
+            Some(target) => target.into_bytes(),
+            None => return Ok(PassThrough),
+        },
         PathTarget::Host(_) => return Ok(PassThrough),
     };
     let target = &target[..target.len().min(room)];
@@ -365,10 +374,17 @@ fn owner_of_virtual(supervisor: &Supervisor, path: &str) -> [u32; 2] {
     real.map_or([0, 0], |it| supervisor.emulated_id().map_or([it.uid(), it.gid()], |id| [id; 2]))
 }
 
+/// Returns the target of a virtual link that is open with `O_PATH`.
+fn read_open_link(supervisor: &Supervisor, fd: &HostPath) -> Option<String> {
+    match &supervisor.substitutes.find(&fd.metadata().ok()?)?.file.content {
+        Content::Link(target) => Some(target.clone()),
+        _ => None,
+    }
+}
+
 /// Reads a link such as `/proc/PID/fd/3`, which may name an inode or a file of the supervisor.
 fn read_proc_link(supervisor: &mut Supervisor, link: &Path) -> Result<Vec<u8>, Errno> {
-    let target = fs::read_link(link).map_err(errno_of)?;
-    let target = if link.starts_with("/proc") { supervisor.path_in_node(target) } else { target };
+    let target = supervisor.path_in_node(fs::read_link(link).map_err(errno_of)?);
     let Ok(file) = fs::metadata(link) else { return Ok(target.into_os_string().into_vec()) };
     let is_this_file =
         |path: &String| fs::metadata(path).is_ok_and(|other| HostInode::of(&other) == HostInode::of(&file));

@@ -22,7 +22,7 @@ use crate::arguments::PositionedArgs;
 use crate::descriptors::fd_link;
 use crate::ids::{Fd, Tid};
 use crate::machine::host_entries::state::in_real_directory;
-use crate::namespaces::path_map::LastLink;
+use crate::machine::path_walk::LastLink;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::user_files::state::FileRecorders;

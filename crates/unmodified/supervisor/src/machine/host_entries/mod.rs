@@ -21,7 +21,7 @@ use splitbrain_disk::{FileChange, HostInode};
 use crate::action::errno_of;
 use crate::machine::host_entries::state::{HostEntry, in_real_directory};
 use crate::machine::host_entries::unfolding::{copy_on_write, unfold};
-use crate::namespaces::path_map::LastLink;
+use crate::machine::path_walk::LastLink;
 use crate::state::Supervisor;
 
 impl Supervisor {

@@ -9,7 +9,7 @@ use splitbrain_core::gap::Gap;
 use splitbrain_disk::HostInode;
 
 use crate::arch;
-use crate::namespaces::path_map::LastLink;
+use crate::machine::path_walk::LastLink;
 
 /// What a node has done with the host's entries. All paths are the supervisor's, without symbolic links on the way.
 #[derive(Default)]

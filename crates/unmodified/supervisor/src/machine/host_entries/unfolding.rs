@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use splitbrain_disk::HostInode;
 
 use crate::machine::host_entries::state::HostEntry;
-use crate::namespaces::path_map::{LastLink, MAX_SYMLINKS};
+use crate::machine::path_walk::{LastLink, MAX_SYMLINKS};
 use crate::state::Supervisor;
 
 /// Precedes the file name in the target of a link in an unfolded tree. So a node recognizes it even after a restart.
@@ -69,15 +69,17 @@ fn unfold_directory(supervisor: &mut Supervisor, link: &Path, original: &HostEnt
 }
 
 /// If a path leads to a file of the host through an unfolded tree, replaces the link there with a copy of the file.
-pub fn copy_on_write(supervisor: &mut Supervisor, path: &Path, last_link: LastLink) -> io::Result<()> {
-    let Some(link) = find_marked_link(path, last_link) else { return Ok(()) };
-    let Some(original) = supervisor.host_entry_at(&link) else { return Ok(()) };
+/// Returns whether it has done so.
+pub fn copy_on_write(supervisor: &mut Supervisor, path: &Path, last_link: LastLink) -> io::Result<bool> {
+    let Some(link) = find_marked_link(path, last_link) else { return Ok(false) };
+    let Some(original) = supervisor.host_entry_at(&link) else { return Ok(false) };
     let mut source = File::open(&original.on_host)?;
     fs::remove_file(&link)?;
     let mut copy = File::create_new(&link)?;
     io::copy(&mut source, &mut copy)?;
     copy.set_permissions(original.metadata.permissions())?;
-    adopt(supervisor, &link, &original).map(drop)
+    adopt(supervisor, &link, &original)?;
+    Ok(true)
 }
 
 /// Returns the link with the mark [`COPY_ON_WRITE`] that is at a path, or to which other links lead from there.
