@@ -6,20 +6,26 @@ from typing import Any
 
 import pymongo  # type: ignore[import-not-found]
 
-UNKNOWN, ABORTED, NO_SUCH_KEY = 13, 14, 20
+UNKNOWN, NO_SUCH_KEY, MISMATCH = 13, 20, 22
 
 
 def perform(registers: Any, request: dict[str, Any]) -> dict[str, Any]:
     key = {"_id": request["key"]}
-    if request["type"] == "read":
-        found = registers.find_one(key)
-        return {"type": "read_ok", "value": found["value"]} if found else {"type": "error", "code": NO_SUCH_KEY}
     if request["type"] == "write":
         registers.update_one(key, {"$set": {"value": request["value"]}}, upsert=True)
         return {"type": "write_ok"}
-    result = registers.update_one(key | {"value": request["from"]}, {"$set": {"value": request["to"]}})
-    # MongoDB does not say why nothing matched, so this claims only that nothing was written.
-    return {"type": "cas_ok"} if result.matched_count else {"type": "error", "code": ABORTED, "text": "no match"}
+    if request["type"] == "read":
+        found = registers.find_one(key)
+    else:
+        value = {"$cond": [{"$eq": ["$value", request["from"]]}, request["to"], "$value"]}
+        # The counter makes a mismatch a write too. So a majority confirms it, and a deposed primary cannot report one.
+        attempts = {"$sum": ["$attempts", 1]}
+        found = registers.find_one_and_update(key, [{"$set": {"value": value, "attempts": attempts}}], upsert=True)
+    if not found or "value" not in found:
+        return {"type": "error", "code": NO_SUCH_KEY}
+    if request["type"] == "read":
+        return {"type": "read_ok", "value": found["value"]}
+    return {"type": "cas_ok"} if found["value"] == request["from"] else {"type": "error", "code": MISMATCH}
 
 
 def main(hosts: str, read_concern: str) -> None:
