@@ -2,8 +2,8 @@
 //!
 //! At first all nodes share one set of numbers: a number is a server or a client. A number that was joined as both is
 //! *doubtful*: that was reported once, and later lines may use it either way, so that one error does not cause
-//! twenty. After a command that joins nodes by their count, servers and clients are numbered separately, and a number
-//! may be one of each.
+//! twenty. After a command that joins nodes by their count, or by a name whose number is taken, servers and clients
+//! are numbered separately, and a number may be one of each.
 //!
 //! Deliberately missing: whether a node is alive, and the results of operations.
 

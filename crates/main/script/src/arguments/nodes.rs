@@ -12,7 +12,7 @@ use crate::diagnostic::Diagnostic;
 use crate::excerpt::in_backquotes;
 use crate::names::{JoinedNode, NodeId};
 use crate::nearest::nearest_choice;
-use crate::reference::{EXCEPT, NodeReference, Role, Target, join_targets, looks_like_a_name};
+use crate::reference::{EXCEPT, NodeReference, Numbering, Role, Target, join_targets, looks_like_a_name};
 use crate::words::Word;
 
 parameter_kinds! {
@@ -101,20 +101,23 @@ impl<'r> ArgumentReader<'r> {
         let id = self.id(word)?;
         let name = NodeName { kind, number: id.number };
         let misnamed = id.kind.filter(|typed| *typed != kind);
+        let mut node = self.known.reference_as(name, word.text);
         if let Some(typed) = misnamed {
             let message = format!("`{}` names a {typed}, but `{}` adds a {kind}", word.text, self.typed);
             self.report_at(word.range.clone(), &message, &format!("expected {} or {name}", id.number));
+        } else if id.kind.is_some() && self.known.nodes.conflicting_node(name).is_some() {
+            // Unlike a bare number, a name shows that the script means another node.
+            node.numbering = Numbering::PerKind;
         } else if let Some(first) = self.known.nodes.conflicting_node(name) {
             self.report(word.range.clone(), |_, place| {
                 let message =
                     format!("node {} is already a {} and cannot join as a {kind}", id.number, first.name.kind);
                 Diagnostic::new(message, place)
                     .label(format!("not available for a {kind}"))
-                    .help("a server and a client cannot share a number; choose another number")
+                    .help(format!("choose another number, or write {name} to number servers and clients separately"))
                     .also(first.place, format!("node {} joined as a {} here", id.number, first.name.kind))
             });
         }
-        let node = self.known.reference_as(name, word.text);
         self.parsed.new_names.joined.push((node.clone(), misnamed.is_some()));
         Some(node)
     }

@@ -22,6 +22,7 @@ impl<A> LineParser<A> {
     pub(super) fn note_names(&mut self, command: &CommandInfo, new: &NewNames, place: SourceSpan, is_valid: bool) {
         self.has_defined |= !new.joined.is_empty() || !new.others.is_empty() || command.phase == Phase::ClusterSetup;
         for (node, is_misnamed) in &new.joined {
+            self.known.nodes.numbering = node.numbering;
             self.known.nodes.join(node.name, *is_misnamed, place);
         }
         if command.phase == Phase::ClusterSetup {

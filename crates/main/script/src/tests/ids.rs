@@ -190,7 +190,7 @@ fn name_of_wrong_kind_is_rejected() {
 }
 
 #[test]
-fn server_and_client_cannot_share_an_id() {
+fn server_and_client_cannot_share_a_bare_number() {
     insta::assert_snapshot!(reading("joinServer 0\njoinServer 1\njoinClient 1 0\nput 1 a 1\nkillServer 1"), @r#"
     error: node 1 is already a server and cannot join as a client
      --> a.txt:3:12
@@ -198,7 +198,7 @@ fn server_and_client_cannot_share_an_id() {
     3 | joinClient 1 0
       |            ^ not available for a client
       |
-      = help: a server and a client cannot share a number; choose another number
+      = help: choose another number, or write c1 to number servers and clients separately
               usage: joinClient CLIENT SERVER
               example: joinClient 2 0
     note: node 1 joined as a server here
