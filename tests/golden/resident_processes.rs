@@ -1,8 +1,10 @@
 //! Cases with only built-in nodes share processes, and nothing else.
 
 use std::collections::BTreeSet;
+use std::ffi::OsString;
 use std::fs;
-use std::process::Child;
+use std::io::{Read as _, Write as _};
+use std::process::{Child, Stdio};
 
 use crate::support::binary::{Run, kill, launcher_in, stdout_of};
 use crate::support::project::{Project, quoted};
@@ -97,4 +99,21 @@ fn working_and_waiting_nodes_end_with_the_runner() {
         }
         wait_until("no file is left", || !project.has_temporary());
     }
+}
+
+/// `master test` then starts another one. If it stayed, the signal would interrupt the next case.
+#[test]
+fn an_idle_resident_master_exits_on_a_signal() {
+    let project = Project::with_files(&[("a.txt", WRITES)]);
+    let mut command = project.master(&["node", "--parent", &std::process::id().to_string(), "runs"]);
+    let mut resident = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+    let request = serde_json::to_string(&[OsString::from("a.txt")]).unwrap();
+    writeln!(resident.stdin.as_mut().unwrap(), "{request}").unwrap();
+    let mut response = [1];
+    resident.stdout.as_mut().unwrap().read_exact(&mut response).unwrap();
+    assert_eq!(response, [0]);
+    kill(resident.id().cast_signed(), "TERM");
+    wait_until("the master has exited", || has_ended(resident.id().cast_signed()));
+    resident.wait().unwrap();
+    assert!(!project.has_temporary());
 }

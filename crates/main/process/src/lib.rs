@@ -71,7 +71,7 @@ pub use process::{Processes, UNDO_LOG_DIRECTORY};
 pub use removal::Removal;
 pub use reruns::{LOOPS_FILE, read_loops};
 pub use resident_nodes::{ResidentNodes, accept_assignment};
-pub use signals::listen_for_signals;
+pub use signals::{die_of_signals_while, listen_for_signals};
 pub use splitbrain_files::{SAVED_FILES, backup_cutoff, inherit_backup_cutoff};
 pub use stacks::STACKS_FILE;
 pub use syscall_logs::SyscallLogs;

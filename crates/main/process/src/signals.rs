@@ -1,6 +1,8 @@
 //! Waits for signals, and kills the processes of an interrupted run.
 
 use std::io::{self, IsTerminal as _};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -50,6 +52,17 @@ pub fn listen_for_signals() -> Result<Interruption, SystemError> {
         .spawn(wait)
         .map_err(SystemError::while_trying(|| "start the thread that waits for signals".to_owned()))?;
     Ok(interruption)
+}
+
+/// Lets SIGINT, SIGTERM and SIGHUP kill the process whenever `condition` is set.
+///
+/// # Errors
+/// The signals cannot be caught.
+pub fn die_of_signals_while(condition: &Arc<AtomicBool>) -> io::Result<()> {
+    for signal in ending_signals() {
+        signal_hook::flag::register_conditional_default(signal, Arc::clone(condition))?;
+    }
+    Ok(())
 }
 
 /// Removes the temporary directory, and exits without waiting for the main thread.

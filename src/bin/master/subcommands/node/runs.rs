@@ -6,11 +6,14 @@
 use std::ffi::OsString;
 use std::io::{self, Write as _};
 use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::{Args as _, FromArgMatches as _};
 use splitbrain_core::base::Verdict;
 use splitbrain_os::children::SUCCEEDED;
 use splitbrain_os::diagnostic_log;
+use splitbrain_process::die_of_signals_while;
 
 use crate::arguments::RunArguments;
 use crate::shared::memory;
@@ -26,10 +29,14 @@ const MAX_KEPT_BYTES: u64 = 64 << 20;
 pub fn serve() -> io::Result<Verdict> {
     memory::exit_when_allocation_fails();
     diagnostic_log::inherit(None)?;
+    // A signal between two runs would interrupt the next one. `master test` replaces a master that has died instead.
+    let is_idle = Arc::new(AtomicBool::new(false));
+    die_of_signals_while(&is_idle)?;
     let resident = ResidentMaster { interruption: listen().map_err(io::Error::other)?, nodes: Rc::default() };
     let mut parser = RunArguments::augment_args(clap::Command::new("run").no_binary_name(true));
     let mut line = String::new();
     while io::stdin().read_line(&mut line)? > 0 {
+        is_idle.store(false, Ordering::SeqCst);
         let words: Vec<OsString> = serde_json::from_str(&line)?;
         line.clear();
         let matches = parser.try_get_matches_from_mut(words).map_err(io::Error::other)?;
@@ -40,6 +47,7 @@ pub fn serve() -> io::Result<Verdict> {
             return Ok(verdict);
         }
         resident.nodes.end_run();
+        is_idle.store(true, Ordering::SeqCst);
         io::stdout().write_all(&SUCCEEDED)?;
         io::stdout().flush()?;
     }
