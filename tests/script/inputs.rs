@@ -159,3 +159,21 @@ fn hashes_of_a_server_without_a_blockchain_fail_the_run() {
     assert_eq!(output.status.code(), Some(1), "{}", golden(&output));
     assert!(golden(&output).contains("requires a blockchain, but there is none on s1"), "{}", golden(&output));
 }
+
+#[test]
+fn a_node_that_joins_by_name_may_have_the_number_of_another() {
+    let script = "joinServer s1\njoinServer s3\njoinClient c1 s3\nput c1 x 1\nkill 1\nexpect get 1 x == 1\n";
+    assert_eq!(last_command(script).unwrap().0, "expect get c1 x == 1");
+    let output = Run::start(&["--in-process"], script).end();
+    assert!(output.status.success(), "{}", golden(&output));
+    assert_eq!(last_command("joinServer 1\njoinClient 2 1\njoinServer s2").unwrap().0, "joinServer s2");
+}
+
+#[test]
+fn an_option_in_seconds_takes_a_time_with_a_unit() {
+    for (limit, code) in [("25", 0), ("25s", 0), ("1.5min", 0), ("0s", 2), ("1500ms", 2)] {
+        let output =
+            Run::start(&["--in-process", "--step-limit", limit, "--wall-limit", limit], "joinServer 1\n").end();
+        assert_eq!(output.status.code(), Some(code), "{}", golden(&output));
+    }
+}

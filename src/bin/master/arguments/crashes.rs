@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::path::PathBuf;
 
 use clap::Args;
-use splitbrain_core::base::{Shard, grouped, whole_number};
+use splitbrain_core::base::{Shard, Span, grouped, whole_number, whole_units};
 use splitbrain_crashes::MAX_SEEDS;
 
 use crate::arguments::explore::FOUND;
@@ -60,7 +60,7 @@ pub struct CrashesArguments {
     #[arg(long, value_enum, default_value_t = ReportFormat::Human)]
     pub format: ReportFormat,
     /// Stop after this many seconds of real time, and report the failures found so far.
-    #[arg(long, value_name = "SECONDS", allow_negative_numbers = true, value_parser = whole_number::<u64>(1..=u64::MAX))]
+    #[arg(long, value_name = "SECONDS", allow_negative_numbers = true, value_parser = whole_units(Span::seconds(1), 1..=u64::MAX))]
     pub wall_limit: Option<u64>,
     #[command(flatten)]
     pub warnings: WarningOptions,

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::Args;
-use splitbrain_core::base::{limits, whole_number};
+use splitbrain_core::base::{Span, limits, whole_number, whole_units};
 use splitbrain_debug::StopPoint;
 use splitbrain_script::Notation;
 
@@ -55,7 +55,7 @@ pub struct DebugArguments {
     pub format: Option<Notation>,
     /// Maximum real time, in seconds, that a node may take to handle one input. Time in the debugger does not count.
     #[arg(long, value_name = "SECONDS", allow_negative_numbers = true, default_value_t = limits::STEP_WALL_SECONDS)]
-    #[arg(value_parser = whole_number::<u64>(1..=u64::MAX))]
+    #[arg(value_parser = whole_units(Span::seconds(1), 1..=u64::MAX))]
     pub step_limit: u64,
     /// Afterwards, run the rest of the script and print the hash of its trace, as `master --trace-hash` does.
     #[arg(long)]

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{ArgGroup, Args, Subcommand};
-use splitbrain_core::base::{Shard, Span, limits, whole_number};
+use splitbrain_core::base::{Shard, Span, limits, whole_number, whole_units};
 use splitbrain_core::gateway::GATEWAYS;
 use splitbrain_explore::planted::{BUGS, PlantedBug};
 use splitbrain_explore::{FaultKind, FaultKinds, SeedRange, ServersUnderTest};
@@ -80,7 +80,7 @@ pub struct ExploreArguments {
     #[arg(long, requires = "program", conflicts_with_all = ["protocol", "plant", "scope"])]
     pub restart_after_full_disk: bool,
     /// Maximum real time, in seconds, for shrinking one failure of --run or --script [default: 120 for episodes].
-    #[arg(long, value_name = "SECONDS", requires = "program", conflicts_with_all = ["protocol", "plant", "scope"], allow_negative_numbers = true, value_parser = whole_number::<u64>(0..=u64::MAX))]
+    #[arg(long, value_name = "SECONDS", requires = "program", conflicts_with_all = ["protocol", "plant", "scope"], allow_negative_numbers = true, value_parser = whole_units(Span::seconds(1), 0..=u64::MAX))]
     pub shrink_limit: Option<u64>,
     /// Clock mode (for tests).
     #[arg(long, value_name = "HOW", default_value = "auto", value_parser = time_modes(), hide = true)]
@@ -119,10 +119,10 @@ pub struct ExploreArguments {
     #[arg(long, value_enum, default_value_t = ReportFormat::Human)]
     pub format: ReportFormat,
     /// Maximum real time, in seconds, that a server of --run or --script may take to handle one input, such as a message.
-    #[arg(long, value_name = "SECONDS", default_value_t = limits::STEP_WALL_SECONDS, conflicts_with_all = ["protocol", "plant", "scope"], allow_negative_numbers = true, value_parser = whole_number::<u64>(1..=u64::MAX))]
+    #[arg(long, value_name = "SECONDS", default_value_t = limits::STEP_WALL_SECONDS, conflicts_with_all = ["protocol", "plant", "scope"], allow_negative_numbers = true, value_parser = whole_units(Span::seconds(1), 1..=u64::MAX))]
     pub step_limit: u64,
     /// Stop the search after this many seconds of real time, and save the failures found so far.
-    #[arg(long, value_name = "SECONDS", allow_negative_numbers = true, value_parser = whole_number::<u64>(1..=u64::MAX))]
+    #[arg(long, value_name = "SECONDS", allow_negative_numbers = true, value_parser = whole_units(Span::seconds(1), 1..=u64::MAX))]
     pub wall_limit: Option<u64>,
     #[command(flatten)]
     pub warnings: WarningOptions,

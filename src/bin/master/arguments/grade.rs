@@ -4,7 +4,7 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
-use splitbrain_core::base::whole_number;
+use splitbrain_core::base::{Span, whole_number, whole_units};
 
 use crate::arguments::shared::{WarningOptions, first_and_last};
 
@@ -55,7 +55,7 @@ pub struct GradeArguments {
     #[arg(long, short, value_name = "N", allow_negative_numbers = true, value_parser = whole_number::<NonZeroUsize>(1..=1_024))]
     pub jobs: Option<NonZeroUsize>,
     /// CPU time limit per node.
-    #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = whole_number::<u64>(1..=MAX_OF_LIMIT))]
+    #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = whole_units(Span::seconds(1), 1..=MAX_OF_LIMIT))]
     pub cpu_limit: u64,
     /// Memory limit per node.
     #[arg(long, value_name = "MB", default_value_t = 512, value_parser = whole_number::<u64>(1..=MAX_OF_LIMIT))]

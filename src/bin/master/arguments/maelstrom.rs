@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand, ValueEnum};
 use splitbrain_checker::workload::{ConsistencyModel, Topology};
-use splitbrain_core::base::{decimal, limits, parse_decimal, whole_number};
+use splitbrain_core::base::{Span, decimal, limits, parse_decimal, whole_number, whole_units};
 use splitbrain_process::TimeMode;
 
 use crate::arguments::run::{RunArguments, ShownPackets};
@@ -45,7 +45,7 @@ pub struct MaelstromArguments {
     #[arg(long, value_name = "FILE", conflicts_with_all = ["node_count", "nodes", "node"])]
     pub nodes_file: Option<PathBuf>,
     /// How long the clients send requests, in seconds on the nodes' clock (see --time).
-    #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = whole_number::<u64>(1..=100_000))]
+    #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = whole_units(Span::seconds(1), 1..=100_000))]
     pub time_limit: u64,
     /// Approximate number of requests per second.
     #[arg(long, value_name = "RATE", default_value = "5", value_parser = rate)]
@@ -60,7 +60,7 @@ pub struct MaelstromArguments {
     #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = milliseconds)]
     pub nemesis_interval: u64,
     /// Average latency of messages between nodes, in milliseconds. 0 selects the minimum latency, which is 1 ms.
-    #[arg(long, value_name = "MILLISECONDS", default_value_t = 0, value_parser = whole_number::<u64>(0..=1_000_000))]
+    #[arg(long, value_name = "MILLISECONDS", default_value_t = 0, value_parser = whole_units(Span::milliseconds(1), 0..=1_000_000))]
     pub latency: u64,
     /// Distribution of message latencies.
     #[arg(long, value_enum, value_name = "NAME", default_value_t = LatencyDistribution::Constant)]
@@ -218,8 +218,11 @@ fn rate(text: &str) -> Result<String, String> {
     thousandths(text).map(|rate| decimal(rate, 3))
 }
 
-/// Returns a positive number of seconds in milliseconds.
+/// Returns a positive number of seconds, or a time with a unit, in milliseconds.
 fn milliseconds(text: &str) -> Result<u64, String> {
+    if text.parse::<Span>().is_ok() {
+        return whole_units(Span::milliseconds(1), 1..=100_000_000)(text);
+    }
     match thousandths(text)? {
         milliseconds @ 1..=100_000_000 => Ok(milliseconds),
         _ => Err("expected a number of seconds from 0.001 to 100000".to_owned()),

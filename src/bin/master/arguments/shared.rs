@@ -3,7 +3,7 @@
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 use splitbrain_checker::workload::{ConsistencyModel, WORKLOADS};
-use splitbrain_core::base::{SystemError, limits, whole_number};
+use splitbrain_core::base::{Span, SystemError, limits, whole_units};
 use splitbrain_core::gap::WarningPolicy;
 use splitbrain_orchestrator::Interruption;
 use splitbrain_process::{TimeMode, WallLimit};
@@ -72,7 +72,7 @@ pub struct WallLimits {
         value_name = "SECONDS",
         allow_negative_numbers = true,
         default_value_t = limits::STEP_WALL_SECONDS,
-        value_parser = whole_number::<u64>(1..=u64::MAX)
+        value_parser = whole_units(Span::seconds(1), 1..=u64::MAX)
     )]
     pub step: u64,
     /// Stop a run with exit code 5 if it takes more than this many seconds of real time.
@@ -80,7 +80,7 @@ pub struct WallLimits {
         long = "wall-limit",
         value_name = "SECONDS",
         allow_negative_numbers = true,
-        value_parser = whole_number::<u64>(1..=u64::MAX)
+        value_parser = whole_units(Span::seconds(1), 1..=u64::MAX)
     )]
     pub run: Option<u64>,
 }

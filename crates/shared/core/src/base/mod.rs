@@ -38,5 +38,5 @@ pub use server_port::ServerPort;
 pub use shard::{Shard, ShardError};
 pub use shell_command::{ShellCommand, shell_word};
 pub use text::{beginning, counted, decimal, grouped, is_printable, listed, parse_decimal, whole_number};
-pub use time::{NotASpan, Span, Time};
+pub use time::{NotASpan, Span, Time, whole_units};
 pub use verdict::{SystemError, ToolError, Verdict};

@@ -3,13 +3,13 @@
 //! No clock is read here. Scripts write a [`Span`], such as `50ms`; transcripts print a [`Time`].
 
 use std::fmt;
-use std::ops::{Add, Sub};
+use std::ops::{Add, RangeInclusive, Sub};
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
 use crate::base::limits;
-use crate::base::text::is_digits;
+use crate::base::text::{is_digits, whole_number};
 
 /// A point in time, in whole microseconds since the start of the run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -120,6 +120,23 @@ impl FromStr for Span {
             return Err(NotASpan::TooLong);
         }
         Ok(span)
+    }
+}
+
+/// Returns a parser for a time on a command line, as a number of `unit`s within `range`. The text is that number, or a
+/// time as in scripts, such as `25s`.
+///
+/// # Errors
+/// The parser fails if the time is out of range, or is not a multiple of the unit.
+pub fn whole_units(
+    unit: Span,
+    range: RangeInclusive<u64>,
+) -> impl Fn(&str) -> Result<u64, String> + Clone + Send + Sync {
+    let parse_count = whole_number(range);
+    move |text| match text.parse::<Span>() {
+        Ok(time) if time.0.is_multiple_of(unit.0) => parse_count(&(time.0 / unit.0).to_string()),
+        Ok(_) => Err(format!("expected a multiple of {unit}")),
+        Err(_) => parse_count(text),
     }
 }
 

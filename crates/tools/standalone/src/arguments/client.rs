@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
 use splitbrain_commands::HELP_WIDTH;
-use splitbrain_core::base::whole_number;
+use splitbrain_core::base::{Span, whole_units};
 
 use crate::arguments::bench::{self, BenchArguments};
 use crate::console::{self, ClusterArguments, DebugArguments};
@@ -38,7 +38,7 @@ pub struct ClientArguments {
     #[arg(long, value_name = "FILE", requires = "id")]
     pub record: Option<PathBuf>,
     /// Exit with code 5 if an operation gets no response within this time [default: wait forever]
-    #[arg(long, value_name = "SECONDS", requires = "id", allow_negative_numbers = true, value_parser = whole_number::<u64>(1..=LONGEST_TIMEOUT))]
+    #[arg(long, value_name = "SECONDS", requires = "id", allow_negative_numbers = true, value_parser = whole_units(Span::seconds(1), 1..=LONGEST_TIMEOUT))]
     pub timeout: Option<u64>,
 }
 
