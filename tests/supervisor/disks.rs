@@ -261,3 +261,11 @@ fn unsupported_disk_usage_is_rejected() {
     let scripts = scripts.chain(mistakes.map(|line| format!("{IDLE}{line}\n")));
     assert_output!(scripts.map(|script| run_in(directory().path(), &[], &script)).collect::<Vec<_>>().join("\n"));
 }
+
+#[needs(cc, ptrace)]
+#[test]
+fn a_crash_loses_only_the_bytes_that_were_written() {
+    let directory = Project::with_program("program", "cc tests/supervisor/failed_writes.c");
+    let output = run_in(directory.path(), &["-v"], &format!("{IDLE}exec s1 \"./program {{data}}/file\"\ncrash s1\n"));
+    assert!(output.starts_with("exit code: 0") && output.contains("s1 lost 1 write to file (3 B)"), "{output}");
+}

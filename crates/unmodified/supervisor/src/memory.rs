@@ -185,6 +185,25 @@ impl UserMemory<'_> {
         if address.saturating_add(length) > limit { Err(Errno::FAULT) } else { Ok(()) }
     }
 
+    /// Returns whether a syscall is certain to read these buffers without a fault. It probes one byte of each page, in a
+    /// single call, and gives up if there are too many.
+    pub fn is_surely_readable(self, buffers: &[Iovec]) -> bool {
+        const MIN_PAGE_BYTES: usize = 4096;
+        let mut probes = Vec::new();
+        for buffer in buffers.iter().filter(|buffer| buffer.iov_len > 0) {
+            let start = buffer.iov_base as usize;
+            let Some(end) = start.checked_add(buffer.iov_len as usize) else { return false };
+            for base in (start - start % MIN_PAGE_BYTES..end).step_by(MIN_PAGE_BYTES) {
+                if probes.len() as u64 == UIO_MAXIOV {
+                    return false;
+                }
+                probes.push(RemoteIoVec { base, len: 1 });
+            }
+        }
+        let mut bytes = vec![0; probes.len()];
+        process_vm_readv(self.tid.as_pid(), &mut [IoSliceMut::new(&mut bytes)], &probes) == Ok(probes.len())
+    }
+
     /// Checks that a buffer can be written, without changing it.
     pub fn check_writable(self, address: Address, length: usize) -> Result<(), Errno> {
         self.write_bytes(address, &self.read_bytes(address, length)?)

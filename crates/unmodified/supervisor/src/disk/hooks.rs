@@ -6,6 +6,7 @@ use std::fs::{self, Metadata};
 use std::io;
 use std::path::Path;
 
+use nix::libc;
 use rustix::fs::OFlags;
 use rustix::io::Errno;
 use splitbrain_core::wire::program_disk::DiskOrder;
@@ -13,7 +14,7 @@ use splitbrain_core::wire::supervisor::SupervisorEvent;
 use splitbrain_disk::{FileChange, HostInode, SyncTarget};
 
 use crate::abi::Address;
-use crate::action::SyscallAction::{self, Execute, PassThrough};
+use crate::action::SyscallAction::{self, Execute, PassAs, PassThrough};
 use crate::action::{Handled, OnExit, execute};
 use crate::descriptors::{Descriptor, FileKind, fd_link, open_fds};
 use crate::disk::names::DiskChange;
@@ -25,6 +26,7 @@ use crate::maps::Mapping;
 use crate::registers::Registers;
 use crate::run_queue::STOP_COST;
 use crate::state::Supervisor;
+use crate::syscalls::transfer::buffers_of;
 
 impl Supervisor {
     fn disk_with_context(&mut self) -> Option<(&mut Disk, DiskContext<'_>)> {
@@ -64,6 +66,20 @@ impl Supervisor {
         }
     }
 
+    /// Returns whether the kernel has no reason to refuse a write, or to cut it short.
+    fn will_write_all(&self, syscall: &Registers, write: &DiskWrite) -> bool {
+        /// Every file system allows a file of this size.
+        const SAFE_FILE_BYTES: u64 = u32::MAX as u64;
+        let [size_limit, _] = self.tasks.process_of(write.tid).limits.0[libc::RLIMIT_FSIZE as usize];
+        let may_be_too_large = write.start + write.length > size_limit.min(SAFE_FILE_BYTES);
+        let may_have_bad_flags = syscall.number() == libc::SYS_pwritev2;
+        if may_be_too_large || may_have_bad_flags {
+            return false;
+        }
+        let memory = self.memory(write.tid);
+        buffers_of(memory, syscall).is_some_and(|buffers| memory.is_surely_readable(&buffers))
+    }
+
     /// Extends the action for a syscall, so that it finishes the write that has begun.
     pub fn with_disk_write(&mut self, syscall: &Registers, write: Option<DiskWrite>, action: SyscallAction) -> Handled {
         let Some(write) = write else { return Ok(action) };
@@ -79,11 +95,19 @@ impl Supervisor {
                 };
                 (*syscall, Box::new(on_exit))
             }
-            // Such a write is short only if it has a bad pointer, which is not worth a second stop for all others.
-            PassThrough => {
+            // This saves nearly all writes a second stop.
+            PassThrough if self.will_write_all(syscall, &write) => {
                 let length = write.length;
                 self.finish_disk_write(write, length);
                 return Ok(PassThrough);
+            }
+            PassThrough => {
+                let after = move |supervisor: &mut Self, result: i64| {
+                    if let Ok(written) = u64::try_from(result) {
+                        supervisor.finish_disk_write(write, written);
+                    }
+                };
+                return Ok(PassAs(*syscall, Box::new(after)));
             }
             other => return Ok(other),
         };

@@ -58,11 +58,11 @@ pub struct DiskWrite {
     /// `None` if the file is deleted.
     change: Option<PreparedChange>,
     label: CallLabel,
-    tid: Tid,
+    pub(super) tid: Tid,
     fd: Fd,
     /// The earlier state of the file.
     metadata: Metadata,
-    start: u64,
+    pub(super) start: u64,
     pub(super) length: u64,
     is_synchronous: bool,
 }
