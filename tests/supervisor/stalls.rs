@@ -323,3 +323,13 @@ fn a_library_that_is_loaded_again_has_its_breakpoints_again() {
     let transcript = run(&project, &["-v"], script);
     assert!(transcript.starts_with("exit code: 0") && transcript.contains("held for 1 ms in plug"), "{transcript}");
 }
+
+#[needs(ptrace)]
+#[test]
+fn a_line_may_be_incomplete_during_a_stall() {
+    let node = r#"read -r line; printf '{"src":"n0","dest":"c0","body":{"type":"init_ok","in_reply_to":1}}'; echo; read -r line"#;
+    let directory = Project::with_files(&[("node.sh", node)]);
+    let script = "run \"sh node.sh\" threads=scripted\nstall n0 for 5ms at \"syscall write\" hit 2\nnodes 1\n";
+    let output = run(&directory, &[], script);
+    assert!(output.starts_with("exit code: 0"), "{output}");
+}

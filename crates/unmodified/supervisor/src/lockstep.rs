@@ -59,6 +59,8 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
     let mut has_started = false;
     // The length of the log at the start of the current batch.
     let mut log_before = None;
+    // The start of a line that the program is still writing.
+    let mut partial_line = Vec::new();
     let (mut input, mut line) = (io::stdin().lock(), Vec::new());
     while supervisor.read_line(&mut input, &mut line)? {
         let LineToNode { src, now, step, date, body } = parse_line(&line)?;
@@ -111,6 +113,7 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         let gaps = gaps.chain(supervisor.host_entries.unreported_gaps.drain(..).map(Observation::Gap));
         let observations = loops.chain(stalls).chain(gaps).chain(supervisor.assertions.take_observations());
         output.events(observations.map(SupervisorEvent::Observed));
+        output.bytes.append(&mut partial_line);
         output.bytes.extend(supervisor.assertions.remove_banner(&supervisor.streams.take_output()?));
         if supervisor.has_lost_power() {
             output.take_partial_line();
@@ -137,9 +140,14 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
             network.report_port_changes();
         }
         output.report_events(&mut supervisor);
-        let is_idle = supervisor.end.is_none() && !supervisor.run_queue.is_busy();
-        if is_idle && !output.bytes.ends_with(b"\n") && !output.bytes.is_empty() {
-            return output.refuse_partial_line();
+        if supervisor.end.is_none() && !output.bytes.ends_with(b"\n") && !output.bytes.is_empty() {
+            if !supervisor.run_queue.is_busy() && !supervisor.has_held_thread() {
+                return output.refuse_partial_line();
+            }
+            // The master has to see output that exceeds its limit.
+            if output.bytes.len() < limits::BYTES_IN_A_STEP {
+                partial_line = output.take_partial_line();
+            }
         }
         match supervisor.end.take() {
             None => {}
