@@ -52,6 +52,7 @@ mod missed_checks;
 mod named_services;
 mod names;
 mod node_commands;
+mod pauses;
 mod program_exits;
 #[cfg(has_supervisor)]
 mod progress;

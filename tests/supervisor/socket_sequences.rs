@@ -1,5 +1,5 @@
 //! Tests that random sequences of socket calls have the same results under the supervisor as on Linux's loopback.
-//! `socket_sequences.c` generates them, and explains its output.
+//! `socket_sequences.c` generates them, and explains its output. `socket_sequences_paused.c` adds pauses.
 
 use std::fs;
 use std::path::Path;
@@ -20,6 +20,16 @@ const REPORTED_SEEDS: usize = 5;
 fn socket_calls_have_the_results_of_linux() {
     let directory = Project::with_program("program", "cc tests/supervisor/socket_sequences.c");
     assert_seeds_agree(directory.path(), 0, 300 / one_of(4));
+}
+
+#[needs(cc, namespaces, ptrace)]
+#[test]
+fn waits_have_the_same_results_after_resume_as_after_sigcont() {
+    let directory = Project::with_program("program", "cc -pthread tests/supervisor/socket_sequences_paused.c");
+    let count = 100 / one_of(10);
+    let pauses = "wait 1s\npause s1\nwait 5s\nresume s1\nwait 4s\n".repeat(count);
+    let script = format!("run \"./program {{id}} 0 {count}\" network=ip\ncluster servers=2\n{pauses}");
+    assert_script_agrees(directory.path(), &script, 0, count);
 }
 
 /// For `.ci/arm64`, where more would take hours.
@@ -49,10 +59,16 @@ fn socket_calls_have_the_results_of_linux_for_many_seeds() {
 
 #[track_caller]
 fn assert_seeds_agree(directory: &Path, first: usize, count: usize) {
+    let exec = format!("exec s1 \"sh -c './program {first} {count} > supervised'\" within 90000s\n");
+    assert_script_agrees(directory, &format!("{IDLE_SERVER}{exec}"), first, count);
+}
+
+/// Compares the native output of the program with the file `supervised`, which the script writes.
+#[track_caller]
+fn assert_script_agrees(directory: &Path, script: &str, first: usize, count: usize) {
     let mut command = Command::new(directory.join("program"));
     let native = stdout_of(&command.args(["--native", &first.to_string(), &count.to_string()]).output().unwrap());
-    let exec = format!("exec s1 \"sh -c './program {first} {count} > supervised'\" within 90000s\n");
-    output_of(directory, &format!("{IDLE_SERVER}{exec}"));
+    output_of(directory, script);
     let supervised = fs::read_to_string(directory.join("supervised")).unwrap();
     assert_eq!((native.lines().count(), supervised.lines().count()), (count, count));
 

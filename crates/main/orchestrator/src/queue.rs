@@ -70,6 +70,8 @@ pub struct MessageDue {
     pub hold_bypass: HoldBypass,
     /// Who has made the message.
     pub origin: MessageOrigin,
+    /// Whether the recipient has got it with the backlog of a pause. No fault of the link can stop it then.
+    pub is_in_backlog: bool,
     /// The body of the message.
     pub payload: Payload,
     /// The IP packet that the body has in hexadecimal, if any. It is decoded once, when the message is sent. The
@@ -299,6 +301,26 @@ impl EventQueue {
         timers
     }
 
+    /// Removes a deferred timer that was cancelled or replaced, in a step that a paused node took for a command.
+    pub fn remove_deferred_timer(&mut self, node: NodeName, id: &str) {
+        if let Some(deferred) = self.deferred.get_mut(&node) {
+            deferred.retain(|event| !matches!(event, QueuedEvent::Timer(timer) if timer.id == id));
+        }
+    }
+
+    /// Marks a message as part of the backlog that its recipient has got.
+    ///
+    /// # Panics
+    /// If the message is not in the queue.
+    pub fn mark_in_backlog(&mut self, key: EventKey) {
+        let event = match self.in_order.binary_search_by_key(&key, |(key, _)| *key) {
+            Ok(index) => Some(&mut self.in_order[index].1),
+            Err(_) => self.others.get_mut(&key),
+        };
+        let Some(QueuedEvent::Message(message)) = event else { panic!("a backlog has only queued messages") };
+        message.is_in_backlog = true;
+    }
+
     /// Removes the deferred events of a node that has died. Returns the messages among them, which are lost.
     pub fn take_deferred_messages(&mut self, node: NodeName) -> Vec<MessageDue> {
         let deferred = self.deferred.remove(&node).unwrap_or_default();
@@ -395,6 +417,7 @@ mod tests {
             epoch: 0,
             hold_bypass,
             origin: MessageOrigin::Node,
+            is_in_backlog: false,
             payload,
             decoded_packet: None,
         }

@@ -9,7 +9,7 @@ use splitbrain_core::wire::envelope::{FIRST_CLIENT, MASTER, StepHeader, add_date
 use splitbrain_core::wire::json::write_json;
 use splitbrain_core::wire::ports::{LastPacket, PORTS, PortOrder};
 use splitbrain_core::wire::program_disk::DiskOrder;
-use splitbrain_core::wire::supervisor::{BATCH_MARK, Observation, SupervisorEvent};
+use splitbrain_core::wire::supervisor::{BACKLOG, BATCH_MARK, Observation, SupervisorEvent};
 use splitbrain_orchestrator::{
     DiskAnswer, Host, HostedProcess, LineCapture, LineProblem, ProtocolError, Quoted, Runtime, Startup, SteppedProcess,
     SupervisorMailbox,
@@ -120,6 +120,18 @@ impl ProcessHost {
         if changes.is_empty() { Ok(()) } else { self.pipes.send_rest(&self.line_of(&PortOrder::Update(changes))) }
     }
 
+    /// Tells the supervisor what has arrived during a pause, or that the pause still lasts. A step must follow.
+    fn send_backlog(&mut self) -> Result<(), ProtocolError> {
+        let is_paused = std::mem::take(&mut self.mailbox.is_paused);
+        let backlog = &self.mailbox.backlog;
+        if backlog.is_none() && !is_paused {
+            return Ok(());
+        }
+        let mut line = Vec::new();
+        write_line(&mut line, BACKLOG, self.name, |out| write_json(out, backlog));
+        self.pipes.send_rest(&line)
+    }
+
     fn line_of(&self, order: &PortOrder) -> Vec<u8> {
         let mut line = Vec::new();
         write_line(&mut line, PORTS, self.name, |out| write_json(out, order));
@@ -203,6 +215,7 @@ impl ProcessHost {
         output: &mut StepOutput,
     ) -> Result<(), ProtocolError> {
         output.clear();
+        self.send_backlog()?;
         self.send_input(header, input, output)?;
         let result = match input {
             StepInput::Init(init) => {

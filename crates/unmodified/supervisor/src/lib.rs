@@ -20,6 +20,7 @@
 //! | `lockstep.rs`, `master_pipe.rs` | speaks the node protocol on behalf of the program |
 //! | `state.rs`, `tasks.rs`, `process.rs`, `thread.rs`, `ids.rs` | the `Supervisor`, its processes and threads |
 //! | `scheduler.rs`, `run_queue.rs`, `go_runtime.rs` | decide which thread runs next, and when time advances |
+//! | `backlog/` | receives all that has arrived during a pause, before any thread runs |
 //! | `stops.rs`, `running.rs`, `resumption.rs`, `action.rs` | resume a thread, dispatch its ptrace stops, and apply a handler's decision |
 //! | `syscalls/`, `arguments.rs`, `seccomp.rs` | the syscall table, its handlers, their typed arguments, and the filter |
 //! | `syscall_buffer/` | answers reads and writes on TCP sockets without a stop |
@@ -56,6 +57,7 @@ mod action;
 mod arch;
 mod arguments;
 mod assertions;
+mod backlog;
 mod breakpoints;
 mod captured_output;
 mod clock;

@@ -15,7 +15,7 @@ use splitbrain_core::wire::envelope::{
     Address, CLOCK, CancelTimer, Done, GiveUp, LineToNode, MASTER, SetTimer, WAKE_TIMER, write_line,
 };
 use splitbrain_core::wire::ports::PORTS;
-use splitbrain_core::wire::supervisor::{BATCH_MARK, Observation, SupervisorEvent};
+use splitbrain_core::wire::supervisor::{BACKLOG, BATCH_MARK, Observation, SupervisorEvent};
 use splitbrain_os::diagnostic_log;
 
 use crate::disk::Disk;
@@ -59,6 +59,7 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
     let mut has_started = false;
     // The length of the log at the start of the current batch.
     let mut log_before = None;
+    let mut backlog = None;
     // The start of a line that the program is still writing.
     let mut partial_line = Vec::new();
     let (mut input, mut line) = (io::stdin().lock(), Vec::new());
@@ -70,6 +71,11 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
             let events = match src {
                 DISK => supervisor.on_disk_order(serde_json::from_str(body)?),
                 PORTS => supervisor.network_mut().on_port_order(serde_json::from_str(body)?),
+                BACKLOG => {
+                    backlog = serde_json::from_str::<Option<Vec<_>>>(body)?;
+                    supervisor.backlog.is_paused = backlog.is_none();
+                    continue;
+                }
                 _ => {
                     output.reject_query(body)?;
                     Vec::new()
@@ -94,10 +100,15 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         if src != CLOCK {
             supervisor.wake_syscall_loops();
         }
-        if supervisor.network.is_some() {
-            supervisor.on_control_message(src, body, &mut output)?;
-        } else if src != CLOCK {
-            supervisor.feed_stdin(&format!("{{\"src\":\"{src}\",\"dest\":\"{name}\",\"body\":{body}}}\n"));
+        if !supervisor.finish_early_message(src, body) {
+            if supervisor.network.is_some() {
+                supervisor.on_control_message(src, body, &mut output)?;
+            } else if src != CLOCK {
+                supervisor.feed_message(src, *name, body);
+            }
+        }
+        if let Some(messages) = backlog.take() {
+            supervisor.catch_up(*name, now * MICROSECOND, messages)?;
         }
         let deadline = run_unless_refused(&mut supervisor, now)?;
         if let Some(why) = supervisor.host_refusal.get() {

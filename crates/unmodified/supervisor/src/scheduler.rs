@@ -6,6 +6,7 @@
 
 use std::io;
 
+use splitbrain_core::base::NodeName;
 use splitbrain_core::base::log_target::{SCHEDULER, TIME};
 
 use crate::diagnostics::shown_deadline;
@@ -24,11 +25,18 @@ const PIPE_BYTES: usize = 1 << 16;
 /// What happens at a deadline. At equal deadlines, timers come first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Expiry {
+    /// The turn of a timer that has fired at the end of a pause.
+    FiredTimer,
     Timer,
     Timeout(Tid),
 }
 
 impl Supervisor {
+    /// Writes a message to the program's stdin, as Maelstrom would.
+    pub fn feed_message(&mut self, src: &str, dest: NodeName, body: &str) {
+        self.feed_stdin(&format!("{{\"src\":\"{src}\",\"dest\":\"{dest}\",\"body\":{body}}}\n"));
+    }
+
     /// Writes a line to the program's stdin.
     pub fn feed_stdin(&mut self, line: &str) {
         self.streams.feed(line.as_bytes());
@@ -63,8 +71,11 @@ impl Supervisor {
             return Ok(());
         }
         // A thread that never blocks must not keep the others from their deadlines, packets and files.
-        while let Some((_, expiry)) = self.next_expiry().filter(|(deadline, _)| *deadline <= start) {
-            self.expire(expiry);
+        while let Some((_, expiry)) = self.next_expiry_of_step(start).filter(|(deadline, _)| *deadline <= start) {
+            self.expire(expiry)?;
+            if self.end.is_some() || self.has_lost_power() {
+                return Ok(());
+            }
         }
         self.collect_edges();
         for _ in 0..self.tasks.waiters.notified_count() {
@@ -104,13 +115,14 @@ impl Supervisor {
             } else if self.receive_packets() || self.streams.drain_output()? >= PIPE_BYTES {
                 self.tasks.waiters.notify(&Channel::Anything);
             } else {
-                match self.next_expiry() {
+                match self.next_expiry_of_step(start) {
                     Some((deadline, expiry)) if deadline <= self.clock.now().max(start + MAX_RUN_AHEAD) => {
                         self.clock.advance_to(deadline);
-                        self.expire(expiry);
+                        self.expire(expiry)?;
                     }
                     _ if self.send_packets() => {}
-                    next => {
+                    _ => {
+                        let next = self.next_expiry_from(0);
                         self.run_queue.mark_idle();
                         let network = self.network.as_ref().and_then(|network| network.next_deadline());
                         let network = network.map(|deadline| deadline.next_multiple_of(MICROSECOND));
@@ -172,22 +184,36 @@ impl Supervisor {
         Ok(has_progressed)
     }
 
-    fn next_expiry(&self) -> Option<(Nanoseconds, Expiry)> {
-        let timer = self.timers.next().map(|timer| (timer.deadline, Expiry::Timer));
-        let timeout = self.tasks.waiters.deadlines().find(|(_, tid)| !self.is_idle_sysmon(*tid));
-        timeout.map(|(deadline, tid)| (deadline, Expiry::Timeout(tid))).into_iter().chain(timer).min()
+    /// The deadlines that have passed during a pause wait for its end, and for the messages that have arrived.
+    fn next_expiry_of_step(&self, start: Nanoseconds) -> Option<(Nanoseconds, Expiry)> {
+        self.next_expiry_from(if self.backlog.is_paused { start } else { 0 })
     }
 
-    fn expire(&mut self, expiry: Expiry) {
+    fn next_expiry_from(&self, earliest: Nanoseconds) -> Option<(Nanoseconds, Expiry)> {
+        let timer = self.timers.next().filter(|timer| timer.deadline >= earliest);
+        let timer = timer.map(|timer| (timer.deadline, Expiry::Timer));
+        let fired = self.backlog.next_fired_timer().filter(|deadline| *deadline >= earliest);
+        let fired = fired.map(|deadline| (deadline, Expiry::FiredTimer));
+        let timeout = self.tasks.waiters.deadlines().find(|(at, tid)| *at >= earliest && !self.is_idle_sysmon(*tid));
+        timeout.map(|(deadline, tid)| (deadline, Expiry::Timeout(tid))).into_iter().chain(timer).chain(fired).min()
+    }
+
+    fn expire(&mut self, expiry: Expiry) -> io::Result<()> {
         match expiry {
+            Expiry::FiredTimer => self.finish_fired_timer(),
             Expiry::Timer => {
                 log::debug!(target: TIME, "a timer expires");
                 fire_next_timer(self);
+            }
+            // If the thread blocks again, it keeps its deadline, and times out next.
+            Expiry::Timeout(tid) if self.take_last_attempt(tid) => {
+                self.retry(tid)?;
             }
             Expiry::Timeout(tid) => {
                 log::debug!(target: TIME, "thread {} reaches its deadline", self.tasks.log_id(tid));
                 self.time_out(tid);
             }
         }
+        Ok(())
     }
 }

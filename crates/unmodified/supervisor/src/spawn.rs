@@ -19,6 +19,7 @@ use splitbrain_disk::HostInode;
 use splitbrain_sys::arch::TraceeMode;
 
 use crate::assertions::AssertionFiles;
+use crate::backlog::state::Backlog;
 use crate::captured_output::state::CapturedOutput;
 use crate::clock::Clock;
 use crate::console::ConsoleProgress;
@@ -82,6 +83,7 @@ impl Supervisor {
             ipc_ids: IpcIds::default(),
             unknown_syscalls: BTreeSet::new(),
             streams,
+            backlog: Backlog::default(),
             buffering: NodeBuffering::default(),
             syscall_log: None,
             terminal: None,

@@ -12,6 +12,7 @@ use crate::abi::{Address, NULL, Plain, Timespec};
 use crate::action::Resume;
 use crate::arch::RED_ZONE;
 use crate::assertions::AssertionFiles;
+use crate::backlog::state::Backlog;
 use crate::captured_output::state::CapturedOutput;
 use crate::clock::Clock;
 use crate::console::ConsoleProgress;
@@ -71,6 +72,7 @@ pub struct Supervisor {
     /// The unknown syscalls about which the log has a warning.
     pub unknown_syscalls: BTreeSet<i64>,
     pub streams: Streams,
+    pub backlog: Backlog,
     pub buffering: NodeBuffering,
     /// `None` unless the user wants to see the syscalls of this node.
     pub syscall_log: Option<SyscallLog>,

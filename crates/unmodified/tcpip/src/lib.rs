@@ -17,6 +17,7 @@
 //! | `stack.rs`, `socket.rs`, `id_map.rs` | the state |
 //! | `calls.rs` | the socket calls that both protocols have |
 //! | `driver.rs` | moves packets, and fires timers |
+//! | `backlog.rs` | the packets that have waited for a paused node |
 //! | `ports.rs`, `routes.rs` | `bind`, which socket gets a packet, and which address sends one |
 //! | `localhost.rs` | the sockets of other nodes, if all share one machine |
 //! | `stream.rs`, `listener.rs` | the calls on TCP sockets |
@@ -29,6 +30,7 @@
 #![cfg(target_os = "linux")]
 
 mod ancillary;
+mod backlog;
 mod calls;
 mod datagram;
 mod driver;

@@ -5,17 +5,21 @@ use std::path::PathBuf;
 
 use splitbrain_core::wire::ports::PortChange;
 use splitbrain_core::wire::program_disk::DiskCall;
-use splitbrain_core::wire::supervisor::{ConsoleStatus, Observation, SupervisorEvent};
+use splitbrain_core::wire::supervisor::{BacklogMessage, ConsoleStatus, Observation, SupervisorEvent};
 
 use crate::hosts::networked::{ExitSlot, NodeCommand, ProgramEnd, ReadinessProbe};
 
-/// The host fills this in each step, and the cluster takes from it. All but the first two fields are for nodes with sockets.
+/// The host fills this in each step, and the cluster takes from it. All but the first three fields are for nodes with sockets.
 #[derive(Default)]
 pub struct SupervisorMailbox {
     /// What the supervisor has observed.
     pub observations: Vec<Observation>,
     /// The disk calls of the program.
     pub disk_calls: Vec<DiskCall>,
+    /// The messages that have waited during a pause. The host sends them before the step, and the cluster then takes them.
+    pub backlog: Option<Vec<BacklogMessage>>,
+    /// Whether the node is paused, and takes its next step only for a command.
+    pub is_paused: bool,
     /// Checks whether the program is ready.
     pub readiness: Option<ReadinessProbe>,
     /// The changes of other nodes' ports under `network=localhost`, which the host sends before the next step.

@@ -79,7 +79,7 @@ impl StandaloneReplay {
         }
         let taken = match what {
             SavedNodeEvent::StartedByHand(start) => self.start(*start, spawner),
-            SavedNodeEvent::Step { line, outputs } if outputs.is_empty() => {
+            SavedNodeEvent::Step { line, outputs, .. } if outputs.is_empty() => {
                 let take = |header: StepHeader, input: StepInput<'_>| match input {
                     StepInput::Input(input) => self.step(header.now, input),
                     StepInput::Init(_) | StepInput::DiskSpace(_) => {

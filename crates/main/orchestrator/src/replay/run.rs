@@ -73,7 +73,7 @@ pub(super) fn replay_run(
                 node.is_in_real_time = true;
             }
             _ if node.is_in_real_time => {}
-            SavedNodeEvent::Step { line, outputs } => {
+            SavedNodeEvent::Step { line, outputs, backlog } => {
                 if let Some(program) = node.program.take() {
                     if outputs.first().is_some_and(|answer| answer.contains(r#""network":"ip""#)) {
                         return Err(ReplayStop::Networked(name));
@@ -89,6 +89,9 @@ pub(super) fn replay_run(
                         disk: node.disk.as_ref(),
                     };
                     node.host = Some(spawner.spawn(start).map_err(|error| true_reason(error.into()))?);
+                }
+                if let Some(supervisor) = node.host.as_mut().and_then(|host| host.stepped()?.supervisor()) {
+                    supervisor.backlog = backlog;
                 }
                 node.step(name, event, line, &outputs).map_err(true_reason)?;
                 let host = node.host.as_mut().expect("it has taken a step");

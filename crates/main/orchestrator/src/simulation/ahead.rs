@@ -149,8 +149,8 @@ impl SimulatedNode {
         if !self.capabilities().virtual_time {
             return false;
         }
-        // A control message for its disk may have to come before the input.
-        if self.disk.program.setup.is_some() {
+        // A control message for its disk, or the backlog of a pause, may have to come before the input.
+        if self.disk.program.setup.is_some() || self.needs_backlog {
             return false;
         }
         let header = self.clock.show(now, self.steps + 1 + given);

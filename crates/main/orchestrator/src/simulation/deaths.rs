@@ -94,6 +94,7 @@ impl SimulatedCluster {
         if let Some(warning) = unused_fault {
             unused_faults.push(warning.of(name));
         }
+        node.needs_backlog = false;
         if let Some(pause) = node.pause.take()
             && let Some(warning) = unused_pause(pause, name)
         {

@@ -31,7 +31,8 @@ impl SimulatedCluster {
         // The numbers are assigned before the crash is decided. So they do not depend on it, and the trace can name
         // messages that were never sent.
         let due = self.due_times(name, &effects);
-        let messages = &StepMessages { form, ..self.number_messages(received, &effects, &due) };
+        let backlog = self.node(name).supervisor().and_then(|supervisor| supervisor.backlog.take());
+        let messages = &StepMessages { form, backlog, ..self.number_messages(received, &effects, &due) };
         let now = self.now;
         let node = self.node(name);
         let crash = node.crash_in_step(&effects, &due);
@@ -105,7 +106,7 @@ impl SimulatedCluster {
                 }
             }
         }
-        StepMessages { received, first_sent, leave_at, form: StepForm::Whole }
+        StepMessages { received, first_sent, leave_at, backlog: None, form: StepForm::Whole }
     }
 
     /// Executes the next effect that waits for a slow disk, which is ready for it now. Does nothing if the

@@ -53,6 +53,7 @@ impl SimulatedCluster {
             epoch: 0,
             hold_bypass: HoldBypass::None,
             origin: MessageOrigin::Node,
+            is_in_backlog: false,
             payload,
             decoded_packet,
         }
@@ -206,6 +207,7 @@ impl SimulatedCluster {
         match self.proxy.arrive(message.link(), message.payload.kind(), message.hold_bypass) {
             ArrivalResult::Passes => {}
             ArrivalResult::LetThrough => self.record_message(&message, MessageEvent::LetThrough)?,
+            ArrivalResult::Waits if message.is_in_backlog => {}
             ArrivalResult::Waits => {
                 self.record_message(&message, MessageEvent::Held)?;
                 self.held.add(message, true);
@@ -250,13 +252,13 @@ impl SimulatedCluster {
     /// Returns why a message in flight will be lost, or `None` if it will arrive, provided that nothing changes until
     /// then.
     pub(super) fn loss_reason(&self, message: &MessageDue) -> Option<LossReason> {
-        let is_from_node = message.origin == MessageOrigin::Node;
+        let is_on_link = message.origin == MessageOrigin::Node && !message.is_in_backlog;
         // Each cut begins a new epoch of the link, so the message was sent before a cut.
-        if is_from_node && self.proxy.epoch(message.link()) != message.epoch {
+        if is_on_link && self.proxy.epoch(message.link()) != message.epoch {
             Some(LossReason::Cut)
         } else if !self.has_recipient(message) {
             Some(LossReason::Dead)
-        } else if is_from_node && message.ip_packet().is_some_and(|packet| self.open_connections.is_stray(packet)) {
+        } else if is_on_link && message.ip_packet().is_some_and(|packet| self.open_connections.is_stray(packet)) {
             Some(LossReason::Reset)
         } else {
             None

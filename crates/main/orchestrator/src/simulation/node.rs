@@ -52,6 +52,8 @@ pub(super) struct SimulatedNode {
     pub pending_crash: Option<PendingCrash>,
     /// The pause in force. `None` while the node takes steps, or is dead.
     pub pause: Option<TrackedFault>,
+    /// Whether its supervisor has not taken a step since the end of a pause.
+    pub needs_backlog: bool,
     /// Whether the program has ended, while its machine lives on.
     pub program_has_ended: bool,
     /// Whether the script has asked for the end of the program.

@@ -3,6 +3,9 @@
 //! All inputs that become due for a paused node wait, and are due in the same order when the node is resumed. Messages
 //! that wait count as in flight, so a cut of their link loses them, and so does the death of the node.
 //!
+//! A supervised program can read all these messages from its first step on. Otherwise that step would end its waits
+//! with timeouts, although their data has arrived.
+//!
 //! Deliberately missing: a pause of the node's earlier outputs. Messages that it has sent still arrive, and its slow
 //! disk continues to work.
 
@@ -11,8 +14,9 @@ use splitbrain_core::fault::{TrackedFault, UnusedFault};
 use splitbrain_core::trace::{Event, NodeEvent};
 use splitbrain_core::wire::disk::{DISK, DiskSpace};
 use splitbrain_core::wire::envelope::{CLOCK, MASTER};
+use splitbrain_core::wire::supervisor::BacklogMessage;
 
-use crate::queue::{DeferredControl, QueuedEvent};
+use crate::queue::{DeferredControl, EventKey, MessageDue, QueuedEvent};
 use crate::run_error::{LimitReached, RunError};
 use crate::simulation::node::unused_pause;
 use crate::simulation::state::SimulatedCluster;
@@ -65,6 +69,7 @@ impl SimulatedCluster {
         }
         let timers = self.queue.resume(name, self.now);
         self.node(name).timers.extend(timers);
+        self.node(name).needs_backlog = self.capabilities(name).supervisor;
         self.announce_date_jump(name);
         self.record(Event::Node(name, NodeEvent::Resumed))?;
         if self.node(name).disk.room() == DiskSpace::Space {
@@ -73,6 +78,48 @@ impl SimulatedCluster {
             self.deliver_control(name, &DeferredControl::DiskSpace(DiskSpace::Space))?;
         }
         Ok(unused_pause(pause, name))
+    }
+
+    /// Gives a supervisor the messages that still wait for their steps, if it is about to take its first after a pause.
+    /// A command can also cause a step during the pause, and the supervisor must know that.
+    pub(super) fn send_backlog(&mut self, name: NodeName) -> Result<(), RunError> {
+        let node = self.node(name);
+        if !node.runs() {
+            if let Some(supervisor) = node.supervisor() {
+                supervisor.is_paused = true;
+            }
+            return Ok(());
+        }
+        if !node.needs_backlog {
+            return Ok(());
+        }
+        node.needs_backlog = false;
+        let mut backlog = Vec::new();
+        for (key, message) in self.backlog_of(name) {
+            self.queue.mark_in_backlog(key);
+            self.note_arrival_for_console(&message)?;
+            let speaker = message.payload.speaker().unwrap_or(message.from);
+            let mut body = Vec::new();
+            message.payload.encode(&mut body);
+            let body = String::from_utf8(body).expect("a body is JSON");
+            backlog.push(BacklogMessage { src: speaker.to_string(), body });
+        }
+        self.node(name).supervisor().expect("it is supervised").backlog = Some(backlog);
+        Ok(())
+    }
+
+    /// Returns the messages that have waited for a resumed node, and will reach it.
+    fn backlog_of(&self, name: NodeName) -> Vec<(EventKey, MessageDue)> {
+        let mut messages = Vec::new();
+        for (key, event) in self.queue.events_until(self.now) {
+            let QueuedEvent::Message(message) = event else { continue };
+            let has_waited = key.was_deferred() && message.to == name;
+            // A second pause may have begun before the steps of the first backlog.
+            if has_waited && !message.is_in_backlog && self.certain_input(event).is_some() {
+                messages.push((key, message.clone()));
+            }
+        }
+        messages
     }
 
     /// Records an effect of the pause of this node, if it is paused: for example, a command has done something without

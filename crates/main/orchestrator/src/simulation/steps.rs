@@ -156,6 +156,7 @@ impl SimulatedCluster {
         let state = if matches!(input, StepInput::Init(_)) { NodeState::Starting } else { NodeState::Running };
         if state == NodeState::Running {
             self.update_disk_faults(name)?;
+            self.send_backlog(name)?;
         }
         let now = self.now;
         let node = self.node(name);

@@ -53,6 +53,7 @@ impl SimulatedCluster {
 
     /// Sets a timer of a node, which replaces a timer with the same id.
     pub(super) fn set_timer(&mut self, name: NodeName, id: Cow<'static, str>, after: Span) {
+        self.queue.remove_deferred_timer(name, &id);
         let set_at = self.now;
         let node = self.nodes.get_mut(name).expect("only nodes that were started set timers");
         let deadline = node.clock.reading(set_at) + after;
@@ -65,6 +66,7 @@ impl SimulatedCluster {
 
     /// Cancels a timer of a node, if it is set.
     pub(super) fn cancel_timer(&mut self, name: NodeName, id: &str) {
+        self.queue.remove_deferred_timer(name, id);
         if let Some(key) = self.node(name).timers.remove(id) {
             self.queue.remove(key);
         }

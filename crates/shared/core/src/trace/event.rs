@@ -24,6 +24,7 @@ use crate::trace::{
 use crate::wire::control::Revision;
 use crate::wire::disk::FileName;
 use crate::wire::program_disk::{DiskCall, DiskLoss, DiskOrder};
+use crate::wire::supervisor::BacklogMessage;
 use crate::wire::{Completion, StateChange};
 use crate::wording::RunWarning;
 
@@ -476,6 +477,8 @@ pub struct StepMessages {
     pub first_sent: Option<u64>,
     /// When each message leaves the node that waits for its slow disk, by number.
     pub leave_at: BTreeMap<u64, Time>,
+    /// In the first step of a supervised program after a pause: the later messages that it can read already.
+    pub backlog: Option<Vec<BacklogMessage>>,
     /// How much of the step is saved.
     pub form: StepForm,
 }
@@ -489,6 +492,8 @@ impl StepMessages {
         match self.form {
             StepForm::Whole => {
                 visitor.line("line", input).lines("outputs", outputs);
+                // Only a replay needs this. The hash has these messages in their own steps.
+                visitor.saved_if_any("backlog", self.backlog.as_ref());
             }
             StepForm::Packets => {
                 let input = if is_redundant_input(input, self.received) { &[] } else { input };

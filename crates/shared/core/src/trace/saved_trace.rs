@@ -22,6 +22,7 @@ use crate::trace::{Event, EventHeader, FaultChange, Interest, Memory, Observer, 
 use crate::wire::control::Revision;
 use crate::wire::disk::FileName;
 use crate::wire::program_disk::DiskOrder;
+use crate::wire::supervisor::BacklogMessage;
 
 /// The version of the trace of a run. It grows when a field or a kind of event is removed or changes its meaning, but
 /// not when one is added. Recordings have version 2, so the next one is 3.
@@ -229,6 +230,8 @@ pub enum SavedNodeEvent<'a> {
         line: &'a str,
         /// The lines that the node emitted, without their line breaks. A standalone node has none until it flushes.
         outputs: Vec<&'a str>,
+        /// The messages that a supervised program could read early, if this is its first step after a pause.
+        backlog: Option<Vec<BacklogMessage>>,
     },
     /// A standalone node has flushed, and emitted these lines. `None` if they follow one by one.
     Flushed(Option<Vec<&'a str>>),
@@ -274,6 +277,7 @@ struct Line<'a> {
     line: Option<&'a RawValue>,
     #[serde(borrow)]
     outputs: Option<Vec<&'a RawValue>>,
+    backlog: Option<Vec<BacklogMessage>>,
     after: Option<usize>,
     #[serde(default)]
     files: Vec<(FileName, u64)>,
@@ -437,7 +441,9 @@ impl<'r> SavedTrace<'r> {
         let what = match kind {
             "started" if self.recorded.is_some() => SavedNodeEvent::StartedByHand(serde_json::from_str(&self.text)?),
             "started" => SavedNodeEvent::Started { protocol, run, revision },
-            "step" => SavedNodeEvent::Step { line: line()?, outputs: outputs.unwrap_or_default() },
+            "step" => {
+                SavedNodeEvent::Step { line: line()?, outputs: outputs.unwrap_or_default(), backlog: fields.backlog }
+            }
             "flushed" => SavedNodeEvent::Flushed(outputs),
             "output" => SavedNodeEvent::Output(line()?),
             "input_refused" => SavedNodeEvent::InputRefused(fields.text.ok_or_else(|| missing("text"))?),

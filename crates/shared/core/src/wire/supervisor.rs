@@ -27,6 +27,19 @@ const PREFIX: &[u8] = b"event ";
 /// lines, and the master sends them again.
 pub const BATCH_MARK: &[u8] = b"+";
 
+/// The sender of the line that precedes the first step after a pause. Its body is a list of [`BacklogMessage`]s. With
+/// `null`, it precedes a step that a node takes for a command during the pause. The line has no response.
+pub const BACKLOG: &str = "backlog";
+
+/// A message that has waited for a paused node, and whose step is still to come.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct BacklogMessage {
+    /// The sender.
+    pub src: String,
+    /// The body, exactly as in the line of that step.
+    pub body: String,
+}
+
 /// An order to the supervisor of a node with a network. It is a step, whose line has the node itself as its sender.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]

@@ -8,9 +8,9 @@ use std::os::fd::OwnedFd;
 use nix::sys::signal::{Signal::SIGKILL, kill};
 use rustix::event::PollFlags;
 use rustix::net::getsockname;
-use splitbrain_core::trace::packet_body;
+use splitbrain_core::trace::{packet_body, packet_in_body};
 use splitbrain_core::wire::Request;
-use splitbrain_core::wire::envelope::{GiveUp, MASTER};
+use splitbrain_core::wire::envelope::{self, GiveUp, MASTER};
 use splitbrain_core::wire::json::write_json;
 use splitbrain_core::wire::supervisor::SupervisorOrder;
 use splitbrain_disk::HostInode;
@@ -27,7 +27,7 @@ use crate::network::adapters::AdapterRequest;
 use crate::network::commands::EndedCommand;
 use crate::network::control::Reaction;
 use crate::network::socket_table::{SocketLister, UnixSocketRow, shows_unix_sockets};
-use crate::network::{is_script_command, kind_of};
+use crate::network::{hop_of, is_script_command, kind_of};
 use crate::state::{ExitReason, Supervisor};
 use crate::syscalls::unix_sockets::listed_name;
 use crate::tracing::Signal;
@@ -55,6 +55,22 @@ impl Supervisor {
         let Some(network) = &mut self.network else { return false };
         network.receive_packets(&self.clock);
         self.pass_on_wakeups()
+    }
+
+    /// Like [`Supervisor::receive_packets`] at the end of a pause: no connection times out before the backlog is in.
+    pub fn resume_network(&mut self) {
+        let Some(network) = &mut self.network else { return };
+        network.resume(&self.clock);
+        self.pass_on_wakeups();
+    }
+
+    /// Receives a message before its step, if it is a packet that the program could notice. Returns whether it is.
+    pub fn receive_packet_early(&mut self, sender: &str, body: &str) -> io::Result<bool> {
+        let kind = envelope::kind_of(body)?;
+        let Some(bytes) = packet_in_body(&kind, body) else { return Ok(false) };
+        let is_received = self.network_mut().stack.receive_early(hop_of(sender, &kind)?, &bytes);
+        self.pass_on_wakeups();
+        Ok(is_received)
     }
 
     /// Lets the stack send what the program has written. Returns whether that has woken a socket.

@@ -13,6 +13,7 @@
 //! | a message from the master | `on_control_message`, `Network::on_port_order` | `control.rs`, `localhost.rs` |
 //! | a command exits | `on_command_exit` | `commands.rs`, `requests.rs`, `adapters.rs` |
 //! | the scheduler runs the stack | `receive_packets`, `send_packets`, `pass_on_wakeups` | `wakeups.rs` |
+//! | a pause ends | `resume_network`, `receive_packet_early` | `wakeups.rs`, `splitbrain-tcpip` |
 //! | a syscall on a socket or an epoll instance | the handlers in `syscalls/` | `splitbrain-tcpip`, `netlink.rs`, `epolls.rs` |
 //! | an fd is examined, polled or closed | `Network::socket_with_cookie`, `poll_socket`, `close_socket` | `sockets.rs` |
 //! | a thread uses its syscall buffer | `Network::forecast`, `Network::replay_read`, `Network::replay_write` | `buffered_calls.rs` |
@@ -154,10 +155,7 @@ impl Network {
 
     /// Queues a packet that has arrived in a message of this type.
     fn queue_packet(&mut self, sender: &str, kind: &str, packet: Vec<u8>) -> io::Result<()> {
-        let node = sender.parse().map_err(|_| io::Error::other(format!("`{sender}` is not a node")))?;
-        // ICMP has no port, and gets no reply.
-        let service_port = kind.split_once(':').and_then(|(_, port)| port.parse().ok()).unwrap_or(0);
-        self.arrived.push((Hop { node, service_port }, packet));
+        self.arrived.push((hop_of(sender, kind)?, packet));
         Ok(())
     }
 
@@ -179,6 +177,14 @@ impl Network {
             }
         }
     }
+}
+
+/// Returns the origin of a packet that has arrived in a message of this type.
+fn hop_of(sender: &str, kind: &str) -> io::Result<Hop> {
+    let node = sender.parse().map_err(|_| io::Error::other(format!("`{sender}` is not a node")))?;
+    // ICMP has no port, and gets no reply.
+    let service_port = kind.split_once(':').and_then(|(_, port)| port.parse().ok()).unwrap_or(0);
+    Ok(Hop { node, service_port })
 }
 
 /// Returns the message type of a packet, such as `tcp:80`.

@@ -10,16 +10,27 @@ use crate::ids::{Pid, Tid};
 use crate::network::Network;
 use crate::network::epolls::EpollMember;
 use crate::tasks::Tasks;
+use crate::time::ClockId;
 use crate::wait::Channel;
 
 impl Network {
     /// Lets the stack handle the timers that are due, and the packets that have arrived.
     pub(super) fn receive_packets(&mut self, clock: &Clock) {
         self.stack_at(clock);
+        self.receive_arrived();
+        self.exchange_requests();
+    }
+
+    /// Advances the stack to the end of a pause, and lets it handle the packet of the first step.
+    pub(super) fn resume(&mut self, clock: &Clock) {
+        self.stack.resume(clock.now(), clock.read(ClockId::REALTIME));
+        self.receive_arrived();
+    }
+
+    fn receive_arrived(&mut self) {
         for (hop, packet) in self.arrived.drain(..) {
             self.stack.receive_packet_from(hop, &packet);
         }
-        self.exchange_requests();
     }
 
     /// Lets the stack send what the program has written.

@@ -95,6 +95,11 @@ fn apply_jump(supervisor: &mut Supervisor, jump: ClockJump) {
     supervisor.clock.apply_jump(jump);
     supervisor.timers.apply_jump(jump);
     for tid in supervisor.tasks.tids() {
+        // A change notifies the thread, which after a pause would wake it before its turn.
+        let mut waits = supervisor.tasks.wait(tid).into_iter().chain(&supervisor.tasks[tid].interrupted);
+        if !waits.any(|wait| ends_at_date(&wait.syscall)) {
+            continue;
+        }
         supervisor.tasks.change_wait(tid, |wait| {
             if let Some(deadline) = &mut wait.deadline
                 && ends_at_date(&wait.syscall)

@@ -77,6 +77,16 @@ impl TcpConnection {
         }
     }
 
+    /// Returns whether a segment is a probe, or repeats only what has been received.
+    pub fn is_duplicate(&self, segment: &TcpSegment) -> bool {
+        if self.state.is_handshake() || segment.has(Segment::RST) {
+            return false;
+        }
+        let next = self.receiver.next();
+        let Some(start) = offset_of(segment.sequence, self.peer_base, next) else { return false };
+        start + i64::from(segment.length().max(1)) <= next.cast_signed()
+    }
+
     fn on_answer_to_syn(&mut self, segment: &TcpSegment, context: TcpContext<'_>) {
         match (segment.has(Segment::ACK), segment.has(Segment::RST), segment.has(Segment::SYN)) {
             (true, ..) if segment.acknowledgement != self.own_base => self.outgoing.extend(segment.rejection()),

@@ -61,12 +61,22 @@ impl TcpConnection {
         }
     }
 
+    /// Returns whether [`TcpConnection::on_timer`] would give up on the peer.
+    pub fn times_out(&self, context: TcpContext<'_>) -> bool {
+        let is_keepalive_due = has_passed(self.keepalive_at(context.options), context.now);
+        self.has_waited_too_long(context) || is_keepalive_due && self.is_out_of_keepalives(context)
+    }
+
+    fn has_waited_too_long(&self, context: TcpContext<'_>) -> bool {
+        has_passed(self.give_up_at(context.options), context.now) || self.is_out_of_retries(context)
+    }
+
     pub fn on_timer(&mut self, context: TcpContext<'_>) {
         let TcpContext { now, options, .. } = context;
         if has_passed(self.expiry(context), now) {
             return self.enter(TcpState::Closed, now);
         }
-        if has_passed(self.give_up_at(options), now) || self.is_out_of_retries(context) {
+        if self.has_waited_too_long(context) {
             return self.fail(Errno::TIMEDOUT, now);
         }
         if self.state.is_handshake() {
@@ -138,12 +148,15 @@ impl TcpConnection {
         Some(since + options.positive(seconds)? * SECOND)
     }
 
-    fn on_keepalive(&mut self, context: TcpContext<'_>) {
-        let is_dead = match user_timeout(context.options) {
+    fn is_out_of_keepalives(&self, context: TcpContext<'_>) -> bool {
+        match user_timeout(context.options) {
             Some(timeout) => self.probes.count > 0 && context.now - self.last_heard_at >= timeout,
             None => self.probes.count >= context.options.get(KEEPALIVE_PROBES) as u32,
-        };
-        if is_dead {
+        }
+    }
+
+    fn on_keepalive(&mut self, context: TcpContext<'_>) {
+        if self.is_out_of_keepalives(context) {
             self.abort(context);
             self.error = Some(Errno::TIMEDOUT);
         } else {
