@@ -30,7 +30,7 @@ pub fn mark_netpoll(tid: Tid) -> io::Result<()> {
 
 impl Supervisor {
     /// It is the first thread that the runtime creates.
-    fn is_sysmon(&self, tid: Tid) -> bool {
+    pub fn is_sysmon(&self, tid: Tid) -> bool {
         let process = self.tasks.process_of(tid);
         process.is_go && process.threads.get(1) == Some(&tid)
     }

@@ -18,7 +18,7 @@ use crate::memory::AddressSpace;
 use crate::spin::state::ProcessSpin;
 use crate::stalls::state::Breakpoints;
 use crate::syscall_buffer::state::Patches;
-use crate::time::Nanoseconds;
+use crate::time::{MICROSECOND, Nanoseconds};
 use crate::timers::TimerId;
 use crate::tracing::Signal;
 use crate::vdso::VdsoClock;
@@ -152,6 +152,13 @@ impl Process {
     pub fn schedule_sample(&mut self) {
         let reads = self.spin.reads_per_sample(self.is_go);
         self.vdso_clock.next_sample = self.vdso_clock.reads.saturating_add(reads);
+        self.store_vdso_clock();
+    }
+
+    /// Makes all further reads of the current microsecond show its last nanosecond.
+    pub fn freeze_vdso_clock(&mut self) {
+        self.load_vdso_reads();
+        self.vdso_clock.node_offset = MICROSECOND - 1;
         self.store_vdso_clock();
     }
 

@@ -4,6 +4,9 @@
 //! ptrace stops, never real time, so a schedule is the same in every run.
 
 use std::collections::VecDeque;
+use std::ops::Range;
+
+use nix::libc;
 
 use crate::ids::Tid;
 use crate::time::{MILLISECOND, Nanoseconds};
@@ -19,6 +22,12 @@ pub const MAX_COST_PER_TURN: u64 = 10_000 * STOP_COST;
 const MAX_COST_PER_STEP: u64 = 10_000 * STOP_COST;
 /// How often the pause after a busy step doubles.
 const MAX_DOUBLINGS: u32 = 10;
+/// A program that still makes progress after 6 s of pauses gets short ones in these busy steps. Their number is
+/// limited, because it may never stop.
+const CATCH_UP_STEPS: Range<u32> = 15..115;
+const CATCH_UP_PAUSE: Nanoseconds = 16 * MILLISECOND;
+/// So many writes in a step are progress, whichever threads make them.
+const WRITES_OF_PROGRESS: u64 = 500;
 
 /// The runnable threads, except the one that is running.
 #[derive(Debug, Default)]
@@ -29,6 +38,8 @@ pub struct RunQueue {
     pub cost: u64,
     /// How many steps in a row have ended with runnable threads.
     busy_steps: u32,
+    /// The writes among the stops that `cost` counts.
+    writes: u64,
 }
 
 /// Orders blocked threads: the one that has waited longest has the lowest ticket, and wakes first.
@@ -62,18 +73,35 @@ impl RunQueue {
     }
 
     /// Ends the step if it has used up its stops, and returns how much time has to pass before the
-    /// next one. That doubles with each busy step, up to about a second.
-    pub fn preempt_step(&mut self) -> Option<Nanoseconds> {
-        (self.cost >= MAX_COST_PER_STEP).then(|| {
-            self.cost = 0;
-            self.busy_steps += 1;
-            MILLISECOND << self.busy_steps.min(MAX_DOUBLINGS)
-        })
+    /// next one. That doubles with each busy step, up to about a second. `has_progressed` is what has
+    /// been observed of the running thread.
+    pub fn preempt_step(&mut self, has_progressed: bool) -> Option<Nanoseconds> {
+        if self.cost < MAX_COST_PER_STEP {
+            return None;
+        }
+        self.cost = 0;
+        self.busy_steps += 1;
+        let has_written = std::mem::take(&mut self.writes) >= WRITES_OF_PROGRESS;
+        if (has_progressed || has_written) && CATCH_UP_STEPS.contains(&self.busy_steps) {
+            return Some(CATCH_UP_PAUSE);
+        }
+        Some(MILLISECOND << self.busy_steps.min(MAX_DOUBLINGS))
+    }
+
+    pub fn note_syscall(&mut self, number: i64) {
+        if matches!(
+            number,
+            libc::SYS_write | libc::SYS_writev | libc::SYS_pwrite64 | libc::SYS_sendto | libc::SYS_sendmsg
+        ) {
+            self.writes += 1;
+        }
     }
 
     /// Records that the step has ended because all threads are blocked.
     pub fn mark_idle(&mut self) {
-        (self.cost, self.busy_steps) = (0, 0);
+        self.cost = 0;
+        self.busy_steps = 0;
+        self.writes = 0;
     }
 
     /// Returns whether a step has been preempted since the program was last idle.
@@ -105,9 +133,9 @@ mod tests {
 
     fn run_busy_step(queue: &mut RunQueue) -> Option<Nanoseconds> {
         queue.cost += MAX_COST_PER_STEP - STOP_COST;
-        assert_eq!(queue.preempt_step(), None);
+        assert_eq!(queue.preempt_step(false), None);
         queue.cost += STOP_COST;
-        queue.preempt_step()
+        queue.preempt_step(false)
     }
 
     #[test]
@@ -126,6 +154,20 @@ mod tests {
     fn a_thread_that_blocks_earlier_has_a_lower_ticket() {
         let mut queue = RunQueue::default();
         assert!(queue.next_ticket() < queue.next_ticket());
+    }
+
+    #[test]
+    fn a_program_that_keeps_writing_catches_up_for_a_limited_number_of_steps() {
+        let mut queue = RunQueue::default();
+        let mut pauses_ms = Vec::new();
+        for _ in 0..CATCH_UP_STEPS.end {
+            for _ in 0..WRITES_OF_PROGRESS {
+                queue.note_syscall(libc::SYS_write);
+            }
+            pauses_ms.push(run_busy_step(&mut queue).unwrap() / MILLISECOND);
+        }
+        assert_eq!(pauses_ms.pop(), Some(1_024));
+        assert_eq!(pauses_ms.iter().sum::<u64>(), 7_742);
     }
 
     #[test]

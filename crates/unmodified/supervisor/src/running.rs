@@ -79,9 +79,8 @@ impl Supervisor {
                 }
                 TraceEvent::Stop(WaitStatus::PtraceEvent(_, libc::PTRACE_EVENT_SECCOMP)) => {
                     let syscall = Registers::of(tid)?;
-                    match self.sampled_read(tid, &syscall) {
-                        Some(repeated) => self.on_sampled_read(tid, repeated)?,
-                        None if self.handle_if_uncounted(tid, &syscall)? => Sequel::Resume,
+                    match self.on_hidden_syscall(tid, &syscall)? {
+                        Some(sequel) => sequel,
                         None => return Ok(Some(ThreadStop::Syscall(syscall))),
                     }
                 }
@@ -95,13 +94,30 @@ impl Supervisor {
         }
     }
 
-    /// Runs a thread at full speed until its next event. Buffered syscalls end a computation, as their stops would.
+    /// Handles a seccomp stop that does not count. Returns `None` for any other.
+    fn on_hidden_syscall(&mut self, tid: Tid, syscall: &Registers) -> io::Result<Option<Sequel>> {
+        if let Some(repeated) = self.sampled_read(tid, syscall) {
+            return self.on_sampled_read(tid, repeated).map(Some);
+        }
+        if let Some(repeated) = self.buy_clock_reads(tid, syscall) {
+            repeated.store(tid)?;
+            // The thread is not in a loop without syscalls.
+            self.watchdog.on_resume(self.tasks[tid].pid, tid);
+            return Ok(Some(Sequel::Resume));
+        }
+        Ok(self.handle_if_uncounted(tid, syscall)?.then_some(Sequel::Resume))
+    }
+
+    /// Runs a thread until its next event. Buffered syscalls end a computation, as their stops would.
     fn await_program(
         &mut self,
         tid: Tid,
         mut resumption: Resumption,
         computation: &mut Computation,
     ) -> io::Result<TraceEvent> {
+        if let Some(event) = self.observe_progress(tid, resumption, computation)? {
+            return Ok(event);
+        }
         loop {
             let pid = self.tasks[tid].pid;
             let trigger = self.tasks[pid].spin.trigger(self.debugger.is_some());

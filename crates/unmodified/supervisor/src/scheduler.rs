@@ -96,9 +96,11 @@ impl Supervisor {
                 return Ok(None);
             }
             self.streams.feed_backlog();
-            if let Some(pause) = self.run_queue.preempt_step() {
+            let nears_end = self.run_queue.last().is_some_and(|tid| self.nears_end_of_loop(tid));
+            if let Some(pause) = self.run_queue.preempt_step(nears_end) {
                 log::debug!(target: SCHEDULER, "is preempted for {pause} ns, because its threads never all block");
                 if let Some(tid) = self.run_queue.last() {
+                    self.count_busy_step(tid, pause);
                     self.charge_cpu_time(tid, pause);
                 }
                 self.collect_edges();

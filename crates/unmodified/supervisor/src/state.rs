@@ -237,6 +237,11 @@ impl Supervisor {
             _ => Resume::WithRegisters(wait.syscall.returning(result)),
         };
         self.make_runnable(tid, resume);
+        if let WaitReason::Throttled { since, .. } = wait.reason {
+            // The script may have paused the node beyond the deadline.
+            let end = wait.deadline.unwrap_or(since).min(self.clock.now());
+            self.count_polling_pause(tid, end - since);
+        }
         if let WaitReason::Throttled { since, .. } | WaitReason::Spinning { since, .. } = wait.reason {
             self.charge_cpu_time(tid, self.clock.now() - since);
         }

@@ -26,6 +26,7 @@ impl Supervisor {
     pub fn run_turn(&mut self, mut tid: Tid, first: Resume) -> io::Result<()> {
         let (mut next, start) = (Some(first), self.run_queue.cost);
         log::trace!(target: SCHEDULER, "thread {} runs", self.tasks.log_id(tid));
+        self.note_turn_in_period(tid);
         self.allot_clock_reads(tid);
         while let Some(resume) = next
             && !self.has_lost_power()
@@ -113,7 +114,7 @@ impl Supervisor {
 
     /// Counts a stop towards the limits of the turn and of the step. Those of the launcher depend on `PATH`.
     pub fn count_stop(&mut self, tid: Tid, cost: u64) {
-        if self.tasks.process_of(tid).has_execed() {
+        if self.tasks.process_of(tid).has_execed() && !self.is_stop_paid(tid) {
             self.run_queue.cost += cost;
         }
     }
@@ -142,6 +143,10 @@ impl Supervisor {
         if self.stall_before_syscall(tid, syscall)? {
             return Ok(None);
         }
+        self.pay_for_stop(tid, &syscall);
+        if self.pause_before_query(tid, &syscall) {
+            return Ok(None);
+        }
         self.note_syscall(tid, syscall.number(), syscall.syscall_address());
         match syscall.number() {
             libc::SYS_exit_group => {
@@ -159,6 +164,7 @@ impl Supervisor {
         (thread.last_syscall, thread.last_syscall_address) = (number, address);
         self.note_syscall_of_spinner(tid, number);
         self.age_refusal(tid, number);
+        self.run_queue.note_syscall(number);
         let cost = cost_of(number);
         self.count_stop(tid, cost);
         if cost == FILE_STOP_COST || number == libc::SYS_futex {

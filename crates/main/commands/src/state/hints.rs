@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 
 use splitbrain_core::base::{NodeName, counted};
 use splitbrain_core::gap::{Gap, GapKind, MAY_NOT_REPEAT};
-use splitbrain_core::wire::supervisor::SpinLoop;
+use splitbrain_core::wire::printed::on_one_line;
+use splitbrain_core::wire::supervisor::{PausedThread, SpinLoop};
 
 use splitbrain_orchestrator::SimulatedCluster;
 
@@ -17,6 +18,8 @@ const MAX_EXCEPTIONS: usize = 3;
 const MAX_SCANS: usize = 10;
 /// The most stalls that are described below a finding.
 const MAX_STALLS: usize = 5;
+/// The pauses of a thread may explain a finding if they are this share of the run's time, in percent.
+const MIN_PAUSED_PERCENT: u64 = 20;
 
 /// A hint about a bug in a program.
 struct Hint {
@@ -44,6 +47,7 @@ pub struct Hints {
     scans: usize,
     reported_exceptions: BTreeSet<String>,
     reported_loops: BTreeSet<SpinLoop>,
+    reported_pauses: BTreeSet<NodeName>,
     reported_losses: BTreeSet<NodeName>,
     has_reported_answer: bool,
     has_reported_date: bool,
@@ -66,6 +70,7 @@ impl Hints {
         }
         let mut hints = self.take_bug_hints(cluster);
         hints.extend(self.take_parked_loops(cluster));
+        hints.extend(self.take_paused_threads(cluster));
         for (node, lost) in &cluster.conduct.crash_losses {
             if self.reported_losses.insert(*node) {
                 hints.push(Hint { text: format!("the crash of {node} lost {lost}, for lack of `fsync`"), cause: None });
@@ -164,6 +169,23 @@ impl Hints {
             {
                 let text = format!("{node} has waited in a loop that never blocks{}", after_comma(location.as_deref()));
                 hints.push(Hint { cause: Some(text.clone()), text });
+            }
+        }
+        hints
+    }
+
+    /// Returns hints about the threads whose imposed pauses are a large part of the run. They may have been working.
+    fn take_paused_threads(&mut self, cluster: &SimulatedCluster) -> Vec<Hint> {
+        let mut hints = Vec::new();
+        for (node, PausedThread { name, location, paused }) in &cluster.conduct.paused_threads {
+            let is_large_part = paused.0 >= cluster.now().0 / 100 * MIN_PAUSED_PERCENT;
+            if is_large_part && self.reported_pauses.insert(*node) {
+                let tenths = paused.0 / 100_000;
+                let seconds = format!("{}.{}", tenths / 10, tenths % 10);
+                let text = format!(
+                    "splitbrain has paused {node} {name} for at least {seconds} s in a loop that never blocks, {location}"
+                );
+                hints.push(Hint { text: on_one_line(&text).into_owned(), cause: None });
             }
         }
         hints

@@ -14,7 +14,7 @@ use serde_json::Value as Json;
 use splitbrain_core::base::{NodeKind, NodeName, Span, Time};
 use splitbrain_core::machine::Payload;
 use splitbrain_core::wire::program_disk::DiskLoss;
-use splitbrain_core::wire::supervisor::SpinLoop;
+use splitbrain_core::wire::supervisor::{PausedThread, SpinLoop};
 use splitbrain_logs::exception_in_file;
 
 use crate::protocol_error::Quoted;
@@ -50,6 +50,8 @@ pub struct Conduct {
     pub storm: Option<MessageStorm>,
     /// Each loop without a syscall, with the first node in which it was found. Clients count too.
     pub spin_loops: BTreeMap<SpinLoop, NodeName>,
+    /// The thread of each node that its supervisor has paused for longest.
+    pub paused_threads: BTreeMap<NodeName, PausedThread>,
 }
 
 /// Far more messages of one type from one server than the requests of clients explain.
@@ -105,6 +107,12 @@ impl Conduct {
     pub(super) fn note_spin_loop(&mut self, node: NodeName, found: SpinLoop) {
         if self.spin_loops.len() < MAX_SPIN_LOOPS {
             self.spin_loops.entry(found).or_insert(node);
+        }
+    }
+
+    pub(super) fn note_paused_thread(&mut self, node: NodeName, thread: PausedThread) {
+        if self.paused_threads.get(&node).is_none_or(|longest| longest.paused <= thread.paused) {
+            self.paused_threads.insert(node, thread);
         }
     }
 

@@ -223,6 +223,7 @@ impl SimulatedCluster {
         for observation in std::mem::take(&mut supervisor.observations) {
             match observation {
                 Observation::SpinLoop(found) => self.conduct.note_spin_loop(name, found),
+                Observation::PausedThread(thread) => self.conduct.note_paused_thread(name, thread),
                 Observation::FoundLoop(found) => self.note_found_loop(name, found)?,
                 Observation::Assertion(report) => self.assertions.note(name, self.now, report),
                 Observation::AssertionOutput(output) => self.assertions.note_output(name, incarnation, output),

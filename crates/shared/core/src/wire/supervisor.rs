@@ -10,6 +10,7 @@ use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
+use crate::base::Span;
 use crate::fault::Stall;
 use crate::gap::Gap;
 use crate::wire::assertion::{AssertionOutput, AssertionReport};
@@ -142,6 +143,8 @@ pub enum Observation {
     SpinLoop(SpinLoop),
     /// A thread waits in a loop that changes memory, and no breakpoint has counted its rounds.
     FoundLoop(FoundLoop),
+    /// The pauses that were imposed on a thread have added up.
+    PausedThread(PausedThread),
     /// The program has declared or evaluated an assertion. Each result of an assertion is reported once.
     Assertion(AssertionReport),
     /// The state of the file of assertions has changed.
@@ -171,6 +174,17 @@ pub enum SpinLoop {
     Parked(Option<String>),
     /// Its thread has been preempted in real time, so the run may not repeat.
     Preempted(Option<String>),
+}
+
+/// A thread that has been paused because it polls the clock or makes syscalls without ever blocking.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PausedThread {
+    /// As in `thread 4 (python3)`.
+    pub name: String,
+    /// Where its latest loop is, as in `at load.py:3 in main`.
+    pub location: String,
+    /// The sum of its pauses so far.
+    pub paused: Span,
 }
 
 /// How a command has ended. Its output is in the files of [`output_files`].

@@ -42,6 +42,11 @@ enum StackDump {
 impl SpinContext<'_> {
     /// Returns where a stopped thread is, as in `at loop.py:12 in handle` or `in wait_for_flag of node`.
     pub(super) fn describe_location(&self, tid: Tid) -> io::Result<Option<String>> {
+        self.describe_loop_at(tid, Registers::of(tid)?.pc())
+    }
+
+    /// Likewise, but without a line it names the function at `address`.
+    pub(super) fn describe_loop_at(&self, tid: Tid, address: Address) -> io::Result<Option<String>> {
         let pid = self.tasks[tid].pid;
         let registers = Registers::of(tid)?;
         let dump = match self.tasks[pid].is_go {
@@ -60,7 +65,7 @@ impl SpinContext<'_> {
                 return Ok(Some(format!("at {line}")));
             }
         }
-        Ok(function_at(pid, registers.pc()))
+        Ok(function_at(pid, address))
     }
 
     /// Makes a thread fork, and leaves it as it was. Returns the child, which is stopped. The child has no exit signal,

@@ -4,14 +4,14 @@
 //! and the top of its stack are sampled. A number there that grows by a constant factor, with no syscall in between,
 //! is the amount of work. The samples count as no stop, so other programs keep their schedule.
 //!
-//! Deliberately missing: amounts on the heap, as in Python, and factors that are no whole numbers.
+//! Deliberately missing: factors that are no whole numbers, and amounts on the heap; but see `heap_calibration.rs`.
 
 use nix::libc;
 
 use crate::abi::Address;
 use crate::process::Process;
 use crate::registers::Registers;
-use crate::spin::state::{GrowingWork, ProcessSpin, WorkSamples};
+use crate::spin::state::{GrowingWork, HeapSamples, ProcessSpin, WorkSamples};
 use crate::time::{MILLISECOND, Nanoseconds};
 use crate::vdso::interrupted_function;
 
@@ -145,6 +145,9 @@ pub(super) fn sample_work(process: &mut Process, registers: &Registers) -> Optio
 pub(super) fn note_syscall(process: &mut Process, number: i64) {
     if matches!(number, libc::SYS_clock_gettime | libc::SYS_gettimeofday | libc::SYS_getrusage) {
         return;
+    }
+    if process.spin.heap_samples.reads > 0 {
+        process.spin.heap_samples = HeapSamples::default();
     }
     let had_stopped = process.spin.has_stopped_sampling();
     // Threads that poll the clock pass the GIL around.

@@ -17,7 +17,7 @@ use crate::spin::parking::{LoopVerdict, Suspension};
 use crate::spin::runtimes::MissingOption;
 use crate::spin::state::ThreadSpin;
 use crate::spin::tracer::{ProbeEnd, Tracer};
-use crate::spin::{calibration, discovery, fairness, syscall_loops};
+use crate::spin::{calibration, discovery, fairness, heap_calibration, syscall_loops};
 use crate::state::{ExitReason, Supervisor};
 use crate::tasks::Tasks;
 use crate::time::Nanoseconds;
@@ -107,7 +107,7 @@ impl Supervisor {
     }
 
     fn block_spinning(&mut self, tid: Tid, has_changed_memory: bool, deadline: Option<Nanoseconds>) -> io::Result<()> {
-        self.count_stop(tid, PARK_COST);
+        self.run_queue.cost += PARK_COST;
         let reason = WaitReason::Spinning { since: self.clock.now(), has_changed_memory };
         let syscall = Registers::of(tid)?.returning(0);
         let ticket = self.run_queue.next_ticket();
@@ -115,7 +115,7 @@ impl Supervisor {
         Ok(())
     }
 
-    fn spin_context(&mut self) -> SpinContext<'_> {
+    pub(super) fn spin_context(&mut self) -> SpinContext<'_> {
         SpinContext {
             spin: &mut self.spin,
             tasks: &mut self.tasks,
@@ -142,7 +142,12 @@ impl Supervisor {
     /// Wakes the threads whose loops the turn of a thread may have ended.
     pub fn wake_spinners_after(&mut self, tid: Tid) {
         if syscall_loops::has_worked(&self.tasks, tid) {
-            self.wake_syscall_loops();
+            if self.tasks.thread(tid).is_some() && self.is_sysmon(tid) {
+                self.spin.last_sysmon_turn = Some(self.clock.now());
+            }
+            // Go reacts to each pause by handing the CPU to another thread, which would end that pause at once.
+            let is_handoff = self.spin.last_sysmon_turn == Some(self.clock.now());
+            self.end_pauses(|thread| thread.repeats_syscalls() && !(is_handoff && thread.progress.is_known_to_wait()));
         }
         match self.spin.end_turn(&mut self.tasks, tid, self.clock.now()) {
             Wakeup::Nobody => {}
@@ -156,7 +161,7 @@ impl Supervisor {
 
     /// Ends the long pauses of the threads that repeat a futile syscall, because its result may have changed.
     pub fn wake_syscall_loops(&mut self) {
-        self.end_pauses(|thread| thread.syscall_loop.is_paced());
+        self.end_pauses(ThreadSpin::repeats_syscalls);
     }
 
     fn end_pauses(&mut self, matches: impl Fn(&ThreadSpin) -> bool) {
@@ -176,13 +181,23 @@ impl Supervisor {
     }
 
     /// Counts a read of the CPU's counter. Returns the end of a pause, if the thread has to make one.
-    pub fn pace_counter_polling(&mut self, tid: Tid) -> Option<Nanoseconds> {
+    pub fn pace_counter_polling(&mut self, tid: Tid, registers: &Registers) -> Option<Nanoseconds> {
+        self.pay_for_stop(tid, registers);
+        if self.is_stop_paid(tid) {
+            return None;
+        }
         self.tasks[tid].spin.count_counter_read(&self.clock, self.run_queue.is_at_longest_pause())
     }
 
     /// Counts a read of a clock without the vDSO. Returns the end of a pause, if the thread has to make one.
     pub fn pace_calibration(&mut self, tid: Tid, syscall: &Registers) -> Option<Nanoseconds> {
         let pause = calibration::count_read(self.tasks.process_of_mut(tid), syscall)?;
+        Some(self.clock.deadline_in(pause))
+    }
+
+    /// Counts a read of a CPU clock. Returns the end of a pause, if the thread has to make one.
+    pub fn pace_cpu_calibration(&mut self, tid: Tid) -> Option<Nanoseconds> {
+        let pause = heap_calibration::count_cpu_read(&mut self.tasks, tid)?;
         Some(self.clock.deadline_in(pause))
     }
 
@@ -210,12 +225,18 @@ impl Supervisor {
     /// Notes that a thread has stopped at a syscall.
     pub fn note_syscall_of_spinner(&mut self, tid: Tid, number: i64) {
         self.tasks[tid].spin.note_syscall(number);
+        if !matches!(number, libc::SYS_futex | libc::SYS_nanosleep | libc::SYS_epoll_pwait) {
+            self.spin.last_sysmon_turn = None;
+        }
         calibration::note_syscall(self.tasks.process_of_mut(tid), number);
     }
 
     /// Adds a pause to the decision of a syscall's handler, if the thread keeps repeating futile syscalls.
     pub fn pace_syscall_loop(&mut self, tid: Tid, syscall: &Registers, mut action: SyscallAction) -> SyscallAction {
         let pause = syscall_loops::pace(&mut self.tasks, tid, syscall, &mut action, self.clock.now());
+        if self.is_stop_paid(tid) {
+            return self.without_pause(syscall, action);
+        }
         let Some(pause) = pause else { return action };
         let until = self.clock.deadline_in(pause);
         match action {
@@ -236,6 +257,7 @@ impl Supervisor {
     /// Notes that a thread blocks in a syscall.
     pub fn note_block_in_loop(&mut self, tid: Tid, number: i64, reason: &WaitReason, deadline: Option<Nanoseconds>) {
         self.tasks[tid].spin.syscall_loop.note_block(number, reason, deadline, self.clock.now());
+        self.note_block_in_period(tid, reason, deadline);
     }
 
     /// Notes that a thread blocks on a futex without a timeout.

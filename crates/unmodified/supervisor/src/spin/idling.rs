@@ -79,6 +79,17 @@ impl ThreadSpin {
     pub(super) fn is_polling(&self) -> bool {
         self.is_poller && self.idle.is_some()
     }
+
+    /// Returns whether it has long pauses between futile syscalls.
+    pub(super) fn repeats_syscalls(&self) -> bool {
+        self.syscall_loop.is_paced() || self.progress.first_pause_of_queries().is_some()
+    }
+
+    /// Returns when the growing pauses of its current loop began.
+    pub(super) fn loop_start(&self) -> Option<Nanoseconds> {
+        let of_syscalls = self.syscall_loop.first_pause.or(self.progress.first_pause_of_queries());
+        of_syscalls.or(self.idle.map(|idle| idle.since))
+    }
 }
 
 impl ProcessSpin {

@@ -22,7 +22,7 @@
 //! A thread in any other loop is preempted at the step limit, and the master warns of that.
 //!
 //! # Hooks
-//! The fields of `NodeSpin`, `ProcessSpin` and `ThreadSpin` are private to this directory. Only `hooks.rs` sees the
+//! The fields of `NodeSpin`, `ProcessSpin` and `ThreadSpin` are private to this directory. Only the hooks see the
 //! `Supervisor`. The other files return decisions: a `LoopVerdict`, a `Suspension`, a `Wakeup`, or a pause.
 //!
 //! | when | hooks |
@@ -51,9 +51,10 @@
 //! | `snapshot.rs`, `cpython.rs` | compare memory |
 //! | `stepping.rs`, `waiting.rs` | observe what a loop compares, and decide whether it waits |
 //! | `discovery.rs`, `counting.rs` | find a loop without a cycle, and pause it in the next attempt |
-//! | `calibration.rs` | lets time pass in a loop that times ever more work |
+//! | `calibration.rs`, `heap_calibration.rs` | let time pass in a loop that times ever more work |
 //! | `runtimes.rs` | recognizes CPython and Go; the options with which the loops of Java and Node.js are cycles |
 //! | `syscall_loops.rs`, `event_loops.rs` | pace the loops that repeat a syscall without progress |
+//! | `progress/` | lets a thread that polls while it works catch up on its pauses; has its own hooks |
 //! | `backtrace.rs` | says where a loop is |
 //!
 //! Deliberately missing: watchpoints on what a loop reads, so any thread that runs wakes all parked ones;
@@ -69,12 +70,14 @@ mod cycle;
 mod discovery;
 mod event_loops;
 mod fairness;
+mod heap_calibration;
 mod hooks;
 mod idling;
 pub mod inspection;
 mod pacing;
 mod parking;
 mod probe;
+mod progress;
 mod runtimes;
 mod snapshot;
 pub mod state;

@@ -9,7 +9,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use splitbrain_core::wire::loops::{FoundLoop, KnownLoop};
-use splitbrain_core::wire::supervisor::{Observation, SpinLoop};
+use splitbrain_core::wire::supervisor::{Observation, PausedThread, SpinLoop};
 
 use crate::abi::{Address, Plain as _};
 use crate::arch::{BreakpointCode, GeneralRegisters};
@@ -17,6 +17,7 @@ use crate::ids::Tid;
 use crate::run_queue::Ticket;
 use crate::spin::event_loops::EventLoop;
 use crate::spin::pacing::CheckSchedule;
+use crate::spin::progress::period::ThreadProgress;
 use crate::spin::snapshot::MemorySnapshot;
 use crate::spin::waiting::WaitLoop;
 use crate::time::Nanoseconds;
@@ -29,6 +30,8 @@ pub struct NodeSpin {
     pub(super) last_activity: Nanoseconds,
     /// When a thread was last parked with memory that other parked threads had not seen.
     pub(super) last_change: Nanoseconds,
+    /// When Go's `sysmon` last ran, unless a thread has made a syscall for the program since.
+    pub(super) last_sysmon_turn: Option<Nanoseconds>,
     /// The futex waits of idle threads whose deadlines have been postponed.
     pub(super) prolonged: BTreeMap<Tid, ProlongedWait>,
     /// Whether a preemption has been reported.
@@ -39,6 +42,8 @@ pub struct NodeSpin {
     /// The loops without a cycle, and those of which the master has not been told.
     pub(super) known_loops: Vec<KnownLoop>,
     pub(super) found_loops: Vec<FoundLoop>,
+    /// The sums of pauses of which the master has not been told.
+    pub(super) paused_threads: Vec<PausedThread>,
     /// The number of the current step.
     pub(super) step: u64,
 }
@@ -63,7 +68,8 @@ impl NodeSpin {
     pub fn take_observations(&mut self) -> impl Iterator<Item = Observation> {
         let found = self.found_loops.drain(..).map(Observation::FoundLoop);
         let described = self.unreported_loops.drain(..).map(Observation::SpinLoop);
-        found.chain(described)
+        let paused = self.paused_threads.drain(..).map(Observation::PausedThread);
+        found.chain(described).chain(paused)
     }
 
     /// Notes that the watchdog has sent an interrupt to a thread.
@@ -108,6 +114,8 @@ pub struct ProcessSpin {
     pub(super) was_preempted: bool,
     pub(super) counting: LoopCounting,
     pub(super) calibration: WorkSamples,
+    pub(super) heap_samples: HeapSamples,
+    pub(super) heap_sample_count: u32,
     pub(super) runtime: OnceCell<LoopRuntime>,
 }
 
@@ -194,6 +202,17 @@ pub(super) struct WorkSamples {
     pub work: Option<GrowingWork>,
 }
 
+/// The samples of a process that has read a CPU clock several times since its last other syscall.
+#[derive(Default)]
+pub(super) struct HeapSamples {
+    pub reads: u32,
+    pub memory: MemorySnapshot,
+    /// The numbers that were new in each of the last two samples.
+    pub new_numbers: [BTreeSet<u32>; 2],
+    /// In how many samples in a row the amount of work has grown.
+    pub growths: u32,
+}
+
 /// The number in a sample that says how much work a round does.
 pub(super) struct GrowingWork {
     pub index: usize,
@@ -216,12 +235,13 @@ pub struct ThreadSpin {
     pub(super) lock_waits: LockWaits,
     pub(super) syscall_loop: SyscallLoop,
     pub(super) event_loop: EventLoop,
+    pub(super) progress: ThreadProgress,
     /// Its hits of known loops since its last stop.
     pub(super) hits: u64,
     pub(super) phase: LoopPhase,
     /// When it was last stepped through a whole lap of one, unless it has been seen elsewhere since.
     pub(super) last_whole_lap: Option<Nanoseconds>,
-    /// Whether it has once polled the clock for long.
+    /// Whether it has polled the clock for long, and has not been seen to work since.
     pub(super) is_poller: bool,
     /// How often it has read the CPU's counter since its last intercepted syscall or pause.
     pub(super) counter_reads: u64,

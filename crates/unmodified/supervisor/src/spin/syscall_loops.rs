@@ -158,5 +158,5 @@ fn repeats_lookup(tasks: &mut Tasks, tid: Tid, syscall: &Registers) -> bool {
 /// Returns whether the turn of a thread may have changed what the syscalls of others return: it has not only spun.
 pub(super) fn has_worked(tasks: &Tasks, tid: Tid) -> bool {
     let Some(thread) = tasks.thread(tid) else { return true };
-    !thread.spin.syscall_loop.is_paced() && thread.spin.idle.is_none()
+    !thread.spin.repeats_syscalls() && thread.spin.idle.is_none()
 }

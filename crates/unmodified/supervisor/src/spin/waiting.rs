@@ -20,7 +20,7 @@ const HORIZON: i128 = 500_000_000_000;
 /// With more values of one instruction that neither recur nor count, no longer window is tried.
 const MAX_IRREGULAR_VALUES: usize = 64;
 /// One instruction of an interpreter compares all counters of a loop in turn.
-const MAX_COUNTERS: usize = 8;
+pub const MAX_COUNTERS: usize = 8;
 /// Fewer values may rise by chance.
 const MIN_COUNTER_VALUES: usize = 8;
 /// With fewer, a random branch could decide which instruction is the anchor.
@@ -55,15 +55,15 @@ pub struct ExecutedInstruction {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum ValueKind {
+pub enum ValueKind {
     Address,
     Margin { modulus: Option<i128> },
 }
 
-type ValueSource = (CodePosition, ValueKind);
+pub type ValueSource = (CodePosition, ValueKind);
 
 impl ExecutedInstruction {
-    fn values(&self) -> impl Iterator<Item = (ValueSource, i128)> + use<> {
+    pub fn values(&self) -> impl Iterator<Item = (ValueSource, i128)> + use<> {
         let position = self.position;
         let address = (ValueKind::Address, self.accessed[0].unwrap_or_default().into());
         let margin = self.margin.map(|it| (ValueKind::Margin { modulus: it.modulus }, it.difference));
@@ -96,10 +96,10 @@ pub struct WaitLoop {
 }
 
 /// Where in a window a value occurs.
-struct Occurrences {
-    first: usize,
+pub struct Occurrences {
+    pub first: usize,
     last: usize,
-    count: usize,
+    pub count: usize,
     longest_gap: usize,
 }
 
@@ -195,7 +195,7 @@ impl Occurrences {
 }
 
 /// Returns where in a window each value occurs that `values_of` finds in its instructions.
-fn occurrences<T: Ord, I: IntoIterator<Item = T>>(
+pub fn occurrences<T: Ord, I: IntoIterator<Item = T>>(
     window: &[ExecutedInstruction],
     values_of: impl Fn(&ExecutedInstruction) -> I,
 ) -> BTreeMap<T, Occurrences> {

@@ -149,7 +149,7 @@ impl Supervisor {
         }
     }
 
-    fn thread_name(&self, tid: Tid) -> String {
+    pub fn thread_name(&self, tid: Tid) -> String {
         // A thread that has just died has no name, and its id is enough.
         let name = proc_text(&format!("/proc/{tid}/comm")).unwrap_or_default();
         format!("thread {} ({})", self.tasks.log_id(tid), name.trim_end())

@@ -84,7 +84,9 @@ impl Supervisor {
         let calls = MAX_CALLS as u64;
         let is_within_limits =
             self.run_queue.cost + calls * STOP_COST < MAX_COST_PER_TURN && self.clock.has_free_polls(calls);
-        let is_counted = self.spin.has_known_loops() || self.tasks.process_of(tid).spin.has_stopped_sampling();
+        let is_counted = self.spin.has_known_loops()
+            || self.tasks.process_of(tid).spin.has_stopped_sampling()
+            || self.period_needs_stops(tid);
         // The next stop would close sockets, fire timers, or continue a syscall.
         let has_work_due =
             self.has_closed_fds || self.network().has_timer_due(&self.clock) || self.tasks[tid].interrupted.is_some();

@@ -16,10 +16,11 @@ use crate::wait::{Channel, WaitReason};
 pub fn clock_gettime(supervisor: &mut Supervisor, call: &Syscall, clock: ClockId, result: Address) -> Handled {
     let tid = call.tid;
     let cpu_clock = supervisor.cpu_clock(tid, clock)?;
-    let pause = count_clock_read(supervisor, tid, call);
+    let mut pause = count_clock_read(supervisor, tid, call);
     let extra = supervisor.tasks.process_of(tid).vdso_clock.extra_nanoseconds();
     let time = match cpu_clock {
         Some(cpu_clock) => {
+            pause = pause.max(supervisor.pace_cpu_calibration(tid));
             // Programs divide by the difference between two reads.
             supervisor.charge_cpu_time(tid, 1);
             supervisor.cpu_time(cpu_clock)

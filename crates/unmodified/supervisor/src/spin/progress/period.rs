@@ -1,0 +1,229 @@
+//! The busy period of a thread: adds up its pauses, and decides when it is observed. It touches no tracee.
+
+use crate::spin::progress::credit::Credit;
+use crate::spin::progress::evidence::Evidence;
+use crate::spin::progress::repeats::{Query, Repeats};
+use crate::spin::progress::window::{Window, WindowSummary};
+use crate::time::{MILLISECOND, Nanoseconds, SECOND};
+
+/// The pauses before the first window. Until then, they are about as long as the work could take on a slow machine.
+const FIRST_WINDOW_AFTER: Nanoseconds = 450 * MILLISECOND;
+/// The same for a thread that is paced as a poller from the start, because of an earlier loop.
+const FIRST_WINDOW_OF_POLLER_AFTER: Nanoseconds = 10 * MILLISECOND;
+/// Windows are slow, so those times double with each wait of a thread, up to this. It also applies to busy steps.
+const LATEST_FIRST_WINDOW: Nanoseconds = 3 * SECOND;
+/// So many pauses cost more than a window, however short they are.
+const FIRST_WINDOW_AFTER_PAUSES: u64 = 3_000;
+/// Each step of a window delays the next window by this. That bounds their share of the CPU time of a long wait.
+const DELAY_PER_STEP: Nanoseconds = MILLISECOND;
+/// After a loop of this length, the next one is judged anew, although the thread has not blocked in between.
+const LONG_LOOP: Nanoseconds = SECOND;
+/// The queries of a thread are sampled after so many stops.
+const STOPS_PER_SAMPLE: u64 = 8_192;
+/// With weak evidence of progress, a thread may repeat its queries for so many stops without a pause.
+const FREE_REPEATS: u64 = 100_000;
+/// The least sum of a thread's pauses that the master is told.
+const FIRST_REPORT_AFTER: Nanoseconds = 250 * MILLISECOND;
+
+/// What is known about the progress of a thread.
+#[derive(Default)]
+pub(in crate::spin) struct ThreadProgress {
+    pub(super) period: Option<Box<BusyPeriod>>,
+    /// How many of its busy periods in a row have turned out to be waits.
+    waits: u32,
+    /// The sum of all its pauses, and that sum at the last report.
+    paused: Nanoseconds,
+    reported: Nanoseconds,
+}
+
+/// The time from a thread's first pause until it blocks.
+#[derive(Default)]
+pub(super) struct BusyPeriod {
+    pauses: u64,
+    paused: Nanoseconds,
+    /// The value of `paused` at which the next window begins. `None` until the first has ended.
+    next_window: Option<Nanoseconds>,
+    pub window: Option<Window>,
+    pub credit: Credit,
+    pub repeats: Option<Repeats>,
+    unpaced_stops: u64,
+    /// Whether its last sample of queries has moved on through files.
+    has_new_queries: bool,
+    /// Whether credit has covered the stop that is being handled.
+    pub is_stop_paid: bool,
+    /// Whether the thread has bought reads since its last pause. A wait for a time ends before it does.
+    pub has_bought_reads: bool,
+    /// When the pauses of its current loop began.
+    loop_start: Option<Nanoseconds>,
+    /// Where that loop is, as in `at load.py:3 in main`.
+    pub location: Option<String>,
+    /// When it began to wait on a futex. The period goes on if no time passes, as in a garbage collection.
+    pub futex_wait_start: Option<Nanoseconds>,
+}
+
+impl ThreadProgress {
+    /// Counts a pause after a poll, in the loop whose pauses began at `loop_start`. Returns whether a window is due.
+    pub(super) fn count_pause(
+        &mut self,
+        pause: Nanoseconds,
+        loop_start: Option<Nanoseconds>,
+        is_poller: bool,
+        now: Nanoseconds,
+    ) -> bool {
+        if self.period.as_ref().is_some_and(|period| period.has_left_long_wait(loop_start, now)) {
+            self.end_period();
+        }
+        let first_window = if is_poller { FIRST_WINDOW_OF_POLLER_AFTER } else { FIRST_WINDOW_AFTER };
+        let first_window = first_window.saturating_mul(2_u64.saturating_pow(self.waits)).min(LATEST_FIRST_WINDOW);
+        let period = self.add_pause(pause);
+        period.loop_start = loop_start;
+        period.has_bought_reads = false;
+        period.credit.earn(pause);
+        period.pauses += 1;
+        period.is_window_due(if period.pauses < FIRST_WINDOW_AFTER_PAUSES { first_window } else { 0 })
+    }
+
+    /// Counts the pause after a step that the thread has used up. Returns whether a window is due.
+    pub(super) fn count_busy_step(&mut self, pause: Nanoseconds) -> bool {
+        let period = self.add_pause(pause);
+        period.repeats.get_or_insert_default();
+        period.is_window_due(LATEST_FIRST_WINDOW)
+    }
+
+    fn add_pause(&mut self, pause: Nanoseconds) -> &mut BusyPeriod {
+        self.paused += pause;
+        let period = self.period.get_or_insert_default();
+        period.paused += pause;
+        period
+    }
+
+    /// Forgets the decisions of the busy period. Returns whether that has ended in work that reads the clock.
+    pub(super) fn end_period(&mut self) -> bool {
+        let Some(period) = self.period.take() else { return false };
+        if period.has_bought_reads || period.credit.evidence() == Evidence::Works {
+            self.waits = 0;
+        } else if period.next_window.is_some() {
+            self.waits += 1;
+        }
+        period.has_bought_reads
+    }
+
+    /// Returns the sum of the thread's pauses, if it has grown by an eighth since the last report.
+    pub(super) fn take_report(&mut self) -> Option<Nanoseconds> {
+        if self.paused < FIRST_REPORT_AFTER.max(self.reported + self.reported / 8) {
+            return None;
+        }
+        self.reported = self.paused;
+        Some(self.paused)
+    }
+
+    /// Returns whether the thread has been observed, and does not count as working.
+    pub(in crate::spin) fn is_known_to_wait(&self) -> bool {
+        self.period.as_ref().is_some_and(|period| period.next_window.is_some() && !period.credit.is_granted())
+    }
+
+    /// Returns when the thread began to pause between its repeated queries, if it does.
+    pub(in crate::spin) fn first_pause_of_queries(&self) -> Option<Nanoseconds> {
+        self.period.as_ref()?.repeats.as_ref()?.first_pause
+    }
+}
+
+impl BusyPeriod {
+    fn is_window_due(&self, first_window: Nanoseconds) -> bool {
+        self.window.is_none() && self.paused >= self.next_window.unwrap_or(first_window)
+    }
+
+    fn has_left_long_wait(&self, loop_start: Option<Nanoseconds>, now: Nanoseconds) -> bool {
+        let was_long = self.loop_start.is_some_and(|start| now - start >= LONG_LOOP);
+        was_long && loop_start != self.loop_start && !self.credit.is_granted()
+    }
+
+    /// Applies the result of a window of so many steps. The thread may later enter another loop without a syscall.
+    pub fn end_window(&mut self, summary: WindowSummary, steps: usize) {
+        self.credit.apply(summary);
+        let delay = (steps as u64 * DELAY_PER_STEP).max(self.paused / 4);
+        self.next_window = Some(self.paused + delay);
+    }
+
+    /// Counts a stop that no count of polls has paced. Such a loop never uses up a step if it also reads the clock.
+    pub fn count_unpaced_stop(&mut self) {
+        self.unpaced_stops += 1;
+        if self.unpaced_stops.is_multiple_of(STOPS_PER_SAMPLE) {
+            self.repeats.get_or_insert_default();
+        }
+    }
+
+    /// Adds a query to the sample; `None` is any other syscall. Returns whether a window is due.
+    pub fn add_query(&mut self, query: Option<&Query>) -> bool {
+        let Some(repeats) = &mut self.repeats else { return false };
+        let was_loop = repeats.is_loop();
+        self.has_new_queries = query.is_some_and(|query| !repeats.add(query));
+        if query.is_none() || self.has_new_queries {
+            self.repeats = None;
+            return false;
+        }
+        if was_loop || !repeats.is_loop() {
+            return false;
+        }
+        self.is_window_due(0)
+    }
+
+    /// Returns how long the thread pauses before a query, if so.
+    pub fn pause_before(&mut self, query: &Query, now: Nanoseconds) -> Option<Nanoseconds> {
+        let repeats = self.repeats.as_ref().filter(|repeats| repeats.is_loop())?;
+        let is_polling = repeats.first_pause.is_some() || self.seems_to_wait(repeats);
+        if !is_polling || self.is_stop_paid {
+            return None;
+        }
+        self.repeats.as_mut()?.pause_before(query, now)
+    }
+
+    /// Work also repeats its queries, as when it reads its configuration for each item.
+    fn seems_to_wait(&self, repeats: &Repeats) -> bool {
+        if self.next_window.is_none() {
+            return false;
+        }
+        match self.credit.evidence() {
+            Evidence::Waits => true,
+            Evidence::Allocates | Evidence::Changes { remaining_steps: 0 } => {
+                repeats.reads_in_vain() || self.unpaced_stops >= FREE_REPEATS
+            }
+            // A wait may count its attempts.
+            Evidence::Changes { .. } | Evidence::Works => repeats.reads_in_vain() && self.credit.only_polls(),
+        }
+    }
+
+    /// Returns whether the thread is on its way to the end of its loop.
+    pub fn nears_end(&self) -> bool {
+        self.has_new_queries || self.credit.evidence() > Evidence::Changes { remaining_steps: 0 }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Pauses a thread until a window is due, which shows `evidence`. Returns the milliseconds that this took.
+    fn observe(progress: &mut ThreadProgress, evidence: Evidence) -> u64 {
+        let pauses = (1..).find(|_| progress.count_pause(MILLISECOND, Some(0), false, 0)).unwrap();
+        progress.period.as_mut().unwrap().end_window(WindowSummary { evidence, steps_per_poll: 64 }, 2_000);
+        pauses
+    }
+
+    #[test]
+    fn a_thread_that_keeps_waiting_is_observed_later_until_it_works() {
+        let mut progress = ThreadProgress::default();
+        let delays = [Evidence::Waits, Evidence::Waits, Evidence::Waits, Evidence::Works, Evidence::Waits].map(|it| {
+            progress.end_period();
+            observe(&mut progress, it)
+        });
+        assert_eq!(delays, [450, 900, 1_800, 3_000, 450]);
+    }
+
+    #[test]
+    fn a_long_wait_is_observed_again_and_forgotten_when_another_loop_begins() {
+        let mut progress = ThreadProgress::default();
+        assert_eq!([(); 2].map(|()| observe(&mut progress, Evidence::Waits)), [450, 2_000]);
+        assert!(progress.count_pause(20 * MILLISECOND, Some(3 * SECOND), true, 3 * SECOND));
+    }
+}

@@ -1,0 +1,159 @@
+//! Finds a thread that keeps asking the same about the same files, in whichever order and with whichever syscalls.
+//!
+//! Identifying a call is slow, so the calls are sampled only after thousands of them.
+
+use std::fs;
+
+use nix::libc;
+use rustix::io::ioctl_fionread;
+use splitbrain_disk::HostInode;
+
+use crate::abi::Address;
+use crate::arch;
+use crate::descriptors::{Descriptor, FileKind};
+use crate::ids::{Fd, Tid};
+use crate::memory::UserMemory;
+use crate::process::fdinfo_field;
+use crate::registers::Registers;
+use crate::spin::pacing::polling_pause;
+use crate::time::Nanoseconds;
+
+const SAMPLED_CALLS: usize = 128;
+/// How often each call of a sample must occur in it.
+const MIN_REPETITIONS: usize = 4;
+
+/// A syscall that changes nothing if it is repeated.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Query {
+    Path(Vec<u8>),
+    Read {
+        file: HostInode,
+        position: u64,
+    },
+    ReadAtEnd(HostInode),
+    /// It is part of opening, listing or closing a file.
+    Auxiliary,
+}
+
+impl Query {
+    /// Returns `None` for a read, and for any syscall that is no query.
+    pub fn of_syscall(syscall: &Registers, memory: UserMemory<'_>) -> Option<Self> {
+        let path = match syscall.number() {
+            arch::SYS_open | arch::SYS_access | arch::SYS_stat | arch::SYS_lstat | arch::SYS_mkdir => syscall.decode(),
+            libc::SYS_openat
+            | libc::SYS_faccessat
+            | libc::SYS_faccessat2
+            | libc::SYS_newfstatat
+            | libc::SYS_statx
+            | libc::SYS_mkdirat => {
+                let (_dirfd, path): (Fd, Address) = syscall.decode();
+                path
+            }
+            libc::SYS_close
+            | libc::SYS_fstat
+            | libc::SYS_getdents64
+            | libc::SYS_fcntl
+            | libc::SYS_flock
+            | libc::SYS_ioctl
+            | libc::SYS_epoll_ctl => return Some(Self::Auxiliary),
+            _ => return None,
+        };
+        let path = memory.read_string(path, libc::PATH_MAX as usize).ok()?;
+        // With an empty path, the call is an `fstat`.
+        Some(if path.is_empty() { Self::Auxiliary } else { Self::Path(path) })
+    }
+
+    /// Returns `None` for a read that consumes data.
+    pub fn of_read(tid: Tid, file: &Descriptor) -> Option<Self> {
+        match file.kind {
+            FileKind::Regular => {
+                let position = fdinfo_field(tid.as_pid(), file.fd, "pos:")?.parse().ok()?;
+                let length = fs::metadata(format!("/proc/{tid}/fd/{}", file.fd)).ok()?.len();
+                let file = file.inode;
+                Some(if position < length { Self::Read { file, position } } else { Self::ReadAtEnd(file) })
+            }
+            FileKind::Pipe => (ioctl_fionread(file.dup.as_ref()?) == Ok(0)).then_some(Self::ReadAtEnd(file.inode)),
+            _ => None,
+        }
+    }
+}
+
+/// The queries that a thread has made in a row.
+#[derive(Default)]
+pub(super) struct Repeats {
+    sample: Vec<Query>,
+    /// When the thread first paused for them.
+    pub first_pause: Option<Nanoseconds>,
+    /// Whether its next syscall is the one before which it has just paused.
+    is_retry: bool,
+}
+
+impl Repeats {
+    /// Adds the thread's next query. Returns false once it is clear that the thread does not repeat itself.
+    pub fn add(&mut self, query: &Query) -> bool {
+        if self.is_loop() {
+            return self.sample.contains(query);
+        }
+        self.sample.push(query.clone());
+        let is_repeated = |query| self.sample.iter().filter(|other| *other == query).count() >= MIN_REPETITIONS;
+        !self.is_loop() || self.sample.iter().all(is_repeated)
+    }
+
+    /// Returns whether the sample is complete.
+    pub fn is_loop(&self) -> bool {
+        self.sample.len() == SAMPLED_CALLS
+    }
+
+    /// Returns whether the thread reads, but never gets data.
+    pub fn reads_in_vain(&self) -> bool {
+        let gets_data = self.sample.iter().any(|query| matches!(query, Query::Read { .. }));
+        !gets_data && self.sample.iter().any(|query| matches!(query, Query::ReadAtEnd(_)))
+    }
+
+    /// Returns how long the thread pauses before a query, if so. After the query, its result would be stale.
+    pub fn pause_before(&mut self, query: &Query, now: Nanoseconds) -> Option<Nanoseconds> {
+        let is_retry = std::mem::take(&mut self.is_retry);
+        if is_retry || query != self.start_of_round() {
+            return None;
+        }
+        self.is_retry = true;
+        let first_pause = *self.first_pause.get_or_insert(now);
+        Some(polling_pause(now - first_pause))
+    }
+
+    fn start_of_round(&self) -> &Query {
+        let rank = |query: &&Query| match query {
+            Query::Path(_) => 0,
+            Query::Read { .. } | Query::ReadAtEnd(_) => 1,
+            Query::Auxiliary => 2,
+        };
+        self.sample.iter().min_by_key(rank).expect("the sample is complete")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read_at(position: u64) -> Query {
+        Query::Read { file: HostInode::default(), position }
+    }
+
+    #[test]
+    fn reading_through_a_file_is_no_loop() {
+        let mut repeats = Repeats::default();
+        assert!(!(0..SAMPLED_CALLS as u64).all(|position| repeats.add(&read_at(position))));
+    }
+
+    #[test]
+    fn a_loop_pauses_once_before_each_open_until_it_reads_something_new() {
+        let open = Query::Path(b"state".to_vec());
+        let round = [read_at(0), Query::Auxiliary, open.clone()];
+        let mut repeats = Repeats::default();
+        assert!(round.iter().cycle().take(SAMPLED_CALLS).all(|query| repeats.add(query)));
+        assert!(!repeats.reads_in_vain());
+        let pauses = [&open, &open, &read_at(0), &open].map(|query| repeats.pause_before(query, 0).is_some());
+        assert_eq!(pauses, [true, false, false, true]);
+        assert!(!repeats.add(&read_at(5)));
+    }
+}
