@@ -39,7 +39,7 @@ pub struct RunQueue {
     /// How many steps in a row have ended with runnable threads.
     busy_steps: u32,
     /// The writes among the stops that `cost` counts.
-    writes: u64,
+    pub writes: u64,
 }
 
 /// Orders blocked threads: the one that has waited longest has the lowest ticket, and wakes first.

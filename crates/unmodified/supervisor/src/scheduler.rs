@@ -161,6 +161,7 @@ impl Supervisor {
         }
         let wait = self.tasks.unblock(tid).expect("a notified thread is blocked");
         let (syscall, ticket, poll_counts, cost) = (wait.syscall, wait.ticket, self.clock.polls, self.run_queue.cost);
+        let writes = self.run_queue.writes;
         let moment = self.debugger.as_ref().map(|debugger| debugger.moment());
         let resume = match wait.stop {
             Stop::SyscallEntry => {
@@ -179,6 +180,7 @@ impl Supervisor {
             // The program cannot have noticed the attempt, and how many there are depends on the kernel.
             self.clock.polls = poll_counts;
             self.run_queue.cost = cost;
+            self.run_queue.writes = writes;
             if let Some((debugger, moment)) = self.debugger.as_mut().zip(moment) {
                 debugger.rewind_to(moment);
             }

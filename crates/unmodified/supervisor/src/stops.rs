@@ -143,7 +143,7 @@ impl Supervisor {
         if self.stall_before_syscall(tid, syscall)? {
             return Ok(None);
         }
-        self.pay_for_stop(tid, &syscall);
+        self.note_stop_in_period(tid, &syscall);
         if self.pause_before_query(tid, &syscall) {
             return Ok(None);
         }

@@ -25,7 +25,8 @@ impl ThreadSpin {
 
 /// Notes a `FUTEX_WAKE`. Returns whether the waker must yield to the thread that it has woken.
 pub(super) fn note_futex_wake(tasks: &mut Tasks, waker: Tid, address: Address, woken: Option<Tid>) -> bool {
-    let is_spinning = tasks[waker].spin.idle.is_some();
+    let spin = &tasks[waker].spin;
+    let is_spinning = spin.idle.is_some() || spin.progress.first_pause_of_queries().is_some();
     let must_yield = is_spinning && woken.is_some_and(|woken| tasks[woken].spin.is_starving_on(address));
     tasks[waker].spin.lock_waits = LockWaits::default();
     must_yield

@@ -182,7 +182,7 @@ impl Supervisor {
 
     /// Counts a read of the CPU's counter. Returns the end of a pause, if the thread has to make one.
     pub fn pace_counter_polling(&mut self, tid: Tid, registers: &Registers) -> Option<Nanoseconds> {
-        self.pay_for_stop(tid, registers);
+        self.note_stop_in_period(tid, registers);
         if self.is_stop_paid(tid) {
             return None;
         }

@@ -50,8 +50,8 @@ impl Credit {
         let limit = match self.evidence {
             Evidence::Waits => return false,
             Evidence::Allocates => LIMIT_OF_ALLOCATIONS,
-            Evidence::Changes { remaining_steps: 0 } => LIMIT_OF_CHANGES,
-            Evidence::Changes { .. } | Evidence::Works => LIMIT_OF_WORK,
+            Evidence::Changes => LIMIT_OF_CHANGES,
+            Evidence::Approaches { .. } | Evidence::Works => LIMIT_OF_WORK,
         };
         self.spent.steps < limit.steps && self.spent.stops < limit.stops
     }
@@ -86,7 +86,7 @@ impl Credit {
     /// Counts a stop. Returns whether the balance has covered it.
     pub fn buy_stop(&mut self) -> bool {
         self.count_down(1);
-        if !self.is_granted() {
+        if self.earned == 0 || !self.is_granted() {
             return false;
         }
         // Other threads may keep ending its pauses, so an unpaid stop counts towards the limit too.
@@ -101,8 +101,11 @@ impl Credit {
     }
 
     fn count_down(&mut self, polls: u64) {
-        if let Evidence::Changes { remaining_steps } = &mut self.evidence {
-            *remaining_steps = remaining_steps.saturating_sub(polls * self.steps_per_poll);
+        if let Evidence::Approaches { remaining_steps } = self.evidence {
+            self.evidence = match remaining_steps.checked_sub(polls * self.steps_per_poll) {
+                Some(remaining_steps) => Evidence::Approaches { remaining_steps },
+                None => Evidence::Changes,
+            };
         }
     }
 
@@ -152,8 +155,8 @@ mod tests {
     #[test]
     fn an_endless_loop_reaches_the_limit_of_its_evidence() {
         assert_eq!(stops_in(60, Evidence::Waits), 0);
-        assert_eq!(stops_in(60, Evidence::Changes { remaining_steps: 128 }), LIMIT_OF_CHANGES.stops);
-        assert!((49_000..50_000).contains(&stops_in(60, Evidence::Changes { remaining_steps: 50_000 * 128 })));
+        assert_eq!(stops_in(60, Evidence::Approaches { remaining_steps: 128 }), LIMIT_OF_CHANGES.stops);
+        assert!((49_000..=50_000).contains(&stops_in(60, Evidence::Approaches { remaining_steps: 50_000 * 128 })));
         assert_eq!(stops_in(60, Evidence::Works), LIMIT_OF_WORK.stops);
     }
 }

@@ -27,10 +27,9 @@ pub(super) enum Evidence {
     /// Nothing changes that the allocator of a garbage collector would not change too.
     Allocates,
     /// The loop uses new memory, or compares new values.
-    Changes {
-        /// After so many instructions all its counters have reached their bounds.
-        remaining_steps: u64,
-    },
+    Changes,
+    /// A pointer or another value will reach its bound after so many instructions. That may end the loop.
+    Approaches { remaining_steps: u64 },
     /// It counts its rounds towards a bound, or computes for long between two polls.
     Works,
 }
@@ -76,7 +75,7 @@ pub(super) fn evidence_in(window: &[ExecutedInstruction], heap: Heap) -> Evidenc
             continue;
         }
         let evidence = match kind {
-            ValueKind::Address => heap.discount(Evidence::Changes { remaining_steps: 0 }),
+            ValueKind::Address => heap.discount(Evidence::Changes),
             ValueKind::Margin { .. } => evidence_of_comparison(&values, heap),
         };
         greatest = greatest.max(evidence);
@@ -96,7 +95,7 @@ fn evidence_of_comparison(margins: &[NewValue], heap: Heap) -> Evidence {
             return all.into_iter().max().unwrap_or_default();
         }
     }
-    Evidence::Changes { remaining_steps: 0 }
+    Evidence::Changes
 }
 
 /// Returns `None` unless the margins change by a constant.
@@ -115,15 +114,13 @@ fn evidence_of_counter(margins: &[NewValue], heap: Heap) -> Option<Evidence> {
     if counts_rounds && -last.value / change > min_rounds {
         return Some(Evidence::Works);
     }
-    Some(heap.discount(Evidence::Changes { remaining_steps: remaining_steps as u64 }))
+    Some(heap.discount(Evidence::Approaches { remaining_steps: remaining_steps as u64 }))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::spin::waiting::Margin;
-
-    const CHANGES: Evidence = Evidence::Changes { remaining_steps: 0 };
 
     fn comparing(margin_at: fn(i128) -> i128) -> Vec<ExecutedInstruction> {
         let margin = |step| Some(Margin { difference: margin_at(step), modulus: None });
@@ -149,13 +146,13 @@ mod tests {
 
     #[test]
     fn what_an_allocator_does_too_is_weak_evidence() {
-        assert_eq!(evidence(|step| 16 * (step - 109)), Evidence::Changes { remaining_steps: 100 });
+        assert_eq!(evidence(|step| 16 * (step - 109)), Evidence::Approaches { remaining_steps: 100 });
         assert_eq!(evidence_in(&comparing(|step| step - 109), Heap::Go), Evidence::Allocates);
         assert_eq!(evidence_in(&comparing(|step| 16 * (step - 109)), Heap::Collected), Evidence::Allocates);
-        assert_eq!(evidence(|step| step.pow(5)), CHANGES);
+        assert_eq!(evidence(|step| step.pow(5)), Evidence::Changes);
         let access =
             |address| ExecutedInstruction { accessed: [Some(address), None], ..ExecutedInstruction::default() };
-        assert_eq!(evidence_in(&Vec::from_iter((0..5).map(access)), Heap::Reused), CHANGES);
+        assert_eq!(evidence_in(&Vec::from_iter((0..5).map(access)), Heap::Reused), Evidence::Changes);
     }
 
     #[test]

@@ -168,6 +168,8 @@ impl Supervisor {
             let location = self.spin_context().describe_loop_at(tid, address)?;
             self.busy_period_mut(tid).expect("the thread has had a window").location = location;
         }
+        // The watchdog has followed the copy that tells the location. The single steps must not count either.
+        self.watchdog.on_resume(self.tasks[tid].pid, tid);
         Ok(())
     }
 }
@@ -175,7 +177,7 @@ impl Supervisor {
 /// Polls.
 impl Supervisor {
     /// Counts the stop of a thread at a syscall or at a read of the CPU's counter, and pays for it if there is credit.
-    pub fn pay_for_stop(&mut self, tid: Tid, registers: &Registers) {
+    pub fn note_stop_in_period(&mut self, tid: Tid, registers: &Registers) {
         let spin = &mut self.tasks[tid].spin;
         let Some(period) = &mut spin.progress.period else { return };
         // Further attempts would be visible to other nodes.

@@ -6,9 +6,11 @@
 //! **A thread that is seen to make progress may catch up on the work that it would have done during its pause.**
 //!
 //! 1. A *busy period* begins with a thread's first pause, and ends when the thread blocks. Its decisions end with it.
-//! 2. Once the pauses add up, the thread runs a few rounds in single steps, a *window*. That changes no schedule.
+//! 2. Once the pauses add up, the thread runs a few rounds in single steps, a *window*. It keeps its stops and pauses.
 //! 3. If the window has *evidence* of progress, each pause earns *credit*.
 //! 4. The thread pays for its polls with credit. Such a poll causes no pause, and does not count as a stop.
+//!
+//! In this directory, `steps` are instructions, and a *busy step* is a step of the node that ends with runnable threads.
 //!
 //! The pauses keep their lengths. So a wait that is mistaken for work costs CPU time, but ends when it would have.
 //!

@@ -16,7 +16,7 @@ const LATEST_FIRST_WINDOW: Nanoseconds = 3 * SECOND;
 const FIRST_WINDOW_AFTER_PAUSES: u64 = 3_000;
 /// Each step of a window delays the next window by this. That bounds their share of the CPU time of a long wait.
 const DELAY_PER_STEP: Nanoseconds = MILLISECOND;
-/// After a loop of this length, the next one is judged anew, although the thread has not blocked in between.
+/// After a loop of this length, the next one gets its own decision, although the thread has not blocked in between.
 const LONG_LOOP: Nanoseconds = SECOND;
 /// The queries of a thread are sampled after so many stops.
 const STOPS_PER_SAMPLE: u64 = 8_192;
@@ -85,7 +85,9 @@ impl ThreadProgress {
 
     /// Counts the pause after a step that the thread has used up. Returns whether a window is due.
     pub(super) fn count_busy_step(&mut self, pause: Nanoseconds) -> bool {
-        let period = self.add_pause(pause);
+        // The step may have been used up by threads that block and wake each other.
+        let has_stayed_busy = self.period.is_some();
+        let period = self.add_pause(if has_stayed_busy { pause } else { 0 });
         period.repeats.get_or_insert_default();
         period.is_window_due(LATEST_FIRST_WINDOW)
     }
@@ -141,7 +143,9 @@ impl BusyPeriod {
     /// Applies the result of a window of so many steps. The thread may later enter another loop without a syscall.
     pub fn end_window(&mut self, summary: WindowSummary, steps: usize) {
         self.credit.apply(summary);
-        let delay = (steps as u64 * DELAY_PER_STEP).max(self.paused / 4);
+        // Rounding keeps a few instructions more or less from moving the next window.
+        let rounded_steps = steps.max(1 << 11).next_power_of_two() as u64;
+        let delay = (rounded_steps * DELAY_PER_STEP).max(self.paused / 4);
         self.next_window = Some(self.paused + delay);
     }
 
@@ -156,13 +160,13 @@ impl BusyPeriod {
     /// Adds a query to the sample; `None` is any other syscall. Returns whether a window is due.
     pub fn add_query(&mut self, query: Option<&Query>) -> bool {
         let Some(repeats) = &mut self.repeats else { return false };
-        let was_loop = repeats.is_loop();
+        let was_complete = repeats.is_complete();
         self.has_new_queries = query.is_some_and(|query| !repeats.add(query));
         if query.is_none() || self.has_new_queries {
             self.repeats = None;
             return false;
         }
-        if was_loop || !repeats.is_loop() {
+        if was_complete || !repeats.is_complete() {
             return false;
         }
         self.is_window_due(0)
@@ -170,12 +174,13 @@ impl BusyPeriod {
 
     /// Returns how long the thread pauses before a query, if so.
     pub fn pause_before(&mut self, query: &Query, now: Nanoseconds) -> Option<Nanoseconds> {
-        let repeats = self.repeats.as_ref().filter(|repeats| repeats.is_loop())?;
+        let repeats = self.repeats.as_ref().filter(|repeats| repeats.is_complete())?;
         let is_polling = repeats.first_pause.is_some() || self.seems_to_wait(repeats);
         if !is_polling || self.is_stop_paid {
             return None;
         }
-        self.repeats.as_mut()?.pause_before(query, now)
+        let may_work = self.credit.evidence() != Evidence::Waits && !repeats.reads_nothing();
+        self.repeats.as_mut()?.pause_before(query, may_work, now)
     }
 
     /// Work also repeats its queries, as when it reads its configuration for each item.
@@ -185,17 +190,15 @@ impl BusyPeriod {
         }
         match self.credit.evidence() {
             Evidence::Waits => true,
-            Evidence::Allocates | Evidence::Changes { remaining_steps: 0 } => {
-                repeats.reads_in_vain() || self.unpaced_stops >= FREE_REPEATS
-            }
+            Evidence::Allocates | Evidence::Changes => repeats.reads_nothing() || self.unpaced_stops >= FREE_REPEATS,
             // A wait may count its attempts.
-            Evidence::Changes { .. } | Evidence::Works => repeats.reads_in_vain() && self.credit.only_polls(),
+            Evidence::Approaches { .. } | Evidence::Works => repeats.reads_nothing() && self.credit.only_polls(),
         }
     }
 
     /// Returns whether the thread is on its way to the end of its loop.
     pub fn nears_end(&self) -> bool {
-        self.has_new_queries || self.credit.evidence() > Evidence::Changes { remaining_steps: 0 }
+        self.has_new_queries || matches!(self.credit.evidence(), Evidence::Approaches { .. } | Evidence::Works)
     }
 }
 
@@ -223,7 +226,7 @@ mod tests {
     #[test]
     fn a_long_wait_is_observed_again_and_forgotten_when_another_loop_begins() {
         let mut progress = ThreadProgress::default();
-        assert_eq!([(); 2].map(|()| observe(&mut progress, Evidence::Waits)), [450, 2_000]);
+        assert_eq!([(); 2].map(|()| observe(&mut progress, Evidence::Waits)), [450, 2_048]);
         assert!(progress.count_pause(20 * MILLISECOND, Some(3 * SECOND), true, 3 * SECOND));
     }
 }
