@@ -53,6 +53,7 @@ mod named_services;
 mod names;
 mod node_commands;
 mod pauses;
+mod polling;
 mod program_exits;
 #[cfg(has_supervisor)]
 mod progress;
