@@ -4,7 +4,7 @@ use test_needs::needs;
 use test_series::runs_all_cases;
 
 use super::setup::output_of;
-use crate::support::binary::stdout_of;
+use crate::support::binary::{golden, stdout_of};
 use crate::support::project::Project;
 
 fn project() -> Project {
@@ -35,6 +35,19 @@ fn no_wait_times_out_if_its_packet_has_arrived() {
 #[test]
 fn a_command_during_the_pause_ends_no_wait() {
     output_of(project().path(), &script("read", "exec s1 \"true\""));
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_command_that_wakes_a_paused_program_causes_a_warning() {
+    for (command, is_woken) in [("true", false), ("echo > /run/fifo", true)] {
+        let script = format!(
+            "run \"sh -c 'mkfifo /run/fifo; cat <> /run/fifo'\" network=ip\ncluster servers=1\npause s1\n\
+             exec s1 \"sh -c '{command}'\"\n"
+        );
+        let output = golden(&Project::new().run(&["--time", "virtual"], script));
+        assert_eq!(output.contains("ran during its pause"), is_woken, "{output}");
+    }
 }
 
 /// The end of the command replaces the timer that waits for the paused node.

@@ -122,6 +122,7 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         let gaps = supervisor.disk.iter_mut().flat_map(Disk::take_gaps).map(Observation::Gap);
         let gaps = gaps.chain(supervisor.sanitizers.unreported.drain(..).map(Observation::Gap));
         let gaps = gaps.chain(supervisor.host_entries.unreported_gaps.drain(..).map(Observation::Gap));
+        let gaps = gaps.chain(supervisor.backlog.take_gap(*name).map(Observation::Gap));
         let observations = loops.chain(stalls).chain(gaps).chain(supervisor.assertions.take_observations());
         output.events(observations.map(SupervisorEvent::Observed));
         output.bytes.append(&mut partial_line);

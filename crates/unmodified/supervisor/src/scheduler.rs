@@ -137,6 +137,9 @@ impl Supervisor {
 
     /// Records that a thread has run, and so may have caused what no channel reports.
     fn note_progress(&mut self, tid: Tid) {
+        if self.backlog.is_paused && self.tasks.thread(tid).is_some() {
+            self.backlog.has_run_while_paused |= self.tasks.process_of(tid).command.is_none();
+        }
         self.tasks.waiters.notify_others(&Channel::Anything, tid);
         self.kernel_signals.note_progress();
         self.wake_spinners_after(tid);

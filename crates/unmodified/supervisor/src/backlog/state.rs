@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use splitbrain_core::base::NodeName;
+use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::wire::supervisor::BacklogMessage;
 
 use crate::ids::Tid;
@@ -19,9 +21,23 @@ pub struct Backlog {
     pub(super) notified: BTreeMap<Tid, Ticket>,
     /// Whether the node is paused, and takes this step only for a command of the script.
     pub is_paused: bool,
+    /// Whether a thread of the program has run in such a step.
+    pub has_run_while_paused: bool,
 }
 
 impl Backlog {
+    /// Returns a warning if the program has run during a pause, since this was last called.
+    pub fn take_gap(&mut self, node: NodeName) -> Option<Gap> {
+        if !std::mem::take(&mut self.has_run_while_paused) {
+            return None;
+        }
+        let message = format!(
+            "the program of {node} ran during its pause, because a command ran on that node; run the command on \
+             another node, or after `resume`"
+        );
+        Some(Gap::warning(GapKind::Other, message))
+    }
+
     /// Returns the deadline of the first timer whose threads have not been woken.
     pub fn next_fired_timer(&self) -> Option<Nanoseconds> {
         self.fired_timers.front().map(|(deadline, _)| *deadline)
