@@ -90,6 +90,13 @@ fn work_after_a_wait_is_not_paced_like_that_wait() {
 
 #[needs(cc, ptrace)]
 #[test]
+fn a_wait_after_work_does_not_keep_catching_up() {
+    let wait = last_loop(&c_loops(), "clock work 300000 clock wait 5");
+    assert!(wait.rounds < 10_000_000, "{wait:?}");
+}
+
+#[needs(cc, ptrace)]
+#[test]
 fn a_failure_names_a_thread_whose_pauses_are_a_large_part_of_the_run() {
     let fail_after = |idle_time: &str| {
         let command = format!("exec s1 \"{} clock wait 5\" within 1s", c_loops());
@@ -99,6 +106,15 @@ fn a_failure_names_a_thread_whose_pauses_are_a_large_part_of_the_run() {
     assert!(output.contains("has paused s1 thread ") && output.contains("blocks, in main of program"), "{output}");
     let output = fail_after("1min");
     assert!(output.starts_with("exit code: 1") && !output.contains("has paused"), "{output}");
+}
+
+#[needs(python3, ptrace)]
+#[test]
+fn time_goes_on_while_a_thread_catches_up() {
+    let program = "import time; print(len(set([time.time_ns() for _ in range(400000)][-100000:])))";
+    let script = format!("{IDLE_SERVER}exec s1 \"{} -S -c '{program}'\"\n", python_word());
+    let distinct: u64 = output_of(Path::new(PROGRAMS), &script).trim().parse().unwrap();
+    assert!(distinct > 99_000, "{distinct}");
 }
 
 #[needs(python3, ptrace)]

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <sched.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -45,6 +46,10 @@ int main(int count, char **arguments) {
   const char *names[] = {"clock", "exists", "either", "tail", "reopen", "poll", "yield"};
   int (*polls[])(void) = {by_clock, by_exists, by_either, by_tail, by_reopen, by_poll, by_yield};
   content = open("content", O_RDONLY);
+  // Single steps must leave SIGTRAP blocked.
+  sigset_t signals;
+  sigfillset(&signals);
+  sigprocmask(SIG_BLOCK, &signals, NULL);
   for (char **loop = arguments + 1; loop < arguments + count; loop += 3) {
     int index = 0;
     while (strcmp(names[index], loop[0])) index++;
@@ -60,4 +65,5 @@ int main(int count, char **arguments) {
     printf("%ld %ld\n", milliseconds() - start, rounds);
     fflush(stdout);
   }
+  raise(SIGTRAP);
 }

@@ -99,11 +99,8 @@ impl Supervisor {
         if let Some(repeated) = self.sampled_read(tid, syscall) {
             return self.on_sampled_read(tid, repeated).map(Some);
         }
-        if let Some(repeated) = self.buy_clock_reads(tid, syscall) {
-            repeated.store(tid)?;
-            // The thread is not in a loop without syscalls.
-            self.watchdog.on_resume(self.tasks[tid].pid, tid);
-            return Ok(Some(Sequel::Resume));
+        if let Some(sequel) = self.buy_clock_reads(tid, syscall)? {
+            return Ok(Some(sequel));
         }
         Ok(self.handle_if_uncounted(tid, syscall)?.then_some(Sequel::Resume))
     }

@@ -13,6 +13,12 @@ const MAX_STOP_PRICE: Nanoseconds = 250 * MICROSECOND;
 const MIN_STOP_PRICE: Nanoseconds = 2 * MICROSECOND;
 const MAX_PRICE_PERIOD: Nanoseconds = 3 * SECOND;
 const HALVING_PERIOD: Nanoseconds = 800 * MILLISECOND;
+/// Natively, reading a clock needs no syscall, so programs do it far more often.
+const MAX_CLOCK_STOP_PRICE: Nanoseconds = 10 * MICROSECOND;
+/// A bound that is so many polls away may be the end of one buffer of many.
+const POLLS_OF_A_BUFFER: u64 = 256;
+/// A thread gets so many polls beyond such a bound, and is observed again after half of them.
+const POLLS_AFTER_A_BUFFER: u64 = 1 << 14;
 /// The longest pause. A thread cannot save up more.
 const MAX_BALANCE: Nanoseconds = 128 * MILLISECOND;
 
@@ -20,6 +26,10 @@ const MAX_BALANCE: Nanoseconds = 128 * MILLISECOND;
 const LIMIT_OF_ALLOCATIONS: Effort = Effort { steps: 250_000_000, stops: 1 << 12 };
 const LIMIT_OF_CHANGES: Effort = Effort { steps: 8_000_000_000, stops: 1 << 14 };
 const LIMIT_OF_WORK: Effort = Effort { steps: 60_000_000_000, stops: 1 << 21 };
+
+/// A working thread is observed again after this effort, and then at growing intervals.
+const FIRST_RENEWAL: Effort = Effort { steps: 400_000_000, stops: 1 << 15 };
+const RENEWAL_FACTOR: u64 = 3;
 
 /// Instructions and ptrace stops.
 #[derive(Clone, Copy, Debug, Default)]
@@ -37,12 +47,32 @@ pub(super) struct Credit {
     earned: Nanoseconds,
     balance: Nanoseconds,
     spent: Effort,
+    /// The evidence has to be renewed when either of these has been spent.
+    renewal_at: Option<Effort>,
 }
 
 impl Credit {
     pub fn apply(&mut self, summary: WindowSummary) {
         self.evidence = summary.evidence;
         self.steps_per_poll = summary.steps_per_poll;
+        // A wait may follow the work without a syscall in between.
+        let mut renewal_at = Effort {
+            steps: RENEWAL_FACTOR * self.spent.steps + FIRST_RENEWAL.steps,
+            stops: RENEWAL_FACTOR * self.spent.stops + FIRST_RENEWAL.stops,
+        };
+        if let Evidence::Approaches { remaining_steps } = &mut self.evidence {
+            let remaining_polls = *remaining_steps / self.steps_per_poll;
+            if remaining_polls >= POLLS_OF_A_BUFFER {
+                *remaining_steps += POLLS_AFTER_A_BUFFER * self.steps_per_poll;
+                renewal_at.stops = self.spent.stops + remaining_polls + POLLS_AFTER_A_BUFFER / 2;
+            }
+        }
+        self.renewal_at = Some(renewal_at);
+    }
+
+    /// Returns whether the thread has come so far that it may be in another loop.
+    pub fn needs_renewal(&self) -> bool {
+        self.renewal_at.is_some_and(|at| self.spent.steps >= at.steps || self.spent.stops >= at.stops)
     }
 
     /// Returns whether the thread counts as working.
@@ -84,14 +114,15 @@ impl Credit {
     }
 
     /// Counts a stop. Returns whether the balance has covered it.
-    pub fn buy_stop(&mut self) -> bool {
+    pub fn buy_stop(&mut self, reads_clock: bool) -> bool {
         self.count_down(1);
         if self.earned == 0 || !self.is_granted() {
             return false;
         }
         // Other threads may keep ending its pauses, so an unpaid stop counts towards the limit too.
         self.spent.stops += 1;
-        let price = self.stop_price().max(self.poll_price());
+        let max_stop_price = if reads_clock { MAX_CLOCK_STOP_PRICE } else { MAX_STOP_PRICE };
+        let price = self.stop_price().min(max_stop_price).max(self.poll_price());
         if self.balance < price {
             return false;
         }
@@ -134,7 +165,7 @@ mod tests {
         let mut credit = credit_for(evidence);
         for _ in 0..10 * seconds {
             credit.earn(100 * MILLISECOND);
-            while credit.buy_stop() {}
+            while credit.buy_stop(false) {}
         }
         credit.spent.stops
     }

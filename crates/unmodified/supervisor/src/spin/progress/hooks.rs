@@ -8,10 +8,11 @@ use splitbrain_core::base::log_target::SCHEDULER;
 use splitbrain_core::wire::supervisor::PausedThread;
 
 use crate::action::SyscallAction::{self, Return, Throttle};
+use crate::arch;
 use crate::ids::Tid;
 use crate::registers::Registers;
 use crate::spin::inspection::Computation;
-use crate::spin::pacing::MAX_SHORT_TIMEOUT;
+use crate::spin::pacing::{MAX_SHORT_TIMEOUT, READS_OF_A_POLLER};
 use crate::spin::progress::period::BusyPeriod;
 use crate::spin::progress::repeats::Query;
 use crate::spin::progress::window::Window;
@@ -20,18 +21,20 @@ use crate::spin::tracer::ProbeEnd;
 use crate::state::Supervisor;
 use crate::syscalls::name_of;
 use crate::time::{MICROSECOND, Nanoseconds};
-use crate::tracing::{Resumption, Signal, TraceEvent, Until};
+use crate::tracing::{Resumption, Sequel, Signal, TraceEvent, Until};
 use crate::vdso::interrupted_function;
 use crate::wait::{Stop, WaitReason};
 
 /// A thread buys so many reads of the clock with one stop.
 const READS_PER_PURCHASE: u64 = 4_000;
+const CLOCK_SYSCALLS: [i64; 3] = [arch::SYS_time, libc::SYS_clock_gettime, libc::SYS_gettimeofday];
 
 /// The beginning and the end of a busy period.
 impl Supervisor {
     /// Notes that a thread wakes from a pause that a poll has caused.
     pub fn count_polling_pause(&mut self, tid: Tid, pause: Nanoseconds) {
-        if pause == 0 {
+        // The pauses of `buy_next_microsecond` are part of the work.
+        if pause <= MICROSECOND {
             return;
         }
         let spin = &mut self.tasks[tid].spin;
@@ -187,7 +190,9 @@ impl Supervisor {
         if let Some(window) = &mut period.window {
             window.count_stop(registers);
         }
-        period.is_stop_paid = period.credit.buy_stop();
+        // A read of the counter has no syscall number.
+        let reads_clock = registers.number() == -1 || CLOCK_SYSCALLS.contains(&registers.number());
+        period.is_stop_paid = period.credit.buy_stop(reads_clock);
         if !spin.syscall_loop.is_paced() {
             period.count_unpaced_stop();
         }
@@ -197,21 +202,48 @@ impl Supervisor {
         self.busy_period(tid).is_some_and(|period| period.is_stop_paid)
     }
 
-    /// Returns the registers that repeat a read of the clock, if the vDSO had no reads left and credit has bought more.
-    pub fn buy_clock_reads(&mut self, tid: Tid, syscall: &Registers) -> Option<Registers> {
-        self.busy_period(tid).filter(|period| period.credit.is_granted())?;
-        let repeated = interrupted_function(&self.tasks.process_of(tid).memory, syscall)?;
-        let period = self.busy_period_mut(tid)?;
-        let reads = period.credit.buy_reads(READS_PER_PURCHASE);
-        if reads == 0 {
-            return None;
+    /// Lets a thread repeat its read of the clock, if the vDSO had no reads left and credit buys more.
+    pub fn buy_clock_reads(&mut self, tid: Tid, syscall: &Registers) -> io::Result<Option<Sequel>> {
+        if !self.busy_period(tid).is_some_and(|period| period.credit.is_granted()) {
+            return Ok(None);
         }
-        period.has_bought_reads = true;
         let process = self.tasks.process_of_mut(tid);
+        let Some(repeated) = interrupted_function(&process.memory, syscall) else { return Ok(None) };
         process.load_vdso_reads();
+        let distinct_reads = MICROSECOND - 1 - process.vdso_clock.extra_nanoseconds();
+        // Work may use its timestamps as keys. What may be a wait has to keep the times of its pauses instead.
+        let needs_distinct_reads = self.nears_end_of_loop(tid);
+        if needs_distinct_reads && distinct_reads == 0 {
+            return Ok(self.buy_next_microsecond(tid, repeated));
+        }
+        let reads = self.pay_for_reads(tid, if needs_distinct_reads { distinct_reads } else { READS_PER_PURCHASE });
+        if reads == 0 {
+            return Ok(None);
+        }
+        let process = self.tasks.process_of_mut(tid);
         process.vdso_clock.max_reads = process.vdso_clock.reads + reads;
         process.store_vdso_clock();
-        Some(repeated)
+        repeated.store(tid)?;
+        // The thread is not in a loop without syscalls.
+        self.watchdog.on_resume(self.tasks[tid].pid, tid);
+        Ok(Some(Sequel::Resume))
+    }
+
+    /// Pauses a thread for a microsecond, if it can pay for the reads that it gets then.
+    fn buy_next_microsecond(&mut self, tid: Tid, repeated: Registers) -> Option<Sequel> {
+        let reads = if self.tasks[tid].spin.is_polling() { READS_OF_A_POLLER } else { self.clock.for_vdso().max_reads };
+        if self.pay_for_reads(tid, reads) < reads {
+            return None;
+        }
+        self.throttle(tid, repeated, Stop::SyscallExit, self.clock.deadline_in(MICROSECOND), repeated.result());
+        Some(Sequel::EndTurn)
+    }
+
+    fn pay_for_reads(&mut self, tid: Tid, wanted: u64) -> u64 {
+        let period = self.busy_period_mut(tid).expect("the thread has credit");
+        let reads = period.credit.buy_reads(wanted);
+        period.has_bought_reads |= reads > 0;
+        reads
     }
 
     /// Removes the pause from the decision about a syscall that has been paid for.

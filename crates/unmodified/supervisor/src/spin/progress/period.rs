@@ -132,7 +132,8 @@ impl ThreadProgress {
 
 impl BusyPeriod {
     fn is_window_due(&self, first_window: Nanoseconds) -> bool {
-        self.window.is_none() && self.paused >= self.next_window.unwrap_or(first_window)
+        let has_paused_enough = self.paused >= self.next_window.unwrap_or(first_window);
+        self.window.is_none() && (has_paused_enough || self.credit.needs_renewal())
     }
 
     fn has_left_long_wait(&self, loop_start: Option<Nanoseconds>, now: Nanoseconds) -> bool {

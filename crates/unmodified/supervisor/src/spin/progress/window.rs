@@ -5,10 +5,13 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use splitbrain_sys::ptrace::{set_sigmask, sigmask};
+
 use crate::abi::Address;
 use crate::arch::SYSCALL;
 use crate::ids::Tid;
 use crate::maps::mappings_in;
+use crate::process::is_ignored;
 use crate::registers::Registers;
 use crate::spin::progress::evidence::{Evidence, Heap, evidence_in};
 use crate::spin::runtimes::runtime_of;
@@ -17,7 +20,7 @@ use crate::spin::stepping::Stepper;
 use crate::spin::tracer::{ProbeEnd, Tracer};
 use crate::spin::waiting::ExecutedInstruction;
 use crate::tasks::Tasks;
-use crate::tracing::{TraceEvent, Until, WaitStatus, is_in_syscall};
+use crate::tracing::{Signal, TraceEvent, Until, WaitStatus, is_in_syscall};
 
 /// A window has so many rounds, unless it reaches one of the limits first.
 const ROUNDS: usize = 6;
@@ -116,7 +119,7 @@ impl Window {
     pub fn fill(&mut self, tracer: &mut dyn Tracer, tid: Tid, sees_syscalls: bool) -> Result<(), ProbeEnd> {
         loop {
             if !is_in_syscall(tid) {
-                match self.step_until_full(tracer, tid) {
+                match self.step_keeping_signals(tracer, tid) {
                     Err(ProbeEnd::NoCycle) if is_at_syscall(tracer, tid)? => {}
                     end => return end,
                 }
@@ -131,10 +134,24 @@ impl Window {
         }
     }
 
-    fn step_until_full(&mut self, tracer: &mut dyn Tracer, tid: Tid) -> Result<(), ProbeEnd> {
-        if Registers::of(tid)?.awaits_restart() {
+    /// The trap of a single step resets `SIGTRAP` to its default, if the thread blocks or ignores it.
+    fn step_keeping_signals(&mut self, tracer: &mut dyn Tracer, tid: Tid) -> Result<(), ProbeEnd> {
+        const TRAP_BIT: u64 = 1 << (Signal::SIGTRAP.0 - 1);
+        if Registers::of(tid)?.awaits_restart() || is_ignored(tid.as_pid(), Signal::SIGTRAP) {
             return Err(ProbeEnd::NoCycle);
         }
+        let mask = sigmask(tid.as_pid())?;
+        if mask & TRAP_BIT == 0 {
+            return self.step_until_full(tracer, tid);
+        }
+        set_sigmask(tid.as_pid(), mask & !TRAP_BIT)?;
+        let end = self.step_until_full(tracer, tid);
+        // This fails only if the thread has been killed, which `end` reports.
+        let _ = set_sigmask(tid.as_pid(), mask);
+        end
+    }
+
+    fn step_until_full(&mut self, tracer: &mut dyn Tracer, tid: Tid) -> Result<(), ProbeEnd> {
         let mut stepper = Stepper::for_thread(tracer.tasks(), tid)?;
         while !self.is_full() {
             self.add(stepper.step(tracer)?);
@@ -158,7 +175,8 @@ impl Window {
     fn is_full(&self) -> bool {
         let polls = self.reads + self.stops;
         let kinds_of_polls = self.stop_positions.len().max(1);
-        let has_rounds = polls >= ROUNDS * kinds_of_polls && self.steps() >= ROUNDS * self.first_round.steps;
+        let rounds = if self.stops > 0 { self.stops / kinds_of_polls } else { self.reads };
+        let has_rounds = rounds >= ROUNDS && self.steps() >= ROUNDS * self.first_round.steps;
         let is_at_limit = polls >= MAX_POLLS_PER_KIND * kinds_of_polls
             || self.steps() >= MAX_STEPS
             || self.steps_since_poll >= STEPS_OF_WORK;
