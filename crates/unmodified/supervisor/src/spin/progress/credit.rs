@@ -13,8 +13,11 @@ const MAX_STOP_PRICE: Nanoseconds = 250 * MICROSECOND;
 const MIN_STOP_PRICE: Nanoseconds = 2 * MICROSECOND;
 const MAX_PRICE_PERIOD: Nanoseconds = 3 * SECOND;
 const HALVING_PERIOD: Nanoseconds = 800 * MILLISECOND;
-/// Natively, reading a clock needs no syscall, so programs do it far more often.
-const MAX_CLOCK_STOP_PRICE: Nanoseconds = 10 * MICROSECOND;
+/// Programs make far more polls if these read a clock, or if there is one for each entry of a buffer.
+const MAX_BULK_STOP_PRICE: Nanoseconds = 5 * MICROSECOND;
+/// A lock may spin for a fixed number of short rounds that yield. Such a loop catches up only after this time.
+const LOCK_SPIN_PERIOD: Nanoseconds = 5 * SECOND;
+const MAX_STEPS_OF_LOCK_SPIN: u64 = 128;
 /// A bound that is so many polls away may be the end of one buffer of many.
 const POLLS_OF_A_BUFFER: u64 = 256;
 /// A thread gets so many polls beyond such a bound, and is observed again after half of them.
@@ -30,6 +33,13 @@ const LIMIT_OF_WORK: Effort = Effort { steps: 60_000_000_000, stops: 1 << 21 };
 /// A working thread is observed again after this effort, and then at growing intervals.
 const FIRST_RENEWAL: Effort = Effort { steps: 400_000_000, stops: 1 << 15 };
 const RENEWAL_FACTOR: u64 = 3;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum StopKind {
+    ClockRead,
+    Yield,
+    Other,
+}
 
 /// Instructions and ptrace stops.
 #[derive(Clone, Copy, Debug, Default)]
@@ -114,14 +124,19 @@ impl Credit {
     }
 
     /// Counts a stop. Returns whether the balance has covered it.
-    pub fn buy_stop(&mut self, reads_clock: bool) -> bool {
+    pub fn buy_stop(&mut self, kind: StopKind) -> bool {
         self.count_down(1);
         if self.earned == 0 || !self.is_granted() {
             return false;
         }
         // Other threads may keep ending its pauses, so an unpaid stop counts towards the limit too.
         self.spent.stops += 1;
-        let max_stop_price = if reads_clock { MAX_CLOCK_STOP_PRICE } else { MAX_STOP_PRICE };
+        let may_spin_on_lock = kind == StopKind::Yield && self.steps_per_poll <= MAX_STEPS_OF_LOCK_SPIN;
+        if may_spin_on_lock && self.earned < LOCK_SPIN_PERIOD {
+            return false;
+        }
+        let is_bulk = kind == StopKind::ClockRead || matches!(self.evidence, Evidence::Approaches { .. });
+        let max_stop_price = if is_bulk { MAX_BULK_STOP_PRICE } else { MAX_STOP_PRICE };
         let price = self.stop_price().min(max_stop_price).max(self.poll_price());
         if self.balance < price {
             return false;
@@ -165,7 +180,7 @@ mod tests {
         let mut credit = credit_for(evidence);
         for _ in 0..10 * seconds {
             credit.earn(100 * MILLISECOND);
-            while credit.buy_stop(false) {}
+            while credit.buy_stop(StopKind::Other) {}
         }
         credit.spent.stops
     }

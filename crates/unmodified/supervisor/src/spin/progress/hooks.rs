@@ -13,6 +13,7 @@ use crate::ids::Tid;
 use crate::registers::Registers;
 use crate::spin::inspection::Computation;
 use crate::spin::pacing::{MAX_SHORT_TIMEOUT, READS_OF_A_POLLER};
+use crate::spin::progress::credit::StopKind;
 use crate::spin::progress::period::BusyPeriod;
 use crate::spin::progress::repeats::Query;
 use crate::spin::progress::window::Window;
@@ -27,7 +28,6 @@ use crate::wait::{Stop, WaitReason};
 
 /// A thread buys so many reads of the clock with one stop.
 const READS_PER_PURCHASE: u64 = 4_000;
-const CLOCK_SYSCALLS: [i64; 3] = [arch::SYS_time, libc::SYS_clock_gettime, libc::SYS_gettimeofday];
 
 /// The beginning and the end of a busy period.
 impl Supervisor {
@@ -190,9 +190,13 @@ impl Supervisor {
         if let Some(window) = &mut period.window {
             window.count_stop(registers);
         }
-        // A read of the counter has no syscall number.
-        let reads_clock = registers.number() == -1 || CLOCK_SYSCALLS.contains(&registers.number());
-        period.is_stop_paid = period.credit.buy_stop(reads_clock);
+        let kind = match registers.number() {
+            // A read of the counter has no syscall number.
+            -1 | arch::SYS_time | libc::SYS_clock_gettime | libc::SYS_gettimeofday => StopKind::ClockRead,
+            libc::SYS_sched_yield => StopKind::Yield,
+            _ => StopKind::Other,
+        };
+        period.is_stop_paid = period.credit.buy_stop(kind);
         if !spin.syscall_loop.is_paced() {
             period.count_unpaced_stop();
         }

@@ -10,6 +10,8 @@ use crate::time::{MILLISECOND, Nanoseconds, SECOND};
 const FIRST_WINDOW_AFTER: Nanoseconds = 450 * MILLISECOND;
 /// The same for a thread that is paced as a poller from the start, because of an earlier loop.
 const FIRST_WINDOW_OF_POLLER_AFTER: Nanoseconds = 10 * MILLISECOND;
+/// The same for a thread that has worked in its last busy period, because work comes in batches.
+const FIRST_WINDOW_OF_WORKER_AFTER: Nanoseconds = 50 * MILLISECOND;
 /// Windows are slow, so those times double with each wait of a thread, up to this. It also applies to busy steps.
 const LATEST_FIRST_WINDOW: Nanoseconds = 3 * SECOND;
 /// So many pauses cost more than a window, however short they are.
@@ -31,6 +33,8 @@ pub(in crate::spin) struct ThreadProgress {
     pub(super) period: Option<Box<BusyPeriod>>,
     /// How many of its busy periods in a row have turned out to be waits.
     waits: u32,
+    /// Whether the last period with a window has turned out to be work.
+    has_worked: bool,
     /// The sum of all its pauses, and that sum at the last report.
     paused: Nanoseconds,
     reported: Nanoseconds,
@@ -73,7 +77,13 @@ impl ThreadProgress {
         if self.period.as_ref().is_some_and(|period| period.has_left_long_wait(loop_start, now)) {
             self.end_period();
         }
-        let first_window = if is_poller { FIRST_WINDOW_OF_POLLER_AFTER } else { FIRST_WINDOW_AFTER };
+        let first_window = if is_poller {
+            FIRST_WINDOW_OF_POLLER_AFTER
+        } else if self.has_worked {
+            FIRST_WINDOW_OF_WORKER_AFTER
+        } else {
+            FIRST_WINDOW_AFTER
+        };
         let first_window = first_window.saturating_mul(2_u64.saturating_pow(self.waits)).min(LATEST_FIRST_WINDOW);
         let period = self.add_pause(pause);
         period.loop_start = loop_start;
@@ -102,10 +112,9 @@ impl ThreadProgress {
     /// Forgets the decisions of the busy period. Returns whether that has ended in work that reads the clock.
     pub(super) fn end_period(&mut self) -> bool {
         let Some(period) = self.period.take() else { return false };
-        if period.has_bought_reads || period.credit.evidence() == Evidence::Works {
-            self.waits = 0;
-        } else if period.next_window.is_some() {
-            self.waits += 1;
+        if period.next_window.is_some() {
+            self.has_worked = period.has_bought_reads || period.nears_end();
+            self.waits = if self.has_worked { 0 } else { self.waits + 1 };
         }
         period.has_bought_reads
     }
@@ -221,7 +230,7 @@ mod tests {
             progress.end_period();
             observe(&mut progress, it)
         });
-        assert_eq!(delays, [450, 900, 1_800, 3_000, 450]);
+        assert_eq!(delays, [450, 900, 1_800, 3_000, 50]);
     }
 
     #[test]
