@@ -28,6 +28,8 @@ use crate::wait::{Stop, WaitReason};
 
 /// A thread buys so many reads of the clock with one stop.
 const READS_PER_PURCHASE: u64 = 4_000;
+/// The longest wait for a runtime's other threads, as in a garbage collection, that ends no busy period.
+const MAX_HANDSHAKE: Nanoseconds = 100 * MICROSECOND;
 
 /// The beginning and the end of a busy period.
 impl Supervisor {
@@ -87,7 +89,7 @@ impl Supervisor {
     /// Ends the busy period of a thread that begins its turn, if time has passed while it waited on a futex.
     pub fn note_turn_in_period(&mut self, tid: Tid) {
         let wait_start = self.busy_period_mut(tid).and_then(|period| period.futex_wait_start.take());
-        if wait_start.is_some_and(|start| start + MAX_SHORT_TIMEOUT < self.clock.now()) {
+        if wait_start.is_some_and(|start| start + MAX_HANDSHAKE < self.clock.now()) {
             self.end_busy_period(tid);
         }
     }
