@@ -55,18 +55,18 @@ pub struct ExecutedInstruction {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ValueKind {
+pub enum OperandKind {
     Address,
     Margin { modulus: Option<i128> },
 }
 
-pub type ValueSource = (CodePosition, ValueKind);
+pub type ValueSource = (CodePosition, OperandKind);
 
 impl ExecutedInstruction {
     pub fn values(&self) -> impl Iterator<Item = (ValueSource, i128)> + use<> {
         let position = self.position;
-        let address = (ValueKind::Address, self.accessed[0].unwrap_or_default().into());
-        let margin = self.margin.map(|it| (ValueKind::Margin { modulus: it.modulus }, it.difference));
+        let address = (OperandKind::Address, self.accessed[0].unwrap_or_default().into());
+        let margin = self.margin.map(|it| (OperandKind::Margin { modulus: it.modulus }, it.difference));
         std::iter::once(address).chain(margin).map(move |(kind, value)| ((position, kind), value))
     }
 }
@@ -212,8 +212,8 @@ pub fn occurrences<T: Ord, I: IntoIterator<Item = T>>(
 }
 
 /// Explains the values of one instruction as the fewest counters that it compares in turn. Returns their trends.
-fn trends_of(kind: ValueKind, values: &[Sample]) -> Option<Vec<Trend>> {
-    let ValueKind::Margin { modulus } = kind else { return None };
+fn trends_of(kind: OperandKind, values: &[Sample]) -> Option<Vec<Trend>> {
+    let OperandKind::Margin { modulus } = kind else { return None };
     // An inner loop has started again within the window.
     let restarts = |pair: &[Sample]| pair[0].value.abs() <= 1 && pair[1].value.abs() > MIN_COUNTER_VALUES as i128;
     if values.windows(2).any(restarts) {

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::spin::waiting::{ExecutedInstruction, MAX_COUNTERS, ValueKind, ValueSource, occurrences};
+use crate::spin::waiting::{ExecutedInstruction, MAX_COUNTERS, OperandKind, ValueSource, occurrences};
 
 /// Fewer values of one instruction may be new because the window is short, or because the clock has moved.
 const MIN_NEW_VALUES: usize = 4;
@@ -75,8 +75,8 @@ pub(super) fn evidence_in(window: &[ExecutedInstruction], heap: Heap) -> Evidenc
             continue;
         }
         let evidence = match kind {
-            ValueKind::Address => heap.discount(Evidence::Changes),
-            ValueKind::Margin { .. } => evidence_of_comparison(&values, heap),
+            OperandKind::Address => heap.discount(Evidence::Changes),
+            OperandKind::Margin { .. } => evidence_of_comparison(&values, heap),
         };
         greatest = greatest.max(evidence);
     }

@@ -125,7 +125,7 @@ impl Supervisor {
 /// Windows.
 impl Supervisor {
     fn begin_window(&mut self, tid: Tid) {
-        let window = Window::new(&self.tasks, tid);
+        let window = Window::for_thread(&self.tasks, tid);
         self.busy_period_mut(tid).expect("the thread has been paused").window = Some(window);
     }
 

@@ -18,15 +18,17 @@
 //! |---|---|
 //! | `hooks.rs` | connects these parts to the supervisor |
 //! | `period.rs` | decides when a thread is observed |
-//! | `window.rs`, `evidence.rs` | record its instructions, and find progress in them |
+//! | `observing.rs`, `window.rs`, `evidence.rs` | record its instructions, and find progress in them |
 //! | `credit.rs` | the price of a poll, and the limits |
-//! | `repeats.rs` | finds a thread that keeps making the same calls on the same files |
+//! | `queries.rs`, `repeats.rs` | find a thread that keeps making the same calls on the same files |
 //!
 //! Deliberately missing: a proof. Allocating garbage looks like filling an array, so weak evidence gets little credit.
 
 mod credit;
 mod evidence;
 mod hooks;
+mod observing;
 pub(super) mod period;
+mod queries;
 mod repeats;
 mod window;
