@@ -1,5 +1,5 @@
-# Usage: with_files.sh SECONDS COMMAND... Runs a command in a new directory, and changes its files after a delay.
-cd "$(mktemp -d)" || exit
+# Usage: with_files.sh SECONDS COMMAND... Runs a command in the node's own directory, and changes its files after a delay.
+cd /run || exit
 : > content
 (sleep "$1" && echo line >> content && : > stop) &
 shift
