@@ -3,7 +3,7 @@
 use crate::spin::progress::credit::Credit;
 use crate::spin::progress::evidence::Evidence;
 use crate::spin::progress::repeats::{Query, Repeats};
-use crate::spin::progress::window::{Window, WindowSummary};
+use crate::spin::progress::window::{MAX_STEPS, Window, WindowSummary};
 use crate::time::{MILLISECOND, Nanoseconds, SECOND};
 
 /// The pauses before the first window. Until then, they are about as long as the work could take on a slow machine.
@@ -48,6 +48,8 @@ pub(super) struct BusyPeriod {
     /// The value of `paused` at which the next window begins. `None` until the first has ended.
     next_window: Option<Nanoseconds>,
     pub window: Option<Window>,
+    /// Whether the last window has ended before it had all its rounds.
+    was_window_cut: bool,
     pub credit: Credit,
     pub repeats: Option<Repeats>,
     unpaced_stops: u64,
@@ -153,6 +155,7 @@ impl BusyPeriod {
     /// Applies the result of a window of so many steps. The thread may later enter another loop without a syscall.
     pub fn end_window(&mut self, summary: WindowSummary, steps: usize) {
         self.credit.apply(summary);
+        self.was_window_cut = steps >= MAX_STEPS;
         // Rounding keeps a few instructions more or less from moving the next window.
         let rounded_steps = steps.max(1 << 11).next_power_of_two() as u64;
         let delay = (rounded_steps * DELAY_PER_STEP).max(self.paused / 4);
@@ -200,7 +203,10 @@ impl BusyPeriod {
         }
         match self.credit.evidence() {
             Evidence::Waits => true,
-            Evidence::Allocates | Evidence::Changes => repeats.reads_nothing() || self.unpaced_stops >= FREE_REPEATS,
+            Evidence::Allocates | Evidence::Changes => {
+                let is_likely_wait = repeats.reads_nothing() && !self.was_window_cut;
+                is_likely_wait || self.unpaced_stops >= FREE_REPEATS
+            }
             // A wait may count its attempts.
             Evidence::Approaches { .. } | Evidence::Works => repeats.reads_nothing() && self.credit.only_polls(),
         }

@@ -12,7 +12,7 @@ use crate::spin::waiting::ExecutedInstruction;
 
 /// A window has so many rounds, unless it reaches one of the limits first.
 const ROUNDS: usize = 6;
-const MAX_STEPS: usize = 1 << 18;
+pub(super) const MAX_STEPS: usize = 1 << 18;
 const MAX_POLLS_PER_KIND: usize = 32;
 /// A loop with no more instructions than these does little but poll.
 pub(super) const MIN_STEPS_PER_POLL: u64 = 64;
@@ -131,6 +131,11 @@ impl Window {
         let mean = self.steps() / (self.reads + self.stops).max(1);
         // Rounding keeps a few instructions more or less, as in a patched syscall, from changing the schedule.
         let steps_per_poll = 1 << (mean as u64).max(MIN_STEPS_PER_POLL).ilog2();
-        WindowSummary { evidence: evidence_in(&self.instructions, self.heap), steps_per_poll }
+        let mut evidence = evidence_in(&self.instructions, self.heap);
+        if self.steps() >= MAX_STEPS {
+            // The window may have too few rounds to show a counter.
+            evidence = evidence.max(Evidence::Changes);
+        }
+        WindowSummary { evidence, steps_per_poll }
     }
 }
