@@ -4,7 +4,7 @@ use test_needs::needs;
 use test_series::runs_all_cases;
 
 use super::setup::output_of;
-use crate::support::binary::{golden, stdout_of};
+use crate::support::binary::stdout_of;
 use crate::support::project::Project;
 
 fn project() -> Project {
@@ -39,14 +39,22 @@ fn a_command_during_the_pause_ends_no_wait() {
 
 #[needs(ptrace)]
 #[test]
-fn a_command_that_wakes_a_paused_program_causes_a_warning() {
-    for (command, is_woken) in [("true", false), ("echo > /run/fifo", true)] {
+fn a_program_that_a_command_wakes_runs_only_after_resume() {
+    let programs_and_commands = [
+        ("read line <> /run/fifo", "echo > /run/fifo"),
+        ("read line < /run/fifo", "exec 3<> /run/fifo; echo >&3; sleep 9 &"),
+        ("trap : USR1; sleep 99 & wait", "kill -USR1 `cat /run/pid`"),
+        ("until test -e /run/flag; do :; done", "touch /run/flag"),
+    ];
+    for (wait, wake) in programs_and_commands {
+        let project = Project::new();
+        project.write("program", format!("echo $$ > /run/pid; mkfifo /run/fifo; {wait}; touch /run/woken; sleep 99"));
         let script = format!(
-            "run \"sh -c 'mkfifo /run/fifo; cat <> /run/fifo'\" network=ip\ncluster servers=1\npause s1\n\
-             exec s1 \"sh -c '{command}'\"\n"
+            "run \"sh program\" network=ip\ncluster servers=1\npause s1\nexec s1 \"sh -c '{wake}'\"\nwait 2s\n\
+             exec s1 \"true\"\nexec s1 \"test ! -e /run/woken\"\nresume s1\nwait 2s\npause s1\n\
+             exec s1 \"test -e /run/woken\"\n"
         );
-        let output = golden(&Project::new().run(&["--time", "virtual"], script));
-        assert_eq!(output.contains("ran during its pause"), is_woken, "{output}");
+        stdout_of(&project.run(&["--time", "virtual"], script));
     }
 }
 

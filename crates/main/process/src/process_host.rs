@@ -9,7 +9,7 @@ use splitbrain_core::wire::envelope::{FIRST_CLIENT, MASTER, StepHeader, add_date
 use splitbrain_core::wire::json::write_json;
 use splitbrain_core::wire::ports::{LastPacket, PORTS, PortOrder};
 use splitbrain_core::wire::program_disk::DiskOrder;
-use splitbrain_core::wire::supervisor::{BACKLOG, BATCH_MARK, Observation, SupervisorEvent};
+use splitbrain_core::wire::supervisor::{BACKLOG, BATCH_MARK, Observation, PAUSED, SupervisorEvent};
 use splitbrain_orchestrator::{
     DiskAnswer, Host, HostedProcess, LineCapture, LineProblem, ProtocolError, Quoted, Runtime, Startup, SteppedProcess,
     SupervisorMailbox,
@@ -122,13 +122,14 @@ impl ProcessHost {
 
     /// Tells the supervisor what has arrived during a pause, or that the pause still lasts. A step must follow.
     fn send_backlog(&mut self) -> Result<(), ProtocolError> {
-        let is_paused = std::mem::take(&mut self.mailbox.is_paused);
-        let backlog = &self.mailbox.backlog;
-        if backlog.is_none() && !is_paused {
+        let mut line = Vec::new();
+        if std::mem::take(&mut self.mailbox.is_paused) {
+            write_line(&mut line, PAUSED, self.name, |out| out.extend_from_slice(b"{}"));
+        } else if let Some(backlog) = &self.mailbox.backlog {
+            write_line(&mut line, BACKLOG, self.name, |out| write_json(out, backlog));
+        } else {
             return Ok(());
         }
-        let mut line = Vec::new();
-        write_line(&mut line, BACKLOG, self.name, |out| write_json(out, backlog));
         self.pipes.send_rest(&line)
     }
 

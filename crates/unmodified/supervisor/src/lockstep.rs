@@ -15,7 +15,7 @@ use splitbrain_core::wire::envelope::{
     Address, CLOCK, CancelTimer, Done, GiveUp, LineToNode, MASTER, SetTimer, WAKE_TIMER, write_line,
 };
 use splitbrain_core::wire::ports::PORTS;
-use splitbrain_core::wire::supervisor::{BACKLOG, BATCH_MARK, Observation, SupervisorEvent};
+use splitbrain_core::wire::supervisor::{BACKLOG, BATCH_MARK, Observation, PAUSED, SupervisorEvent};
 use splitbrain_os::diagnostic_log;
 
 use crate::disk::Disk;
@@ -72,8 +72,12 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
                 DISK => supervisor.on_disk_order(serde_json::from_str(body)?),
                 PORTS => supervisor.network_mut().on_port_order(serde_json::from_str(body)?),
                 BACKLOG => {
-                    backlog = serde_json::from_str::<Option<Vec<_>>>(body)?;
-                    supervisor.backlog.is_paused = backlog.is_none();
+                    backlog = Some(serde_json::from_str(body)?);
+                    supervisor.backlog.commands_in_pause = None;
+                    continue;
+                }
+                PAUSED => {
+                    supervisor.backlog.commands_in_pause.get_or_insert_default();
                     continue;
                 }
                 _ => {
@@ -122,7 +126,6 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         let gaps = supervisor.disk.iter_mut().flat_map(Disk::take_gaps).map(Observation::Gap);
         let gaps = gaps.chain(supervisor.sanitizers.unreported.drain(..).map(Observation::Gap));
         let gaps = gaps.chain(supervisor.host_entries.unreported_gaps.drain(..).map(Observation::Gap));
-        let gaps = gaps.chain(supervisor.backlog.take_gap(*name).map(Observation::Gap));
         let observations = loops.chain(stalls).chain(gaps).chain(supervisor.assertions.take_observations());
         output.events(observations.map(SupervisorEvent::Observed));
         output.bytes.append(&mut partial_line);

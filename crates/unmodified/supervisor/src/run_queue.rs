@@ -51,9 +51,10 @@ impl RunQueue {
         self.runnable.push_back(tid);
     }
 
-    /// Takes the thread that runs next.
-    pub fn pop(&mut self) -> Option<Tid> {
-        self.runnable.pop_front()
+    /// Takes the first thread that may run. The others keep their places.
+    pub fn pop(&mut self, may_run: impl Fn(Tid) -> bool) -> Option<Tid> {
+        let index = self.runnable.iter().position(|tid| may_run(*tid))?;
+        self.runnable.remove(index)
     }
 
     /// Drops a thread that has exited.
@@ -128,7 +129,7 @@ mod tests {
     }
 
     fn drain(mut queue: RunQueue) -> Vec<i32> {
-        std::iter::from_fn(|| queue.pop()).map(Tid::as_raw).collect()
+        std::iter::from_fn(|| queue.pop(|_| true)).map(Tid::as_raw).collect()
     }
 
     fn run_busy_step(queue: &mut RunQueue) -> Option<Nanoseconds> {

@@ -71,7 +71,7 @@ impl Supervisor {
             return Ok(());
         }
         // A thread that never blocks must not keep the others from their deadlines, packets and files.
-        while let Some((_, expiry)) = self.next_expiry_of_step(start).filter(|(deadline, _)| *deadline <= start) {
+        while let Some((_, expiry)) = self.next_expiry_of_step().filter(|(deadline, _)| *deadline <= start) {
             self.expire(expiry)?;
             if self.end.is_some() || self.has_lost_power() {
                 return Ok(());
@@ -80,7 +80,7 @@ impl Supervisor {
         self.collect_edges();
         for _ in 0..self.tasks.waiters.notified_count() {
             self.deliver_kernel_signals()?;
-            let Some(tid) = self.tasks.waiters.take_notified() else { break };
+            let Some(tid) = self.take_notified() else { break };
             if self.end.is_some() || self.has_lost_power() {
                 break;
             }
@@ -108,7 +108,7 @@ impl Supervisor {
                 self.send_packets();
                 return Ok(Some(self.clock.now() + pause));
             }
-            if let Some(tid) = self.run_queue.pop() {
+            if let Some(tid) = self.run_queue.pop(|tid| self.backlog.may_run(&self.tasks, tid)) {
                 let resume = self.resumes.remove(&tid).unwrap_or_default();
                 self.run_turn(tid, resume)?;
                 self.note_progress(tid);
@@ -117,29 +117,41 @@ impl Supervisor {
             } else if self.receive_packets() || self.streams.drain_output()? >= PIPE_BYTES {
                 self.tasks.waiters.notify(&Channel::Anything);
             } else {
-                match self.next_expiry_of_step(start) {
+                match self.next_expiry_of_step() {
                     Some((deadline, expiry)) if deadline <= self.clock.now().max(start + MAX_RUN_AHEAD) => {
                         self.clock.advance_to(deadline);
                         self.expire(expiry)?;
                     }
                     _ if self.send_packets() => {}
                     _ => {
-                        let next = self.next_expiry_from(0);
                         self.run_queue.mark_idle();
-                        let network = self.network.as_ref().and_then(|network| network.next_deadline());
-                        let network = network.map(|deadline| deadline.next_multiple_of(MICROSECOND));
-                        return Ok(next.map(|(deadline, _)| deadline).into_iter().chain(network).min());
+                        return Ok(self.next_step());
                     }
                 }
             }
         }
     }
 
+    /// Returns when a node in which no thread may run needs its next step.
+    fn next_step(&self) -> Option<Nanoseconds> {
+        let expiry = self.next_expiry().map(|(deadline, _)| deadline);
+        let network = self.network.as_ref().and_then(|network| network.next_deadline());
+        let network = network.map(|deadline| deadline.next_multiple_of(MICROSECOND));
+        // The master defers this step until `resume`.
+        let has_ready_thread = self.run_queue.last().is_some() || self.tasks.waiters.notified_count() > 0;
+        let resumption = (self.backlog.is_paused() && has_ready_thread).then(|| self.clock.now());
+        expiry.into_iter().chain(network).chain(resumption).min()
+    }
+
+    /// Takes the longest waiter that has been notified, and may run.
+    fn take_notified(&mut self) -> Option<Tid> {
+        let (ticket, tid) = self.tasks.waiters.notified().find(|(_, tid)| self.backlog.may_run(&self.tasks, *tid))?;
+        self.tasks.waiters.clear_notification(ticket);
+        Some(tid)
+    }
+
     /// Records that a thread has run, and so may have caused what no channel reports.
     fn note_progress(&mut self, tid: Tid) {
-        if self.backlog.is_paused && self.tasks.thread(tid).is_some() {
-            self.backlog.has_run_while_paused |= self.tasks.process_of(tid).command.is_none();
-        }
         self.tasks.waiters.notify_others(&Channel::Anything, tid);
         self.kernel_signals.note_progress();
         self.wake_spinners_after(tid);
@@ -148,7 +160,7 @@ impl Supervisor {
     /// Runs the longest waiter whose syscall can proceed. Returns whether there was one.
     fn run_ready_waiter(&mut self) -> io::Result<bool> {
         self.collect_edges();
-        while let Some(tid) = self.tasks.waiters.take_notified() {
+        while let Some(tid) = self.take_notified() {
             if self.retry(tid)? {
                 return Ok(true);
             }
@@ -191,18 +203,25 @@ impl Supervisor {
         Ok(has_progressed)
     }
 
-    /// The deadlines that have passed during a pause wait for its end, and for the messages that have arrived.
-    fn next_expiry_of_step(&self, start: Nanoseconds) -> Option<(Nanoseconds, Expiry)> {
-        self.next_expiry_from(if self.backlog.is_paused { start } else { 0 })
+    /// Returns the next deadline that this step may handle. Timers wait for the end of a pause, as stopped threads do.
+    fn next_expiry_of_step(&self) -> Option<(Nanoseconds, Expiry)> {
+        if self.backlog.is_paused() {
+            self.next_timeout(|tid| self.backlog.may_run(&self.tasks, tid))
+        } else {
+            self.next_expiry()
+        }
     }
 
-    fn next_expiry_from(&self, earliest: Nanoseconds) -> Option<(Nanoseconds, Expiry)> {
-        let timer = self.timers.next().filter(|timer| timer.deadline >= earliest);
-        let timer = timer.map(|timer| (timer.deadline, Expiry::Timer));
-        let fired = self.backlog.next_fired_timer().filter(|deadline| *deadline >= earliest);
-        let fired = fired.map(|deadline| (deadline, Expiry::FiredTimer));
-        let timeout = self.tasks.waiters.deadlines().find(|(at, tid)| *at >= earliest && !self.is_idle_sysmon(*tid));
-        timeout.map(|(deadline, tid)| (deadline, Expiry::Timeout(tid))).into_iter().chain(timer).chain(fired).min()
+    fn next_expiry(&self) -> Option<(Nanoseconds, Expiry)> {
+        let timer = self.timers.next().map(|timer| (timer.deadline, Expiry::Timer));
+        let fired = self.backlog.next_fired_timer().map(|deadline| (deadline, Expiry::FiredTimer));
+        self.next_timeout(|_| true).into_iter().chain(timer).chain(fired).min()
+    }
+
+    fn next_timeout(&self, is_wanted: impl Fn(Tid) -> bool) -> Option<(Nanoseconds, Expiry)> {
+        let mut deadlines = self.tasks.waiters.deadlines();
+        let (deadline, tid) = deadlines.find(|(_, tid)| is_wanted(*tid) && !self.is_idle_sysmon(*tid))?;
+        Some((deadline, Expiry::Timeout(tid)))
     }
 
     fn expire(&mut self, expiry: Expiry) -> io::Result<()> {

@@ -285,6 +285,15 @@ impl Waiters {
         self.notified.len()
     }
 
+    /// Returns the notified threads, longest waiter first.
+    pub fn notified(&self) -> impl Iterator<Item = (Ticket, Tid)> {
+        self.notified.iter().map(|(ticket, tid)| (*ticket, *tid))
+    }
+
+    pub fn clear_notification(&mut self, ticket: Ticket) {
+        self.notified.remove(&ticket);
+    }
+
     pub fn take_notified(&mut self) -> Option<Tid> {
         self.notified.pop_first().map(|(_, tid)| tid)
     }

@@ -28,9 +28,12 @@ const PREFIX: &[u8] = b"event ";
 /// lines, and the master sends them again.
 pub const BATCH_MARK: &[u8] = b"+";
 
-/// The sender of the line that precedes the first step after a pause. Its body is a list of [`BacklogMessage`]s. With
-/// `null`, it precedes a step that a node takes for a command during the pause. The line has no response.
+/// The sender of the line that precedes the first step after a pause. Its body is a list of [`BacklogMessage`]s. The
+/// line has no response.
 pub const BACKLOG: &str = "backlog";
+
+/// The sender of the line that precedes a step which a paused node takes for a command. The line has no response.
+pub const PAUSED: &str = "paused";
 
 /// A message that has waited for a paused node, and whose step is still to come.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -1,13 +1,12 @@
 //! The wakeups that a node still owes its threads after a pause.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use splitbrain_core::base::NodeName;
-use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::wire::supervisor::BacklogMessage;
 
 use crate::ids::Tid;
 use crate::run_queue::Ticket;
+use crate::tasks::Tasks;
 use crate::time::Nanoseconds;
 
 /// The messages and timers that have taken effect before their turns.
@@ -19,23 +18,20 @@ pub struct Backlog {
     pub(super) fired_timers: VecDeque<(Nanoseconds, Vec<Tid>)>,
     /// The waits that may have been satisfied during a pause.
     pub(super) notified: BTreeMap<Tid, Ticket>,
-    /// Whether the node is paused, and takes this step only for a command of the script.
-    pub is_paused: bool,
-    /// Whether a thread of the program has run in such a step.
-    pub has_run_while_paused: bool,
+    /// While the node is paused: the commands that the script has started on it since.
+    pub commands_in_pause: Option<BTreeSet<u64>>,
 }
 
 impl Backlog {
-    /// Returns a warning if the program has run during a pause, since this was last called.
-    pub fn take_gap(&mut self, node: NodeName) -> Option<Gap> {
-        if !std::mem::take(&mut self.has_run_while_paused) {
-            return None;
-        }
-        let message = format!(
-            "the program of {node} ran during its pause, because a command ran on that node; run the command on \
-             another node, or after `resume`"
-        );
-        Some(Gap::warning(GapKind::Other, message))
+    /// Returns whether the node is paused, and takes this step only for a command of the script.
+    pub fn is_paused(&self) -> bool {
+        self.commands_in_pause.is_some()
+    }
+
+    /// Returns whether a thread may run. A pause stops all threads except those of the commands that start during it.
+    pub fn may_run(&self, tasks: &Tasks, tid: Tid) -> bool {
+        let Some(commands) = &self.commands_in_pause else { return true };
+        tasks.process_of(tid).command.is_some_and(|command| commands.contains(&command))
     }
 
     /// Returns the deadline of the first timer whose threads have not been woken.

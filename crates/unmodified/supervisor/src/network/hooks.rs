@@ -171,6 +171,9 @@ impl Supervisor {
         let virtual_pid = self.tasks.allocate_virtual_pid();
         let pid = self.spawn(words, [stdin, output.into(), errors.into()], virtual_pid, None)?;
         self.tasks[pid].command = Some(number);
+        if let Some(commands) = &mut self.backlog.commands_in_pause {
+            commands.insert(number);
+        }
         self.network_mut().commands.insert(pid, number);
         Ok(())
     }

@@ -114,7 +114,7 @@ impl ThreadProgress {
     /// Forgets the decisions of the busy period. Returns whether that has ended in work that reads the clock.
     pub(super) fn end_period(&mut self) -> bool {
         let Some(period) = self.period.take() else { return false };
-        if period.next_window.is_some() {
+        if period.has_been_observed() {
             self.has_worked = period.has_bought_reads || period.nears_end();
             self.waits = if self.has_worked { 0 } else { self.waits + 1 };
         }
@@ -132,7 +132,7 @@ impl ThreadProgress {
 
     /// Returns whether the thread has been observed, and does not count as working.
     pub(in crate::spin) fn is_known_to_wait(&self) -> bool {
-        self.period.as_ref().is_some_and(|period| period.next_window.is_some() && !period.credit.is_granted())
+        self.period.as_ref().is_some_and(|period| period.has_been_observed() && !period.credit.is_granted())
     }
 
     /// Returns when the thread began to pause between its repeated queries, if it does.
@@ -142,6 +142,10 @@ impl ThreadProgress {
 }
 
 impl BusyPeriod {
+    fn has_been_observed(&self) -> bool {
+        self.next_window.is_some()
+    }
+
     fn is_window_due(&self, first_window: Nanoseconds) -> bool {
         let has_paused_enough = self.paused >= self.next_window.unwrap_or(first_window);
         self.window.is_none() && (has_paused_enough || self.credit.needs_renewal())
@@ -198,7 +202,7 @@ impl BusyPeriod {
 
     /// Work also repeats its queries, as when it reads its configuration for each item.
     fn seems_to_wait(&self, repeats: &Repeats) -> bool {
-        if self.next_window.is_none() {
+        if !self.has_been_observed() {
             return false;
         }
         match self.credit.evidence() {
