@@ -13,6 +13,7 @@ use splitbrain_script::{Diagnostic, DiagnosticReport, Phase, Role, Source, neare
 
 use crate::command::{LeaderUse, Script, Statement};
 use crate::commands::TABLE;
+use crate::commands::clusters::no_server_error;
 use crate::commands::concurrency::check_repeated_role;
 use crate::commands::fault_periods::check_fault_periods;
 use crate::commands::stalls::{check_stalled_node, check_stalls};
@@ -48,13 +49,15 @@ pub fn check(statements: &[Statement], chosen: Option<&'static Protocol>) -> Vec
 }
 
 /// Follows a script line by line, and collects its errors.
-struct ScriptCheck {
+#[derive(Clone)]
+pub(super) struct ScriptCheck {
     /// The protocol of the command line.
     chosen: Option<&'static Protocol>,
     /// The services and the servers of the whole script.
     services: NamedServices,
     servers: BTreeSet<NodeName>,
     allows_any_message_type: bool,
+    has_drive: bool,
     /// The protocols under which the current line must be valid.
     protocols: Vec<&'static Protocol>,
     /// The program of the latest `run`.
@@ -66,13 +69,14 @@ struct ScriptCheck {
 }
 
 impl ScriptCheck {
-    fn new(statements: &[Statement], chosen: Option<&'static Protocol>) -> Self {
+    pub fn new(statements: &[Statement], chosen: Option<&'static Protocol>) -> Self {
         Self {
             chosen,
             services: named_services(statements),
             servers: joined_nodes(statements).into_iter().filter(|node| node.is_server()).collect(),
             // Faults may precede the `run` that starts their servers, so a `run` anywhere allows all types.
             allows_any_message_type: statements.iter().any(|statement| statement.action.node_spec().is_some()),
+            has_drive: statements.iter().any(|statement| statement.action.facts().takes_orders),
             protocols: vec![chosen.unwrap_or(&PROTOCOLS[0])],
             program: None,
             has_role_command: false,
@@ -82,8 +86,23 @@ impl ScriptCheck {
         }
     }
 
+    /// Checks the next line, which need not be one of the script.
+    pub fn insert(&mut self, statement: &Statement) -> Result<(), Vec<Diagnostic>> {
+        if let Some(service) = statement.action.facts().service {
+            self.services.add(&service);
+        }
+        let joined = joined_nodes(std::slice::from_ref(statement));
+        self.servers.extend(joined.into_iter().filter(|node| node.is_server()));
+        self.check_line(statement);
+        if self.diagnostics.is_empty() { Ok(()) } else { Err(std::mem::take(&mut self.diagnostics)) }
+    }
+
     fn check_line(&mut self, statement: &Statement) {
-        self.report(check_stalled_node(statement, &self.services).or_else(|| check_arguments(statement)));
+        if statement.action.facts().starts_no_server && !(self.has_drive && self.is_networked()) {
+            self.diagnostics.push(no_server_error(statement.place));
+        } else {
+            self.report(check_stalled_node(statement, &self.services).or_else(|| check_arguments(statement)));
+        }
         self.check_block(statement);
         self.check_program(statement);
         self.report(check_service(statement, self.program.as_ref(), &self.services));
@@ -190,6 +209,17 @@ pub(super) fn check_arguments(statement: &Statement) -> Option<Diagnostic> {
         }
     }
     None
+}
+
+/// Refuses `drive`, whose orders could start nodes of which the prompt knows nothing.
+#[must_use]
+pub fn check_at_prompt(statement: &Statement) -> Option<Diagnostic> {
+    let facts = statement.action.facts();
+    if facts.takes_orders {
+        let error = Diagnostic::new("`drive` is not available at the prompt", statement.place);
+        return Some(error.help("put it into a script, and run that with `master SCRIPT`"));
+    }
+    facts.starts_no_server.then(|| no_server_error(statement.place))
 }
 
 /// Refuses a command in a `par` block that would delay the start of the lines after it.

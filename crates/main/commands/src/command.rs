@@ -103,6 +103,10 @@ pub struct CommandFacts<'c> {
     pub snapshot_name: Option<&'c str>,
     /// Whether it may come between a typed line that ends a program, and its `expect exit`.
     pub may_precede_expected_exit: bool,
+    /// Whether it runs a test that orders further commands.
+    pub takes_orders: bool,
+    /// Whether it starts only clients, and leaves the servers to such a test.
+    pub starts_no_server: bool,
     /// Whether it types a line at programs.
     pub types_line: bool,
     /// Whether it tells the master how to find the leader of servers that do not report their role.

@@ -5,7 +5,7 @@
 //! 1. `state`: the state of a run, which commands read and change.
 //! 2. `execution`, `readiness`, `leaderless`, `roles`, `inspection`, `claims`, `excuses`: functions that several commands share.
 //! 3. `commands`: one file for each subject, which contains its commands completely, and [`TABLE`], which lists them.
-//! 4. `check`, `request_check`, `membership`, `reference`: checks across commands, and help texts made from the table.
+//! 4. `check`, `request_check`, `membership`, `order_parser`, `reference`: checks across commands, and help texts made from the table.
 //! 5. `run`: [`Runner`] executes one command at a time, [`run_script`] a whole script.
 //!
 //! Observers of the run's trace write the output. [`PlainOutput`] prints only the output of commands, so that graders
@@ -33,6 +33,7 @@ mod changes;
 mod check;
 mod comparison;
 mod membership;
+mod order_parser;
 mod output;
 mod printing;
 mod reference;
@@ -44,8 +45,8 @@ mod summary;
 mod transcript;
 
 pub use check::{
-    check, check_in_block, client_programs, joined_nodes, listed_protocols, networked_program, own_program,
-    parse_checked, seed_of, snapshot_names,
+    check, check_at_prompt, check_in_block, client_programs, joined_nodes, listed_protocols, networked_program,
+    own_program, parse_checked, seed_of, snapshot_names,
 };
 pub use command::{
     Command, CommandFacts, ConsoleRequest, FaultMark, NodeNeeds, Script, ScriptedFault, ShownState, Statement,

@@ -14,6 +14,7 @@ use crate::state::Settings;
 use splitbrain_orchestrator::RequestKinds;
 
 /// The requests that each node takes after the lines so far.
+#[derive(Clone)]
 pub struct RequestCheck {
     /// What the nodes take that start from now on.
     next: RequestKinds,

@@ -7,6 +7,7 @@ mod activity;
 mod ending;
 mod first_election;
 pub(super) mod options;
+mod orders;
 pub(super) mod outcome;
 mod reruns;
 pub(super) mod scripts;
@@ -15,7 +16,7 @@ use std::collections::BTreeMap;
 
 use splitbrain_core::base::{NodeName, Span, Time};
 use splitbrain_core::gap::Gap;
-use splitbrain_core::trace::{Observer, ScriptEvent, Trace};
+use splitbrain_core::trace::{Observer, ScriptEvent, Sink, Trace};
 use splitbrain_core::wording::RunWarning;
 use splitbrain_protocols::{Consistency, Protocol};
 use splitbrain_script::{Diagnostic, Nested, Phase};
@@ -29,9 +30,10 @@ use crate::commands::workloads::check_so_far;
 use crate::execution::{await_consoles, execute, report_held_exits, settle};
 use crate::inspection::names;
 use crate::membership::{check_join, deferred_node};
+use crate::order_parser::OrderParser;
 use crate::output::{PlainOutput, Warnings, shows_warnings_twice};
 use crate::run::first_election::await_first_election;
-use crate::run::options::{OutputForm, RunOptions};
+use crate::run::options::{OnFinding, OutputForm, RunOptions};
 use crate::service_check::{check_listed_services, check_roles, check_service};
 use crate::state::{DEFAULT_SEED, Evidence, Experiment, GapLog, ServiceGoal, Settings};
 use crate::transcript::Transcript;
@@ -61,6 +63,11 @@ pub struct Runner {
     /// The choices of the command line.
     seed: Option<u64>,
     protocol: Option<&'static Protocol>,
+    on_finding: OnFinding,
+    /// Observers write to this, but flush it only at the end of a command.
+    out: Sink,
+    /// Present if the script has `drive`.
+    order_parser: Option<OrderParser>,
     /// What another attempt has to repeat. `None` if there can be none, and during a call.
     calls: Option<Vec<RunnerCall>>,
 }
@@ -69,7 +76,7 @@ impl Runner {
     /// Creates a runner for a run that has not begun.
     #[must_use]
     pub fn new(options: RunOptions, script_name: &str) -> Self {
-        let RunOptions { seed, protocol, form, snapshots, on_finding: _, spawner, interruption, out, err } = options;
+        let RunOptions { seed, protocol, form, snapshots, on_finding, spawner, interruption, out, err } = options;
         let mut trace = Trace::default();
         let gaps = GapLog::new(err.clone(), script_name);
         // A transcript contains the warnings too. On a terminal the user would see them twice.
@@ -77,8 +84,8 @@ impl Runner {
             trace.add(Box::new(Warnings::new(err, script_name, gaps.source.clone())));
         }
         match form {
-            OutputForm::Plain => trace.add(Box::new(PlainOutput::new(out, snapshots))),
-            OutputForm::Transcript => trace.add(Box::new(Transcript::new(out, snapshots))),
+            OutputForm::Plain => trace.add(Box::new(PlainOutput::new(out.clone(), snapshots))),
+            OutputForm::Transcript => trace.add(Box::new(Transcript::new(out.clone(), snapshots))),
         }
         // An earlier run may have left its position.
         interruption.waits().note_line(0);
@@ -87,7 +94,17 @@ impl Runner {
         let calls = if spawner.loops().is_some() { Some(Vec::new()) } else { None };
         let cluster = SimulatedCluster::new(seed.unwrap_or(DEFAULT_SEED), spawner, trace, interruption);
         let experiment = Experiment::new(cluster, Settings::new(seed, protocol), gaps);
-        Self { experiment, script_name: script_name.to_owned(), has_checked_majority: false, seed, protocol, calls }
+        Self {
+            experiment,
+            script_name: script_name.to_owned(),
+            has_checked_majority: false,
+            seed,
+            protocol,
+            on_finding,
+            out,
+            order_parser: None,
+            calls,
+        }
     }
 
     /// Adds checks to `verify all` (`true`) and takes others from it, by name.
@@ -108,7 +125,13 @@ impl Runner {
     /// Collects what must be known before the first command runs: the members, and the largest delay, from which
     /// timeouts are computed.
     pub fn prepare(&mut self, statements: &[Statement]) {
-        self.configure(statements, Self::prepare_experiment);
+        self.configure_runner(statements, |runner, statements| {
+            Self::prepare_experiment(&mut runner.experiment, statements);
+            // A search prepares the whole script first, and then each line again.
+            if runner.order_parser.is_none() {
+                runner.order_parser = OrderParser::of_script(statements, runner.protocol);
+            }
+        });
     }
 
     fn prepare_experiment(experiment: &mut Experiment, statements: &[Statement]) {
@@ -255,6 +278,9 @@ impl Runner {
         await_first_election(&mut self.experiment, statement)?;
         let begin = self.cluster().now();
         execute(&mut self.experiment, statement)?;
+        if let Some(started) = self.experiment.started_test.take() {
+            self.follow_test(statement, &started)?;
+        }
         self.experiment.election_wait.has_script_waited |= takes_time(statement) && self.cluster().now() > begin;
         // In a fault period the next fault must be able to interrupt what a typed line has started.
         if !self.experiment.fault_periods.is_open {

@@ -18,6 +18,7 @@ mod monitors;
 mod node_commands;
 mod operations;
 mod origins;
+mod output_tails;
 mod read_back;
 mod reports;
 mod role_choices;
@@ -77,6 +78,8 @@ pub struct Experiment {
     pub client_links: ClientLinks,
     pub operations: PendingOperations,
     pub node_commands: NodeCommands,
+    /// The test that `drive` has just started. The runner takes it, because it executes the orders.
+    pub started_test: Option<StartedCommands>,
     pub workloads: Workloads,
     /// The `when` commands whose condition has not been true yet.
     pub conditions: BTreeMap<WatchId, PendingWhen>,

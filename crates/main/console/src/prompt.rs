@@ -20,8 +20,8 @@ use std::sync::mpsc::{self, Receiver, Sender};
 
 use splitbrain_commands::{
     Command, CommandProgress, CommandSummary, OutputForm, RequestCheck, RunOptions, Runner, Statement, TABLE,
-    Transcript, check_in_block, nearest_command, overview, reference_at_prompt, reference_of, reference_of_topic,
-    shows_warnings_twice,
+    Transcript, check_at_prompt, check_in_block, nearest_command, overview, reference_at_prompt, reference_of,
+    reference_of_topic, shows_warnings_twice,
 };
 use splitbrain_core::base::input_text::typed;
 use splitbrain_core::base::{SystemError, Verdict};
@@ -328,7 +328,7 @@ impl Session {
 
     /// Returns why a well-formed statement cannot run at this point, if it cannot.
     fn check(&self, statement: &Statement) -> Option<Diagnostic> {
-        if let Some(error) = self.runner.check(statement) {
+        if let Some(error) = check_at_prompt(statement).or_else(|| self.runner.check(statement)) {
             return Some(error);
         }
         if self.block.is_some()

@@ -40,11 +40,11 @@ pub use console::{ConsoleOutput, OutputView};
 pub use crash::CrashAtCall;
 pub use disk::{FaultSource, NodeFiles};
 pub use hosts::{
-    Beginning, Cancellation, CommandResult, DiskAnswer, ErrorStream, FailureMoment, Host, HostedProcess, InMemory,
-    Interruption, LineCapture, LoopDiscovery, NetworkDevice, NodeCommand, NodeStart, OngoingWait, OutputPipe, Ports,
-    ProgramEnd, ProgramOutput, ReadinessProbe, ReadinessSigns, RunLoops, RunPosition, Servers, SignalEffect, Spawner,
-    Startup, SteppedProcess, SupervisorMailbox, Waits, WallClock, WallClockProgram, fill_in_with_network, how_it_died,
-    is_service_list,
+    Beginning, Cancellation, CommandKind, CommandResult, DiskAnswer, FailureMoment, Host, HostedProcess, InMemory,
+    Interruption, LineCapture, LiveOutput, LoopDiscovery, NetworkDevice, NodeCommand, NodeStart, OngoingWait,
+    OutputPipe, OutputTail, Ports, ProgramEnd, ProgramOutput, ReadinessProbe, ReadinessSigns, RunLoops, RunPosition,
+    Servers, SignalEffect, Spawner, Startup, SteppedProcess, SupervisorMailbox, Waits, WallClock, WallClockProgram,
+    fill_in_with_network, how_it_died, is_service_list,
 };
 pub use node_spec::{NodeSpec, OptionRequirement, ProgramNetwork, RequestKinds, ServerProgram, WorkingDirectory};
 pub use protocol_error::{Activity, LineProblem, NodeFailure, ProtocolError, QUOTABLE_BYTES, Quoted, Transport};

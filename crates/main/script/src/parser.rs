@@ -184,6 +184,23 @@ impl<A> LineParser<A> {
         }
     }
 
+    /// Parses a line that a test has ordered, as [`parse_line`](Self::parse_line) does.
+    ///
+    /// # Errors
+    /// Returns the errors of the line.
+    pub fn parse_order(&mut self, line_number: usize, text: &str) -> Result<Option<Statement<A>>, Vec<Diagnostic>> {
+        let statement = self.read_line(SourceLine::new(line_number, text, LineOrigin::Order));
+        if self.diagnostics.count() > 0 {
+            return Err(std::mem::take(&mut self.diagnostics).into_kept());
+        }
+        Ok(statement)
+    }
+
+    /// Returns whether a line since the last call may have changed the meaning of later lines.
+    pub fn take_has_defined(&mut self) -> bool {
+        std::mem::take(&mut self.has_defined)
+    }
+
     /// Parses a line without replacing look-alikes.
     fn parse_verbatim(&mut self, number: usize, text: &str) -> Result<Option<Statement<A>>, Vec<Diagnostic>> {
         let statement = match self.console {
@@ -243,7 +260,7 @@ impl<A> LineParser<A> {
                 if let Some(statement) = self.read_line(line) {
                     parsed.add_statement(line.text, statement);
                 }
-                if std::mem::take(&mut self.has_defined) {
+                if self.take_has_defined() {
                     parsed.forget_lines();
                 }
                 if let Some(at) = self.comment.take() {

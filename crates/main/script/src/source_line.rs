@@ -33,6 +33,8 @@ pub(super) enum LineOrigin<'t> {
     Script,
     /// The line was typed at the prompt of `master`.
     Prompt,
+    /// A line that a test has sent.
+    Order,
     /// The line was composed from the parts of a script in YAML.
     Mapped(&'t MappedLine),
     /// The line is part of a script in lines, with the values of its parameters and counters.
@@ -63,6 +65,10 @@ impl<'t> SourceLine<'t> {
         matches!(self.origin, LineOrigin::Prompt)
     }
 
+    pub(super) fn is_order(&self) -> bool {
+        matches!(self.origin, LineOrigin::Order)
+    }
+
     /// Returns whether the line was composed from a script in YAML.
     pub(super) fn is_mapped(&self) -> bool {
         matches!(self.origin, LineOrigin::Mapped(_))
@@ -84,7 +90,7 @@ impl<'t> SourceLine<'t> {
     /// Returns the place of these bytes of the line in the script.
     pub(super) fn place(&self, range: Range<usize>) -> SourceSpan {
         match self.origin {
-            LineOrigin::Script | LineOrigin::Prompt | LineOrigin::Standalone => {
+            LineOrigin::Script | LineOrigin::Prompt | LineOrigin::Order | LineOrigin::Standalone => {
                 SourceSpan { line: self.number, start: range.start, end: range.end }
             }
             LineOrigin::Mapped(mapped) | LineOrigin::Expanded(mapped) => mapped.place(range),
@@ -97,13 +103,22 @@ impl<'t> SourceLine<'t> {
         let (usage, example) = match (console, self.origin) {
             (None, LineOrigin::Mapped(mapped)) if mapped.is_typed_line => ("NODES: TEXT".to_owned(), "s1: put a 1"),
             (None, LineOrigin::Mapped(_)) => return hint_in_yaml(command),
-            (None, LineOrigin::Script | LineOrigin::Expanded(_) | LineOrigin::Prompt | LineOrigin::Standalone) => {
-                (command.usage(), command.example_in_help())
-            }
+            (
+                None,
+                LineOrigin::Script
+                | LineOrigin::Expanded(_)
+                | LineOrigin::Prompt
+                | LineOrigin::Order
+                | LineOrigin::Standalone,
+            ) => (command.usage(), command.example_in_help()),
             (Some(console), LineOrigin::Standalone) => (command.usage_by_hand(console), console.example_by_hand()),
             (
                 Some(console),
-                LineOrigin::Script | LineOrigin::Expanded(_) | LineOrigin::Prompt | LineOrigin::Mapped(_),
+                LineOrigin::Script
+                | LineOrigin::Expanded(_)
+                | LineOrigin::Prompt
+                | LineOrigin::Order
+                | LineOrigin::Mapped(_),
             ) => (command.usage_at(console, command.name), console.example),
         };
         format!("usage: {usage}\nexample: {example}")

@@ -34,6 +34,21 @@ pub fn last_output(output: &str) -> String {
     printable(&text)
 }
 
+/// Replaces the tabs in a line with spaces, as a terminal does. Go and Java lay out their reports with tabs.
+#[must_use]
+pub fn expand_tabs(line: &str) -> String {
+    const TAB_WIDTH: usize = 8;
+    let mut expanded = String::new();
+    for piece in line.split_inclusive('\t') {
+        let text = piece.trim_end_matches('\t');
+        expanded += text;
+        if text.len() < piece.len() {
+            expanded += &" ".repeat(TAB_WIDTH - text.chars().count() % TAB_WIDTH);
+        }
+    }
+    expanded
+}
+
 /// Returns the line at the end of a log that most probably says why the program has failed: an exception or a fatal
 /// error, else a recent error, else the last line.
 #[must_use]

@@ -106,6 +106,12 @@ fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Re
             listed.name
         ));
     }
+    if let Some(drive) = script.statements.iter().find(|statement| statement.action.facts().takes_orders) {
+        return usage_error(format!(
+            "{shown}:{}: `drive` would let a submission change its own test; put the faults into the script, and use `exec`",
+            drive.place.line
+        ));
+    }
     let points = points_of(&script, &String::from_utf8_lossy(&bytes))?;
     let text = match program {
         Some(program) => with_program(&mut script, program)?,

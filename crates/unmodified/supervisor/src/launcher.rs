@@ -14,7 +14,7 @@ use nix::sys::signal::{SigSet, Signal, raise};
 use nix::unistd::{dup2_stderr, dup2_stdin, dup2_stdout, setpgid};
 use rustix::thread::CapabilitySet;
 use splitbrain_container::{
-    Executable, SERVER_CAPABILITIES, TURN_SECONDS, keep_capabilities, node_command, program_variable,
+    Executable, SERVER_CAPABILITIES, TURN_SECONDS, escape_variable, keep_capabilities, node_command, program_variable,
     restrict_socket_families_of_tracee, unescape_variables,
 };
 use splitbrain_core::wire::assertion::ASSERTION_VARIABLES;
@@ -32,10 +32,15 @@ const NO_BYTECODE_CACHE: (&str, &str) = ("PYTHONDONTWRITEBYTECODE", "1");
 /// With the one CPU that a node has, a stall would hold all goroutines.
 const GO_THREADS: (&str, &str) = ("GOMAXPROCS", "4");
 
+/// The name and the value of an environment variable.
+pub type Variable = (&'static str, String);
+
 /// What a launcher starts. A program may signal its whole process group, so it gets one of its own.
 pub struct TracedCommand<'a> {
     pub profile: Profile,
     pub argv: &'a [String],
+    /// What it gets besides the node's environment.
+    pub variables: &'a [Variable],
     pub streams: [OwnedFd; 3],
     pub directory: Option<PathBuf>,
 }
@@ -44,6 +49,7 @@ impl TracedCommand<'_> {
     pub fn spawn(self) -> io::Result<Pid> {
         let mut command = node_command("/proc/self/exe", 0);
         command.arg("traced").arg(serde_json::to_string(&self.profile)?).arg("--").args(self.argv);
+        command.envs(self.variables.iter().map(|(name, value)| (escape_variable(name), value)));
         if let Some(directory) = &self.directory {
             command.current_dir(directory);
         }
@@ -75,7 +81,7 @@ impl TracedCommand<'_> {
         if let Some(directory) = &self.directory {
             env::set_current_dir(directory)?;
         }
-        exec_traced(self.profile, self.argv)
+        exec_traced(self.profile, self.argv, self.variables)
     }
 }
 
@@ -83,11 +89,12 @@ impl TracedCommand<'_> {
 ///
 /// # Errors
 /// The kernel refuses, or the program cannot be started.
-pub fn exec_traced(profile: Profile, argv: &[String]) -> io::Result<Infallible> {
+pub fn exec_traced(profile: Profile, argv: &[String], variables: &[Variable]) -> io::Result<Infallible> {
     let executable = Executable { words: argv, is_foreign: profile.is_foreign };
     become_tracee(profile)?;
     Err(executable.exec(|command| {
         unescape_variables(command.env_remove(TURN_SECONDS).env_remove(diagnostic_log::INHERITED));
+        command.envs(variables.iter().cloned());
         // Without this variable Python seeds its hashes with `getrandom`, and so from the run's seed.
         command.env_remove("PYTHONHASHSEED");
         let defaults =

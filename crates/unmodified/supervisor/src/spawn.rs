@@ -24,7 +24,7 @@ use crate::captured_output::state::CapturedOutput;
 use crate::clock::Clock;
 use crate::console::ConsoleProgress;
 use crate::ids::{Pid, Tid, VirtualPid};
-use crate::launcher::TracedCommand;
+use crate::launcher::{TracedCommand, Variable};
 use crate::machine::host_entries::state::HostEntries;
 use crate::machine::inodes::Inodes;
 use crate::machine::ipc_ids::IpcIds;
@@ -136,7 +136,7 @@ impl Supervisor {
     pub fn start_program(&mut self, argv: &[String], [stdin, stdout]: [OwnedFd; 2]) -> io::Result<()> {
         let directory = self.network.as_ref().and_then(|network| network.config().working_directory.clone());
         let stderr = io::stderr().as_fd().try_clone_to_owned()?;
-        let pid = self.spawn(argv, [stdin, stdout, stderr], self.program.virtual_pid, directory)?;
+        let pid = self.spawn(argv, &[], [stdin, stdout, stderr], self.program.virtual_pid, directory)?;
         (self.program.pid, self.program.pgid) = (Some(pid), Some(pid));
         Ok(())
     }
@@ -145,6 +145,7 @@ impl Supervisor {
     pub fn spawn(
         &mut self,
         argv: &[String],
+        variables: &[Variable],
         streams: [OwnedFd; 3],
         virtual_pid: VirtualPid,
         directory: Option<RawPath>,
@@ -169,7 +170,7 @@ impl Supervisor {
         };
         let on_host = directory.as_ref().map(|directory| self.path_on_host(directory, LastLink::Follow));
         log::info!(target: SCHEDULER, "process {virtual_pid} starts: {argv:?}");
-        let pid = self.launch(TracedCommand { profile, argv, streams, directory: on_host })?;
+        let pid = self.launch(TracedCommand { profile, argv, variables, streams, directory: on_host })?;
         if let WaitStatus::Exited(..) = waitpid(pid, Some(WaitPidFlag::__WALL | WaitPidFlag::WUNTRACED))? {
             return Err(io::Error::other("the kernel refused ptrace"));
         }

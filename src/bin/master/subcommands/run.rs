@@ -16,7 +16,7 @@ use splitbrain_commands::{
 use splitbrain_console::colour::{has_colours, run_output, standard_error, transcript_sink};
 use splitbrain_console::{prompt, redirect_output_to_terminal};
 use splitbrain_container::{Orphans, follow_parent};
-use splitbrain_core::base::{Span, SystemError, ToolError, Verdict, counted};
+use splitbrain_core::base::{Span, SystemError, ToolError, Verdict, counted, shell_word};
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::{ConnectionCounts, Observer, Sink, TakenSnapshots, TraceHash};
 use splitbrain_core::wire::control::Revision;
@@ -351,6 +351,7 @@ fn recorded(
     }
     let verdict = result.unwrap_or_else(explain);
     let pass = outcome.as_ref().and_then(pass_in_words);
+    let output_files = outcome.as_ref().map(|outcome| outcome.output_files.clone()).unwrap_or_default();
     let finished = FinishedRun { arguments, script, verdict, snapshots, outcome, interruption };
     let verdict = finished.conclude_snapshots(mode).unwrap_or_else(|error| verdict.max(explain(error)));
     // This ends all processes of the run.
@@ -368,7 +369,7 @@ fn recorded(
     if let Some(hash) = &recording.hash {
         tell(format_args!("trace hash: {}", hash.text()));
     }
-    finish_record(recording, arguments, source, verdict, &debug_command);
+    finish_record(recording, arguments, source, verdict, &debug_command, &output_files);
     Ok(verdict)
 }
 
@@ -380,6 +381,7 @@ fn finish_record(
     source: RunSource,
     verdict: Verdict,
     debug_command: &dyn Fn(Option<&Path>) -> Option<String>,
+    output_files: &[String],
 ) {
     let is_worth_repeating = (verdict != Verdict::Passed || arguments.transcript) && !recording.out.is_closed();
     if matches!(source, RunSource::Script { .. }) && is_worth_repeating {
@@ -391,6 +393,11 @@ fn finish_record(
     let directory = if let Ok(Some(record)) = &kept { Some(record.path.as_path()) } else { arguments.out.as_deref() };
     if is_worth_repeating && let Some(line) = debug_command(directory) {
         tell(format_args!("debug: {line}"));
+    }
+    if let Some(directory) = directory {
+        for file in output_files {
+            tell(format_args!("output: cat {}", shell_word(directory.join(file))));
+        }
     }
     match kept {
         Ok(Some(record)) => {

@@ -115,6 +115,12 @@ impl Cluster {
     }
 }
 
+/// Returns the error for `servers=0` where no test can start servers later.
+pub fn no_server_error(place: SourceSpan) -> Diagnostic {
+    Diagnostic::new("the cluster needs at least one server", place)
+        .help("only a script with `drive` may begin with `cluster servers=0 clients=1`, and let its test start servers")
+}
+
 /// Makes the name of a service known to later commands, to its program and to reports.
 fn announce(experiment: &mut Experiment, service: &NamedService) -> Result<(), RunError> {
     Rc::make_mut(&mut experiment.server_names).insert(service.name.clone(), service.servers());
@@ -176,7 +182,7 @@ impl Command for Cluster {
                       its leadership with a majority, and then reads from its own store. Under raft, `prevote=off` \
                       disables the pre-vote, so a server increments its term without first checking that it could win \
                       the election. Multi-paxos ignores `prevote`. If the servers run your own program, the command \
-                      waits up to TIME for them to become ready.\n\n\
+                      waits up to TIME for them to become ready. In a script with `drive`, N may be 0.\n\n\
                       TIMEOUT (10ms to 10min) is the servers' election timeout, and the time after which clients retry. \
                       The default is six times the largest delay anywhere in the script, and at least 300ms, so a slow \
                       leader is never replaced. With `timeout`, no delay affects the lines before it. Only built-in \
@@ -228,15 +234,21 @@ impl Command for Cluster {
                 "`timeout` reaches only servers that use the node protocol; remove it, and configure your program";
             experiment.report_gap(Gap::new(GapKind::NoEffect, Impact::Undecided, message))?;
         }
-        for (client, &server) in clients.into_iter().zip(servers.iter().cycle()) {
+        let mut next_servers = servers.iter().cycle();
+        for client in clients {
             experiment.start(client)?;
-            experiment.join(client, server)?;
+            if let Some(&server) = next_servers.next() {
+                experiment.join(client, server)?;
+            }
             await_consoles(experiment)?;
         }
         Ok(())
     }
 
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
+        if self.servers == 0 && (self.service.is_some() || self.client_numbers().is_empty()) {
+            return Some(no_server_error(place));
+        }
         if self.service.is_some() {
             return self.service_error(place);
         }
@@ -260,6 +272,7 @@ impl Command for Cluster {
     fn facts(&self) -> CommandFacts<'_> {
         CommandFacts {
             service: self.named_service(),
+            starts_no_server: self.servers == 0,
             seed: self.seed,
             protocols: self.protocols.as_deref().unwrap_or_default(),
             leader_use: (self.reads.is_some() || self.prevote.is_some()).then_some(LeaderUse::ClusterOptions),

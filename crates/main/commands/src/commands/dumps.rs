@@ -8,7 +8,7 @@ use crate::command::Statement;
 use crate::commands::programs::{SHORTEN_OUTPUT, await_end, report_failure, start_at};
 use crate::inspection::Inspected;
 use crate::state::{CommandEnd, CommandSpec, EndedCommand, Experiment, StartedCommands};
-use splitbrain_orchestrator::{ErrorStream, RunError};
+use splitbrain_orchestrator::{CommandKind, RunError};
 
 /// The lines that the command has printed at one server.
 type Dump = Inspected<Vec<String>>;
@@ -21,7 +21,7 @@ pub fn dump_all(
     servers: &[NodeName],
     words: &[String],
 ) -> Result<Vec<(NodeName, Dump)>, RunError> {
-    let spec = CommandSpec { words, errors: ErrorStream::Apart, limit: limits::COMMAND };
+    let spec = CommandSpec { words, kind: CommandKind::Query, limit: limits::COMMAND };
     let mut dumps = Vec::new();
     let mut tickets = Vec::new();
     for &server in servers {

@@ -72,6 +72,14 @@ pub fn check_fault_periods(statements: &[Statement]) -> Vec<Diagnostic> {
     for statement in statements {
         let error = |text: &str| Diagnostic::new(text, statement.place);
         match (statement.action.facts().fault_mark, open) {
+            (None, Some(_)) if statement.action.facts().takes_orders => {
+                takes_time = true;
+                errors.push(
+                    error("`drive` is not allowed in a fault period")
+                        .label("the test orders its own faults")
+                        .help("move it out of the period, or run the test with `async NAME = exec ...`"),
+                );
+            }
             (None, _) => takes_time |= matches!(statement.command.phase, Phase::Operation | Phase::TakesTime),
             (Some(FaultMark::For(_)), None) => {}
             (Some(FaultMark::Begin), None) => {

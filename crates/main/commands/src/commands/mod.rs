@@ -11,6 +11,7 @@ mod consoles;
 mod crashes;
 mod delays;
 mod disks;
+mod drive;
 mod dumps;
 pub(super) mod expectations;
 pub(super) mod expected_results;

@@ -19,7 +19,7 @@ use crate::roles::{resolve_option, resolve_targets};
 use crate::state::{
     BufferedOutput, CheckOutcome, CommandEnd, CommandSpec, CommandTicket, EndedCommand, Experiment, StartedCommands,
 };
-use splitbrain_orchestrator::{ErrorStream, RequestKinds, RunError, ServerProgram, SimulatedCluster};
+use splitbrain_orchestrator::{CommandKind, RequestKinds, RunError, ServerProgram, SimulatedCluster};
 
 /// The remedy for a command that prints too much.
 pub const SHORTEN_OUTPUT: &str = "filter the output in the command, for example with `grep` or `sha256sum`";
@@ -70,7 +70,7 @@ impl Exec {
     /// Starts the command at all nodes, at one instant.
     pub fn start(&self, experiment: &mut Experiment, statement: &Statement) -> Result<StartedCommands, RunError> {
         let limit = self.time.unwrap_or(limits::COMMAND);
-        let spec = CommandSpec { words: &self.command, errors: ErrorStream::Joined, limit };
+        let spec = CommandSpec { words: &self.command, kind: CommandKind::Plain, limit };
         let mut tickets = Vec::new();
         for node in resolve_targets(experiment, statement, &self.nodes, SimulatedCluster::is_alive)? {
             if let Some(ticket) = start_at(experiment, node, spec)? {
@@ -116,8 +116,10 @@ pub fn report_failure(
     let failure = match ended.end {
         CommandEnd::Exited(0) if started.is_load => return Ok(()),
         CommandEnd::Exited(0) => return experiment.conclude("exec", CheckOutcome::held_for(1, "exit code")),
-        CommandEnd::Exited(code) => CommandFailure::ExecFailed(command, node, code, last_output(&ended.output)),
-        CommandEnd::TimedOut(limit) => CommandFailure::ExecTimedOut(command, node, limit, last_output(&ended.output)),
+        CommandEnd::Exited(code) => CommandFailure::ExecFailed(command, node, code, last_output(&ended.tail.text)),
+        CommandEnd::TimedOut(limit) => {
+            CommandFailure::ExecTimedOut(command, node, limit, last_output(&ended.tail.text))
+        }
         CommandEnd::NodeDied => CommandFailure::ExecNodeDied(command, node),
     };
     experiment.note_failure();
@@ -134,10 +136,13 @@ pub fn report_failure(
         warn_of_excused_load(experiment, &failure, started.source.0)?;
     }
     if is_excused {
-        experiment.fail_as_expected(|| failure.frozen())
-    } else {
-        experiment.conclude("exec", failure.into())
+        return experiment.fail_as_expected(|| failure.frozen());
     }
+    experiment.conclude("exec", failure.into())?;
+    if ended.is_truncated && !experiment.expects_failure() {
+        experiment.print_tail(node, &started.command, &ended.tail);
+    }
+    Ok(())
 }
 
 /// A fault excuses a failure of load, but later checks may then have nothing to examine.
@@ -265,7 +270,7 @@ pub fn detect_leader(experiment: &mut Experiment) -> Result<(), RunError> {
         if !experiment.cluster.runs_program(server) || experiment.cluster.is_paused(server) {
             continue;
         }
-        let spec = CommandSpec { words: &command, errors: ErrorStream::Joined, limit: limits::COMMAND };
+        let spec = CommandSpec { words: &command, kind: CommandKind::Plain, limit: limits::COMMAND };
         let ended = run_at(experiment, server, spec)?;
         if ended.as_ref().is_some_and(EndedCommand::was_not_found) {
             experiment.report_gap(not_found(&command.join(" "), Impact::Undecided))?;

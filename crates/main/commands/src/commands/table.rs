@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock};
 use splitbrain_script::{Arguments, CommandInfo, Entry, LineTyping, Table, Topic};
 
 use super::{
-    clients, clusters, concurrency, connections, consensus, consoles, crashes, delays, disks, expectations,
+    clients, clusters, concurrency, connections, consensus, consoles, crashes, delays, disks, drive, expectations,
     expected_results, fault_periods, links, load, messages, networks, operations, partitions, pauses, programs, resets,
     run, server_names, servers, services, settings, snapshots, stabilization, stalls, stops, time, verification,
     workloads,
@@ -29,6 +29,7 @@ pub static TABLE: LazyLock<Table<Arc<dyn Command>>> = LazyLock::new(|| {
         entry::<servers::Restart>(Topic::Servers),
         entry::<consoles::TypeLine>(Topic::Clients),
         entry::<programs::Exec>(Topic::Clients),
+        entry::<drive::Drive>(Topic::Clients),
         entry::<programs::PrintLog>(Topic::State),
         entry::<programs::FindLeader>(Topic::Start),
         entry::<pauses::Pause>(Topic::Servers),

@@ -64,6 +64,9 @@ pub struct ScriptOutcome {
     /// How many commands have failed because of a crash at a call.
     #[serde(skip)]
     pub failures_excused_by_crash: u64,
+    /// The files in the run directory with output of which the user has seen only the end.
+    #[serde(skip)]
+    pub output_files: Vec<String>,
 }
 
 impl ScriptOutcome {
@@ -96,6 +99,7 @@ impl Runner {
             findings: self.experiment.reports.findings.clone(),
             stopped,
             stop_log: Vec::new(),
+            output_files: Vec::new(),
             stop_reason: result.as_ref().err().map(RunError::stop_reason),
             unanswered: None,
             unjudged_promise: None,

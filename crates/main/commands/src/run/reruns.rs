@@ -33,11 +33,20 @@ impl Runner {
         argument: &A,
         change: fn(&mut Experiment, &A),
     ) {
-        change(&mut self.experiment, argument);
+        self.configure_runner(argument, move |runner, argument| change(&mut runner.experiment, argument));
+    }
+
+    /// Like [`configure`](Self::configure), for a change that goes beyond the experiment.
+    pub(super) fn configure_runner<A: ToOwned<Owned: 'static> + ?Sized + 'static>(
+        &mut self,
+        argument: &A,
+        change: impl Fn(&mut Self, &A) + 'static,
+    ) {
+        change(self, argument);
         if let Some(calls) = &mut self.calls {
             let argument = argument.to_owned();
             calls.push(Box::new(move |runner| {
-                change(&mut runner.experiment, Borrow::borrow(&argument));
+                change(runner, Borrow::borrow(&argument));
                 Ok(())
             }));
         }
@@ -74,6 +83,7 @@ impl Runner {
             let cluster = cluster.into_next_attempt(self.seed.unwrap_or(DEFAULT_SEED));
             self.experiment = Experiment::new(cluster, settings, new_gaps);
             self.has_checked_majority = false;
+            self.order_parser = None;
             result = self.replay(&calls).and_then(|()| call(self));
         }
         self.calls = Some(calls);

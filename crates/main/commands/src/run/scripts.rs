@@ -49,38 +49,41 @@ fn run_configured(
     configure: impl FnOnce(&mut Runner),
 ) -> ScriptOutcome {
     let err = options.err.clone();
-    let on_finding = options.on_finding;
     let mut runner = Runner::new(options, &script.source_name);
     configure(&mut runner);
     for observer in observers {
         runner.add_observer(observer);
     }
-    run_to_end(runner, script, on_finding, &err)
+    run_to_end(runner, script, &err)
 }
 
-fn run_to_end(mut runner: Runner, script: &Script, on_finding: OnFinding, err: &Sink) -> ScriptOutcome {
+fn run_to_end(mut runner: Runner, script: &Script, err: &Sink) -> ScriptOutcome {
     let _run = runner.cluster().interruption.waits().begin_run();
     let result = runner.with_reruns(|runner| {
         runner.prepare(&script.statements);
-        runner.run_all(script, on_finding)?;
+        runner.run_all(script)?;
         runner.end()
     });
     // As in `master < script | head`, a closed pipe needs no message.
     let has_reader_left = matches!(&result, Err(RunError::System(error)) if error.is_closed_output());
-    let outcome = runner.outcome(&result);
+    let mut outcome = runner.outcome(&result);
     if !has_reader_left && let Some(reason) = outcome.stopped.as_ref() {
         // An error is ignored here: if standard error is closed, nobody can be told.
         let _ = err.line(format_args!("error: {reason}"));
     }
     if let Err(error) = &result {
+        if !has_reader_left {
+            runner.experiment.print_unfinished_output();
+        }
         runner.print_stacks(error);
     }
+    outcome.output_files = std::mem::take(&mut runner.experiment.reports.output_files);
     outcome
 }
 
 impl Runner {
     /// Executes all commands. With [`OnFinding::SkipRest`] it stops after the first finding.
-    fn run_all(&mut self, script: &Script, on_finding: OnFinding) -> Result<(), RunError> {
+    fn run_all(&mut self, script: &Script) -> Result<(), RunError> {
         let statements = &script.statements;
         self.report_gaps(script.warnings.gaps())?;
         if statements.is_empty() {
@@ -94,7 +97,7 @@ impl Runner {
             }
             let next = statements.get(index + 1);
             self.run_followed_by(statement, next)?;
-            if on_finding == OnFinding::SkipRest
+            if self.on_finding == OnFinding::SkipRest
                 && self.has_findings()
                 && let Some(next) = next
             {

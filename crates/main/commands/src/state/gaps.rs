@@ -172,6 +172,9 @@ impl Experiment {
         let is_undecided = matches!(warning, RunWarning::Undecided(..));
         let impact = if is_undecided { Impact::Undecided } else { Impact::Warning };
         self.gaps.add(&Gap::new(warning.gap_kind(), impact, message.clone()).at(line));
+        if !is_undecided {
+            self.reports.respond(format_args!("warning: {display}"));
+        }
         let is_printed = self.count_message(line, &message);
         self.cluster.record(ScriptEvent::Warning { line, warning, display, details, is_undecided })?;
         if is_printed {

@@ -3,13 +3,17 @@
 //! Whoever starts one gets a [`CommandTicket`], and takes the result with it later.
 
 use std::collections::BTreeMap;
+use std::io;
 
 use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
+use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::trace::{Event, NodeEvent};
 use splitbrain_core::wire::supervisor::{NOT_STARTED, SupervisorOrder};
-use splitbrain_logs::{has_startup_error, has_validity_error};
+use splitbrain_logs::{has_cached_go_test, has_startup_error, has_validity_error};
 
-use splitbrain_orchestrator::{CommandResult, ErrorStream, NodeCommand, RunError, SimulatedCluster};
+use splitbrain_orchestrator::{
+    CommandKind, CommandResult, LiveOutput, NodeCommand, OutputTail, RunError, SimulatedCluster,
+};
 
 /// Identifies a command that was started at a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -48,6 +52,7 @@ pub struct EndedCommand {
     pub errors: String,
     /// Whether `output` lacks its end.
     pub is_truncated: bool,
+    pub tail: OutputTail,
     /// Whether it may fail, because a server was down after a crash at a call while it ran.
     pub has_met_early_crash: bool,
     /// Whether a fault period had had a fault when it ended.
@@ -73,7 +78,7 @@ impl EndedCommand {
 pub struct CommandSpec<'a> {
     /// The program and its arguments, in which placeholders such as `{name}` stand for properties of the node.
     pub words: &'a [String],
-    pub errors: ErrorStream,
+    pub kind: CommandKind,
     /// How long it may take.
     pub limit: Span,
 }
@@ -98,6 +103,7 @@ pub struct NodeCommands {
 struct RunningCommand {
     node: NodeName,
     incarnation: Incarnation,
+    text: String,
     command: NodeCommand,
     limit: Span,
     deadline: Time,
@@ -110,7 +116,7 @@ impl NodeCommands {
         &mut self,
         cluster: &mut SimulatedCluster,
         node: NodeName,
-        CommandSpec { words, errors, limit }: CommandSpec<'_>,
+        CommandSpec { words, kind, limit }: CommandSpec<'_>,
     ) -> Result<Option<CommandTicket>, RunError> {
         // Placeholders stay in the record, because `{data}` is another directory in each run.
         let text = words.join(" ");
@@ -119,7 +125,7 @@ impl NodeCommands {
         if cluster.capabilities(node).network {
             cluster.record(Event::Node(node, NodeEvent::CommandStarted { number, text: &text }))?;
         }
-        let Some(command) = cluster.start_command(node, &words, errors)? else { return Ok(None) };
+        let Some(command) = cluster.start_command(node, &words, kind)? else { return Ok(None) };
         self.started = number;
         let ticket = CommandTicket(self.started);
         if let NodeCommand::Supervised(id, ..) = command {
@@ -128,7 +134,7 @@ impl NodeCommands {
         // The command may have ended its node in the first step.
         let incarnation = cluster.incarnation(node).unwrap_or(Incarnation(0));
         let deadline = cluster.present() + limit;
-        let running = RunningCommand { node, incarnation, command, limit, deadline, has_met_early_crash: false };
+        let running = RunningCommand { node, incarnation, text, command, limit, deadline, has_met_early_crash: false };
         self.running.insert(ticket, running);
         Ok(Some(ticket))
     }
@@ -136,6 +142,40 @@ impl NodeCommands {
     /// Returns when the next command is to be ended because it takes too long.
     pub fn next_deadline(&self) -> Option<Time> {
         self.running.values().map(|running| running.deadline).min()
+    }
+
+    /// Returns when a command times out, or `None` if it has ended.
+    pub fn deadline_of(&self, ticket: CommandTicket) -> Option<Time> {
+        Some(self.running.get(&ticket)?.deadline)
+    }
+
+    /// Opens the output of a command that has just been started.
+    pub fn live_output(&self, ticket: CommandTicket) -> io::Result<LiveOutput> {
+        LiveOutput::of(&self.running[&ticket].command)
+    }
+
+    /// Returns the node, the text and the last output of each running command that has printed something, newest first.
+    pub fn unfinished_output(&mut self) -> Vec<(NodeName, String, OutputTail)> {
+        let mut outputs = Vec::new();
+        for running in self.running.values_mut().rev() {
+            // The run stops for another reason, which an error here must not hide.
+            if let Ok(tail) = running.command.tail()
+                && !tail.text.trim().is_empty()
+            {
+                outputs.push((running.node, running.text.clone(), tail));
+            }
+        }
+        outputs
+    }
+
+    /// Kills a command, and discards its result.
+    pub fn abort(&mut self, cluster: &mut SimulatedCluster, ticket: CommandTicket) -> Result<(), RunError> {
+        if let Some(running) = self.running.get_mut(&ticket) {
+            running.deadline = cluster.present();
+        }
+        self.update(cluster)?;
+        self.ended.remove(&ticket);
+        Ok(())
     }
 
     /// Notes which commands have ended, and ends those that take too long. Returns whether there were any.
@@ -170,17 +210,23 @@ impl NodeCommands {
         ticket: CommandTicket,
         end: Option<CommandEnd>,
     ) -> Result<(), RunError> {
-        let RunningCommand { node, command, has_met_early_crash, .. } = self.running.remove(&ticket).expect("it ran");
+        let RunningCommand { node, mut command, has_met_early_crash, .. } =
+            self.running.remove(&ticket).expect("it ran");
+        let tail = command.tail()?;
         let result = cluster.result_of_command(node, command)?;
         // A command without an exit code was killed from outside of the run.
         let end = end.unwrap_or(CommandEnd::Exited(result.code.unwrap_or(1)));
         let code = if let CommandEnd::Exited(code) = end { Some(code) } else { None };
         let output = &(result.output.clone() + &result.errors);
+        if has_cached_go_test(output) || has_cached_go_test(&tail.text) {
+            let message = "`go test` printed a cached result, and did not run those tests; give it `-count=1`";
+            cluster.unreported_gaps.push(Gap::new(GapKind::NoEvidence, Impact::Undecided, message));
+        }
         cluster.conduct.sanitizers.scan_command(node, output);
         cluster.record(Event::Node(node, NodeEvent::CommandEnded { number: ticket.0, code, output }))?;
         let CommandResult { output, errors, is_truncated, .. } = result;
         let follows_fault = self.may_excuse_load;
-        let ended = EndedCommand { end, output, errors, is_truncated, has_met_early_crash, follows_fault };
+        let ended = EndedCommand { end, output, errors, is_truncated, tail, has_met_early_crash, follows_fault };
         self.ended.insert(ticket, (node, ended));
         Ok(())
     }

@@ -11,6 +11,7 @@ use splitbrain_core::base::{NodeName, limits};
 use splitbrain_core::ledger::BlockRecord;
 use splitbrain_core::ledger::chain::verify;
 use splitbrain_core::trace::{FailureKind, Problem, ScriptEvent};
+use splitbrain_core::wire::drive::{DriveResponse, DriveStatus};
 use splitbrain_core::wire::{Completion, printed};
 use splitbrain_core::wording::{CommandFailure, RunWarning, identifier_of};
 use splitbrain_script::Phase;
@@ -51,6 +52,25 @@ pub struct Reports {
     pub unanswered: Vec<usize>,
     /// Whether a command has checked the answers of clients.
     pub has_checked_responses: bool,
+    /// What a test gets back, while its orders run. An observer could not collect this, because reruns mute the trace.
+    pub response: Option<DriveResponse>,
+    /// The files in the run directory with output of which the user has seen only the end.
+    pub output_files: Vec<String>,
+}
+
+impl Reports {
+    pub(super) fn respond(&mut self, text: impl fmt::Display) {
+        if let Some(response) = &mut self.response {
+            response.lines.push(text.to_string());
+        }
+    }
+
+    pub(super) fn respond_with_failure(&mut self, text: impl fmt::Display) {
+        self.respond(text);
+        if let Some(response) = &mut self.response {
+            response.status = DriveStatus::Conflict;
+        }
+    }
 }
 
 /// One piece of output.
@@ -237,7 +257,12 @@ impl Experiment {
                 buffer.push(BufferedOutput::Output(output));
                 Ok(())
             }
-            None => self.cluster.record(output.event()),
+            None => {
+                if let CommandOutput::Printed(text) | CommandOutput::Snapshot { text, .. } = &output {
+                    self.reports.respond(text.trim_end_matches('\n'));
+                }
+                self.cluster.record(output.event())
+            }
         }
     }
 
@@ -304,6 +329,8 @@ impl Experiment {
             CommandFailure::ExecFailed(..)
                 | CommandFailure::ExecTimedOut(..)
                 | CommandFailure::ExecNodeDied(..)
+                | CommandFailure::InvalidOrder(_)
+                | CommandFailure::TestPaused(_)
                 | CommandFailure::UnexpectedExit(..)
                 | CommandFailure::ExitAfterInput(..)
                 | CommandFailure::CrashDuringShutdown(..)
@@ -370,6 +397,7 @@ impl Experiment {
             evidence,
             summary,
         };
+        self.reports.respond_with_failure(format_args!("failed: {finding}"));
         self.reports.findings.push(finding);
         let is_printed = self.count_message(line, text);
         self.cluster.record(ScriptEvent::Finding { line, text, kind: &kind, problems: shown })?;

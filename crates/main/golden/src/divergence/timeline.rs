@@ -118,7 +118,7 @@ pub(super) fn log_length_at(record: &Path, node: NodeName, moment: &Position) ->
 pub(super) fn start_of_command(record: &Path, node: NodeName, number: u64) -> Result<Option<Position>, TraceError> {
     let starts_it = |line: &RawValue| {
         let line: serde_json::Value = serde_json::from_str(line.get()).unwrap_or_default();
-        line["body"]["type"] == "execute" && line["body"]["number"] == number
+        matches!(line["body"]["type"].as_str(), Some("execute" | "drive")) && line["body"]["number"] == number
     };
     let mut is_found = false;
     let position = scan(record, |_, head| {

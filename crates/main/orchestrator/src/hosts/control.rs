@@ -14,7 +14,7 @@ use splitbrain_core::wire::program_disk::{DiskLoss, DiskOrder};
 use splitbrain_protocols::node::{NodeOutput, StepInput};
 
 use crate::hosts::mailbox::SupervisorMailbox;
-use crate::hosts::networked::{ErrorStream, NodeCommand, ProgramEnd, ReadinessProbe};
+use crate::hosts::networked::{CommandKind, NodeCommand, ProgramEnd, ReadinessProbe};
 use crate::protocol_error::ProtocolError;
 
 /// A process that works in steps of virtual time, with or without a supervisor.
@@ -126,7 +126,7 @@ pub trait NetworkDevice {
     ///
     /// # Errors
     /// The process cannot be started.
-    fn start_command(&self, words: &[String], errors: ErrorStream) -> Result<NodeCommand, SystemError>;
+    fn start_command(&self, number: u64, words: &[String], kind: CommandKind) -> Result<NodeCommand, SystemError>;
 
     /// Sends a signal to all processes of the program's group.
     fn signal_program(&self, signal: Signal);

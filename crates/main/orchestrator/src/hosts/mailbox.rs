@@ -1,8 +1,9 @@
 //! What the cluster and a supervisor exchange besides the lines of steps.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
 
+use splitbrain_core::wire::drive::DriveRequest;
 use splitbrain_core::wire::ports::PortChange;
 use splitbrain_core::wire::program_disk::DiskCall;
 use splitbrain_core::wire::supervisor::{BacklogMessage, ConsoleStatus, Observation, SupervisorEvent};
@@ -28,6 +29,8 @@ pub struct SupervisorMailbox {
     pub(crate) own_ports: Vec<PortChange>,
     pub(crate) program_end: Option<ProgramEnd>,
     pub(crate) console_status: ConsoleStatus,
+    /// The requests of a test under `drive` that wait for their turns.
+    pub(crate) drive_requests: VecDeque<DriveRequest>,
     /// The directory for the output of commands.
     pub output_directory: PathBuf,
     /// The commands that have not exited, by their numbers.
@@ -57,6 +60,7 @@ impl SupervisorMailbox {
             }
             SupervisorEvent::PortsChanged(changes) => self.own_ports.extend(changes),
             SupervisorEvent::Console(status) => self.console_status = status,
+            SupervisorEvent::DriveRequest(request) => self.drive_requests.push_back(request),
             // The host takes these.
             SupervisorEvent::DiskCall(_)
             | SupervisorEvent::DiskLoss(_)

@@ -33,7 +33,8 @@ pub use memory::InMemory;
 #[cfg(test)]
 pub use memory::MemoryHost;
 pub use networked::{
-    CommandResult, ErrorStream, NodeCommand, Ports, ProgramEnd, ReadinessProbe, ReadinessSigns, Startup, how_it_died,
+    CommandKind, CommandResult, LiveOutput, NodeCommand, OutputTail, Ports, ProgramEnd, ReadinessProbe, ReadinessSigns,
+    Startup, how_it_died,
 };
 pub use output_pipe::OutputPipe;
 pub use placeholders::{Servers, fill_in_with_network, is_service_list};

@@ -2,10 +2,11 @@
 
 use splitbrain_core::base::NodeName;
 use splitbrain_core::machine::{AnyInput, Payload};
+use splitbrain_core::wire::drive::DriveRequest;
 use splitbrain_core::wire::supervisor::SupervisorOrder;
 use splitbrain_protocols::node::StepInput;
 
-use crate::hosts::{CommandResult, ErrorStream, NodeCommand};
+use crate::hosts::{CommandKind, CommandResult, NodeCommand};
 use crate::run_error::RunError;
 use crate::simulation::state::SimulatedCluster;
 
@@ -18,7 +19,7 @@ impl SimulatedCluster {
         &mut self,
         name: NodeName,
         words: &[String],
-        errors: ErrorStream,
+        kind: CommandKind,
     ) -> Result<Option<NodeCommand>, RunError> {
         self.spawner.before_command(words);
         self.note_command_start(name)?;
@@ -28,14 +29,36 @@ impl SimulatedCluster {
         {
             let command = supervisor.expect_command(number);
             self.numbers.control = number;
-            let errors_apart = errors == ErrorStream::Apart;
-            let order = SupervisorOrder::Execute { number, words: words.to_vec(), errors_apart };
+            let words = words.to_vec();
+            let order = match kind {
+                CommandKind::Plain => SupervisorOrder::Execute { number, words, errors_apart: false },
+                CommandKind::Query => SupervisorOrder::Execute { number, words, errors_apart: true },
+                CommandKind::Driver => SupervisorOrder::Drive { number, words },
+            };
             self.order(name, &order)?;
             return Ok(Some(command));
         }
         self.guess_signal_of_command(name, words);
         let Some(device) = self.node(name).device() else { return Ok(None) };
-        Ok(Some(device.start_command(words, errors)?))
+        let command = device.start_command(number, words, kind)?;
+        self.numbers.control = number;
+        Ok(Some(command))
+    }
+
+    /// Takes the oldest request of the test that `drive` runs on a node.
+    pub fn take_drive_request(&mut self, name: NodeName) -> Option<DriveRequest> {
+        self.node(name).supervisor()?.drive_requests.pop_front()
+    }
+
+    /// Closes the endpoint of that test. Returns the requests that have not been taken.
+    ///
+    /// # Errors
+    /// If the run cannot continue.
+    pub fn close_endpoint(&mut self, name: NodeName) -> Result<Vec<DriveRequest>, RunError> {
+        if self.is_alive(name) && self.capabilities(name).network {
+            self.order(name, &SupervisorOrder::CloseEndpoint)?;
+        }
+        Ok(std::iter::from_fn(|| self.take_drive_request(name)).collect())
     }
 
     /// Returns the result of a command that has run at a node. What it has left in the background continues, and writes

@@ -35,7 +35,7 @@ impl Processes {
         let data = self.data_of(name);
         create_directory(&data)?;
         self.before_command(program.words_of(name.kind));
-        let commands = self.create_output_directory(name)?;
+        let commands = self.create_output_directory(launcher)?;
         let fill_in = |word: &String| self.hosts.fill_in_at_start(word, name, &data);
         let mut variables = vec![(DATA_FOLDER.to_owned(), data.display().to_string())];
         let mut network = NetworkConfig {
@@ -84,11 +84,14 @@ impl Processes {
         Ok(Box::new(host))
     }
 
-    /// Creates an empty directory for the output of commands, and returns its absolute path.
-    fn create_output_directory(&self, name: NodeName) -> Result<PathBuf, SystemError> {
-        let directory = self.directory_of(name).join("commands");
-        // An error is ignored: the commands of the last incarnation are over, so nobody reads their output.
-        let _ = remove_tree(&directory);
+    /// Creates the directory for the output of commands, and returns its absolute path. It outlasts restarts, because a
+    /// failure may have named one of its files.
+    fn create_output_directory(&self, launcher: &Launcher) -> Result<PathBuf, SystemError> {
+        let directory = self.directory_of(launcher.name).join("commands");
+        if launcher.beginning.incarnation.0 == 0 {
+            // An error is ignored: the directory exists only after an earlier run.
+            let _ = remove_tree(&directory);
+        }
         create_directory(&directory)?;
         Ok(absolute(&directory))
     }

@@ -16,8 +16,9 @@ use splitbrain_core::base::SystemError;
 use splitbrain_core::late_output::LateOutput;
 use splitbrain_core::machine::{Packet, Payload};
 use splitbrain_core::wire::envelope::StepHeader;
+use splitbrain_core::wire::supervisor::output_files;
 use splitbrain_orchestrator::{
-    ErrorStream, Host, HostedProcess, NetworkDevice, NodeCommand, Ports, ProgramEnd, ProgramOutput, ProtocolError,
+    CommandKind, Host, HostedProcess, NetworkDevice, NodeCommand, Ports, ProgramEnd, ProgramOutput, ProtocolError,
     ReadinessProbe, ReadinessSigns, Runtime, Startup, WallClockProgram,
 };
 use splitbrain_os::diagnostic_log;
@@ -86,19 +87,23 @@ impl NetworkDevice for DeviceHost {
         segment_packet(packet)
     }
 
-    fn start_command(&self, words: &[String], errors: ErrorStream) -> Result<NodeCommand, SystemError> {
+    fn start_command(&self, number: u64, words: &[String], kind: CommandKind) -> Result<NodeCommand, SystemError> {
         let start = || {
             let mut files = Vec::new();
             let mut pipes = Vec::new();
-            let mut capture = || {
-                let file = tempfile::tempfile()?;
+            let directory = self.pipes.log.path.with_file_name("commands");
+            fs::create_dir_all(&directory)?;
+            let mut capture = |name| {
+                // Renaming follows no link that a program may have put there.
+                let file = tempfile::NamedTempFile::new_in(&directory)?.persist(directory.join(name))?;
                 let (pipe, writer) = output_pipe(file.try_clone()?)?;
                 files.push(file);
                 pipes.push(pipe);
                 io::Result::Ok(writer)
             };
-            let stdout = capture()?;
-            let stderr = if errors == ErrorStream::Apart { capture()? } else { stdout.try_clone()? };
+            let [stdout_name, stderr_name] = output_files(number);
+            let stdout = capture(stdout_name)?;
+            let stderr = if kind == CommandKind::Query { capture(stderr_name)? } else { stdout.try_clone()? };
             let mut command = node_command(&self.executable, std::process::id());
             for variable in diagnostic_log::VARIABLES {
                 command.env_remove(variable);
@@ -106,7 +111,7 @@ impl NetworkDevice for DeviceHost {
             command.arg("within").arg(self.network.first_pid.to_string());
             command.arg(std::env::current_dir()?).arg("--").args(words);
             command.process_group(0).stdin(Stdio::null()).stdout(stdout).stderr(stderr);
-            io::Result::Ok(NodeCommand::Process { child: command.spawn()?, files, pipes })
+            io::Result::Ok(NodeCommand::Process { number, child: command.spawn()?, files, pipes })
         };
         start().map_err(SystemError::while_trying(|| format!("run `{}`", words.join(" "))))
     }

@@ -26,7 +26,7 @@ parameter_kinds! {
     };
     /// The number of servers that this command joins. They are numbered from 1, and from here on servers and clients
     /// are numbered separately.
-    NewServers: u32, Word => |reader, _, word| reader.new_nodes(NodeKind::Server, 1..=limits::CLUSTER_SERVERS, word);
+    NewServers: u32, Word => |reader, _, word| reader.new_nodes(NodeKind::Server, 0..=limits::CLUSTER_SERVERS, word);
     /// The numbers of the servers that this command joins with the names of Maelstrom: `5` stands for n0 to n4, and
     /// `n1..n5` for n1 to n5.
     NewNodes: Range<u32>, Word => |reader, _, word| match parse_node_range(word.text) {

@@ -152,5 +152,8 @@ fn misplaced_directive(TypedCommand { line, name, .. }: &TypedCommand<'_>) -> Op
     };
     let at_prompt = "`param`, `repeat` and `include` work only in scripts; run one with `master SCRIPT`";
     let error = Diagnostic::new(message, line.place(name.range.clone()));
+    if line.is_order() {
+        return Some(error.help("`param`, `repeat` and `include` work only in scripts; use the test's own language"));
+    }
     Some(error.help(if line.is_at_prompt() { at_prompt } else { &help }))
 }

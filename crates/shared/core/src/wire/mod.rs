@@ -8,6 +8,7 @@
 pub mod assertion;
 pub mod control;
 pub mod disk;
+pub mod drive;
 pub mod envelope;
 pub mod error;
 pub mod json;

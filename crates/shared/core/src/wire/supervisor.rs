@@ -14,6 +14,7 @@ use crate::base::Span;
 use crate::fault::Stall;
 use crate::gap::Gap;
 use crate::wire::assertion::{AssertionOutput, AssertionReport};
+use crate::wire::drive::{DriveRequest, DriveResponse};
 use crate::wire::json::write_json;
 use crate::wire::loops::FoundLoop;
 use crate::wire::ports::{LastPacket, PortChange};
@@ -57,6 +58,22 @@ pub enum SupervisorOrder {
         /// Whether its stderr goes to a separate file.
         errors_apart: bool,
     },
+    /// Open an HTTP endpoint, and run a command that gets its URL.
+    Drive {
+        /// As in `Execute`.
+        number: u64,
+        /// The command line.
+        words: Vec<String>,
+    },
+    /// Respond to a request of that command.
+    Respond {
+        /// The connection of the request.
+        connection: u64,
+        /// What to send.
+        response: DriveResponse,
+    },
+    /// Close the endpoint, and report its last requests.
+    CloseEndpoint,
     /// Kill a command that has timed out.
     #[serde(rename = "end")]
     KillCommand {
@@ -108,6 +125,8 @@ pub enum SupervisorEvent {
         /// is repeated.
         crash_signal: Option<i32>,
     },
+    /// The endpoint of `drive` has received a request.
+    DriveRequest(DriveRequest),
     /// The program cannot continue on this host. The text has the cause and the remedy.
     HostRefused(String),
     /// The set of listening TCP sockets has changed.

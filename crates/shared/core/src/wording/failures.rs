@@ -91,6 +91,15 @@ two_texts! {
         ExecNodeDied(command: String, node: NodeName) =>
             frozen("`{command}` at {node} ended when {node} died")
             message("`{command}` on {node} was terminated because {node} died"),
+        InvalidOrder(why: String) =>
+            frozen("the test sent an invalid order")
+            message("the test sent an invalid order: {}", why.trim_start_matches("error: ")),
+        TestPaused(node: NodeName) =>
+            frozen("the test cannot continue, because its node {node} is paused")
+            message(
+                "the test cannot continue, because its node {node} is paused; run it on a client, or send `pause`, \
+                 `wait` and `resume` in one request"
+            ),
 
         // Workloads.
         NoServers =>

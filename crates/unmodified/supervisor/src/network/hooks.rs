@@ -21,13 +21,15 @@ use crate::action::Handled;
 use crate::action::SyscallAction::Return;
 use crate::descriptors::{Descriptor, FileKind};
 use crate::ids::{Pid, Tid};
+use crate::launcher::Variable;
 use crate::lockstep::Output;
 use crate::machine::virtual_files::Content;
 use crate::network::adapters::AdapterRequest;
 use crate::network::commands::EndedCommand;
 use crate::network::control::Reaction;
+use crate::network::endpoint::Endpoint;
 use crate::network::socket_table::{SocketLister, UnixSocketRow, shows_unix_sockets};
-use crate::network::{hop_of, is_script_command, kind_of};
+use crate::network::{hop_of, is_script_command, kind_of, test_variables};
 use crate::state::{ExitReason, Supervisor};
 use crate::syscalls::unix_sockets::listed_name;
 use crate::tracing::Signal;
@@ -121,7 +123,19 @@ impl Supervisor {
     fn on_order(&mut self, order: SupervisorOrder) -> io::Result<()> {
         match order {
             SupervisorOrder::Execute { number, words, errors_apart } => {
-                self.execute(number, errors_apart, &words, File::open("/dev/null")?.into())?;
+                self.execute(number, errors_apart, &words, &test_variables::of_command(&words), empty_input()?)?;
+            }
+            SupervisorOrder::Drive { number, words } => self.drive(number, &words)?,
+            SupervisorOrder::Respond { connection, response } => {
+                if let Some(endpoint) = &mut self.network_mut().endpoint {
+                    endpoint.respond(connection, &response);
+                }
+            }
+            SupervisorOrder::CloseEndpoint => {
+                let network = self.network_mut();
+                if let Some(endpoint) = network.endpoint.take() {
+                    endpoint.close(&mut network.stack, &mut network.events);
+                }
             }
             SupervisorOrder::KillCommand { number } => {
                 self.save_timed_out_stacks(number);
@@ -133,13 +147,22 @@ impl Supervisor {
         Ok(())
     }
 
+    /// Starts a test, with an endpoint for its orders.
+    fn drive(&mut self, number: u64, words: &[String]) -> io::Result<()> {
+        let network = self.network_mut();
+        let endpoint = Endpoint::open(&mut network.stack, network.seed.named("endpoint").numbered(number))?;
+        let variables = test_variables::of_driver(endpoint.url());
+        network.endpoint = Some(endpoint);
+        self.execute(number, false, words, &variables, empty_input()?)
+    }
+
     /// Starts a client's request, in place of its previous one.
     fn on_request(&mut self, client: &str, request: &Request) -> io::Result<()> {
         if let Some(number) = self.network_mut().abandon_request(client) {
             self.kill_command(number)?;
         }
         match self.network_mut().begin_request(client, request) {
-            Some((number, words)) => self.execute(number, true, &words, File::open("/dev/null")?.into()),
+            Some((number, words)) => self.execute(number, true, &words, &[], empty_input()?),
             None => Ok(()),
         }
     }
@@ -153,7 +176,7 @@ impl Supervisor {
         }
         if let Some(number) = self.network_mut().adapters.id_if_missing(request) {
             let (reader, writer) = io::pipe()?;
-            self.execute(number, true, &words, reader.into())?;
+            self.execute(number, true, &words, &[], reader.into())?;
             self.network_mut().adopt_adapter(request, number, writer)?;
         }
         self.network_mut().adapters.send(request);
@@ -161,7 +184,14 @@ impl Supervisor {
     }
 
     /// Starts a command alongside the program.
-    fn execute(&mut self, number: u64, errors_apart: bool, words: &[String], stdin: OwnedFd) -> io::Result<()> {
+    fn execute(
+        &mut self,
+        number: u64,
+        errors_apart: bool,
+        words: &[String],
+        variables: &[Variable],
+        stdin: OwnedFd,
+    ) -> io::Result<()> {
         let [output, errors] = self.network().create_output(number, errors_apart)?;
         for file in [&output, &errors] {
             let inode = HostInode::of(&file.metadata()?);
@@ -169,7 +199,7 @@ impl Supervisor {
             self.captured_output.add_command_output(inode);
         }
         let virtual_pid = self.tasks.allocate_virtual_pid();
-        let pid = self.spawn(words, [stdin, output.into(), errors.into()], virtual_pid, None)?;
+        let pid = self.spawn(words, variables, [stdin, output.into(), errors.into()], virtual_pid, None)?;
         self.tasks[pid].command = Some(number);
         if let Some(commands) = &mut self.backlog.commands_in_pause {
             commands.insert(number);
@@ -276,6 +306,10 @@ impl Supervisor {
         let inode = self.inodes.number_of_socket(HostInode::of(&socket.metadata().ok()?));
         Some((inode, row.line(inode, name.as_deref())))
     }
+}
+
+fn empty_input() -> io::Result<OwnedFd> {
+    Ok(File::open("/dev/null")?.into())
 }
 
 impl Output {

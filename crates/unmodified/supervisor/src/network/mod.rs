@@ -13,6 +13,7 @@
 //! | a message from the master | `on_control_message`, `Network::on_port_order` | `control.rs`, `localhost.rs` |
 //! | a command exits | `on_command_exit` | `commands.rs`, `requests.rs`, `adapters.rs` |
 //! | the scheduler runs the stack | `receive_packets`, `send_packets`, `pass_on_wakeups` | `wakeups.rs` |
+//! | a test sends an order | `receive_packets`, `on_control_message` | `endpoint/` |
 //! | a pause ends | `resume_network`, `receive_packet_early` | `wakeups.rs`, `splitbrain-tcpip` |
 //! | a syscall on a socket or an epoll instance | the handlers in `syscalls/` | `splitbrain-tcpip`, `netlink.rs`, `epolls.rs` |
 //! | an fd is examined, polled or closed | `Network::socket_with_cookie`, `poll_socket`, `close_socket` | `sockets.rs` |
@@ -26,7 +27,9 @@ mod autobound;
 mod buffered_calls;
 mod commands;
 mod control;
+mod endpoint;
 mod epolls;
+mod exchange;
 mod gateway;
 mod hooks;
 pub mod interfaces;
@@ -37,6 +40,7 @@ mod requests;
 mod socket_table;
 mod sockets;
 pub mod syscalls;
+mod test_variables;
 #[cfg(test)]
 mod tests;
 mod tokens;
@@ -57,6 +61,7 @@ use splitbrain_tcpip::{Hop, OutgoingPacket, Stack};
 use crate::clock::Clock;
 use crate::ids::Pid;
 use crate::network::adapters::Adapters;
+use crate::network::endpoint::Endpoint;
 use crate::network::epolls::Epolls;
 pub use crate::network::epolls::{EpollId, marked_id};
 use crate::network::requests::Requests;
@@ -86,6 +91,9 @@ pub struct Network {
     late_output: BTreeMap<u64, LateOutput>,
     requests: Requests,
     adapters: Adapters,
+    /// Present while `drive` runs a test on this node.
+    endpoint: Option<Endpoint>,
+    seed: Draw,
     /// The events that the master gets at the end of this step.
     events: Vec<SupervisorEvent>,
 }
@@ -116,6 +124,8 @@ impl Network {
             late_output: BTreeMap::new(),
             requests: Requests::default(),
             adapters,
+            endpoint: None,
+            seed,
             events: Vec::new(),
         })
     }
@@ -147,7 +157,10 @@ impl Network {
 
     /// Takes the events of this step. The last one lists the listening sockets, if those have changed.
     fn take_events(&mut self) -> impl Iterator<Item = SupervisorEvent> {
-        if let Some(addresses) = self.stack.take_changed_listeners() {
+        if let Some(mut addresses) = self.stack.take_changed_listeners() {
+            if let Some(endpoint) = &self.endpoint {
+                addresses.retain(|address| *address != endpoint.address);
+            }
             self.report(SupervisorEvent::Listening { addresses });
         }
         self.events.drain(..)

@@ -6,16 +6,16 @@ use std::fs;
 use std::net::Ipv4Addr;
 
 use rustix::event::PollFlags;
-use rustix::io::Errno;
 use splitbrain_core::gateway::Access;
 use splitbrain_core::store::Operation;
 use splitbrain_core::wire::assertion::without_sdk_banner;
 use splitbrain_core::wire::envelope::kind_of;
 use splitbrain_core::wire::supervisor::output_files;
 use splitbrain_core::wire::{ErrorBody, ErrorCode, Request, Response};
-use splitbrain_tcpip::{Family, ReadRequest, SocketId, SocketProtocol, Stack, WriteRequest, sockaddr_of};
+use splitbrain_tcpip::{Family, SocketId, SocketProtocol, sockaddr_of};
 
 use crate::network::Network;
+use crate::network::exchange::Exchange;
 use crate::network::gateway::{self, Failure, Received, response};
 
 /// The id of the first command for a request. The master's own commands count from 1.
@@ -49,17 +49,10 @@ struct OpenRequest {
 
 /// How a request is executed.
 enum Transport {
-    Connection(Exchange),
+    /// On a connection to the program. The socket is `None` until the next step of the stack.
+    Connection(Option<SocketId>, Exchange),
     /// By the command with this id.
     Command(u64),
-}
-
-/// A request on a connection to the program, and what has come back.
-struct Exchange {
-    /// `None` until the next step of the stack.
-    socket: Option<SocketId>,
-    unsent: Vec<u8>,
-    received: Vec<u8>,
 }
 
 impl Network {
@@ -91,8 +84,8 @@ impl Network {
     pub(super) fn abandon_request(&mut self, client: &str) -> Option<u64> {
         match self.requests.open.remove(client)?.transport {
             Transport::Command(id) => Some(id),
-            Transport::Connection(exchange) => {
-                if let Some(socket) = exchange.socket {
+            Transport::Connection(socket, _) => {
+                if let Some(socket) = socket {
                     self.stack.close(socket);
                 }
                 None
@@ -106,9 +99,8 @@ impl Network {
         let operation = request.operation();
         let (transport, command) = match self.config.access.clone()? {
             Access::Gateway(gateway, _) => {
-                let exchange =
-                    Exchange { socket: None, unsent: gateway::request(gateway, &operation), received: Vec::new() };
-                (Transport::Connection(exchange), None)
+                let exchange = Exchange { unsent: gateway::request(gateway, &operation), received: Vec::new() };
+                (Transport::Connection(None, exchange), None)
             }
             Access::Commands(commands) => {
                 let id = FIRST_COMMAND_ID + self.requests.commands;
@@ -153,8 +145,8 @@ impl Network {
             !is_stale
         });
         open.retain(|client, OpenRequest { msg_id, operation, transport }| {
-            let Transport::Connection(exchange) = transport else { return true };
-            let socket = *exchange.socket.get_or_insert_with(|| {
+            let Transport::Connection(socket, exchange) = transport else { return true };
+            let socket = *socket.get_or_insert_with(|| {
                 idle.remove(client).unwrap_or_else(|| {
                     let socket = stack.open(SocketProtocol::Tcp, Family::V4);
                     // The first write reports a failure.
@@ -195,31 +187,5 @@ impl Network {
         let output = fs::read(self.config.output_directory.join(file)).unwrap_or_default();
         let answer = gateway::command_answer(code, &without_sdk_banner(&String::from_utf8_lossy(&output)));
         self.requests.responses.push((client, response(&operation, answer, msg_id)));
-    }
-}
-
-impl Exchange {
-    /// Sends and receives as much as possible. Returns whether the program may send more.
-    fn proceed(&mut self, stack: &mut Stack, socket: SocketId) -> bool {
-        if !self.unsent.is_empty() {
-            let request = WriteRequest { length: self.unsent.len(), ..WriteRequest::default() };
-            match stack.write(socket, &request, |length| Ok(self.unsent[..length].to_vec())) {
-                Ok(sent) => drop(self.unsent.drain(..sent)),
-                Err(errno) => return errno == Errno::AGAIN,
-            }
-        }
-        loop {
-            let result =
-                stack.read(socket, &ReadRequest { room: i32::MAX as usize, ..ReadRequest::default() }, |data| {
-                    self.received.extend(data);
-                    Ok(())
-                });
-            match result {
-                Ok(read) if read.length > 0 => {}
-                // The end of the stream.
-                Ok(_) => return false,
-                Err(errno) => return errno == Errno::AGAIN,
-            }
-        }
     }
 }

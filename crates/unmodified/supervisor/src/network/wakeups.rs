@@ -19,6 +19,9 @@ impl Network {
         self.stack_at(clock);
         self.receive_arrived();
         self.exchange_requests();
+        if let Some(endpoint) = &mut self.endpoint {
+            endpoint.serve(&mut self.stack, &mut self.events);
+        }
     }
 
     /// Advances the stack to the end of a pause, and lets it handle the packet of the first step.

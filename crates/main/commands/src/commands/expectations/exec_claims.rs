@@ -10,7 +10,7 @@ use crate::commands::programs::{SHORTEN_OUTPUT, run_at};
 use crate::execution::{settle, wait};
 use crate::inspection::quoted;
 use crate::state::{CommandEnd, CommandSpec, EndedCommand, Experiment};
-use splitbrain_orchestrator::{ErrorStream, RunError};
+use splitbrain_orchestrator::{CommandKind, RunError};
 
 /// Runs a command at one node after the other, until it has the wanted output at each of them, at most until `deadline`.
 /// Returns the result of the first node where it has another one.
@@ -57,7 +57,7 @@ fn await_output(
             Some(deadline) => deadline.max(start) - start,
             None => limits::COMMAND,
         };
-        let spec = CommandSpec { words, errors: ErrorStream::Apart, limit };
+        let spec = CommandSpec { words, kind: CommandKind::Query, limit };
         let Some(mut command) = run_at(experiment, node, spec)? else {
             return Ok(CheckResult::unknown("that the command cannot run"));
         };

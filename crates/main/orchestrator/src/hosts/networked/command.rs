@@ -20,6 +20,8 @@ use crate::hosts::output_pipe::OutputPipe;
 pub enum NodeCommand {
     /// A command in real time.
     Process {
+        /// The number that names its output files.
+        number: u64,
         /// A child of the master.
         child: Child,
         /// Its standard output, and its standard error if that has a file of its own.
@@ -49,13 +51,24 @@ pub struct CommandResult {
     pub is_truncated: bool,
 }
 
-/// Where a command writes its standard error.
+/// The end of what a command has written to its standard output.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OutputTail {
+    /// At most as much as is read of the beginning.
+    pub text: String,
+    /// The name of the file in the node's directory `commands` that has the whole output.
+    pub file_name: String,
+}
+
+/// What a command is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ErrorStream {
-    /// Interleaved with its standard output, as at a terminal.
-    Joined,
-    /// To a separate file.
-    Apart,
+pub enum CommandKind {
+    /// Its standard error is interleaved with its standard output, as at a terminal.
+    Plain,
+    /// Its standard output is data, so its standard error goes to a separate file.
+    Query,
+    /// Like `Plain`, and it can order script lines. Only a supervisor can run it.
+    Driver,
 }
 
 /// The maximum number of bytes read from a command's output.
@@ -75,6 +88,37 @@ impl NodeCommand {
         Ok(status.is_some())
     }
 
+    /// Returns the end of the output so far.
+    ///
+    /// # Errors
+    /// The output cannot be read.
+    pub fn tail(&mut self) -> Result<OutputTail, SystemError> {
+        self.read_tail().map_err(SystemError::while_trying(|| "read the output of a command".to_owned()))
+    }
+
+    fn read_tail(&mut self) -> io::Result<OutputTail> {
+        let (Self::Process { number, .. } | Self::Supervised(number, ..)) = *self;
+        let [file_name, _] = output_files(number);
+        let bytes = match self.outputs()?.first() {
+            Some((file, length)) => read_part(file, length.saturating_sub(MAX_OUTPUT_BYTES)..*length)?,
+            None => Vec::new(),
+        };
+        Ok(OutputTail { text: String::from_utf8_lossy(&bytes).into_owned(), file_name })
+    }
+
+    /// Returns the output files, each with the length that belongs to the command.
+    fn outputs(&mut self) -> io::Result<Vec<(File, u64)>> {
+        match self {
+            Self::Process { files, pipes, .. } => {
+                for pipe in pipes {
+                    pipe.flush();
+                }
+                files.iter().map(|file| Ok((file.try_clone()?, file.metadata()?.len()))).collect()
+            }
+            Self::Supervised(number, directory, exit) => open_supervised_outputs(*number, directory, exit.get()),
+        }
+    }
+
     /// Returns the result so far, and ends the command if it still runs. Also returns the files to which processes
     /// write that it has left in the background, unless the supervisor of the node looks after them.
     ///
@@ -85,30 +129,19 @@ impl NodeCommand {
     }
 
     fn read(&mut self) -> io::Result<(CommandResult, Option<LateOutput>)> {
-        match self {
-            Self::Process { child, files, pipes } => {
-                // A command that a signal has killed has no exit code, and counts as failed.
-                let code = child.try_wait()?.map(|status| status.code().unwrap_or(1));
-                for pipe in pipes {
-                    pipe.flush();
-                }
-                let mut outputs = Vec::new();
-                for file in std::mem::take(files) {
-                    let length = file.metadata()?.len();
-                    outputs.push((file, length));
-                }
-                let result = read_result(code, &outputs)?;
-                // Signal 0 only checks whether the group still has a process.
-                let has_background_processes = code.is_some() && killpg(group_of(child), None).is_ok();
-                let late_output = if has_background_processes { Some(LateOutput::after(outputs)) } else { None };
-                Ok((result, late_output))
-            }
-            Self::Supervised(number, directory, exit) => {
-                let outputs = open_supervised_outputs(*number, directory, exit.get())?;
-                let code = exit.get().map(|exit| exit.code);
-                Ok((read_result(code, &outputs)?, None))
-            }
-        }
+        let code = match self {
+            // A command that a signal has killed has no exit code, and counts as failed.
+            Self::Process { child, .. } => child.try_wait()?.map(|status| status.code().unwrap_or(1)),
+            Self::Supervised(.., exit) => exit.get().map(|exit| exit.code),
+        };
+        let outputs = self.outputs()?;
+        let result = read_result(code, &outputs)?;
+        let has_background_processes = match self {
+            // Signal 0 only checks whether the group still has a process.
+            Self::Process { child, .. } => code.is_some() && killpg(group_of(child), None).is_ok(),
+            Self::Supervised(..) => false,
+        };
+        Ok((result, has_background_processes.then(|| LateOutput::after(outputs))))
     }
 }
 

@@ -5,9 +5,11 @@
 //! - `program_end.rs` says how the program has exited.
 
 mod command;
+mod live_output;
 mod program_end;
 mod readiness;
 
-pub use command::{CommandResult, ErrorStream, ExitSlot, NodeCommand};
+pub use command::{CommandKind, CommandResult, ExitSlot, NodeCommand, OutputTail};
+pub use live_output::LiveOutput;
 pub use program_end::{ProgramEnd, how_it_died};
 pub use readiness::{Ports, ReadinessProbe, ReadinessSigns, Startup};

@@ -1,0 +1,89 @@
+//! `drive`: runs a test that orders script lines over HTTP. This file starts it, and `run/orders.rs` executes the lines.
+
+use std::io;
+
+use splitbrain_core::base::{NodeName, Span, SystemError};
+use splitbrain_script::{CommandInfo, CommandLine, Diagnostic, Duration, Node, Phase, SourceSpan, arguments};
+
+use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
+use crate::commands::programs::start_at;
+use crate::placeholders::check_placeholder_spelling;
+use crate::state::{CommandSpec, Experiment, Settings, StartedCommands};
+use splitbrain_orchestrator::{CommandKind, RunError};
+
+const DEFAULT_LIMIT: Span = Span::seconds(600);
+
+arguments! {
+    /// `drive NODE "COMMAND" [within TIME]`
+    pub struct Drive { node: Node, command: CommandLine, time: Option<Duration> => behind("within") }
+}
+
+impl Command for Drive {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "drive",
+            phase: Phase::TakesTime,
+            summary: "Run a test that orders its own faults, by sending script lines over HTTP.",
+            details: "COMMAND runs as in `exec`, and its output is printed as it comes. It can POST script lines to the \
+                      URL in the variable `SPLITBRAIN_URL`. These orders run as if the script had them here. The \
+                      response comes when they have finished: status 200 with their output, 400 with the error in a \
+                      line, or 409 with a failure.\n\n\
+                      The run fails if an order is invalid or fails, even if COMMAND ignores the response. It also \
+                      fails if COMMAND exits with a nonzero code, or takes longer than TIME (10min by default). It is \
+                      undecided if COMMAND orders nothing. `drive` needs virtual time. It is not available at the \
+                      prompt, in a fault period, or in `master grade`. See `master help manual existing-tests`.",
+            example: "drive c1 \"pytest tests/failover\" within 30min",
+            is_check: true,
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        check_virtual_time(experiment, self.node)?;
+        let limit = self.time.unwrap_or(DEFAULT_LIMIT);
+        let spec = CommandSpec { words: &self.command, kind: CommandKind::Driver, limit };
+        let ticket = start_at(experiment, self.node, spec)?;
+        experiment.started_test = Some(StartedCommands {
+            source: (statement.place.line, statement.canonical()),
+            command: self.command.join(" "),
+            tickets: Vec::from_iter(ticket.map(|ticket| (self.node, ticket))),
+            is_load: false,
+        });
+        Ok(())
+    }
+
+    /// The orders are unknown, so all that a command may need must be in place from the start.
+    fn prepare(&self, settings: &mut Settings) {
+        settings.wants_disks = true;
+        settings.may_fail_reads = true;
+        settings.wants_evidence = true;
+        settings.counts_messages = true;
+        settings.counts_since_operations = true;
+    }
+
+    fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
+        check_placeholder_spelling(&self.command, place)
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts {
+            takes_orders: true,
+            is_decided_later: true,
+            needs: NodeNeeds::NETWORK,
+            ..CommandFacts::default()
+        }
+    }
+}
+
+/// Only a supervisor has an endpoint.
+fn check_virtual_time(experiment: &Experiment, node: NodeName) -> Result<(), SystemError> {
+    if !experiment.cluster.goes_by_wall_clock() {
+        return Ok(());
+    }
+    let missing = experiment.cluster.spawner.missing_supervisor();
+    let remedy = missing.as_deref().unwrap_or("run the script with `--time virtual`");
+    Err(SystemError {
+        attempt: experiment.render(format_args!("run a test with `drive` on {node}")),
+        source: io::Error::other(format!("that needs virtual time, but this run uses real time; {remedy}")),
+    })
+}

@@ -1,0 +1,174 @@
+//! Follows the test that `drive` has started: prints its output, executes its orders, and responds to them.
+//!
+//! Requests run one at a time, in the order in which they became complete. Both they and the output are taken only
+//! between instants, when no node works ahead. So the run is deterministic, and a rerun gets the same orders from the
+//! test again. Each order is an ordinary command with the line number of `drive`.
+
+use splitbrain_core::base::{NodeName, SystemError};
+use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::trace::ScriptEvent;
+use splitbrain_core::wire::drive::{DriveRequest, DriveResponse, DriveStatus, URL_VARIABLE};
+use splitbrain_core::wire::supervisor::SupervisorOrder;
+use splitbrain_core::wording::CommandFailure;
+use splitbrain_logs::expand_tabs;
+use splitbrain_orchestrator::{LiveOutput, RunError};
+
+use crate::command::Statement;
+use crate::commands::programs::{SHORTEN_OUTPUT, report_failure};
+use crate::execution::{advance_or_idle, settle};
+use crate::inspection::quoted;
+use crate::membership::check_join;
+use crate::order_parser::OrderParser;
+use crate::printing::print_lines;
+use crate::run::Runner;
+use crate::run::options::OnFinding;
+use crate::state::{CheckOutcome, CommandEnd, CommandTicket, StartedCommands};
+
+/// A test that is running.
+struct DrivenTest<'a> {
+    drive: &'a Statement,
+    started: &'a StartedCommands,
+    node: NodeName,
+    ticket: CommandTicket,
+    output: LiveOutput,
+    requests: u64,
+}
+
+impl Runner {
+    /// Lets time pass until a test has ended, and reports its result.
+    pub(super) fn follow_test(&mut self, drive: &Statement, started: &StartedCommands) -> Result<(), RunError> {
+        self.order_parser().skip_to_next_drive();
+        let Some(&(node, ticket)) = started.tickets.first() else {
+            return self.experiment.conclude("drive", CheckOutcome::no_evidence("the test could not be started"));
+        };
+        let output = self.experiment.node_commands.live_output(ticket).map_err(unreadable_output)?;
+        let mut test = DrivenTest { drive, started, node, ticket, output, requests: 0 };
+        let is_aborted = !self.serve(&mut test)?;
+        if is_aborted {
+            self.experiment.node_commands.abort(&mut self.experiment.cluster, ticket)?;
+        }
+        self.print_output(&mut test)?;
+        self.print_test_lines(&test.output.partial_line())?;
+        let last_requests = self.experiment.cluster.close_endpoint(node)?;
+        if is_aborted {
+            return Ok(());
+        }
+        // The test has not waited for these responses, but a failure still counts.
+        for request in last_requests {
+            self.handle_request(&mut test, request.body)?;
+        }
+        self.conclude_test(&test)
+    }
+
+    fn order_parser(&mut self) -> &mut OrderParser {
+        self.order_parser.as_mut().expect("the script was prepared")
+    }
+
+    /// Serves a test until it ends. Returns false if a failure ends the wait before that.
+    fn serve(&mut self, test: &mut DrivenTest<'_>) -> Result<bool, RunError> {
+        loop {
+            settle(&mut self.experiment)?;
+            self.print_output(test)?;
+            let Some(deadline) = self.experiment.node_commands.deadline_of(test.ticket) else { return Ok(true) };
+            if self.on_finding == OnFinding::SkipRest && self.has_findings() {
+                return Ok(false);
+            }
+            if let Some(DriveRequest { connection, body }) = self.experiment.cluster.take_drive_request(test.node) {
+                let response = self.handle_request(test, body)?;
+                if self.experiment.node_commands.deadline_of(test.ticket).is_some() {
+                    self.experiment.cluster.order(test.node, &SupervisorOrder::Respond { connection, response })?;
+                }
+            } else if self.cluster().is_paused(test.node) && self.experiment.conditions.is_empty() {
+                // Only a `when` command could still resume the node.
+                self.experiment.conclude("drive", CommandFailure::TestPaused(test.node).into())?;
+                return Ok(false);
+            } else {
+                advance_or_idle(&mut self.experiment, deadline)?;
+            }
+        }
+    }
+
+    fn handle_request(
+        &mut self,
+        test: &mut DrivenTest<'_>,
+        body: Result<String, DriveResponse>,
+    ) -> Result<DriveResponse, RunError> {
+        test.requests += 1;
+        match body.and_then(|body| self.parse_orders(&body)) {
+            Ok(orders) => self.run_orders(test, orders),
+            Err(response) => {
+                let failure = CommandFailure::InvalidOrder(response.lines.join("\n  "));
+                self.experiment.conclude("drive", failure.into())?;
+                Ok(response)
+            }
+        }
+    }
+
+    fn parse_orders(&self, body: &str) -> Result<Vec<Statement>, DriveResponse> {
+        let parser = self.order_parser.as_ref().expect("the script was prepared");
+        let orders = parser.parse(body, |order| check_join(&self.experiment, order));
+        orders.map_err(|error| DriveResponse::new(DriveStatus::BadRequest, &error))
+    }
+
+    /// Executes the commands of a request, up to the first that fails.
+    fn run_orders(&mut self, test: &DrivenTest<'_>, orders: Vec<Statement>) -> Result<DriveResponse, RunError> {
+        // The transcript must not attribute earlier changes to these commands.
+        self.experiment.cluster.record(ScriptEvent::Settled)?;
+        self.experiment.reports.response = Some(DriveResponse::new(DriveStatus::Ok, ""));
+        for mut order in orders {
+            self.order_parser().note_executed(&order);
+            order.change_places(&|_| test.drive.place);
+            order.origin = Some(format!("request {} of the test", test.requests).into());
+            Self::prepare_experiment(&mut self.experiment, std::slice::from_ref(&order));
+            self.run_followed_by(&order, None)?;
+            let has_failed = self.experiment.reports.response.as_ref().is_some_and(|it| it.status != DriveStatus::Ok);
+            if has_failed && self.experiment.block.is_none() {
+                break;
+            }
+        }
+        self.experiment.set_current(Some(test.started.source.clone()));
+        Ok(self.experiment.reports.response.take().expect("set above"))
+    }
+
+    fn print_output(&mut self, test: &mut DrivenTest<'_>) -> Result<(), RunError> {
+        let lines = test.output.read_lines().map_err(unreadable_output)?;
+        self.print_test_lines(&lines)
+    }
+
+    fn print_test_lines(&mut self, text: &str) -> Result<(), RunError> {
+        if !text.is_empty() {
+            print_lines(&mut self.experiment, "", text.lines().map(expand_tabs))?;
+            self.out.flush()?;
+        }
+        Ok(())
+    }
+
+    fn conclude_test(&mut self, test: &DrivenTest<'_>) -> Result<(), RunError> {
+        let experiment = &mut self.experiment;
+        experiment.node_commands.note_awaited(test.ticket, experiment.current().cloned());
+        let mut ended = experiment.node_commands.take(test.ticket).expect("the test has ended");
+        ended.is_truncated = test.output.is_truncated();
+        // A test that orders a crash has to survive it.
+        ended.has_met_early_crash = false;
+        let command = quoted(&test.started.command);
+        if ended.is_truncated {
+            let message = format!(
+                "`{command}` printed more than {} MiB, and transcripts and golden files lack the rest; {SHORTEN_OUTPUT}",
+                LiveOutput::MAX_BYTES >> 20
+            );
+            experiment.report_gap(Gap::warning(GapKind::TruncatedOutput, message))?;
+        }
+        if test.requests == 0 && ended.end == CommandEnd::Exited(0) {
+            let why = format!(
+                "`{command}` sent no order to ${URL_VARIABLE}; check that its tests were not skipped, or run it with \
+                 `exec`"
+            );
+            return experiment.conclude("drive", CheckOutcome::no_evidence(why));
+        }
+        report_failure(experiment, test.node, test.started, &ended)
+    }
+}
+
+fn unreadable_output(source: std::io::Error) -> SystemError {
+    SystemError { attempt: "read the output of the test".to_owned(), source }
+}
