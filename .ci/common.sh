@@ -109,7 +109,7 @@ install_test_programs() {
     redis-server:redis-server redis-cli:redis-tools etcd:etcd-server etcdctl:etcd-client
     groff:groff-base openssl:openssl /bin/ps:procps setpriv:util-linux taskset:util-linux strace:strace gdb:gdb
     serf:serf dqlite-demo:go-dqlite curl:curl redis-sentinel:redis-sentinel /usr/sbin/slapd:slapd ldapadd:ldap-utils
-    /usr/sbin/nats-server:nats-server pg_ctlcluster:postgresql
+    /usr/sbin/nats-server:nats-server pg_ctlcluster:postgresql /usr/bin/pytest:python3-pytest
   )
   missing=()
   for pair in "${programs[@]}"; do
@@ -119,6 +119,7 @@ install_test_programs() {
   /usr/bin/python3 -c 'import lmdb, plyvel' 2>/dev/null || missing+=(python3-lmdb python3-plyvel)
   /usr/bin/python3 -c 'import psycopg2' 2>/dev/null || missing+=(python3-psycopg2)
   /usr/bin/python3 -c 'import pysyncobj, redis' 2>/dev/null || missing+=(python3-pysyncobj python3-redis)
+  [ -e /usr/share/java/junit4.jar ] || missing+=(junit4)
   install_debian "${missing[@]}"
 }
 

@@ -36,6 +36,8 @@ mod disk_model;
 #[cfg(has_supervisor)]
 mod disks;
 #[cfg(has_supervisor)]
+mod drive_examples;
+#[cfg(has_supervisor)]
 mod host_entries;
 #[cfg(has_supervisor)]
 mod host_independence;
