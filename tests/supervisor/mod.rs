@@ -35,6 +35,7 @@ mod disk_examples;
 mod disk_model;
 #[cfg(has_supervisor)]
 mod disks;
+mod drive;
 #[cfg(has_supervisor)]
 mod drive_examples;
 #[cfg(has_supervisor)]
@@ -47,6 +48,7 @@ mod inherited;
 #[cfg(has_supervisor)]
 mod links;
 mod localhost;
+mod long_commands;
 #[cfg(has_supervisor)]
 mod machine;
 #[cfg(has_supervisor)]

@@ -75,6 +75,7 @@ impl Subcommand {
         let needs_golden_file = subject.check == "snapshot";
         match self {
             Self::Run { .. } => true,
+            Self::Grade if subject.check == "drive" => false,
             // These two refuse a script that has no other check, and no transcript to compare.
             Self::Test { .. } => subject.check != "exec",
             Self::Grade => !["stabilize", "exec"].contains(&subject.check.as_str()),

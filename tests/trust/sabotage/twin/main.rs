@@ -6,9 +6,11 @@
 //! | `lockstep [COLLECTION]`, `maelstrom [COLLECTION]` | a replicated store that serves every workload |
 //! | `console DIRECTORY ID PEERS` | a register on disk, with a console |
 //! | `get DIRECTORY`, `intact DIRECTORY` | commands for `exec` that read this register |
+//! | `order LINE...` | a test for `drive` |
 
 mod bug;
 mod chain;
+mod driver;
 mod json;
 mod register;
 mod server;
@@ -26,6 +28,7 @@ fn main() -> ExitCode {
         "console" => register::console(&arguments[1], &arguments[2], &arguments[3]),
         "get" => return register::get(&arguments[1]),
         "intact" => return register::check_intact(&arguments[1]),
+        "order" => driver::order_each(&arguments[1..]),
         other => panic!("unknown mode {other}"),
     }
     ExitCode::SUCCESS

@@ -32,7 +32,7 @@ impl Command for Drive {
                       fails if COMMAND exits with a nonzero code, or takes longer than TIME (10min by default). It is \
                       undecided if COMMAND orders nothing. `drive` needs virtual time. It is not available at the \
                       prompt, in a fault period, or in `master grade`. See `master help manual existing-tests`.",
-            example: "drive c1 \"pytest tests/failover\" within 30min",
+            example: "drive c1 \"pytest test_failover.py\" within 30min",
             is_check: true,
             ..CommandInfo::default()
         }

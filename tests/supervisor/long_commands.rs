@@ -1,0 +1,48 @@
+//! A command that runs long or prints much does not hide its output, and `go test` does not repeat an old result.
+
+use std::fs;
+
+use test_needs::needs;
+
+use super::setup::{IDLE_SERVER, output_of};
+use crate::support::binary::{Run, golden, kill, launcher_in};
+use crate::support::project::Project;
+
+#[needs(ptrace)]
+#[test]
+fn a_failure_shows_the_real_tail_and_a_file_that_outlasts_a_restart() {
+    let project = Project::new();
+    let script =
+        format!("{IDLE_SERVER}exec s1 \"sh -c 'seq -f %099g 20000; echo FAILED; exit 1'\"\nkill s1\nrestart s1\n");
+    let errors = String::from_utf8(project.run(&["--out", "record"], script).stderr).unwrap();
+    assert!(errors.contains("last output: FAILED") && errors.contains("020000\n  | FAILED\n"), "{errors}");
+    let file = errors.lines().find_map(|line| line.strip_prefix("output: cat ")).expect(&errors);
+    assert_eq!(fs::metadata(project.join(file)).unwrap().len(), 2_000_007);
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_test_prints_as_it_runs_and_an_interrupt_shows_what_other_commands_have_printed() {
+    let project = Project::with_files(&[("test", "printf 'a\\tb\\n'; while sleep 0.01; do :; done")]);
+    let script = format!(
+        "{IDLE_SERVER}async a = exec s1 \"sh -c 'printf hangs; sleep infinity'\" within 600min\n\
+         drive s1 \"sh test\" within 600min\n"
+    );
+    let mut command = launcher_in("sh", project.path());
+    command.args(["-c", "exec \"$0\" --out record >&2", env!("CARGO_BIN_EXE_master")]);
+    let mut run = Run::begin(&mut command, script);
+    run.skip_stderr_until("a       b");
+    kill(run.process(), "INT");
+    let output = golden(&run.end());
+    assert!(output.contains("ends with:\n  | hangs\n"), "{output}");
+}
+
+#[needs(ptrace)]
+#[test]
+fn only_go_test_gets_flags_and_a_cached_result_is_undecided() {
+    let project = Project::with_files(&[("result", "ok  \tpackage\t(cached)\n")]);
+    let script = format!("{IDLE_SERVER}exec s1 \"sh -c 'env # go test'\"\nexec s1 \"env\"\n");
+    assert_eq!(output_of(project.path(), &script).matches("GOFLAGS=-count=1").count(), 1);
+    let output = project.run(&[], format!("{IDLE_SERVER}exec s1 \"cat result\"\n"));
+    assert_eq!(output.status.code(), Some(5), "{output:?}");
+}
