@@ -51,6 +51,8 @@ pub struct SurveyedTrace {
     pub before_command: BTreeMap<NodeName, NodeMoment>,
     /// The line number and the text of the last command.
     pub command: (usize, String),
+    /// What `command` was at the start of each program that runs at a node, by its number.
+    starters: BTreeMap<u64, (usize, String)>,
     /// The first line of the first failure.
     pub failure: Option<String>,
     /// The node whose program has exited during the last command, or that has stopped the run.
@@ -74,6 +76,17 @@ impl SurveyedTrace {
                 self.command = (line, text.to_owned());
                 self.suspect = None;
                 self.before_command.clone_from(&self.nodes);
+            }
+            Event::Node(_, NodeEvent::CommandStarted { number, .. }) => {
+                self.starters.insert(number, self.command.clone());
+            }
+            // The orders of a test have the line of its `drive`. Its own failure is not about the last of them.
+            Event::Node(_, NodeEvent::CommandEnded { number, .. }) => {
+                if let Some(starter) = self.starters.remove(&number)
+                    && starter.0 == self.command.0
+                {
+                    self.command = starter;
+                }
             }
             Event::Script(ScriptEvent::Finding { text, .. }) => self.note_failure(text),
             Event::Stopped { text, reason } => {

@@ -27,7 +27,7 @@ impl Command for Drive {
             details: "COMMAND runs as in `exec`, and its output is printed as it comes. It can POST script lines to the \
                       URL in the variable `SPLITBRAIN_URL`. These orders run as if the script had them here. The \
                       response comes when they have finished: status 200 with their output, 400 with the error in a \
-                      line, or 409 with a failure.\n\n\
+                      line, or 409 with a failure. To pass variables to the test, begin COMMAND with `env NAME=VALUE`.\n\n\
                       The run fails if an order is invalid or fails, even if COMMAND ignores the response. It also \
                       fails if COMMAND exits with a nonzero code, or takes longer than TIME (10min by default). It is \
                       undecided if COMMAND orders nothing. `drive` needs virtual time. It is not available at the \

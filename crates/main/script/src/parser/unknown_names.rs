@@ -70,6 +70,9 @@ impl<A> LineParser<A> {
             );
         }
         if name == "-" || name.strip_suffix(':').is_some_and(|name| !name.is_empty()) {
+            if typed.line.is_order() {
+                return "this looks like YAML, but orders are script lines, such as `cut s1 s2`".to_owned();
+            }
             return "this looks like YAML; start the script with `cluster:`, `network:` or `steps:`, give it the \
                 extension .yaml, or pass --format yaml"
                 .to_owned();

@@ -7,8 +7,14 @@ use crate::launcher::Variable;
 
 /// Returns the variables of the command of `drive`.
 pub(super) fn of_driver(url: String) -> Vec<Variable> {
-    // The output is a file, for which Python would buffer several tests' worth of lines.
-    vec![(URL_VARIABLE, url), ("PYTHONUNBUFFERED", "1".to_owned()), without_go_test_cache()]
+    vec![
+        (URL_VARIABLE, url),
+        // The output is a file, for which Python would buffer several tests' worth of lines.
+        ("PYTHONUNBUFFERED", "1".to_owned()),
+        // A cache in the user's directory would make the second run differ from the first.
+        with_default_option("PYTEST_ADDOPTS", "-o cache_dir=/run/pytest-cache"),
+        without_go_test_cache(),
+    ]
 }
 
 /// Returns the variables of any other command of the script.
@@ -20,6 +26,13 @@ pub(super) fn of_command(words: &[String]) -> Vec<Variable> {
 
 /// Go's cache does not know that a test depends on servers, and would repeat an earlier pass.
 fn without_go_test_cache() -> Variable {
-    let flags = program_variable("GOFLAGS").unwrap_or_default();
-    ("GOFLAGS", format!("-count=1 {}", flags.display()).trim_end().to_owned())
+    with_default_option("GOFLAGS", "-count=1")
+}
+
+/// Puts an option before those that a variable has in this node, so that they can override it.
+fn with_default_option(name: &'static str, option: &str) -> Variable {
+    match program_variable(name) {
+        Some(options) => (name, format!("{option} {}", options.display())),
+        None => (name, option.to_owned()),
+    }
 }
