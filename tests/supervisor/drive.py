@@ -67,6 +67,12 @@ def unawaited():
     os._exit(0)
 
 
+def outlived():
+    send(request("wait 5s\nkill s1\nrestart s1"))
+    time.sleep(1)
+    unawaited()
+
+
 def truncated():
     send(request("kill s1")[:-1])
 
@@ -85,9 +91,8 @@ def foreign():
         file.write(curl)
 
 
-TESTS = {test.__name__: test for test in [threads, framing, oversized, unawaited, truncated, pipelined, foreign]}
-if sys.argv[1] in TESTS:
-    TESTS[sys.argv[1]]()
+if sys.argv[1] in globals():
+    globals()[sys.argv[1]]()
 else:
     with open(sys.argv[1]) as requests:
         for body in requests.read().split("\n\n"):

@@ -56,6 +56,8 @@ fn an_invalid_request_runs_none_of_its_lines() {
         "nemesis begin",
         "drive c1 \"true\"",
         "kill leader",
+        "crash s1 at call 3",
+        "stall s1 for 1ms at \"main\"",
         "cluster service=early servers=1",
         "await a",
         "expect alive all",
@@ -123,6 +125,29 @@ fn a_test_may_hit_its_own_node() {
     }
 }
 
+#[needs(python3, ptrace)]
+#[test]
+fn requests_that_are_lost_with_their_node_fail_the_run() {
+    assert_ends(&project(&[]).run(&[], format!("{CLUSTER}{}", drive("s1", "outlived"))), 1, "because s1 died");
+}
+
+#[needs(python3, ptrace)]
+#[test]
+fn no_line_follows_an_undecided_order_or_a_timeout() {
+    let requests = ["! exec s1 \"missing\"\nkill s2", "wait 11min\nkill s2"];
+    let output = run_requests(&["-v"], "c1", &requests);
+    assert_ends(&output, 1, "409 undecided: ");
+    assert_ends(&output, 1, "did not finish within");
+    assert!(!golden(&output).contains("kill s2"));
+}
+
+#[needs(python3, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn endless_orders_at_one_instant_fail() {
+    assert_ends(&run_requests(&[], "c1", &vec!["heal"; 30_000]), 1, "sleep between polls");
+}
+
 #[needs(python3, curl, ptrace)]
 #[test]
 fn only_the_test_has_the_endpoint() {
@@ -140,8 +165,8 @@ fn golden_files_have_the_orders() {
     project.write("scripts/a.txt", format!("{CLUSTER}{}", drive("c1", "requests")));
     stdout_of(&project.run_line("test --accept"));
     stdout_of(&project.run_line("test --seeds 1..2"));
-    project.write("requests", "kill s1");
-    assert_ends(&project.master(&["test"]).output().unwrap(), 1, "snapshot left");
+    project.write("requests", project.read("requests").replace("kill", "pause"));
+    assert_ends(&project.master(&["test"]).output().unwrap(), 1, "+0.000000 pause s1");
 }
 
 #[needs(ptrace)]

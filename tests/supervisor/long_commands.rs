@@ -46,3 +46,12 @@ fn only_go_test_gets_flags_and_a_cached_result_is_undecided() {
     let output = project.run(&[], format!("{IDLE_SERVER}exec s1 \"cat result\"\n"));
     assert_eq!(output.status.code(), Some(5), "{output:?}");
 }
+
+#[needs(ptrace)]
+#[test]
+fn saved_go_flags_stay_in_effect() {
+    let project = Project::with_files(&[("settings", "GOFLAGS=-tags=integration\n")]);
+    let server = IDLE_SERVER.replace("network=ip", "network=ip env=\"GOENV=settings\"");
+    let script = format!("{server}exec s1 \"sh -c 'printenv GOFLAGS # go test'\"\n");
+    assert_eq!(output_of(project.path(), &script), "-count=1 -tags=integration\n");
+}

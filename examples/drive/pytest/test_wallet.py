@@ -3,15 +3,20 @@
 
 import os
 from collections.abc import Iterator
+from urllib.error import HTTPError
 from urllib.request import urlopen
 
 import pytest
 from wallet import Wallet
 
 
-def order(*lines: str) -> None:
-    """Runs script lines, and raises HTTPError if one is invalid or fails."""
-    urlopen(os.environ["SPLITBRAIN_URL"], "\n".join(lines).encode()).close()
+def order(*lines: str) -> str:
+    """Runs script lines, and returns their output."""
+    try:
+        with urlopen(os.environ["SPLITBRAIN_URL"], "\n".join(lines).encode()) as response:
+            return str(response.read(), "utf-8")
+    except HTTPError as error:
+        raise AssertionError(error.read().decode()) from None
 
 
 @pytest.fixture(scope="session")

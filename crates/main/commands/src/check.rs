@@ -87,7 +87,7 @@ impl ScriptCheck {
     }
 
     /// Checks the next line, which need not be one of the script.
-    pub fn insert(&mut self, statement: &Statement) -> Result<(), Vec<Diagnostic>> {
+    pub fn check_next(&mut self, statement: &Statement) -> Result<(), Vec<Diagnostic>> {
         if let Some(service) = statement.action.facts().service {
             self.services.add(&service);
         }
@@ -98,7 +98,7 @@ impl ScriptCheck {
     }
 
     fn check_line(&mut self, statement: &Statement) {
-        if statement.action.facts().starts_no_server && !(self.has_drive && self.is_networked()) {
+        if statement.action.facts().starts_no_server && !self.has_drive {
             self.diagnostics.push(no_server_error(statement.place));
         } else {
             self.report(check_stalled_node(statement, &self.services).or_else(|| check_arguments(statement)));

@@ -13,7 +13,9 @@ use splitbrain_script::{Diagnostic, DiagnosticReport, LineParser, Phase};
 use crate::check::{ScriptCheck, joined_nodes};
 use crate::command::{Command, Statement};
 use crate::commands::TABLE;
+use crate::commands::stalls::StallThread;
 use crate::inspection::quoted;
+use crate::state::Settings;
 
 /// Follows a script and the orders of its tests.
 pub struct OrderParser {
@@ -55,6 +57,7 @@ impl OrderParser {
         check: impl Fn(&Statement) -> Option<Diagnostic>,
     ) -> Result<Vec<Statement>, String> {
         let mut context = self.context.clone();
+        // Only the definitions of this request matter below.
         context.parser.take_has_defined();
         let mut statements = Vec::new();
         for (number, line) in (1..).zip(body.trim_start_matches('\u{feff}').lines()) {
@@ -99,7 +102,7 @@ impl OrderParser {
 impl Context {
     fn read(&mut self, number: usize, line: &str) -> Result<Option<Statement>, Vec<Diagnostic>> {
         let Some(statement) = self.parser.parse_order(number, line)? else { return Ok(None) };
-        self.check.insert(&statement)?;
+        self.check.check_next(&statement)?;
         Ok(Some(statement))
     }
 }
@@ -107,10 +110,18 @@ impl Context {
 /// Refuses a command that only the script itself may have.
 fn check_orderable(statement: &Statement) -> Option<Diagnostic> {
     let facts = statement.action.facts();
+    let mut settings = Settings::default();
+    statement.action.prepare(&mut settings);
+    if !settings.crashes_at_calls.is_empty() {
+        let error = Diagnostic::new("a test cannot order a crash `at call`", statement.place);
+        return Some(error.help("count from now instead, as in `crash s1 after 3 calls`"));
+    }
     let help = if facts.takes_orders {
         "use `exec` to run another program"
     } else if facts.fault_mark.is_some() {
         "a search cannot add faults while a test runs; order faults such as `partition` or `crash`"
+    } else if statement.action.downcast::<StallThread>().is_some() {
+        "put it into the script, before its node starts"
     } else if statement.command.phase == Phase::End {
         "let the test exit instead"
     } else {

@@ -78,9 +78,10 @@ impl Runner {
     pub fn new(options: RunOptions, script_name: &str) -> Self {
         let RunOptions { seed, protocol, form, snapshots, on_finding, spawner, interruption, out, err } = options;
         let mut trace = Trace::default();
-        let gaps = GapLog::new(err.clone(), script_name);
+        let mut gaps = GapLog::new(err.clone(), script_name);
+        gaps.is_beside_output = shows_warnings_twice(&out, &err);
         // A transcript contains the warnings too. On a terminal the user would see them twice.
-        if form == OutputForm::Plain || !shows_warnings_twice(&out, &err) {
+        if form == OutputForm::Plain || !gaps.is_beside_output {
             trace.add(Box::new(Warnings::new(err, script_name, gaps.source.clone())));
         }
         match form {
@@ -320,11 +321,7 @@ impl Runner {
     /// Collects evidence from the beginning of the run, although no command needs it yet. The prompt does this, because
     /// `verify` or `expect messages` may be typed later.
     pub fn expect_verify(&mut self) {
-        self.configure(&(), |Experiment { settings, .. }, ()| {
-            settings.wants_evidence = true;
-            settings.counts_messages = true;
-            settings.counts_since_operations = true;
-        });
+        self.configure(&(), |experiment, ()| experiment.settings.expect_any_check());
     }
 
     /// Simulates the disks of supervised servers from their start, although no command needs that yet. The prompt and

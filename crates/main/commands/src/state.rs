@@ -37,7 +37,9 @@ pub use evidence::Evidence;
 pub use gaps::GapLog;
 pub use hints::{Hints, certificate_hint};
 pub use message_tally::{MessageSource, MessageTally};
-pub use node_commands::{CommandEnd, CommandSpec, CommandTicket, EndedCommand, NodeCommands, StartedCommands};
+pub use node_commands::{
+    CommandEnd, CommandSpec, CommandTicket, EndedCommand, NodeCommands, StartedCommands, cached_test_gap,
+};
 pub use operations::{NamedOperation, OperationCommand, OperationTicket, PendingOperations};
 pub use read_back::{PlannedRead, ReadBack};
 pub use reports::{BufferedOutput, CommandOutput, ExpectedFailure, ProgramFailure, ScriptFinding};

@@ -285,6 +285,11 @@ pub(super) fn has_network(case: &Case) -> bool {
     })
 }
 
+/// Returns whether the script of a case runs a test that orders its own faults.
+pub(super) fn has_drive(case: &Case) -> bool {
+    statements(case).is_some_and(|statements| statements.iter().any(|it| it.action.facts().takes_orders))
+}
+
 fn has_command(case: &Case, is_sought: impl Fn(&CommandInfo) -> bool) -> bool {
     let holds = |statement: &Statement| statement.and_nested().any(|statement| is_sought(statement.command));
     statements(case).is_some_and(|statements| statements.iter().any(holds))

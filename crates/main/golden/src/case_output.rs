@@ -2,7 +2,7 @@
 
 use splitbrain_core::base::SystemError;
 
-use crate::case::{Case, TRANSCRIPT, can_fail, has_checks, has_network, runs_program};
+use crate::case::{Case, TRANSCRIPT, can_fail, has_checks, has_drive, has_network, runs_program};
 use crate::comparison::{compare, compare_transcript, kind_of};
 use crate::directory::{golden_files, read};
 use crate::exchange::ExecutedRun;
@@ -27,8 +27,9 @@ impl CaseOutput {
         let kind = match (&golden, suite.new_goldens) {
             (Some(golden), _) => kind_of(golden),
             (None, Some(kind)) => kind,
-            // On a machine without a supervisor, the times in a transcript are those of the wall clock.
-            (None, None) if has_network(case) => GoldenKind::Printed,
+            // On a machine without a supervisor, the times in a transcript are those of the wall clock. But `drive`
+            // always has a supervisor, and only a transcript shows its orders.
+            (None, None) if has_network(case) && !has_drive(case) => GoldenKind::Printed,
             (None, None) => GoldenKind::Transcript,
         };
         let Some(run) = run else { return Ok(Self { kind, files: GoldenFiles::new() }) };

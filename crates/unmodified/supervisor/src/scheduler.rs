@@ -80,7 +80,7 @@ impl Supervisor {
         self.collect_edges();
         for _ in 0..self.tasks.waiters.notified_count() {
             self.deliver_kernel_signals()?;
-            let Some(tid) = self.take_notified() else { break };
+            let Some(tid) = self.take_next_waiter() else { break };
             if self.end.is_some() || self.has_lost_power() {
                 break;
             }
@@ -144,7 +144,7 @@ impl Supervisor {
     }
 
     /// Takes the longest waiter that has been notified, and may run.
-    fn take_notified(&mut self) -> Option<Tid> {
+    fn take_next_waiter(&mut self) -> Option<Tid> {
         let (ticket, tid) = self.tasks.waiters.notified().find(|(_, tid)| self.backlog.may_run(&self.tasks, *tid))?;
         self.tasks.waiters.clear_notification(ticket);
         Some(tid)
@@ -160,7 +160,7 @@ impl Supervisor {
     /// Runs the longest waiter whose syscall can proceed. Returns whether there was one.
     fn run_ready_waiter(&mut self) -> io::Result<bool> {
         self.collect_edges();
-        while let Some(tid) = self.take_notified() {
+        while let Some(tid) = self.take_next_waiter() {
             if self.retry(tid)? {
                 return Ok(true);
             }

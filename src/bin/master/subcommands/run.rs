@@ -351,7 +351,7 @@ fn recorded(
     }
     let verdict = result.unwrap_or_else(explain);
     let pass = outcome.as_ref().and_then(pass_in_words);
-    let output_files = outcome.as_ref().map(|outcome| outcome.output_files.clone()).unwrap_or_default();
+    let partly_shown_files = outcome.as_ref().map(|outcome| outcome.partly_shown_files.clone()).unwrap_or_default();
     let finished = FinishedRun { arguments, script, verdict, snapshots, outcome, interruption };
     let verdict = finished.conclude_snapshots(mode).unwrap_or_else(|error| verdict.max(explain(error)));
     // This ends all processes of the run.
@@ -369,7 +369,7 @@ fn recorded(
     if let Some(hash) = &recording.hash {
         tell(format_args!("trace hash: {}", hash.text()));
     }
-    finish_record(recording, arguments, source, verdict, &debug_command, &output_files);
+    finish_record(recording, arguments, source, verdict, &debug_command, &partly_shown_files);
     Ok(verdict)
 }
 
@@ -381,7 +381,7 @@ fn finish_record(
     source: RunSource,
     verdict: Verdict,
     debug_command: &dyn Fn(Option<&Path>) -> Option<String>,
-    output_files: &[String],
+    partly_shown_files: &[String],
 ) {
     let is_worth_repeating = (verdict != Verdict::Passed || arguments.transcript) && !recording.out.is_closed();
     if matches!(source, RunSource::Script { .. }) && is_worth_repeating {
@@ -395,7 +395,7 @@ fn finish_record(
         tell(format_args!("debug: {line}"));
     }
     if let Some(directory) = directory {
-        for file in output_files {
+        for file in partly_shown_files {
             tell(format_args!("output: cat {}", shell_word(directory.join(file))));
         }
     }

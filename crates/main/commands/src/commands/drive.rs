@@ -56,9 +56,8 @@ impl Command for Drive {
     fn prepare(&self, settings: &mut Settings) {
         settings.wants_disks = true;
         settings.may_fail_reads = true;
-        settings.wants_evidence = true;
-        settings.counts_messages = true;
-        settings.counts_since_operations = true;
+        settings.compares_outputs = true;
+        settings.expect_any_check();
     }
 
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {

@@ -139,7 +139,10 @@ pub fn report_failure(
         return experiment.fail_as_expected(|| failure.frozen());
     }
     experiment.conclude("exec", failure.into())?;
-    if ended.is_truncated && !experiment.expects_failure() {
+    // The failure itself quotes the last line.
+    let has_earlier_lines = ended.tail.text.trim().contains('\n');
+    let is_tail_hidden = ended.is_truncated || has_earlier_lines && !experiment.gaps.is_beside_output;
+    if is_tail_hidden && !experiment.expects_failure() {
         experiment.print_tail(node, &started.command, &ended.tail);
     }
     Ok(())

@@ -8,7 +8,6 @@ use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::ScriptEvent;
 use splitbrain_core::wire::drive::{DriveRequest, DriveResponse, DriveStatus, URL_VARIABLE};
-use splitbrain_core::wire::supervisor::SupervisorOrder;
 use splitbrain_core::wording::CommandFailure;
 use splitbrain_logs::expand_tabs;
 use splitbrain_orchestrator::{LiveOutput, RunError};
@@ -22,7 +21,18 @@ use crate::order_parser::OrderParser;
 use crate::printing::print_lines;
 use crate::run::Runner;
 use crate::run::options::OnFinding;
-use crate::state::{CheckOutcome, CommandEnd, CommandTicket, StartedCommands};
+use crate::state::{CheckOutcome, CommandEnd, CommandTicket, EndedCommand, StartedCommands, cached_test_gap};
+
+/// Most orders take no virtual time, so a test that polls with them would never reach its timeout.
+const MAX_REQUESTS_IN_AN_INSTANT: u64 = 10_000;
+
+/// Why a test is no longer served.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum WaitResult {
+    TestEnded,
+    /// A failure has been reported, and the test still runs.
+    Aborted,
+}
 
 /// A test that is running.
 struct DrivenTest<'a> {
@@ -42,46 +52,68 @@ impl Runner {
             return self.experiment.conclude("drive", CheckOutcome::no_evidence("the test could not be started"));
         };
         let output = self.experiment.node_commands.live_output(ticket).map_err(unreadable_output)?;
+        let incarnation = self.cluster().incarnation(node);
         let mut test = DrivenTest { drive, started, node, ticket, output, requests: 0 };
-        let is_aborted = !self.serve(&mut test)?;
-        if is_aborted {
-            self.experiment.node_commands.abort(&mut self.experiment.cluster, ticket)?;
-        }
+        let end = self.serve(&mut test);
+        // The output may explain an error.
         self.print_output(&mut test)?;
         self.print_test_lines(&test.output.partial_line())?;
-        let last_requests = self.experiment.cluster.close_endpoint(node)?;
-        if is_aborted {
+        if end? == WaitResult::Aborted {
+            self.experiment.node_commands.abort(&mut self.experiment.cluster, ticket)?;
+            self.experiment.cluster.close_endpoint(node)?;
             return Ok(());
         }
+        let has_node_died = self.cluster().incarnation(node) != incarnation;
         // The test has not waited for these responses, but a failure still counts.
-        for request in last_requests {
+        for request in self.experiment.cluster.close_endpoint(node)? {
             self.handle_request(&mut test, request.body)?;
         }
-        self.conclude_test(&test)
+        self.experiment.node_commands.note_awaited(ticket, Some(started.source.clone()));
+        let mut ended = self.experiment.node_commands.take(ticket).expect("the test has ended");
+        if has_node_died && ended.end == CommandEnd::Exited(0) {
+            // Requests that were still waiting have been lost with the node.
+            ended.end = CommandEnd::NodeDied;
+        }
+        self.conclude_test(&test, &ended)
     }
 
     fn order_parser(&mut self) -> &mut OrderParser {
         self.order_parser.as_mut().expect("the script was prepared")
     }
 
-    /// Serves a test until it ends. Returns false if a failure ends the wait before that.
-    fn serve(&mut self, test: &mut DrivenTest<'_>) -> Result<bool, RunError> {
+    /// Serves a test until it ends, or until a failure makes the wait pointless.
+    fn serve(&mut self, test: &mut DrivenTest<'_>) -> Result<WaitResult, RunError> {
+        let mut instant = self.cluster().now();
+        let mut earlier_requests = 0;
         loop {
             settle(&mut self.experiment)?;
             self.print_output(test)?;
-            let Some(deadline) = self.experiment.node_commands.deadline_of(test.ticket) else { return Ok(true) };
+            let Some(deadline) = self.experiment.node_commands.deadline_of(test.ticket) else {
+                return Ok(WaitResult::TestEnded);
+            };
             if self.on_finding == OnFinding::SkipRest && self.has_findings() {
-                return Ok(false);
+                return Ok(WaitResult::Aborted);
+            }
+            if self.cluster().now() > instant {
+                instant = self.cluster().now();
+                earlier_requests = test.requests;
+            }
+            if test.requests - earlier_requests > MAX_REQUESTS_IN_AN_INSTANT {
+                let why = format!(
+                    "more than {MAX_REQUESTS_IN_AN_INSTANT} requests took no virtual time; sleep between polls"
+                );
+                self.experiment.conclude("drive", CommandFailure::InvalidOrder(why).into())?;
+                return Ok(WaitResult::Aborted);
             }
             if let Some(DriveRequest { connection, body }) = self.experiment.cluster.take_drive_request(test.node) {
                 let response = self.handle_request(test, body)?;
                 if self.experiment.node_commands.deadline_of(test.ticket).is_some() {
-                    self.experiment.cluster.order(test.node, &SupervisorOrder::Respond { connection, response })?;
+                    self.experiment.cluster.respond_to_test(test.node, connection, response)?;
                 }
             } else if self.cluster().is_paused(test.node) && self.experiment.conditions.is_empty() {
                 // Only a `when` command could still resume the node.
                 self.experiment.conclude("drive", CommandFailure::TestPaused(test.node).into())?;
-                return Ok(false);
+                return Ok(WaitResult::Aborted);
             } else {
                 advance_or_idle(&mut self.experiment, deadline)?;
             }
@@ -115,15 +147,20 @@ impl Runner {
         // The transcript must not attribute earlier changes to these commands.
         self.experiment.cluster.record(ScriptEvent::Settled)?;
         self.experiment.reports.response = Some(DriveResponse::new(DriveStatus::Ok, ""));
+        let excused_failures = self.experiment.reports.failures_excused_by_crash;
         for mut order in orders {
+            let has_failed = self.experiment.reports.response.as_ref().is_some_and(|it| it.status != DriveStatus::Ok);
+            let is_over = has_failed || self.experiment.node_commands.has_timed_out(test.ticket);
+            if is_over && self.experiment.block.is_none() {
+                break;
+            }
             self.order_parser().note_executed(&order);
             order.change_places(&|_| test.drive.place);
             order.origin = Some(format!("request {} of the test", test.requests).into());
             Self::prepare_experiment(&mut self.experiment, std::slice::from_ref(&order));
             self.run_followed_by(&order, None)?;
-            let has_failed = self.experiment.reports.response.as_ref().is_some_and(|it| it.status != DriveStatus::Ok);
-            if has_failed && self.experiment.block.is_none() {
-                break;
+            if self.experiment.reports.failures_excused_by_crash > excused_failures {
+                self.experiment.reports.fail_response("failed: a server has crashed at a disk call");
             }
         }
         self.experiment.set_current(Some(test.started.source.clone()));
@@ -140,18 +177,16 @@ impl Runner {
             print_lines(&mut self.experiment, "", text.lines().map(expand_tabs))?;
             self.out.flush()?;
         }
+        if let Some(gap) = cached_test_gap(text) {
+            self.experiment.report_gap(gap)?;
+        }
         Ok(())
     }
 
-    fn conclude_test(&mut self, test: &DrivenTest<'_>) -> Result<(), RunError> {
+    fn conclude_test(&mut self, test: &DrivenTest<'_>, ended: &EndedCommand) -> Result<(), RunError> {
         let experiment = &mut self.experiment;
-        experiment.node_commands.note_awaited(test.ticket, experiment.current().cloned());
-        let mut ended = experiment.node_commands.take(test.ticket).expect("the test has ended");
-        ended.is_truncated = test.output.is_truncated();
-        // A test that orders a crash has to survive it.
-        ended.has_met_early_crash = false;
         let command = quoted(&test.started.command);
-        if ended.is_truncated {
+        if test.output.is_truncated() {
             let message = format!(
                 "`{command}` printed more than {} MiB, and transcripts and golden files lack the rest; {SHORTEN_OUTPUT}",
                 LiveOutput::MAX_BYTES >> 20
@@ -165,7 +200,7 @@ impl Runner {
             );
             return experiment.conclude("drive", CheckOutcome::no_evidence(why));
         }
-        report_failure(experiment, test.node, test.started, &ended)
+        report_failure(experiment, test.node, test.started, ended)
     }
 }
 

@@ -66,7 +66,7 @@ pub struct ScriptOutcome {
     pub failures_excused_by_crash: u64,
     /// The files in the run directory with output of which the user has seen only the end.
     #[serde(skip)]
-    pub output_files: Vec<String>,
+    pub partly_shown_files: Vec<String>,
 }
 
 impl ScriptOutcome {
@@ -99,7 +99,7 @@ impl Runner {
             findings: self.experiment.reports.findings.clone(),
             stopped,
             stop_log: Vec::new(),
-            output_files: Vec::new(),
+            partly_shown_files: Vec::new(),
             stop_reason: result.as_ref().err().map(RunError::stop_reason),
             unanswered: None,
             unjudged_promise: None,

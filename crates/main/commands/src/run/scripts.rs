@@ -77,7 +77,7 @@ fn run_to_end(mut runner: Runner, script: &Script, err: &Sink) -> ScriptOutcome 
         }
         runner.print_stacks(error);
     }
-    outcome.output_files = std::mem::take(&mut runner.experiment.reports.output_files);
+    outcome.partly_shown_files = std::mem::take(&mut runner.experiment.reports.partly_shown_files);
     outcome
 }
 

@@ -49,7 +49,6 @@ impl Experiment {
     }
 
     fn report_cause(&mut self, UndecidedCause { kind, text, visibility }: UndecidedCause) -> Result<(), RunError> {
-        self.reports.respond_with_failure(format_args!("undecided: {text}"));
         match visibility {
             Visibility::Reports => self.report_gap(Gap::new(kind, Impact::Undecided, text)),
             Visibility::Transcript { remedy } => self.warn_with_details(&RunWarning::Undecided(kind, text), remedy),

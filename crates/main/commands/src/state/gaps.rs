@@ -23,6 +23,8 @@ const MAX_GAPS: usize = 1_000;
 pub struct GapLog {
     /// Standard error, and the name of the script.
     output: Option<(Sink, String)>,
+    /// Whether standard error goes to the same place as the output of commands.
+    pub is_beside_output: bool,
     /// In the order in which they were reported.
     pub listed: Vec<Gap>,
     known: BTreeSet<Gap>,
@@ -44,7 +46,12 @@ impl GapLog {
 
     /// Returns an empty log with the same output.
     pub fn for_next_attempt(&self) -> Self {
-        Self { output: self.output.clone(), source: Rc::clone(&self.source), ..Self::default() }
+        Self {
+            output: self.output.clone(),
+            is_beside_output: self.is_beside_output,
+            source: Rc::clone(&self.source),
+            ..Self::default()
+        }
     }
 
     /// Forgets all gaps but the first `count`.
@@ -84,6 +91,10 @@ impl Experiment {
     /// Reports gaps that do not belong to the current command.
     pub fn report_gaps(&mut self, gaps: impl IntoIterator<Item = Gap>) -> Result<(), RunError> {
         for gap in gaps {
+            // A warning here may be about the host, which must not reach the trace by way of a test.
+            if gap.impact == Impact::Undecided {
+                self.reports.fail_response(format_args!("undecided: {}", gap.message));
+            }
             if gap.impact == Impact::LaterChecks {
                 // The impact is known only once a check follows, or the run ends.
                 if self.gaps.pending.len() < MAX_GAPS {
@@ -172,8 +183,10 @@ impl Experiment {
         let is_undecided = matches!(warning, RunWarning::Undecided(..));
         let impact = if is_undecided { Impact::Undecided } else { Impact::Warning };
         self.gaps.add(&Gap::new(warning.gap_kind(), impact, message.clone()).at(line));
-        if !is_undecided {
-            self.reports.respond(format_args!("warning: {display}"));
+        if is_undecided {
+            self.reports.fail_response(format_args!("undecided: {display}"));
+        } else {
+            self.reports.add_to_response(format_args!("warning: {display}"));
         }
         let is_printed = self.count_message(line, &message);
         self.cluster.record(ScriptEvent::Warning { line, warning, display, details, is_undecided })?;

@@ -73,6 +73,12 @@ impl EndedCommand {
     }
 }
 
+/// Returns a gap if the output of a command shows that it has not run its tests.
+pub fn cached_test_gap(output: &str) -> Option<Gap> {
+    let message = "`go test` printed a cached result, and did not run those tests; give it `-count=1`";
+    has_cached_go_test(output).then(|| Gap::new(GapKind::NoEvidence, Impact::Undecided, message))
+}
+
 /// What is to run at a node, and how.
 #[derive(Clone, Copy, Debug)]
 pub struct CommandSpec<'a> {
@@ -218,10 +224,7 @@ impl NodeCommands {
         let end = end.unwrap_or(CommandEnd::Exited(result.code.unwrap_or(1)));
         let code = if let CommandEnd::Exited(code) = end { Some(code) } else { None };
         let output = &(result.output.clone() + &result.errors);
-        if has_cached_go_test(output) || has_cached_go_test(&tail.text) {
-            let message = "`go test` printed a cached result, and did not run those tests; give it `-count=1`";
-            cluster.unreported_gaps.push(Gap::new(GapKind::NoEvidence, Impact::Undecided, message));
-        }
+        cluster.unreported_gaps.extend(cached_test_gap(output).or_else(|| cached_test_gap(&tail.text)));
         cluster.conduct.sanitizers.scan_command(node, output);
         cluster.record(Event::Node(node, NodeEvent::CommandEnded { number: ticket.0, code, output }))?;
         let CommandResult { output, errors, is_truncated, .. } = result;
@@ -234,6 +237,10 @@ impl NodeCommands {
     /// Returns whether a command has ended, and its result was not taken.
     pub fn has_ended(&self, ticket: CommandTicket) -> bool {
         self.ended.contains_key(&ticket)
+    }
+
+    pub fn has_timed_out(&self, ticket: CommandTicket) -> bool {
+        self.ended.get(&ticket).is_some_and(|(_, ended)| matches!(ended.end, CommandEnd::TimedOut(_)))
     }
 
     /// Returns how many commands have ended whose results were not taken.

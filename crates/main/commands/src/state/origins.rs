@@ -22,7 +22,12 @@ impl Experiment {
 
     /// Returns a note on the origin of the current command, if it is repeated or included.
     pub fn origin_note(&self) -> Option<String> {
-        let (origin, _) = self.origins.get(self.current()?)?;
+        let command = self.current()?;
+        let (origin, _) = self.origins.get(command)?;
+        // No file shows the text of an order.
+        if self.reports.response.is_some() {
+            return Some(format!("note: `{}` is at {origin}", quoted(&command.1)));
+        }
         Some(format!("note: the command is at {origin}"))
     }
 

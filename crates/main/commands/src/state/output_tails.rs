@@ -33,6 +33,6 @@ impl Experiment {
             // An error is ignored: if standard error is closed, nobody can be told.
             let _ = err.line(format_args!("{note}\n  the run directory has all of it in {file}"));
         }
-        self.reports.output_files.push(file);
+        self.reports.partly_shown_files.push(file);
     }
 }

@@ -55,18 +55,18 @@ pub struct Reports {
     /// What a test gets back, while its orders run. An observer could not collect this, because reruns mute the trace.
     pub response: Option<DriveResponse>,
     /// The files in the run directory with output of which the user has seen only the end.
-    pub output_files: Vec<String>,
+    pub partly_shown_files: Vec<String>,
 }
 
 impl Reports {
-    pub(super) fn respond(&mut self, text: impl fmt::Display) {
+    pub(super) fn add_to_response(&mut self, text: impl fmt::Display) {
         if let Some(response) = &mut self.response {
             response.lines.push(text.to_string());
         }
     }
 
-    pub(super) fn respond_with_failure(&mut self, text: impl fmt::Display) {
-        self.respond(text);
+    pub fn fail_response(&mut self, text: impl fmt::Display) {
+        self.add_to_response(text);
         if let Some(response) = &mut self.response {
             response.status = DriveStatus::Conflict;
         }
@@ -259,7 +259,7 @@ impl Experiment {
             }
             None => {
                 if let CommandOutput::Printed(text) | CommandOutput::Snapshot { text, .. } = &output {
-                    self.reports.respond(text.trim_end_matches('\n'));
+                    self.reports.add_to_response(text.trim_end_matches('\n'));
                 }
                 self.cluster.record(output.event())
             }
@@ -397,7 +397,7 @@ impl Experiment {
             evidence,
             summary,
         };
-        self.reports.respond_with_failure(format_args!("failed: {finding}"));
+        self.reports.fail_response(format_args!("failed: {finding}"));
         self.reports.findings.push(finding);
         let is_printed = self.count_message(line, text);
         self.cluster.record(ScriptEvent::Finding { line, text, kind: &kind, problems: shown })?;

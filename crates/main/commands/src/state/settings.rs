@@ -75,6 +75,13 @@ impl Settings {
         Self { chosen_seed: seed, chosen_protocol: protocol, server_program, protocols, ..Self::default() }
     }
 
+    /// Has evidence and message counts collected for checks that are not known yet.
+    pub fn expect_any_check(&mut self) {
+        self.wants_evidence = true;
+        self.counts_messages = true;
+        self.counts_since_operations = true;
+    }
+
     /// Sets the protocols that the script lists. Has no effect if it lists none, or if the command line has one.
     pub fn set_protocols(&mut self, listed: &[&'static Protocol]) {
         if self.chosen_protocol.is_none()

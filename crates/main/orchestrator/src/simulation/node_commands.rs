@@ -2,7 +2,7 @@
 
 use splitbrain_core::base::NodeName;
 use splitbrain_core::machine::{AnyInput, Payload};
-use splitbrain_core::wire::drive::DriveRequest;
+use splitbrain_core::wire::drive::{DriveRequest, DriveResponse};
 use splitbrain_core::wire::supervisor::SupervisorOrder;
 use splitbrain_protocols::node::StepInput;
 
@@ -48,6 +48,19 @@ impl SimulatedCluster {
     /// Takes the oldest request of the test that `drive` runs on a node.
     pub fn take_drive_request(&mut self, name: NodeName) -> Option<DriveRequest> {
         self.node(name).supervisor()?.drive_requests.pop_front()
+    }
+
+    /// Sends that test the response to a request.
+    ///
+    /// # Errors
+    /// If the run cannot continue.
+    pub fn respond_to_test(
+        &mut self,
+        name: NodeName,
+        connection: u64,
+        response: DriveResponse,
+    ) -> Result<(), RunError> {
+        self.order(name, &SupervisorOrder::Respond { connection, response })
     }
 
     /// Closes the endpoint of that test. Returns the requests that have not been taken.

@@ -151,7 +151,7 @@ impl Supervisor {
     fn drive(&mut self, number: u64, words: &[String]) -> io::Result<()> {
         let network = self.network_mut();
         let endpoint = Endpoint::open(&mut network.stack, network.seed.named("endpoint").numbered(number))?;
-        let variables = test_variables::of_driver(endpoint.url());
+        let variables = test_variables::of_driver(words, endpoint.url());
         network.endpoint = Some(endpoint);
         self.execute(number, false, words, &variables, empty_input()?)
     }

@@ -1,38 +1,61 @@
 //! The environment variables of commands that run tests. Other commands get none, because that could change their runs.
 
+use std::fs;
+
 use splitbrain_container::program_variable;
 use splitbrain_core::wire::drive::URL_VARIABLE;
 
 use crate::launcher::Variable;
 
 /// Returns the variables of the command of `drive`.
-pub(super) fn of_driver(url: String) -> Vec<Variable> {
-    vec![
+pub(super) fn of_driver(words: &[String], url: String) -> Vec<Variable> {
+    let mut variables = vec![
         (URL_VARIABLE, url),
         // The output is a file, for which Python would buffer several tests' worth of lines.
         ("PYTHONUNBUFFERED", "1".to_owned()),
         // A cache in the user's directory would make the second run differ from the first.
-        with_default_option("PYTEST_ADDOPTS", "-o cache_dir=/run/pytest-cache"),
-        without_go_test_cache(),
-    ]
+        ("PYTEST_ADDOPTS", prepend("-o cache_dir=/run/pytest-cache", variable("PYTEST_ADDOPTS"))),
+    ];
+    variables.extend(without_go_test_cache(words));
+    variables
 }
 
 /// Returns the variables of any other command of the script.
 pub(super) fn of_command(words: &[String]) -> Vec<Variable> {
-    let words: Vec<_> = words.iter().flat_map(|word| word.split([' ', '/', ';', '&'])).collect();
-    let runs_go_test = words.windows(2).any(|pair| pair == ["go", "test"]);
-    if runs_go_test { vec![without_go_test_cache()] } else { Vec::new() }
+    let parts: Vec<_> = words.iter().flat_map(|word| word.split([' ', '/', ';', '&'])).collect();
+    let runs_go_test = parts.windows(2).any(|pair| pair == ["go", "test"]);
+    if runs_go_test { Vec::from_iter(without_go_test_cache(words)) } else { Vec::new() }
 }
 
 /// Go's cache does not know that a test depends on servers, and would repeat an earlier pass.
-fn without_go_test_cache() -> Variable {
-    with_default_option("GOFLAGS", "-count=1")
+fn without_go_test_cache(words: &[String]) -> Option<Variable> {
+    // Such a command may choose another file of saved flags. The master still notices a cached result in its output.
+    let moves_settings = |word: &str| ["GOENV=", "HOME=", "XDG_CONFIG_HOME="].iter().any(|it| word.starts_with(it));
+    if words.iter().flat_map(|word| word.split(' ')).any(moves_settings) {
+        return None;
+    }
+    // The variable hides the flags that `go env -w` has saved, such as the build tags of integration tests.
+    let flags = variable("GOFLAGS").or_else(saved_go_flags);
+    Some(("GOFLAGS", prepend("-count=1", flags)))
 }
 
-/// Puts an option before those that a variable has in this node, so that they can override it.
-fn with_default_option(name: &'static str, option: &str) -> Variable {
-    match program_variable(name) {
-        Some(options) => (name, format!("{option} {}", options.display())),
-        None => (name, option.to_owned()),
+fn saved_go_flags() -> Option<String> {
+    let directory = variable("XDG_CONFIG_HOME").or_else(|| Some(variable("HOME")? + "/.config"));
+    let file = variable("GOENV").or_else(|| Some(directory? + "/go/env"))?;
+    let settings = fs::read_to_string(file).ok()?;
+    settings.lines().rev().find_map(|line| line.strip_prefix("GOFLAGS=")).map(str::to_owned)
+}
+
+/// Returns the value of a variable in this node, unless that is empty.
+fn variable(name: &str) -> Option<String> {
+    let value = program_variable(name).filter(|value| !value.is_empty())?;
+    Some(value.to_string_lossy().into_owned())
+}
+
+/// The user's options come last, so that they can override ours.
+fn prepend(option: &str, user_options: Option<String>) -> String {
+    match user_options {
+        Some(user_options) => format!("{option} {user_options}"),
+        None => option.to_owned(),
     }
 }

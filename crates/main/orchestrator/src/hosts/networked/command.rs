@@ -3,10 +3,12 @@
 use std::cell::OnceCell;
 use std::fs::File;
 use std::io;
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Child;
 use std::rc::Rc;
 
+use nix::libc;
 use nix::sys::signal::{Signal, killpg};
 use nix::sys::wait::waitpid;
 use nix::unistd::Pid;
@@ -150,12 +152,17 @@ fn open_supervised_outputs(number: u64, directory: &Path, exit: Option<&CommandE
     let mut outputs = Vec::new();
     for name in output_files(number) {
         // Standard error has no file unless it is separate.
-        let Ok(file) = File::open(directory.join(name)) else { continue };
+        let Ok(file) = open_output(&directory.join(name)) else { continue };
         let current_length = file.metadata()?.len();
         let length_at_exit = exit.and_then(|exit| exit.output_lengths.get(outputs.len()).copied());
         outputs.push((file, length_at_exit.unwrap_or(current_length)));
     }
     Ok(outputs)
+}
+
+/// Opens an output file. A program in a sandbox may have replaced it with a link to a file outside, or with a FIFO.
+pub(super) fn open_output(path: &Path) -> io::Result<File> {
+    File::options().read(true).custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK).open(path)
 }
 
 /// Reads the result of a command. `outputs` has its standard output and then its standard error, with their lengths.

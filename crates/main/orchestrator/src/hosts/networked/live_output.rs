@@ -6,7 +6,7 @@ use std::io;
 use splitbrain_core::late_output::read_part;
 use splitbrain_core::wire::supervisor::output_files;
 
-use crate::hosts::networked::command::{ExitSlot, NodeCommand};
+use crate::hosts::networked::command::{ExitSlot, NodeCommand, open_output};
 
 /// The output of a command, and how far it has been read.
 pub struct LiveOutput {
@@ -31,7 +31,7 @@ impl LiveOutput {
             return Err(io::ErrorKind::Unsupported.into());
         };
         let [name, _] = output_files(*number);
-        let file = File::open(directory.join(name))?;
+        let file = open_output(&directory.join(name))?;
         Ok(Self { file, exit: exit.clone(), position: 0, partial_line: Vec::new(), is_truncated: false })
     }
 

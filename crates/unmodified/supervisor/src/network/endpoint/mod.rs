@@ -27,6 +27,7 @@ pub(super) struct Endpoint {
     pub address: SocketAddr,
     path: String,
     accepted: u64,
+    /// Each takes an ephemeral port of the node, which bounds their number.
     connections: BTreeMap<u64, Connection>,
 }
 
