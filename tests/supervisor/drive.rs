@@ -199,3 +199,12 @@ fn a_submission_gets_no_endpoint() {
     let output = project.run_line("grade submission --scripts scripts --out marks --box off");
     assert_ends(&output, 2, "`drive` would let a submission change its own test");
 }
+
+#[needs(ptrace)]
+#[test]
+fn the_node_may_be_any_name_of_one_server() {
+    let cluster = CLUSTER.replace("clients=1", "service=db");
+    for (node, code, text) in [("db2", 1, "on db2 exited"), ("random", 1, "exited"), ("db", 2, "a single server")] {
+        assert_ends(&Project::new().run(&[], format!("{cluster}drive {node} \"false\"\n")), code, text);
+    }
+}

@@ -67,7 +67,7 @@ fn junit_repeats_and_finds_a_late_response() {
 #[test]
 fn the_guide_quotes_the_examples() {
     for (file, language, text) in [
-        ("pytest/pytest.txt", "text", "no:cacheprovider"),
+        ("pytest/pytest.txt", "text", "pytest -v"),
         ("pytest/test_wallet.py", "python", "def order"),
         ("go/go.txt", "text", "go test"),
         ("go/settings_test.go", "go", "func order"),

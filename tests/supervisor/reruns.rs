@@ -57,7 +57,7 @@ fn everything_before_the_loop_happens_once_and_records_are_equal() {
     let later_loop = if has_all_cases { "kill s2\nrestart s2\nexec s2 \"./counter\"\n" } else { "" };
     let project = project_with(&format!(
         "run \"sh -c 'echo up; exec sleep 1000'\" network=ip\ncluster servers=2\n\
-         exec s1 \"sh -c 'mkdir /tmp/d {{data}}/d {{data}}.d && echo created'\"\nexec s2 \"false\"\n\
+         exec s1 \"sh -c 'mkdir /tmp/made-before-the-rerun {{data}}/d {{data}}.d && echo created'\"\nexec s2 \"false\"\n\
          exec s2 \"sh -c '{edits}'\"\ncrash s1\nrestart s1\n{SPIN}{later_loop}"
     ));
     for record in sample(2, ["a", "b"]) {
@@ -165,4 +165,15 @@ fn syscall_logs_and_sandboxes_start_empty() {
     let output = logged(&project, "grade --scripts scripts --seeds 1..1 --out grades ada");
     assert_once(&Vec::from_iter(output.split_whitespace()).join(" "), &[RERUN, "ada 1 of 1"]);
     assert_once(&logged(&project, "show --syscalls s.txt"), &[RERUN, "mkdir(\"made\""]);
+}
+
+#[needs(cc, curl, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn the_orders_of_a_test_happen_once() {
+    let project = project_with(&format!("{CLUSTER}drive s1 \"sh test\"\n"));
+    let order = |line| format!("curl -s --data '{line}' $SPLITBRAIN_URL | tr a-z A-Z\n");
+    let before = order("cluster service=db servers=1\nexec db \"echo early\"");
+    project.write("test", format!("{before}./counter\n{}", order("kill db")));
+    assert_once(&logged(&project, "-v s.txt"), &[RERUN, "| early", "| EARLY", "= s3 is db1"]);
 }

@@ -38,7 +38,7 @@ pub use names::{BegunOperation, NewOperation, NewServerName, NewSnapshot, Server
 pub(super) use nodes::spelled_out;
 pub use nodes::{
     Client, ConnectionEnd, NewClient, NewClients, NewNodes, NewServer, NewServers, Node, Nodes, Programs, Server,
-    ServerList, Servers,
+    ServerList, Servers, SingleNode,
 };
 pub use numbers::{
     Actions, CalendarDate, CallNumber, Count, Decimal, Duration, Factor, Jump, Number, Percent, Port, Rate, Seed,

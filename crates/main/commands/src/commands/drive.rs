@@ -1,21 +1,21 @@
 //! `drive`: runs a test that orders script lines over HTTP. This file starts it, and `run/orders.rs` executes the lines.
 
-use std::io;
+use std::{io, slice};
 
-use splitbrain_core::base::{NodeName, Span, SystemError};
-use splitbrain_script::{CommandInfo, CommandLine, Diagnostic, Duration, Node, Phase, SourceSpan, arguments};
+use splitbrain_core::base::{Span, SystemError};
+use splitbrain_script::{CommandInfo, CommandLine, Diagnostic, Duration, Phase, SingleNode, SourceSpan, arguments};
 
 use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
-use crate::commands::programs::start_at;
+use crate::commands::programs::start_at_each;
 use crate::placeholders::check_placeholder_spelling;
-use crate::state::{CommandSpec, Experiment, Settings, StartedCommands};
+use crate::state::{CommandSpec, Experiment, Settings};
 use splitbrain_orchestrator::{CommandKind, RunError};
 
 const DEFAULT_LIMIT: Span = Span::seconds(600);
 
 arguments! {
     /// `drive NODE "COMMAND" [within TIME]`
-    pub struct Drive { node: Node, command: CommandLine, time: Option<Duration> => behind("within") }
+    pub struct Drive { node: SingleNode, command: CommandLine, time: Option<Duration> => behind("within") }
 }
 
 impl Command for Drive {
@@ -39,16 +39,10 @@ impl Command for Drive {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        check_virtual_time(experiment, self.node)?;
+        check_virtual_time(experiment)?;
         let limit = self.time.unwrap_or(DEFAULT_LIMIT);
         let spec = CommandSpec { words: &self.command, kind: CommandKind::Driver, limit };
-        let ticket = start_at(experiment, self.node, spec)?;
-        experiment.started_test = Some(StartedCommands {
-            source: (statement.place.line, statement.canonical()),
-            command: self.command.join(" "),
-            tickets: Vec::from_iter(ticket.map(|ticket| (self.node, ticket))),
-            is_load: false,
-        });
+        experiment.started_test = Some(start_at_each(experiment, statement, slice::from_ref(&self.node), spec)?);
         Ok(())
     }
 
@@ -75,14 +69,14 @@ impl Command for Drive {
 }
 
 /// Only a supervisor has an endpoint.
-fn check_virtual_time(experiment: &Experiment, node: NodeName) -> Result<(), SystemError> {
+fn check_virtual_time(experiment: &Experiment) -> Result<(), SystemError> {
     if !experiment.cluster.goes_by_wall_clock() {
         return Ok(());
     }
     let missing = experiment.cluster.spawner.missing_supervisor();
     let remedy = missing.as_deref().unwrap_or("run the script with `--time virtual`");
     Err(SystemError {
-        attempt: experiment.render(format_args!("run a test with `drive` on {node}")),
+        attempt: "run a test with `drive`".to_owned(),
         source: io::Error::other(format!("that needs virtual time, but this run uses real time; {remedy}")),
     })
 }

@@ -71,16 +71,26 @@ impl Exec {
     pub fn start(&self, experiment: &mut Experiment, statement: &Statement) -> Result<StartedCommands, RunError> {
         let limit = self.time.unwrap_or(limits::COMMAND);
         let spec = CommandSpec { words: &self.command, kind: CommandKind::Plain, limit };
-        let mut tickets = Vec::new();
-        for node in resolve_targets(experiment, statement, &self.nodes, SimulatedCluster::is_alive)? {
-            if let Some(ticket) = start_at(experiment, node, spec)? {
-                tickets.push((node, ticket));
-            }
-        }
-        let source = (statement.place.line, statement.canonical());
-        let is_load = experiment.fault_periods.is_open;
-        Ok(StartedCommands { source, command: self.command.join(" "), tickets, is_load })
+        start_at_each(experiment, statement, &self.nodes, spec)
     }
+}
+
+/// Starts the command of a line at the nodes for which `targets` stand.
+pub fn start_at_each(
+    experiment: &mut Experiment,
+    statement: &Statement,
+    targets: &[Target],
+    spec: CommandSpec<'_>,
+) -> Result<StartedCommands, RunError> {
+    let mut tickets = Vec::new();
+    for node in resolve_targets(experiment, statement, targets, SimulatedCluster::is_alive)? {
+        if let Some(ticket) = start_at(experiment, node, spec)? {
+            tickets.push((node, ticket));
+        }
+    }
+    let source = (statement.place.line, statement.canonical());
+    let is_load = experiment.fault_periods.is_open;
+    Ok(StartedCommands { source, command: spec.words.join(" "), tickets, is_load })
 }
 
 /// Waits until the commands of one `exec` have ended, and prints what they have printed. Of several nodes, each line begins

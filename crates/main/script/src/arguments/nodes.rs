@@ -44,6 +44,8 @@ parameter_kinds! {
 
     /// One server, by name or by role.
     Server: Target, Node => |reader, _, word| reader.single_target(Some(NodeKind::Server), word).map(with_text);
+    /// One server or client, by name or by role.
+    SingleNode: Target, Node => |reader, _, word| reader.single_target(None, word).map(with_text);
     /// A client that joined on an earlier line.
     Client: NodeName, Node => |reader, _, word| {
         reader.known_node(Some(NodeKind::Client), word).as_ref().map(node_with_text)
