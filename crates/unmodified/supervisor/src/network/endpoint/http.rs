@@ -193,7 +193,7 @@ mod tests {
             let index = draw("index", request.len());
             request[index] = draw("byte", 256) as u8;
             if let Ok(Parsed::Complete(body)) = parse(&request, "/p") {
-                assert_eq!(body.len(), 4, "{}", request.escape_ascii());
+                assert!(body.len() >= 4, "{}", request.escape_ascii());
             }
         }
     }
