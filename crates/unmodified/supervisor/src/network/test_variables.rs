@@ -13,8 +13,6 @@ pub(super) fn of_driver(words: &[String], url: String) -> Vec<Variable> {
         (URL_VARIABLE, url),
         // The output is a file, for which Python would buffer several tests' worth of lines.
         ("PYTHONUNBUFFERED", "1".to_owned()),
-        // A cache in the user's directory would make the second run differ from the first.
-        ("PYTEST_ADDOPTS", prepend("-o cache_dir=/run/pytest-cache", variable("PYTEST_ADDOPTS"))),
     ];
     variables.extend(without_go_test_cache(words));
     variables
@@ -35,8 +33,8 @@ fn without_go_test_cache(words: &[String]) -> Option<Variable> {
         return None;
     }
     // The variable hides the flags that `go env -w` has saved, such as the build tags of integration tests.
-    let flags = variable("GOFLAGS").or_else(saved_go_flags);
-    Some(("GOFLAGS", prepend("-count=1", flags)))
+    let flags = variable("GOFLAGS").or_else(saved_go_flags).unwrap_or_default();
+    Some(("GOFLAGS", format!("-count=1 {flags}").trim_end().to_owned()))
 }
 
 fn saved_go_flags() -> Option<String> {
@@ -50,12 +48,4 @@ fn saved_go_flags() -> Option<String> {
 fn variable(name: &str) -> Option<String> {
     let value = program_variable(name).filter(|value| !value.is_empty())?;
     Some(value.to_string_lossy().into_owned())
-}
-
-/// The user's options come last, so that they can override ours.
-fn prepend(option: &str, user_options: Option<String>) -> String {
-    match user_options {
-        Some(user_options) => format!("{option} {user_options}"),
-        None => option.to_owned(),
-    }
 }
