@@ -12,21 +12,13 @@ import tempfile
 import time
 import tomllib
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
-HERE = Path(__file__).resolve().parent
-PROGRAMS = ["raft", "backup", "lock"]
+from suites import NO_BUG, Applications, Stores, Suite, Variant
+
 POLL_SECONDS = 0.2
 EXIT_SECONDS = 3
-
-
-@dataclass
-class Variant:
-    name: str
-    program: str
-    switch: str = "none"
-    proof: str = ""
 
 
 @dataclass
@@ -37,28 +29,17 @@ class Row:
     headline: str = ""
 
 
-def variants(group: str) -> list[Variant]:
+def variants(suite: Suite, group: str) -> list[Variant]:
     if group == "correct":
-        return [Variant(program, program) for program in PROGRAMS]
+        return [Variant(program, program) for program in suite.programs]
     if group == "proofs":
-        return variants("tuning") + variants("held-out")
+        return variants(suite, "tuning") + variants(suite, "held-out")
     result = []
-    for number, (switch, bug) in enumerate(tomllib.loads((HERE / f"{group}.toml").read_text()).items(), 1):
+    bugs = tomllib.loads((suite.directory / f"{group}.toml").read_text())
+    for number, (switch, bug) in enumerate(bugs.items(), 1):
         name = switch if group == "tuning" else f"held-out-{number}"
         result.append(Variant(name, bug["program"], switch, bug["proof"]))
     return result
-
-
-def build(programs: set[str], work: Path) -> None:
-    sources = [str(HERE / "programs" / f"{name}.c") for name in ["node", "disk", "table", *programs]]
-    subprocess.run(["cc", "-O1", "-Wall", "-c", *sources], cwd=work, check=True)
-    for name in programs:
-        objects = [f"{name}.o", "node.o", "disk.o", "table.o"]
-        subprocess.run(["cc", "-static", "-s", "-o", name, *objects], cwd=work, check=True)
-
-
-def server_command(program: str, switch: str) -> str:
-    return f"./{program} {{id}} {{data}} {switch}"
 
 
 def process_tree(root: int) -> dict[int, float]:
@@ -104,18 +85,19 @@ def watch(process: subprocess.Popen[bytes], errors: Path, budget_seconds: float)
         if exited and process.wait() != 0:
             return Row("error", "-", cpu_seconds, f"exit code {process.returncode}: {' '.join(text.split())[-300:]}")
         if exited or cpu_seconds > budget_seconds:
-            return Row("not found", "-", cpu_seconds, "all seeds tried" if exited else "budget used")
+            return Row("not found", "-", cpu_seconds, "search complete" if exited else "budget used")
 
 
-def search(variant: Variant, work: Path, options: argparse.Namespace) -> Row:
-    command = [options.master, "explore", "--run", server_command(variant.program, variant.switch)]
-    command += ["--gateway", "redis", "--servers", "3", "--jobs", "1", "--seeds", options.seeds]
+def search(suite: Suite, variant: Variant, work: Path, options: argparse.Namespace) -> Row:
+    command = [options.master, "explore", *suite.search_arguments(variant, work), "--jobs", "1"]
+    if not any(argument.partition("=")[0] == "--calls" for argument in options.extra):
+        command += ["--seeds", options.seeds]
     command += ["--out", f"{variant.name}.found", *options.extra]
     errors = work / f"{variant.name}.stderr"
     with (work / f"{variant.name}.stdout").open("w") as stdout, errors.open("w") as stderr:
         process = subprocess.Popen(command, cwd=work, stdin=subprocess.DEVNULL, stdout=stdout, stderr=stderr)
     try:
-        row = watch(process, errors, options.cpu_seconds)
+        row = watch(process, errors, options.cpu_seconds or suite.cpu_seconds)
         if options.keep and row.outcome == "found":
             process.wait()
         return row
@@ -123,29 +105,32 @@ def search(variant: Variant, work: Path, options: argparse.Namespace) -> Row:
         end(process)
 
 
-def prove(variant: Variant, work: Path, options: argparse.Namespace) -> Row:
+def prove(suite: Suite, variant: Variant, work: Path, options: argparse.Namespace) -> Row:
     codes = []
     cpu_seconds = 0.0
-    for label, switch in [("bug", variant.switch), ("correct", "none")]:
+    runs = {"bug": variant, "correct": replace(variant, switch=NO_BUG), "no-faults": replace(variant, proof="")}
+    for label, run in runs.items():
         script = work / f"{variant.name}.{label}.txt"
-        command = server_command(variant.program, switch)
-        script.write_text(f'run "{command}" gateway=redis\ncluster servers=3\n{variant.proof}')
+        script.write_text(suite.script(run))
         with script.with_suffix(".stdout").open("w") as output:
             process = subprocess.Popen([options.master, script.name], cwd=work, stdout=output, stderr=output)
         os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOWAIT)
         cpu_seconds += sum(process_tree(process.pid).values())
         codes.append(process.wait())
-    outcome = "proved" if codes == [1, 0] else "error"
-    return Row(outcome, "-", cpu_seconds, f"exit code {codes[0]} with the bug, {codes[1]} without")
+    outcome = "proved" if codes == [1, 0, 0] else "error"
+    headline = f"exit code {codes[0]} with the bug, {codes[1]} without it, {codes[2]} without the faults"
+    return Row(outcome, "-", cpu_seconds, headline)
 
 
-def parse_options() -> tuple[argparse.Namespace, list[Variant]]:
+def parse_options() -> tuple[argparse.Namespace, Suite, list[Variant]]:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--master", required=True, type=os.path.abspath, metavar="PATH")
+    parser.add_argument("--suite", choices=["stores", "applications"], default="stores")
+    parser.add_argument("--old-syntax", action="store_true", help="write scripts that release 71b86b39 accepts")
     parser.add_argument("--set", choices=["tuning", "held-out", "correct", "proofs"], default="tuning")
     parser.add_argument("--only", metavar="NAME,...", help="bugs or programs")
-    parser.add_argument("--cpu-seconds", type=float, default=40, help="the budget of each search")
-    parser.add_argument("--seeds", default="1..100000", metavar="A..B")
+    parser.add_argument("--cpu-seconds", type=float, help="the budget of each search (40, or 120 for applications)")
+    parser.add_argument("--seeds", default="1..100000", metavar="A..B", help="not used with --calls")
     parser.add_argument("--jobs", type=int, default=1, help="searches at a time")
     parser.add_argument("--keep", metavar="DIR", help="shrink failures, and keep programs, scripts and output")
     parser.add_argument("extra", nargs="*")
@@ -154,26 +139,28 @@ def parse_options() -> tuple[argparse.Namespace, list[Variant]]:
         parser.error("proofs take no arguments of a search")
     if not Path("/proc/thread-self/children").exists():
         parser.error("measuring CPU time needs a kernel with CONFIG_PROC_CHILDREN")
-    chosen = variants(options.set)
+    suite: Suite = Stores() if options.suite == "stores" else Applications(options.master, options.old_syntax)
+    chosen = variants(suite, options.set)
     if options.only:
         names = set(options.only.split(","))
-        if unknown := names - {variant.name for variant in chosen} - set(PROGRAMS):
+        if unknown := names - {variant.name for variant in chosen} - set(suite.programs):
             parser.error(f"not in this set: {', '.join(sorted(unknown))}")
         chosen = [variant for variant in chosen if names & {variant.name, variant.program}]
-    return options, chosen
+    return options, suite, chosen
 
 
 def main() -> int:
-    options, chosen = parse_options()
+    options, suite, chosen = parse_options()
     measure, goal = (prove, "proved") if options.set == "proofs" else (search, "found")
     rows = []
     with tempfile.TemporaryDirectory() as temporary, ThreadPoolExecutor(options.jobs) as pool:
         work = Path(options.keep or temporary).resolve()
         work.mkdir(parents=True, exist_ok=True)
-        build({variant.program for variant in chosen}, work)
-        print(f"{'name':28} {'outcome':9} {'seed':>5} {'CPU s':>6}  headline", flush=True)
-        for variant, row in zip(chosen, pool.map(lambda each: measure(each, work, options), chosen), strict=True):
-            print(f"{variant.name:28} {row.outcome:9} {row.seed:>5} {row.cpu_seconds:6.1f}  {row.headline}", flush=True)
+        suite.prepare({variant.program for variant in chosen}, work)
+        print(f"{'name':32} {'outcome':9} {'seed':>5} {'CPU s':>6}  headline", flush=True)
+        results = pool.map(lambda each: measure(suite, each, work, options), chosen)
+        for variant, row in zip(chosen, results, strict=True):
+            print(f"{variant.name:32} {row.outcome:9} {row.seed:>5} {row.cpu_seconds:6.1f}  {row.headline}", flush=True)
             rows.append(row)
     reached = sum(row.outcome == goal for row in rows)
     errors = sum(row.outcome == "error" for row in rows)
