@@ -1,6 +1,8 @@
 //! Runs the scripts in `examples/bugs` with Debian's packages. A script fails with its symptom if Debian's release has
 //! the bug, and passes if that release has the fix or the script is changed to a safe setting.
 //!
+//! The scripts that use `calls/` are not run, because they need releases from PyPI.
+//!
 //! `needs` cannot declare python3-plyvel, python3-pysyncobj and python3-redis, which have no executable.
 
 use std::fs;
@@ -35,7 +37,7 @@ fn assert_passes(script: &str) {
 #[test]
 fn the_page_links_every_script() {
     let page = script("README.md");
-    for directory in ["", "explore/"] {
+    for directory in ["", "calls/", "explore/"] {
         for entry in fs::read_dir(gallery().join(directory)).unwrap() {
             let name = entry.unwrap().file_name().into_string().unwrap();
             assert!(!name.ends_with(".txt") || page.contains(&format!("]({directory}{name})")), "{directory}{name}");
