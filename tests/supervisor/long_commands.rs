@@ -39,19 +39,23 @@ fn a_test_prints_as_it_runs_and_an_interrupt_shows_what_other_commands_have_prin
 
 #[needs(ptrace)]
 #[test]
-fn only_go_test_gets_flags_and_a_cached_result_is_undecided() {
+fn a_cached_result_is_undecided() {
     let project = Project::with_files(&[("result", "ok  \tpackage\t(cached)\n")]);
-    let script = format!("{IDLE_SERVER}exec s1 \"sh -c 'env # go test'\"\nexec s1 \"env\"\n");
-    assert_eq!(output_of(project.path(), &script).matches("GOFLAGS=-count=1").count(), 1);
     let output = project.run(&[], format!("{IDLE_SERVER}exec s1 \"cat result\"\n"));
     assert_eq!(output.status.code(), Some(5), "{output:?}");
 }
 
-#[needs(ptrace)]
+#[needs(ptrace, "/usr/bin/go")]
 #[test]
-fn saved_go_flags_stay_in_effect() {
-    let project = Project::with_files(&[("settings", "GOFLAGS=-tags=integration\n")]);
-    let server = IDLE_SERVER.replace("network=ip", "network=ip env=\"GOENV=settings\"");
-    let script = format!("{server}exec s1 \"sh -c 'printenv GOFLAGS # go test'\"\n");
-    assert_eq!(output_of(project.path(), &script), "-count=1 -tags=integration\n");
+#[ignore = "slow: compiles Go"]
+fn go_test_runs_again_behind_a_wrapper_that_hides_its_output() {
+    // Go's cache does not depend on the hostname, as it does not on the state of a server.
+    let test = r#"package t
+        import ("os"; "testing")
+        func TestHost(t *testing.T) { if name, _ := os.Hostname(); name != "s1" { t.Fail() } }"#;
+    let wrapper = "GOFLAGS=-vet=off GOCACHE=$PWD/cache /usr/bin/go test ./... >/dev/null";
+    let project = Project::with_files(&[("go.mod", "module t\n"), ("host_test.go", test), ("wrapper", wrapper)]);
+    let cluster = IDLE_SERVER.replace("servers=1", "servers=2");
+    let script = format!("{cluster}exec s1 \"sh wrapper\" within 5min\n! exec s2 \"sh wrapper\" within 5min\n");
+    assert_eq!(output_of(project.path(), &script), "");
 }

@@ -11,6 +11,7 @@ use rustix::io::Errno;
 
 use crate::abi::{Address, AuxvEntry, NULL, Plain as _};
 use crate::arch::{HIDDEN_FEATURES, SETUP_SYSCALLS, SYSCALL, entry_code, stack_top, without_hidden_features};
+use crate::go_test::{NO_CACHE_FLAG, flag_index};
 use crate::ids::{Pid, Tid};
 use crate::injection::Injection;
 use crate::maps::mapping_at;
@@ -50,8 +51,9 @@ impl Supervisor {
             // The kernel may lack the feature. `master doctor` says what follows.
             let _ = self.inject_at_entry_point(leader, &memory, |thread| thread.syscall(*number, args))?;
         }
-        let scratch = self.prepare_stack(leader, &memory)?;
         let is_go = is_go(format!("/proc/{pid}/exe").as_ref());
+        let go_flag = if is_go { flag_index(pid) } else { None };
+        let scratch = self.prepare_stack(leader, &memory, go_flag)?;
         if self.program.pid == Some(pid) {
             self.clock.reset_counts();
         }
@@ -86,7 +88,8 @@ impl Supervisor {
     /// The initial stack holds `argc`, `argv`, `envp` and the auxiliary vector, and above them the
     /// strings to which they point. Moving the former down opens a gap that the program never uses.
     /// They move to a round address, so the size of the environment does not show in later addresses.
-    fn prepare_stack(&mut self, tid: Tid, memory: &AddressSpace) -> io::Result<Address> {
+    /// `go_flag` is the index at which `argv` gets [`NO_CACHE_FLAG`].
+    fn prepare_stack(&mut self, tid: Tid, memory: &AddressSpace, go_flag: Option<usize>) -> io::Result<Address> {
         let start = Registers::of(tid)?.sp();
         let auxv = read_auxv(memory, start);
         // The path of the program is the last string of the stack.
@@ -120,8 +123,13 @@ impl Supervisor {
                 registers = registers.with_pc(address);
             }
         }
-        let registers = registers.with_sp(moved_stack_start(start + shift));
-        memory.poke_bytes(registers.sp(), &memory.peek_bytes(start, (end - start) as usize));
+        let added_bytes = if go_flag.is_some() { POINTER_BYTES + NO_CACHE_FLAG.len() as u64 } else { 0 };
+        let registers = registers.with_sp(moved_stack_start(start + shift - added_bytes));
+        let mut vectors = memory.peek_bytes(start, (end - start) as usize);
+        if let Some(index) = go_flag {
+            insert_argument(&mut vectors, registers.sp(), index, NO_CACHE_FLAG);
+        }
+        memory.poke_bytes(registers.sp(), &vectors);
         registers.store(tid)?;
         Ok(scratch)
     }
@@ -166,6 +174,16 @@ impl Supervisor {
         memory.poke_bytes(registers.pc(), &code);
         Ok(result)
     }
+}
+
+/// Adds an argument to the vectors of an initial stack, which will lie at `address`. Its text follows them.
+fn insert_argument(vectors: &mut Vec<u8>, address: Address, index: usize, text: &[u8]) {
+    let text_address = address + vectors.len() as u64 + POINTER_BYTES;
+    let Some(argc) = vectors.first_chunk_mut() else { return };
+    *argc = (u64::from_ne_bytes(*argc) + 1).to_ne_bytes();
+    let offset = (1 + index) * POINTER_BYTES as usize;
+    vectors.splice(offset..offset, text_address.to_ne_bytes());
+    vectors.extend_from_slice(text);
 }
 
 /// Returns the initial stack pointer of a program, given the one that the kernel has chosen.

@@ -71,6 +71,7 @@ mod disk;
 mod exec;
 mod fd_passing;
 mod go_runtime;
+mod go_test;
 mod growing_file;
 mod ids;
 mod injection;

@@ -27,6 +27,7 @@ use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput};
 use crate::launcher::output_pipe;
 use crate::pipes::NodePipes;
 use crate::real_time_hosts::device::NodeNetwork;
+use crate::real_time_hosts::go_flags;
 use crate::real_time_hosts::offload::{VIRTIO_NET_HDR_LEN, segment_packet};
 
 /// The most bytes that the device returns at once: a packet with its virtio header.
@@ -108,6 +109,7 @@ impl NetworkDevice for DeviceHost {
             for variable in diagnostic_log::VARIABLES {
                 command.env_remove(variable);
             }
+            command.env("GOFLAGS", go_flags::without_test_cache());
             command.arg("within").arg(self.network.first_pid.to_string());
             command.arg(std::env::current_dir()?).arg("--").args(words);
             command.process_group(0).stdin(Stdio::null()).stdout(stdout).stderr(stderr);

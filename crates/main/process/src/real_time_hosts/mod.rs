@@ -9,6 +9,7 @@
 
 mod device;
 mod device_host;
+mod go_flags;
 mod maelstrom_host;
 mod offload;
 

@@ -10,6 +10,7 @@ use rustix::event::PollFlags;
 use rustix::net::getsockname;
 use splitbrain_core::trace::{packet_body, packet_in_body};
 use splitbrain_core::wire::Request;
+use splitbrain_core::wire::drive::URL_VARIABLE;
 use splitbrain_core::wire::envelope::{self, GiveUp, MASTER};
 use splitbrain_core::wire::json::write_json;
 use splitbrain_core::wire::supervisor::SupervisorOrder;
@@ -29,7 +30,7 @@ use crate::network::commands::EndedCommand;
 use crate::network::control::Reaction;
 use crate::network::endpoint::Endpoint;
 use crate::network::socket_table::{SocketLister, UnixSocketRow, shows_unix_sockets};
-use crate::network::{hop_of, is_script_command, kind_of, test_variables};
+use crate::network::{hop_of, is_script_command, kind_of};
 use crate::state::{ExitReason, Supervisor};
 use crate::syscalls::unix_sockets::listed_name;
 use crate::tracing::Signal;
@@ -123,7 +124,7 @@ impl Supervisor {
     fn on_order(&mut self, order: SupervisorOrder) -> io::Result<()> {
         match order {
             SupervisorOrder::Execute { number, words, errors_apart } => {
-                self.execute(number, errors_apart, &words, &test_variables::of_command(&words), empty_input()?)?;
+                self.execute(number, errors_apart, &words, &[], empty_input()?)?;
             }
             SupervisorOrder::Drive { number, words } => self.drive(number, &words)?,
             SupervisorOrder::Respond { connection, response } => {
@@ -151,7 +152,11 @@ impl Supervisor {
     fn drive(&mut self, number: u64, words: &[String]) -> io::Result<()> {
         let network = self.network_mut();
         let endpoint = Endpoint::open(&mut network.stack, network.seed.named("endpoint").numbered(number))?;
-        let variables = test_variables::of_driver(words, endpoint.url());
+        let variables = [
+            (URL_VARIABLE, endpoint.url()),
+            // The output is a file, for which Python would buffer several tests' worth of lines.
+            ("PYTHONUNBUFFERED", "1".to_owned()),
+        ];
         network.endpoint = Some(endpoint);
         self.execute(number, false, words, &variables, empty_input()?)
     }

@@ -40,7 +40,6 @@ mod requests;
 mod socket_table;
 mod sockets;
 pub mod syscalls;
-mod test_variables;
 #[cfg(test)]
 mod tests;
 mod tokens;
