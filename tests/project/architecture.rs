@@ -45,7 +45,7 @@ const LAYERS: &[(&str, Layers)] = &[
             &["run"],
             &["faults"],
             &["nemesis"],
-            &["episodes"],
+            &["episodes", "sweep"],
             &["shrink"],
             &["views"],
             &["search", "scope"],

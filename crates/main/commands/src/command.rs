@@ -107,6 +107,8 @@ pub struct CommandFacts<'c> {
     pub takes_orders: bool,
     /// Whether it starts only clients, and leaves the servers to such a test.
     pub starts_no_server: bool,
+    /// Whether it adds a check that `probe` repeats.
+    pub adds_health_check: bool,
     /// Whether it types a line at programs.
     pub types_line: bool,
     /// Whether it tells the master how to find the leader of servers that do not report their role.

@@ -94,6 +94,16 @@ pub fn find_excuse(experiment: &Experiment, scope: CheckScope<'_>) -> Option<Exc
     }
 }
 
+/// Returns whether a fault may keep a server from reaching the others. Servers that exit on their own do not excuse each
+/// other.
+pub fn has_active_fault(experiment: &Experiment) -> bool {
+    let cluster = &experiment.cluster;
+    let is_away = |server: &NodeName| !cluster.is_running(*server) || cluster.was_asked_to_exit(*server);
+    experiment.intercepts.next_due().is_some()
+        || experiment.servers.iter().any(is_away)
+        || link_excuse(experiment, FailedAttempts::Many, &|_, _| true).is_some()
+}
+
 /// Returns a fault that may keep the adapters at these client nodes from responding.
 pub fn adapter_excuse(experiment: &Experiment, nodes: &[NodeName]) -> Option<Excuse> {
     if let Some(node) = nodes.iter().find(|node| !experiment.cluster.is_running(**node)) {

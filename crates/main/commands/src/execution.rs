@@ -9,6 +9,7 @@ use splitbrain_protocols::Consistency;
 use splitbrain_script::Topic;
 
 use crate::command::Statement;
+use crate::excuses::has_active_fault;
 use crate::state::{CheckOutcome, Experiment, HeldExit, PendingWhen, WorkloadRun};
 use splitbrain_orchestrator::{ConsoleWait, DiskExit, FaultSource, NodeExit, RunError, SimulatedCluster};
 
@@ -19,6 +20,9 @@ pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(),
         experiment.node_commands.may_excuse_load = true;
     }
     let facts = statement.action.facts();
+    if is_fault && facts.joins.is_none() {
+        experiment.last_fault = Some(experiment.cluster.now());
+    }
     // Any other command than a wait or a check may make programs print.
     if !facts.may_precede_expected_exit && facts.snapshot_name.is_none() {
         experiment.recheck_outputs()?;
@@ -29,6 +33,7 @@ pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(),
     experiment.note_intact_disks();
     let earlier_results = experiment.reports.checks.results();
     statement.action.run(experiment, statement)?;
+
     // A check that reports no result must not look like one that passed.
     let owes_result = (statement.command.is_check || statement.command.must_succeed) && !facts.is_decided_later;
     if owes_result && experiment.reports.checks.results() == earlier_results {
@@ -42,9 +47,10 @@ pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(),
 
 /// Returns whether a command changes servers, links or messages.
 pub fn is_fault(statement: &Statement) -> bool {
-    // `when` is listed with the faults of messages, but only its nested command can be one.
+    // `when` is listed with the faults of messages, but only its nested command can be one. `intercept` only sets a trap.
     matches!(statement.command.topic, Topic::Servers | Topic::Network | Topic::Messages)
         && statement.command.nested.is_none()
+        && statement.command.name != "intercept"
 }
 
 /// Returns whether a command can only end faults, so that it explains no failure.
@@ -73,12 +79,13 @@ pub fn advance(experiment: &mut Experiment, until: Time) -> Result<bool, RunErro
     check_not_cancelled(&experiment.cluster, until)?;
     let workload_due = experiment.workloads.running.as_ref().and_then(WorkloadRun::next_due);
     let command_deadline = experiment.node_commands.next_deadline();
-    let due = [workload_due, command_deadline].into_iter().flatten().min();
+    let due = [workload_due, command_deadline, next_timed_action(experiment)].into_iter().flatten().min();
     let happened = match due.filter(|due| *due <= until) {
         Some(due) => {
             // The workload must act at `due`, and a command must end, even if no event happens until then.
             if !experiment.cluster.run_next_event(due)? {
                 experiment.cluster.advance_time(due.max(experiment.cluster.now()))?;
+                run_timed_actions(experiment)?;
             }
             true
         }
@@ -86,6 +93,19 @@ pub fn advance(experiment: &mut Experiment, until: Time) -> Result<bool, RunErro
     };
     let has_reacted = react(experiment)?;
     Ok(happened || has_reacted)
+}
+
+fn next_timed_action(experiment: &Experiment) -> Option<Time> {
+    experiment.intercepts.next_due().into_iter().chain(experiment.restarts.next_due()).min()
+}
+
+/// Continues the faults of `intercept`, and restarts servers. No event may be due, so that no node has an input ahead.
+fn run_timed_actions(experiment: &mut Experiment) -> Result<(), RunError> {
+    experiment.continue_call_faults()?;
+    if experiment.restarts.next_due().is_some_and(|due| due <= experiment.cluster.now()) {
+        experiment.restart_due_servers(has_active_fault(experiment))?;
+    }
+    Ok(())
 }
 
 /// Does what [`advance`] does, and moves time to `until` if there was nothing to run.
@@ -126,6 +146,9 @@ pub fn with_nodes_ahead<T>(
 /// anything besides exits.
 fn react(experiment: &mut Experiment) -> Result<bool, RunError> {
     experiment.run_monitor()?;
+    if experiment.begin_call_faults()? {
+        return Ok(true);
+    }
     let hints = experiment.hints.take_urgent(&experiment.cluster);
     experiment.report_gaps(hints)?;
     experiment.follow_compared_outputs()?;
@@ -229,7 +252,10 @@ pub fn handle_node_exits(experiment: &mut Experiment) -> Result<(), RunError> {
 }
 
 fn handle_exit(experiment: &mut Experiment, exit: NodeExit) -> Result<(), RunError> {
-    let NodeExit { node, unused_faults, unreported_writes, disk_exit, surprise } = exit;
+    let NodeExit { node, unused_faults, unreported_writes, disk_exit, surprise, unexpected_end } = exit;
+    if let Some(end) = unexpected_end.filter(|end| experiment.has_restart_policy(node, end)) {
+        return experiment.schedule_restart(node, &end, has_active_fault(experiment));
+    }
     // Under consensus a client switches to another server automatically.
     if experiment.consistency() == Consistency::Eventual {
         let clients = experiment.client_links.remove_server(node);

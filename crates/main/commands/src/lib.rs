@@ -14,6 +14,7 @@
 //!
 //! Deliberately missing: files, command-line arguments and terminals. The console and the binaries handle those.
 
+mod call_fault;
 mod command;
 mod state;
 
@@ -44,6 +45,7 @@ mod statistics;
 mod summary;
 mod transcript;
 
+pub use call_fault::CallFault;
 pub use check::{
     check, check_at_prompt, check_in_block, client_programs, joined_nodes, listed_protocols, networked_program,
     own_program, parse_checked, seed_of, snapshot_names,
@@ -68,7 +70,10 @@ pub use run::outcome::ScriptOutcome;
 pub use run::scripts::{run_script, run_script_in_revision, run_script_with_promises};
 pub use run::{CommandProgress, Runner};
 pub use service_check::named_services;
-pub use state::{EachServes, ProgramFailure, ScriptFinding, ServiceGoal, UnansweredOperations, WorkloadRun};
+pub use state::{
+    EachServes, FailureDetails, FailureIdentity, ProgramFailure, ScriptFinding, ServiceGoal, UnansweredOperations,
+    WorkloadRun,
+};
 pub use statistics::{Figures, Statistics};
 pub use summary::{CommandSummary, LinkFaults};
 pub use transcript::Transcript;

@@ -141,6 +141,9 @@ impl Runner {
         }
         let Experiment { evidence, settings, cluster, .. } = experiment;
         cluster.may_have_disks = settings.wants_disks;
+        if settings.follows_calls {
+            cluster.calls.tracker.get_or_insert_default();
+        }
         cluster.follows_startup_output = settings.compares_outputs;
         cluster.crashes_at_calls.append(&mut settings.crashes_at_calls);
         // Evidence proves something only if it covers the whole run, so the observers are added before the first node
@@ -332,6 +335,20 @@ impl Runner {
             cluster.may_have_disks = true;
             settings.may_fail_reads |= may_fail_reads;
         });
+    }
+
+    /// Keeps a [log](splitbrain_orchestrator::Interceptor::log) of the calls between programs.
+    pub fn log_calls(&mut self) {
+        self.configure(&(), |experiment, ()| {
+            experiment.settings.follows_calls = true;
+            experiment.cluster.calls.log = Some(Vec::new());
+        });
+    }
+
+    /// Returns whether a health check has failed in the last `probe`.
+    #[must_use]
+    pub fn is_unhealthy(&self) -> bool {
+        self.experiment.is_unhealthy
     }
 
     /// Returns the cluster.

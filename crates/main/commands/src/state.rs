@@ -10,8 +10,10 @@ mod client_links;
 mod compared_outputs;
 mod conclusions;
 mod evidence;
+mod failure_details;
 mod gaps;
 mod hints;
+mod intercepts;
 mod late_responses;
 mod message_tally;
 mod monitors;
@@ -21,6 +23,7 @@ mod origins;
 mod output_tails;
 mod read_back;
 mod reports;
+mod restarts;
 mod role_choices;
 mod service;
 mod settings;
@@ -34,8 +37,10 @@ use std::rc::Rc;
 pub use checks::{CheckOutcome, CheckViolation, RenderedViolation, UndecidedCause};
 pub use client_links::ClientLinks;
 pub use evidence::Evidence;
+pub use failure_details::{FailureDetails, FailureIdentity};
 pub use gaps::GapLog;
 pub use hints::{Hints, certificate_hint};
+pub use intercepts::{InterceptCommand, Intercepts};
 pub use message_tally::{MessageSource, MessageTally};
 pub use node_commands::{
     CommandEnd, CommandSpec, CommandTicket, EndedCommand, NodeCommands, StartedCommands, cached_test_gap,
@@ -43,6 +48,7 @@ pub use node_commands::{
 pub use operations::{NamedOperation, OperationCommand, OperationTicket, PendingOperations};
 pub use read_back::{PlannedRead, ReadBack};
 pub use reports::{BufferedOutput, CommandOutput, ExpectedFailure, ProgramFailure, ScriptFinding};
+pub use restarts::PolicyRestarts;
 pub use role_choices::{ChoicePurpose, Contradiction, RoleChoice, RoleChoices, ServerCondition, is_random};
 pub use service::{EachServes, MissingService, ServiceGoal};
 pub use settings::{DEFAULT_SEED, DELAYS_IN_A_TIMEOUT, Settings};
@@ -92,6 +98,13 @@ pub struct Experiment {
     /// The lines of the open `par` block.
     pub block: Option<Vec<Statement>>,
     pub fault_periods: FaultPeriods,
+    pub intercepts: Intercepts,
+    pub restarts: PolicyRestarts,
+    pub health_checks: Vec<HealthCheck>,
+    /// Whether a health check has failed in the last `probe`.
+    pub is_unhealthy: bool,
+    /// When a fault last began or ended.
+    pub last_fault: Option<Time>,
     pub repetitions: Repetitions,
     /// The evidence of the run so far, if a command will check it.
     pub evidence: Option<Evidence>,
@@ -115,6 +128,14 @@ pub struct PendingWhen {
     pub statement: Statement,
     /// The servers of the names in the condition. A later `let` does not change them for the command.
     pub names: BTreeMap<String, Vec<NodeName>>,
+}
+
+/// A command that succeeds if the servers serve.
+#[derive(Clone)]
+pub struct HealthCheck {
+    pub node: NodeName,
+    pub words: Vec<String>,
+    pub limit: Span,
 }
 
 /// Whether roles have waited for the first election.
@@ -183,6 +204,7 @@ impl Experiment {
         log::info!(target: SCRIPT, "t={} line {}: {text}", self.cluster.now(), statement.place.line);
         self.cluster.record(ScriptEvent::Command { line: statement.place.line, text: &text })?;
         self.set_current(Some((statement.place.line, text)));
+        self.reports.details = None;
         Ok(())
     }
 
@@ -272,6 +294,23 @@ impl Experiment {
         let program = self.cluster.program_of(server).unwrap_or(&self.settings.server_program).clone();
         self.start_with(server, &program)?;
         self.learn_agreement()
+    }
+
+    /// Restarts a server outside of a command.
+    fn restart_and_introduce(&mut self, server: NodeName) -> Result<(), RunError> {
+        self.restart(server)?;
+        self.repeat_introduction(server)
+    }
+
+    /// Sends a server of the running workload the request with which that has begun, and does not wait for the response.
+    pub fn repeat_introduction(&mut self, server: NodeName) -> Result<(), RunError> {
+        let workloads = &mut self.workloads;
+        let run = workloads.running.as_ref().filter(|run| run.servers().contains(&server));
+        let Some(mut body) = run.and_then(|run| run.workload.introduction()) else { return Ok(()) };
+        let Some(caller) = workloads.caller else { return Ok(()) };
+        workloads.caller_messages += 1;
+        body["msg_id"] = workloads.caller_messages.into();
+        self.cluster.call(caller, server, &body, None)
     }
 
     fn start_with(&mut self, node: NodeName, program: &ServerProgram) -> Result<(), RunError> {

@@ -40,13 +40,15 @@ pub use console::{ConsoleOutput, OutputView};
 pub use crash::CrashAtCall;
 pub use disk::{FaultSource, NodeFiles};
 pub use hosts::{
-    Beginning, Cancellation, CommandKind, CommandResult, DiskAnswer, FailureMoment, Host, HostedProcess, InMemory,
-    Interruption, LineCapture, LiveOutput, LoopDiscovery, NetworkDevice, NodeCommand, NodeStart, OngoingWait,
+    Beginning, Cancellation, CommandKind, CommandResult, DiskAnswer, FailureMoment, Host, HostedProcess, HungThread,
+    InMemory, Interruption, LineCapture, LiveOutput, LoopDiscovery, NetworkDevice, NodeCommand, NodeStart, OngoingWait,
     OutputPipe, OutputTail, Ports, ProgramEnd, ProgramOutput, ReadinessProbe, ReadinessSigns, RunLoops, RunPosition,
-    Servers, SignalEffect, Spawner, Startup, SteppedProcess, SupervisorMailbox, Waits, WallClock, WallClockProgram,
-    fill_in_with_network, how_it_died, is_service_list,
+    Servers, SignalEffect, Spawner, StackDigest, Startup, SteppedProcess, SupervisorMailbox, Waits, WallClock,
+    WallClockProgram, fill_in_with_network, how_it_died, is_service_list,
 };
-pub use node_spec::{NodeSpec, OptionRequirement, ProgramNetwork, RequestKinds, ServerProgram, WorkingDirectory};
+pub use node_spec::{
+    NodeSpec, OptionRequirement, ProgramNetwork, RequestKinds, RestartPolicy, ServerProgram, WorkingDirectory,
+};
 pub use protocol_error::{Activity, LineProblem, NodeFailure, ProtocolError, QUOTABLE_BYTES, Quoted, Transport};
 pub use replay::{
     RecordingEnd, RecordingReplay, ReplayDifference, ReplayStop, Replayed, TraceReplay, replay, under_matching_revision,
@@ -54,6 +56,7 @@ pub use replay::{
 pub use run_error::{LimitReached, RunError};
 pub use runtime::{Capabilities, Runtime};
 pub use simulation::{
-    Assertions, Conduct, ConsoleWait, DiskExit, DurableLog, KnownAssertion, LinkState, MessageStorm, NodeExit,
-    OperationId, SentMessages, SimulatedCluster, StartConfig, WatchId,
+    Assertions, CallParty, CallTrap, Conduct, ConsoleWait, DiskExit, DurableLog, Interceptor, KnownAssertion,
+    LinkState, MessageStorm, NodeExit, OperationId, PacketAction, SeenCall, SentMessages, SimulatedCluster,
+    StartConfig, WatchId,
 };

@@ -43,10 +43,26 @@ pub struct NodeSpec {
     pub services: NamedServices,
     /// What survives a power loss.
     pub disk: DiskModel,
+    /// Whether its servers are not under test, so that a search leaves them their data and their clocks.
+    pub is_dependency: bool,
+    /// When a server that has exited is started again.
+    pub restart: RestartPolicy,
     /// The options that the supervisor applies.
     pub options: NodeOptions,
     /// The given options that do not work everywhere, each with what it requires.
     pub requirements: Vec<(&'static str, OptionRequirement)>,
+}
+
+/// When a server that has exited is started again, as with `Restart=` of systemd.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum RestartPolicy {
+    /// Any exit fails the run.
+    #[default]
+    Never,
+    /// An exit with code 0 fails the run.
+    OnFailure,
+    /// Whatever its exit code.
+    Always,
 }
 
 /// What an option of `run` needs in order to have its effect.

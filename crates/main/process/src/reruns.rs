@@ -47,7 +47,7 @@ pub(super) fn obstacle(context: &LaunchContext, nodes: &Path, is_shared: bool) -
     }
 }
 
-fn outside_changes(nodes: &Path) -> io::Result<OutsideChanges> {
+pub(super) fn outside_changes(nodes: &Path) -> io::Result<OutsideChanges> {
     OutsideChanges::read(nodes, std::env::current_dir()?)
 }
 

@@ -20,11 +20,13 @@
 //! | `registry.rs` | Counts the effects of faults, for the warning that one had none. |
 //! | `partition.rs` | Computes the links that each shape of partition cuts. |
 //! | `open_connections.rs` | Tracks TCP sequence numbers, and builds the packets of `reset`. |
+//! | `calls` | Finds and names the requests and replies in TCP connections. |
 //! | `port_table.rs`, `orphans.rs` | The shared ports of `network=localhost`, and the connections of its dead nodes. |
 //!
 //! Deliberately missing: the queues of messages in flight and held, and which nodes are alive. They belong to the
 //! orchestrator.
 
+mod calls;
 mod faults;
 mod link;
 mod message;
@@ -35,6 +37,7 @@ mod port_table;
 mod proxy;
 mod registry;
 
+pub use calls::{CallEvent, CallName, CallPurpose, CallTracker, ReplyKind};
 pub use link::{LinkEnds, both_ways, is_between_clients};
 pub use message::{Arrival, ArrivalResult, HoldBypass, SendKind, SendResult, SentMessage, Transit};
 pub use open_connections::{InjectedReset, OpenConnections};

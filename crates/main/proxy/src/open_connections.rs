@@ -116,15 +116,17 @@ impl OpenConnections {
             if connection.is_reset || !links.contains(&connection.nodes()) {
                 continue;
             }
-            connection.is_reset = true;
             self.has_resets = true;
-            for (recipient, endpoint) in connection.endpoints.iter().enumerate() {
-                for number in endpoint.expected() {
-                    resets.push(connection.rst(key, recipient, number));
-                }
-            }
+            resets.extend(connection.reset(key));
         }
         resets
+    }
+
+    /// Does what [`reset`](Self::reset) does, for the connection of one segment.
+    pub fn reset_one(&mut self, segment: &Segment<'_>) -> Vec<InjectedReset> {
+        let (key, _) = key_of(segment);
+        self.has_resets = true;
+        self.connections.get_mut(&key).map(|connection| connection.reset(&key)).unwrap_or_default()
     }
 
     /// Returns whether a packet belongs to a connection that was reset. Such a packet must not arrive.
@@ -174,6 +176,17 @@ impl Connection {
         let is_shared = destination.ip().is_loopback() || source.ip().is_loopback() || source.ip() == destination.ip();
         let service_port = if is_shared { destination.port() } else { source.port().min(destination.port()) };
         Self { endpoints, service_port, is_reset: false, last_used: 0 }
+    }
+
+    fn reset(&mut self, key: &[SocketAddr; 2]) -> Vec<InjectedReset> {
+        self.is_reset = true;
+        let mut resets = Vec::new();
+        for (recipient, endpoint) in self.endpoints.iter().enumerate() {
+            for number in endpoint.expected() {
+                resets.push(self.rst(key, recipient, number));
+            }
+        }
+        resets
     }
 
     /// Returns its two nodes, in ascending order.

@@ -53,7 +53,9 @@ pub use consoles::{Consoles, LineReader};
 pub use diagnostic::{Diagnostic, DiagnosticReport};
 pub use directives::{DIRECTIVES, find_directive};
 pub use doubtful_words::{DoubtfulWords, without_punctuation};
-pub use expansion::{DivertedInclude, diverted_includes, expand_each, format_source, matrix};
+pub use expansion::{
+    DivertedInclude, ExpandedLine, diverted_includes, expand_each, format_source, matrix, with_parameters,
+};
 pub use formatting::{convert, have_same_plan, keeps_plan_with, reformat};
 pub use nearest::{nearest, nearest_choice};
 pub use notation::{Notation, SKELETON};

@@ -121,7 +121,14 @@ fn parse_source_verbatim<A>(table: &'static Table<A>, source: &Source) -> Result
         return Err(diagnostics.into_report(source));
     }
     let remarks = Remarks::new(remarks, statements.iter().map(|statement| statement.place.line));
-    Ok(Script { source_name: source.name.clone(), statements, remarks, warnings, is_expanded: false })
+    Ok(Script {
+        source_name: source.name.clone(),
+        statements,
+        remarks,
+        warnings,
+        is_expanded: false,
+        parameters: Vec::new(),
+    })
 }
 
 /// Parses lines one by one, and keeps the names that they define and the order of their commands.
@@ -382,6 +389,7 @@ impl<A> LineParser<A> {
             console,
             is_typed_line: false,
             origin: None,
+            template: None,
             arguments: arguments.into(),
             selectors: selectors.into(),
             message_types: message_types.into(),

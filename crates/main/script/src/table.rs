@@ -12,6 +12,7 @@ use splitbrain_core::base::NamedServices;
 use splitbrain_core::base::input_text::typed;
 
 use crate::arguments::{ArgumentReader, Arguments, Name, parameter};
+use crate::assignment::Assignment;
 use crate::command::{CommandInfo, ConsoleForm, Phase};
 use crate::consoles::Consoles;
 use crate::doubtful_words::DoubtfulWords;
@@ -150,6 +151,8 @@ pub struct Script<A> {
     pub warnings: DoubtfulWords,
     /// Whether the statements result from `param`, `repeat` or `include`.
     pub is_expanded: bool,
+    /// The parameters in the order of their declarations, each with its value from `--set` or its default as written.
+    pub parameters: Vec<Assignment>,
 }
 
 impl<A> Script<A> {
@@ -198,6 +201,8 @@ pub struct ParsedCommand<A> {
     pub is_typed_line: bool,
     /// The file, line and round of a repeated or included command, in words.
     pub origin: Option<Box<str>>,
+    /// The line with the names of its parameters in place of their values, if it uses any.
+    pub template: Option<Box<str>>,
     /// The canonical text for each parameter except a nested command. `None` if the argument was absent.
     pub arguments: Box<[Option<String>]>,
     /// The roles and exclusions that the arguments name, without those of a nested command.
@@ -218,7 +223,13 @@ impl<A> ParsedCommand<A> {
     /// If the command has no such option.
     pub fn set_option(&mut self, key: &str, text: Option<&str>) {
         let index = self.command.parameters.iter().position(|parameter| parameter.key() == Some(key));
-        self.arguments[index.expect("the command has this option")] = text.map(str::to_owned);
+        let argument = &mut self.arguments[index.expect("the command has this option")];
+        if let Some(template) = &mut self.template {
+            let [old, new] =
+                [argument.as_deref(), text].map(|it| it.map(|it| format!(" {key}={it}")).unwrap_or_default());
+            *template = (template.replace(&old, "") + &new).into();
+        }
+        *argument = text.map(str::to_owned);
     }
 }
 

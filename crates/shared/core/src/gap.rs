@@ -83,6 +83,8 @@ pub enum GapKind {
     /// A random role stood for other servers than a reader of the script would expect.
     // `Other` must be the last variant for serde, and keeps the number that it was released with.
     MisleadingRole = 11,
+    /// A run of a search changed files that the next run finds.
+    InheritedFiles = 12,
     /// Any other warning, such as one about a failed write or an exception in a log.
     #[serde(other)]
     Other = 10,

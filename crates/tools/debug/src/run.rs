@@ -115,6 +115,8 @@ impl BackgroundRun {
                 setup.step_limit,
                 interruption.clone(),
             );
+            // The stacks show which node hangs.
+            let processes = if node.is_none() { processes.saving_stacks() } else { processes };
             let spawner =
                 Box::new(processes.knowing_loops(setup.loops.clone()).debugged_by(DebugHook { node, connect }));
             let options = RunOptions { seed: setup.seed, ..RunOptions::silent(spawner, &interruption) };

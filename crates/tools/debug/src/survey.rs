@@ -66,12 +66,15 @@ pub struct Survey {
     pub timeline: SurveyedTrace,
     pub services: NamedServices,
     processes: Vec<SurveyedProcess>,
+    /// The node of a thread that hangs at the first failure.
+    hung_node: Option<NodeName>,
 }
 
 impl Survey {
     pub fn take(setup: &DebugSetup, point: StopPoint) -> Result<Self, ToolError> {
         let services = named_services(&setup.script.statements);
-        let mut survey = Self { point, timeline: SurveyedTrace::default(), services, processes: Vec::new() };
+        let mut survey =
+            Self { point, timeline: SurveyedTrace::default(), services, processes: Vec::new(), hung_node: None };
         let failed = || SystemError::while_trying(|| "run the script".to_owned());
         let known_loops = setup.loops.discoveries().len();
         let mut outcome = survey.run(setup).map_err(failed())?;
@@ -93,6 +96,7 @@ impl Survey {
                 "the run never reaches that point; it ends at {now}s, after line {line}"
             )));
         }
+        survey.hung_node = outcome.findings.first().and_then(|it| it.details.hung.first()).map(|thread| thread.node);
         survey.cut_at_point();
         Ok(survey)
     }
@@ -173,6 +177,7 @@ impl Survey {
             Reverse((
                 is_suspect,
                 has_crash,
+                self.is_at_failure() && self.hung_node == Some(*node),
                 has_program,
                 has_program && mentioned.contains(node),
                 node.is_server(),

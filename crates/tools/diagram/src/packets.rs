@@ -4,8 +4,10 @@
 //! so they are shown only if they were lost, or broke a connection off.
 
 use serde_json::json;
+use splitbrain_core::base::Time;
 use splitbrain_core::ip::{IpPacket, Segment};
 use splitbrain_core::trace::packet_in_body;
+use splitbrain_proxy::{CallEvent, CallTracker};
 
 /// The most characters of the data that are shown.
 const MAX_CHARS: usize = 200;
@@ -18,12 +20,13 @@ const LEAST_PARTIAL_CHUNK_BYTES: usize = 512;
 pub(super) const WITHOUT_DATA: &str = "{}";
 
 /// Returns the body under which a packet is shown, or `None` if the message is none.
-pub(super) fn shown_body(kind: &str, body: &str) -> Option<String> {
+pub(super) fn shown_body(kind: &str, body: &str, calls: &mut CallTracker, now: Time) -> Option<String> {
     let packet = packet_in_body(kind, body)?;
     if let Some(data) = IpPacket::parse(&packet).and_then(|packet| packet.datagram()) {
         return Some(body_with(&in_words(data)));
     }
     let segment = Segment::parse(&packet);
+    let events = segment.map(|segment| calls.note_sent(&segment, now)).unwrap_or_default();
     let data = segment.map_or(&*packet, |segment| segment.data);
     if segment.is_some_and(|segment| segment.has(Segment::RST)) {
         return Some(reset_body());
@@ -31,7 +34,13 @@ pub(super) fn shown_body(kind: &str, body: &str) -> Option<String> {
     if data.is_empty() {
         return Some(WITHOUT_DATA.to_owned());
     }
-    Some(body_with(&in_words(data)))
+    let words = in_words(data);
+    Some(match events.first() {
+        Some(CallEvent { name, reply: None }) if !words.starts_with(&*name.text) => {
+            body_with(&format!("[{}] {words}", name.text))
+        }
+        Some(_) | None => body_with(&words),
+    })
 }
 
 /// Returns the body under which a RST is shown.
@@ -86,7 +95,7 @@ mod tests {
         for header in [&broadcast[..], &multicast] {
             let packet = [header, &[0, 7, 0, 7, 0, 10, 0, 0], b"hi"].concat();
             let body = splitbrain_core::trace::packet_body("udp:7", &packet);
-            assert_eq!(shown_body("udp:7", &body).unwrap(), r#"{"data":"hi"}"#);
+            assert_eq!(shown_body("udp:7", &body, &mut CallTracker::default(), Time(0)).unwrap(), r#"{"data":"hi"}"#);
         }
     }
 

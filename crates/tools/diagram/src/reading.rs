@@ -21,6 +21,7 @@ use splitbrain_core::wire::envelope::{CLOCK, Done, LineFromNode, LineToNode, MAS
 use splitbrain_core::wire::program_disk::DiskCall;
 use splitbrain_core::wire::{ErrorBody, ErrorCode, StateChange, printed};
 use splitbrain_protocols::multi_paxos;
+use splitbrain_proxy::CallTracker;
 
 use crate::causes::missed_write;
 use crate::disk_calls::DiskCallReader;
@@ -155,6 +156,7 @@ struct Reader {
     requests: BTreeMap<NodeName, (u64, usize)>,
     link_faults: LinkFaultReader,
     disk_calls: DiskCallReader,
+    calls: CallTracker,
     /// The command that is being executed, if it is `expect`, `must` or `!`, which judge the answers that they get.
     expectation: Option<String>,
     /// Whether this command has given a warning.
@@ -466,7 +468,7 @@ impl Reader {
                 self.timers.insert((node, id.into_owned()), step);
             }
             (dest, kind) => {
-                let packet = shown_body(kind, body);
+                let packet = shown_body(kind, body, &mut self.calls, moment.at);
                 self.diagram.has_packets |= packet.is_some();
                 let body = packet.as_deref().unwrap_or(body);
                 let message = dest.parse().ok().map(|to| new_message(moment, (node, to), kind, body));
@@ -597,7 +599,7 @@ impl Reader {
         };
         let fields = |name: &str| serde_json::from_str::<Json>(body.get()).map(|body| body[name].as_u64());
         if line.kind == "sent" {
-            let packet = shown_body(kind, body.get());
+            let packet = shown_body(kind, body.get(), &mut self.calls, moment.at);
             self.send(line.message, new_message(moment, (from, to), kind, packet.as_deref().unwrap_or(body.get())));
             // The trace has no operations for clients that the master is itself, so their requests are shown as such.
             if !from.is_server()

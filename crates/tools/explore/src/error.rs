@@ -20,6 +20,19 @@ pub enum SearchSetupError {
         /// The reason, as a sentence without its subject.
         obstacle: &'static str,
     },
+    /// Nothing tells the load of a sweep from its setup and its checks.
+    #[error(
+        "--calls requires one fault period; put `nemesis begin` before the load, and `nemesis end` before the checks"
+    )]
+    NoSweepPeriod,
+    /// A sweep needs packets.
+    #[error("--calls requires servers that use TCP; add `port=` or `network=ip` to the script's `run` command")]
+    NoCalls,
+    /// The script's own faults at calls would compete with those of a sweep.
+    #[error(
+        "--calls conflicts with `intercept` and `drive` in the script; remove those lines, or run a test with `exec`"
+    )]
+    OwnIntercepts,
     /// No selected fault fills a disk.
     #[error("--restart-after-full-disk requires `--faults survivable` or `--faults disks`")]
     NoFullDisks,

@@ -12,6 +12,7 @@
 //! 4. `run` executes a plan, or records one while it is generated, and classifies its failure.
 //! 5. `faults` defines each fault, for both generators.
 //! 6. `nemesis` generates rapid faults that aim at messages. `episodes` generates lasting faults for programs.
+//!    `sweep` lists a fault of each kind for each call between programs.
 //! 7. `shrink` removes what a failing plan does not need.
 //! 8. `views` has the forms in which users of the library get a [`Finding`].
 //! 9. `search` runs many seeds and reports on them. `scope` is a bounded model checker.
@@ -31,6 +32,8 @@ mod run;
 mod scope;
 mod search;
 mod shrink;
+#[cfg(feature = "processes")]
+mod sweep;
 mod switches;
 mod views;
 
@@ -54,6 +57,7 @@ pub use scope::{Scope, ScopeEnd, ScopeOutcome, ScopeProgress, ScopeSearch, Scope
 pub use search::{Search, SeedRange, search};
 #[cfg(feature = "processes")]
 pub use search::{
+    accepted::AcceptedFailure,
     campaign::{Campaign, CampaignEvent, SearchError, SearchSubject},
     merge_error::{ShardFileError, ShardMergeError},
     processes::is_same_on_processes,

@@ -37,6 +37,8 @@ pub struct ThreadStack {
     pub state: String,
     /// When its wait times out.
     pub deadline: Option<Time>,
+    /// Since when it has waited without a deadline on a connection that its node has opened.
+    pub awaits_reply_since: Option<Time>,
     /// When its process ended, if it has.
     pub ended: Option<Time>,
     /// The id of the script's command as part of which it ended, if any.

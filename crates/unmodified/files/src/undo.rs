@@ -76,6 +76,13 @@ impl OutsideChanges {
         Ok(Self { files, nodes, project })
     }
 
+    /// Returns the changed paths, relative to the working directory if they are below it.
+    #[must_use]
+    pub fn paths(&self) -> Vec<PathBuf> {
+        let outside = self.files.keys().filter(|path| !path.starts_with(&self.nodes));
+        outside.map(|path| path.strip_prefix(&self.project).unwrap_or(path).to_owned()).collect()
+    }
+
     /// Returns what prevents [`Self::undo`]. With `is_shared`, others may be using all files that are not the run's own.
     #[must_use]
     pub fn obstacle(&self, is_shared: bool) -> Option<UndoObstacle> {

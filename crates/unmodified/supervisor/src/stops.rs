@@ -310,6 +310,7 @@ impl Supervisor {
             _ => self.run_queue.next_ticket(),
         };
         let transferred = previous.map_or(0, |wait| wait.transferred);
+        self.tasks[tid].blocked_at = self.clock.now();
         Wait { syscall, reason, deadline, ticket, stop, transferred }
     }
 

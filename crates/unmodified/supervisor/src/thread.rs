@@ -29,6 +29,8 @@ pub struct Thread {
     pub last_syscall: i64,
     /// The address of that syscall's instruction, or null.
     pub last_syscall_address: Address,
+    /// When it last blocked in a syscall.
+    pub blocked_at: Nanoseconds,
     pub control: ThreadControl,
     pub spin: ThreadSpin,
     pub stalls: ThreadStalls,
@@ -60,6 +62,7 @@ impl Thread {
             spin: ThreadSpin::default(),
             stalls: ThreadStalls::default(),
             cpu_time: 0,
+            blocked_at: 0,
             nice: 0,
             delayed_aio: Vec::new(),
         }

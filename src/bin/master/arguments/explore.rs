@@ -3,12 +3,13 @@
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
-use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap::builder::{ArgPredicate, PossibleValuesParser, TypedValueParser};
 use clap::{ArgGroup, Args, Subcommand};
+use splitbrain_commands::CallFault;
 use splitbrain_core::base::{Shard, Span, limits, whole_number, whole_units};
 use splitbrain_core::gateway::GATEWAYS;
 use splitbrain_explore::planted::{BUGS, PlantedBug};
-use splitbrain_explore::{FaultKind, FaultKinds, SeedRange, ServersUnderTest};
+use splitbrain_explore::{AcceptedFailure, FaultKind, FaultKinds, SeedRange, ServersUnderTest};
 use splitbrain_process::TimeMode;
 use splitbrain_protocols::{Protocol, raft};
 use splitbrain_script::Assignment;
@@ -22,6 +23,7 @@ use crate::arguments::shared::{ReportFormat, WarningOptions, first_and_last, tim
   master explore --protocol raft --seeds 1..20000
   master explore --run 'python3 kv.py' --workload lin-kv --seeds 1..50
   master explore --script mine.txt --faults survivable
+  master explore --script app.txt --calls     try each fault at each call
   master explore --plant raft-forgets-votes   search for a deliberate bug
   master explore --seeds 1..9999 --shard 2/3 --format json > results/2.json
   master explore merge results                merge the results of all shards
@@ -62,6 +64,14 @@ pub struct ExploreArguments {
     pub set: Vec<Assignment>,
     #[arg(long, help = faults_help(), value_parser = fault_kinds(), value_delimiter = ',', default_value = FaultKind::DEFAULT.name, conflicts_with_all = ["protocol", "plant"])]
     pub faults: Vec<&'static FaultKind>,
+    /// Sweep the calls between the servers, instead of trying random schedules: run without faults, and then try each
+    /// fault at each kind of request (see `master help manual calls`) [default: all but crash-caller and crash-callee].
+    #[arg(long, value_name = "FAULTS", num_args = 0..=1, value_delimiter = ',', value_parser = call_faults(), requires = "program",
+          conflicts_with_all = ["protocol", "plant", "scope", "faults", "recovery_limit", "majority_serves", "restart_after_full_disk"])]
+    pub calls: Option<Vec<&'static CallFault>>,
+    /// Count a known failure instead of reporting it, and go on. ID follows `id:` in a finding. May be repeated.
+    #[arg(long, value_name = "ID=REASON", requires = "program", conflicts_with_all = ["protocol", "plant", "scope"])]
+    pub accept: Vec<AcceptedFailure>,
     /// Number of servers to start with the --run command [default: 3].
     #[arg(long, value_name = "N", requires = "run", conflicts_with_all = ["protocol", "plant"], allow_negative_numbers = true, value_parser = whole_number::<u64>(1..=u64::from(limits::CLUSTER_SERVERS)))]
     pub servers: Option<u64>,
@@ -86,15 +96,16 @@ pub struct ExploreArguments {
     #[arg(long, value_name = "HOW", default_value = "auto", value_parser = time_modes(), hide = true)]
     pub time: TimeMode,
     /// Inclusive range of seeds to try, or a single seed. Each seed generates one fault schedule (a sequence of
-    /// faults). A given seed generates the same schedule on every machine.
-    #[arg(long, value_name = "FIRST..LAST", default_value = "1..1000", value_parser = seeds)]
+    /// faults). A given seed generates the same schedule on every machine. With --calls, these are the numbers of
+    /// the sweep's schedules, and all of them by default.
+    #[arg(long, value_name = "FIRST..LAST", default_value = "1..1000", default_value_if("calls", ArgPredicate::IsPresent, "1..1000000"), value_parser = seeds)]
     pub seeds: SeedRange,
     /// Enable a deliberate bug in the built-in servers, to demonstrate that the search finds the bug. Without NAME,
     /// list the available bugs.
     #[arg(long, value_name = "NAME", hide_possible_values = true, conflicts_with = "protocol", value_parser = PossibleValuesParser::new(BUGS.iter().map(|bug| bug.name)))]
     pub plant: Option<Option<String>>,
     /// Stop the search after finding this many fault schedules (sequences of faults) that make a correctness check
-    /// fail.
+    /// fail. With --run or --script, schedules with the same failure count as one.
     #[arg(long, value_name = "N", default_value = "1", allow_negative_numbers = true, value_parser = whole_number::<NonZeroUsize>(1..=u64::MAX))]
     pub findings: NonZeroUsize,
     /// Number of fault schedules (sequences of faults) to test in parallel [default: number of CPUs].
@@ -168,6 +179,11 @@ fn faults_help() -> String {
 
 fn fault_kinds() -> impl TypedValueParser<Value = &'static FaultKind> {
     PossibleValuesParser::new(FaultKind::names()).map(|name| FaultKind::named(&name).expect("a possible value"))
+}
+
+fn call_faults() -> impl TypedValueParser<Value = &'static CallFault> {
+    let named = |word: String| CallFault::ALL.into_iter().find(|fault| fault.word == word).expect("a possible value");
+    PossibleValuesParser::new(CallFault::ALL.map(|fault| fault.word)).map(named)
 }
 
 #[derive(Subcommand)]

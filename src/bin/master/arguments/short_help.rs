@@ -174,6 +174,7 @@ const COMMON: &[(&str, &[Row])] = &[
             ("run", "Command that starts one of your own servers"),
             ("script", "Your own script, into which faults are inserted"),
             ("faults", "Kinds of faults, such as `survivable`"),
+            ("calls", "Try each fault at each call between services"),
             ("seeds", "Seeds to try; each gives one fault schedule"),
             ("out", "Directory for scripts that reproduce failures"),
             JOBS,

@@ -40,11 +40,13 @@ fn text_of(report: &SearchReport) -> String {
 fn verdict_in_words(report: &SearchReport) -> String {
     let mut text = String::new();
     if report.verdict() == Verdict::Passed {
-        text += &format!("no failure found in {}\n", counted(report.schedules, "schedule"));
+        let new = if report.accepted.iter().any(|failure| !failure.seeds.is_empty()) { " new" } else { "" };
+        text += &format!("no{new} failure found in {}\n", counted(report.schedules, "schedule"));
     }
     if let Some(reason) = report.undecided {
         text += &prose(&format!("undecided: {reason}\n"));
     }
+    text.extend(report.accepted.iter().map(|failure| format!("{failure}\n")));
     text.extend(report.early_shards().map(|shard| shard + "\n"));
     for gap in &report.gaps {
         text += &prose(&format!("{gap}\n"));
@@ -74,6 +76,9 @@ pub fn text_of_finding(label: &str, found: &ReportedSchedule) -> String {
     // The evidence of an impossible response names the command that shows what led to it.
     let evidence = found.text.replace(&format!("{SHOW_ANY_SCRIPT} --why "), &format!("{show} --why "));
     let mut text = description(label, &evidence, found);
+    if let Some(id) = &found.id {
+        text += &format!("id: {id}\n");
+    }
     text += &format!("saved: {}\n", shell_word(path));
     // `master` runs the correct servers, which pass the script of a planted bug.
     if found.plant.is_none() {

@@ -25,7 +25,7 @@ const PARTS: [(&str, &[Page]); 4] = [
         pages!("guides":
             "kinds-of-nodes" "any-program" "existing-tests" "course-projects" "adapters" "library" "ci" "show"
             "debugging" "troubleshooting" "comparing" "exploring" "crash-points" "threads" "scopes" "campaigns" "grading"
-            "upgrading"),
+            "applications" "upgrading"),
     ),
     (
         "Reference",
@@ -33,7 +33,7 @@ const PARTS: [(&str, &[Page]); 4] = [
             "installation" "glossary" "scripts" "expectations" "faults" "verdicts" "golden-tests" "courses"
             "workloads" "checking" "histories" "processes" "networking" "node-files" "consoles" "disks"
             "assertions" "supervisor" "node-protocol" "schedules" "record" "record-formats" "standalone"
-            "library-reference" "grading-reference"),
+            "calls" "library-reference" "grading-reference"),
     ),
     (
         "Explanation",

@@ -58,8 +58,7 @@ impl Drop for ProgressLine {
 /// The progress of a search of random schedules.
 pub struct SearchProgress {
     line: ProgressLine,
-    /// The number of schedules.
-    seeds: u64,
+
     /// The time limit of the search.
     limit: Option<Duration>,
     counts: Mutex<Counts>,
@@ -67,6 +66,8 @@ pub struct SearchProgress {
 
 #[derive(Default)]
 struct Counts {
+    /// The number of all schedules.
+    seeds: u64,
     schedules: u64,
     found: u64,
     states: u64,
@@ -77,7 +78,11 @@ struct Counts {
 impl SearchProgress {
     /// Starts the progress of a search with this number of schedules.
     pub fn begin(seeds: u64, limit: Option<u64>) -> Self {
-        Self { line: ProgressLine::begin(), seeds, limit: limit.map(Duration::from_secs), counts: Mutex::default() }
+        Self {
+            line: ProgressLine::begin(),
+            limit: limit.map(Duration::from_secs),
+            counts: Mutex::new(Counts { seeds, ..Counts::default() }),
+        }
     }
 
     /// Counts an event of the search, or prints it.
@@ -89,6 +94,10 @@ impl SearchProgress {
                 counts.found += u64::from(outcome.failure.is_some());
                 counts.states = states;
             }
+            CampaignEvent::Planned(seeds) => {
+                counts.seeds = seeds;
+                return;
+            }
             CampaignEvent::Attempt => counts.attempts += 1,
             CampaignEvent::Shrinking(Counterexample { seed, failure, .. }) => {
                 return tell(format_args!("found: seed {seed}: {}; shrinking", summary_of(&failure.text)));
@@ -99,15 +108,15 @@ impl SearchProgress {
     }
 
     fn parts(&self, counts: &Counts, now: Duration) -> Vec<String> {
-        let Counts { schedules, found, states, attempts } = counts;
+        let Counts { seeds, schedules, found, states, attempts } = counts;
         let rate = *schedules as f64 / now.as_secs_f64();
         // Without a finished schedule the rate is 0, and the conversion of the quotient fails.
-        let for_rest = Duration::try_from_secs_f64((self.seeds - schedules) as f64 / rate).ok();
+        let for_rest = Duration::try_from_secs_f64(seeds.saturating_sub(*schedules) as f64 / rate).ok();
         let until_limit = self.limit.map(|limit| limit.saturating_sub(now));
         let time_left = [for_rest, until_limit].into_iter().flatten().min();
         let shrinking =
             if *attempts > 0 { format!(" (shrinking: {})", counted(*attempts, "run")) } else { String::new() };
-        let mut parts = vec![format!("{schedules} of {} schedules", self.seeds), format!("found: {found}{shrinking}")];
+        let mut parts = vec![format!("{schedules} of {seeds} schedules"), format!("found: {found}{shrinking}")];
         // The time of shrinking would count as that of schedules, and spoil the estimate.
         if let Some(left) = time_left
             && !left.is_zero()

@@ -33,6 +33,9 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, ToolError> {
         return merge_results(arguments);
     }
     check_out(&arguments.out)?;
+    if arguments.calls.is_some() && arguments.seeds.first == 0 {
+        return Err(ToolError::usage("the schedules of --calls are numbered from 1, so --seeds cannot begin with 0"));
+    }
     let has_program = arguments.run.is_some() || arguments.script.is_some();
     let orphans = if has_program { Some(Orphans::adopt()?) } else { None };
     let interruption = listen_for_signals()?;
@@ -65,7 +68,9 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, ToolError> {
     drop((progress, removal, orphans));
     let (report, can_lose_power) = result?;
     print_report(&report, arguments.format)?;
-    if let (SearchSubject::Program(search), Verdict::Passed) = (&subject, report.verdict()) {
+    if let (SearchSubject::Program(search), Verdict::Passed) = (&subject, report.verdict())
+        && arguments.calls.is_none()
+    {
         for notice in [search.liveness_notice(), search.schedule.untried_notice(can_lose_power)].into_iter().flatten() {
             tell(format_args!("notice: {notice}"));
         }
@@ -75,7 +80,7 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, ToolError> {
         tell("warning: no schedule finished within --wall-limit, so there is no result; raise the limit");
     } else if has_ended_early && arguments.shard.is_none() && report.schedules < report.seeds() {
         let next = report.first + report.schedules;
-        let last = report.last;
+        let last = arguments.seeds.last;
         tell(format_args!("notice: the search stopped early; continue it with `--seeds {next}..{last}`"));
     }
     Ok(match verdict_of(&report, arguments.warnings) {
@@ -131,7 +136,11 @@ fn subject_of(arguments: &ExploreArguments, script: Option<&Script>) -> Result<S
         restarts_after_full_disk: arguments.restart_after_full_disk,
     };
     let subject = |schedule| {
-        let search = ProgramSearch::new(schedule, liveness, arguments.shrink_limit)?;
+        let mut search = ProgramSearch::new(schedule, liveness, arguments.shrink_limit)?;
+        search.accepted.clone_from(&arguments.accept);
+        if let Some(faults) = &arguments.calls {
+            search = search.sweeping_calls(faults)?;
+        }
         Ok(SearchSubject::Program(Box::new(search)))
     };
     if let Some(script) = script {
@@ -173,7 +182,12 @@ fn search_line(arguments: &ExploreArguments, subject: &SearchSubject) -> String 
             .option("--workload", workload),
     };
     let step_limit = Some(arguments.step_limit).filter(|limit| *limit != limits::STEP_WALL_SECONDS);
+    let calls = arguments.calls.as_ref().map(|faults| Vec::from_iter(faults.iter().map(|fault| fault.word)).join(","));
+    let accepted = arguments.accept.iter().flat_map(|it| ["--accept".to_owned(), format!("{}={}", it.id, it.reason)]);
     explore
+        .flag("--calls", calls.is_some())
+        .arguments(calls.filter(|words| !words.is_empty()))
+        .arguments(accepted)
         .optional("--faults", arguments.faults_value())
         .optional("--recovery-limit", arguments.recovery_limit.map(|it| it.to_string()))
         .flag("--majority-serves", arguments.majority_serves)

@@ -7,6 +7,7 @@ use splitbrain_core::wording::RunWarning;
 use splitbrain_script::{Choice, Choices, CommandInfo, Diagnostic, Duration, Phase, arguments};
 
 use crate::command::{Command, CommandFacts, FaultMark, Statement};
+use crate::commands::intercepts::finish_intercepts;
 use crate::execution::wait;
 use crate::state::Experiment;
 use splitbrain_orchestrator::RunError;
@@ -50,8 +51,14 @@ impl Command for MarkFaults {
         // The last two cases occur only at the prompt, where no whole script is checked.
         match (self.period, experiment.fault_periods.is_open) {
             (FaultMark::For(time), false) => return wait(experiment, time),
-            (FaultMark::Begin, false) => experiment.fault_periods.is_open = true,
-            (FaultMark::End, true) => experiment.fault_periods.is_open = false,
+            (FaultMark::Begin, false) => {
+                experiment.fault_periods.is_open = true;
+                experiment.cluster.calls.is_in_period = true;
+            }
+            (FaultMark::End, true) => {
+                finish_intercepts(experiment)?;
+                experiment.fault_periods.is_open = false;
+            }
             (FaultMark::For(_) | FaultMark::Begin, true) => experiment.refuse(&RunWarning::FaultPeriodOpen)?,
             (FaultMark::End, false) => experiment.refuse(&RunWarning::NoFaultPeriod)?,
         }

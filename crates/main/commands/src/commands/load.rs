@@ -11,6 +11,8 @@ use splitbrain_script::{
 };
 
 use crate::command::{Command, Statement};
+use crate::commands::health::repeat_health_checks;
+use crate::commands::intercepts::finish_intercepts;
 use crate::execution::advance_or_idle;
 use crate::roles::resolve_option;
 use crate::state::{
@@ -89,11 +91,27 @@ fn request_timeout(experiment: &Experiment) -> Span {
 }
 
 arguments! {
-    /// `probe [within TIME] [of=SERVERS] [each=responds|reads|all]`
+    /// `probe [within TIME] [of=SERVERS] [each=responds|reads|all] [timeout=fail|continue]`
     pub struct ProbeService {
         time: Option<Duration> => behind("within"),
         servers: Option<Programs> => key_and_name("of", "SERVERS"),
         each: Option<EachServes> => key_and_name("each", "REQUESTS"),
+        timeout: Option<ProbeTimeout> => key_and_name("timeout", "ACTION"),
+    }
+}
+
+/// What happens to the run if a health check does not pass.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ProbeTimeout {
+    Fail,
+    Continue,
+}
+
+impl Choices for ProbeTimeout {
+    type Chosen = Self;
+
+    fn choices() -> Vec<Choice<Self>> {
+        vec![Choice::word("fail", Self::Fail), Choice::word("continue", Self::Continue)]
     }
 }
 
@@ -115,7 +133,9 @@ impl Command for ProbeService {
                       must succeed within TIME (60s by default). One server is enough, unless `each` says that \
                       every one must serve all requests, serve reads, or at least respond with a rejection. \
                       A workload without reads needs only a write. The \
-                      requests are part of the workload's history, and are sent even after its `time` is over.",
+                      requests are part of the workload's history, and are sent even after its `time` is over.\n\n\
+                      Without `of`, each `healthcheck` of the script must pass first, and then no workload is needed. \
+                      With `timeout=continue`, the command only waits for the health checks, and cannot fail.",
             example: "probe within 30s each=all",
             is_check: true,
             ..CommandInfo::default()
@@ -123,6 +143,36 @@ impl Command for ProbeService {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        finish_intercepts(experiment)?;
+        if self.timeout == Some(ProbeTimeout::Continue) {
+            let outcome = match repeat_health_checks(experiment, self.time)? {
+                CheckOutcome::Violated(_) => {
+                    CheckOutcome::NotApplicable("the script continues after a timeout".to_owned())
+                }
+                outcome => outcome.insufficient(),
+            };
+            return experiment.conclude("probe", outcome);
+        }
+        if !experiment.health_checks.is_empty() && self.servers.is_none() {
+            let outcome = repeat_health_checks(experiment, self.time)?;
+            experiment.conclude("probe", outcome)?;
+            if experiment.workloads.running.is_none() && self.each.is_none() {
+                return Ok(());
+            }
+        }
+        self.probe_workload(experiment, statement)
+    }
+
+    fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
+        if self.timeout != Some(ProbeTimeout::Continue) || self.servers.is_none() && self.each.is_none() {
+            return None;
+        }
+        Some(Diagnostic::new("`timeout=continue` waits only for health checks", place).label("remove `of` and `each`"))
+    }
+}
+
+impl ProbeService {
+    fn probe_workload(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let servers = resolve_option(experiment, statement, self.servers.as_deref())?;
         let goal = ServiceGoal { servers, each: self.each };
         if let Some(outcome) = obstacle(experiment, goal.servers.as_deref()) {

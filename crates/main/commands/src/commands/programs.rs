@@ -17,7 +17,8 @@ use crate::placeholders::check_placeholder_spelling;
 use crate::printing::print_lines;
 use crate::roles::{resolve_option, resolve_targets};
 use crate::state::{
-    BufferedOutput, CheckOutcome, CommandEnd, CommandSpec, CommandTicket, EndedCommand, Experiment, StartedCommands,
+    BufferedOutput, CheckOutcome, CommandEnd, CommandSpec, CommandTicket, EndedCommand, Experiment, FailureDetails,
+    StartedCommands,
 };
 use splitbrain_orchestrator::{CommandKind, RequestKinds, RunError, ServerProgram, SimulatedCluster};
 
@@ -133,6 +134,9 @@ pub fn report_failure(
         CommandEnd::NodeDied => CommandFailure::ExecNodeDied(command, node),
     };
     experiment.note_failure();
+    // `must` reports even a failure that is excused here.
+    experiment.reports.details =
+        Some(FailureDetails::of_command(&started.source.1, node, ended, &experiment.settings.services));
     let is_excused_load = started.is_load && ended.follows_fault;
     let is_excused = ended.has_met_early_crash || is_excused_load;
     if ended.has_met_early_crash {

@@ -19,7 +19,9 @@ use splitbrain_script::{
 use crate::command::{Command, Statement};
 use crate::commands::stalls::ThreadMode;
 use crate::state::{Experiment, Settings};
-use splitbrain_orchestrator::{NodeSpec, OptionRequirement, ProgramNetwork, RunError, ServerProgram, WorkingDirectory};
+use splitbrain_orchestrator::{
+    NodeSpec, OptionRequirement, ProgramNetwork, RestartPolicy, RunError, ServerProgram, WorkingDirectory,
+};
 
 /// The name of the command.
 const RUN: &str = "run";
@@ -46,6 +48,8 @@ arguments! {
         client: Option<CommandLine> => key_and_name("client", "COMMAND"),
         console: Option<ConsoleChoice> => key_and_name("console", "CONSOLE"),
         threads: Option<ThreadMode> => key_and_name("threads", "THREADS"),
+        dependency: Option<YesOrNo> => key_and_name("dependency", "DEPENDENCY"),
+        restart: Option<RestartChoice> => key_and_name("restart", "POLICY"),
     }
 }
 
@@ -60,6 +64,32 @@ impl Choices for NetworkChoice {
             Choice::word("ip", ProgramNetwork::Ip),
             Choice::word("dual", ProgramNetwork::Dual),
             Choice::word("localhost", ProgramNetwork::Localhost),
+        ]
+    }
+}
+
+/// The words for a `bool`.
+pub struct YesOrNo;
+
+impl Choices for YesOrNo {
+    type Chosen = bool;
+
+    fn choices() -> Vec<Choice<bool>> {
+        vec![Choice::word("yes", true), Choice::word("no", false)]
+    }
+}
+
+/// The words for a [`RestartPolicy`].
+pub struct RestartChoice;
+
+impl Choices for RestartChoice {
+    type Chosen = RestartPolicy;
+
+    fn choices() -> Vec<Choice<RestartPolicy>> {
+        vec![
+            Choice::word("no", RestartPolicy::Never),
+            Choice::word("on-failure", RestartPolicy::OnFailure),
+            Choice::word("always", RestartPolicy::Always),
         ]
     }
 }
@@ -130,6 +160,8 @@ impl RunProgram {
             ("read", self.read.is_some(), &[Network]),
             ("write", self.write.is_some(), &[Network]),
             ("threads", self.threads.is_some(), &[Supervisor]),
+            ("dependency", self.dependency.is_some(), &[Network]),
+            ("restart", self.restart.is_some(), &[Network]),
         ];
         let mut requirements = Vec::new();
         for &(option, is_given, needed) in table {
@@ -161,6 +193,8 @@ impl RunProgram {
             names: self.names.iter().flat_map(|names| names.split_whitespace()).map(str::to_owned).collect(),
             services: NamedServices::default(),
             disk: self.disk.unwrap_or_default(),
+            is_dependency: self.dependency == Some(true),
+            restart: self.restart.unwrap_or_default(),
             options: NodeOptions {
                 user: self.user.clone(),
                 console: self.console.unwrap_or(if is_interactive { ConsoleKind::Terminal } else { ConsoleKind::Log }),
@@ -237,6 +271,10 @@ impl Command for RunProgram {
                       `threads=random` holds single threads at locks and syscalls, as the seed chooses, so that races \
                       show. `threads=scripted` holds them only as `stall` commands say; see \
                       `master help manual threads`.\n\n\
+                      `dependency=yes` says that these servers are not under test: a search may stop them, pause them \
+                      or cut them off, but leaves them their data and their clocks. With `restart`, a server that \
+                      exits is started again, as under systemd, but a crash loop still fails the run; see \
+                      `master help manual applications`.\n\n\
                       `client` gives each client a program, too. With `console=terminal`, which `client` and \
                       `network=localhost` imply, programs run on a terminal, and `master` prints their output; see \
                       `master help manual consoles`.\n\n\

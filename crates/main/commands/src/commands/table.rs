@@ -6,9 +6,9 @@ use splitbrain_script::{Arguments, CommandInfo, Entry, LineTyping, Table, Topic}
 
 use super::{
     clients, clusters, concurrency, connections, consensus, consoles, crashes, delays, disks, drive, expectations,
-    expected_results, fault_periods, links, load, messages, networks, operations, partitions, pauses, programs, resets,
-    run, server_names, servers, services, settings, snapshots, stabilization, stalls, stops, time, verification,
-    workloads,
+    expected_results, fault_periods, health, intercepts, links, load, messages, networks, operations, partitions,
+    pauses, programs, resets, run, server_names, servers, services, settings, snapshots, stabilization, stalls, stops,
+    time, verification, workloads,
 };
 use crate::command::Command;
 
@@ -57,6 +57,7 @@ pub static TABLE: LazyLock<Table<Arc<dyn Command>>> = LazyLock::new(|| {
         entry::<workloads::CallServer>(Topic::Clients),
         entry::<workloads::BeginWorkload>(Topic::Clients),
         entry::<load::SetLoad>(Topic::Clients),
+        entry::<health::AddHealthCheck>(Topic::Checks),
         entry::<load::ProbeService>(Topic::Checks),
         entry::<workloads::Require>(Topic::Checks),
         entry::<verification::Verify>(Topic::Checks),
@@ -80,6 +81,7 @@ pub static TABLE: LazyLock<Table<Arc<dyn Command>>> = LazyLock::new(|| {
         entry::<messages::SetLoss>(Topic::Messages),
         entry::<messages::Duplicate>(Topic::Messages),
         entry::<messages::Reorder>(Topic::Messages),
+        entry::<intercepts::Intercept>(Topic::Messages),
         entry::<delays::SetDelay>(Topic::Network),
         entry::<delays::SetRate>(Topic::Network),
         entry::<networks::Heal>(Topic::Network),

@@ -265,12 +265,7 @@ pub fn introduce_again(experiment: &mut Experiment, server: NodeName) -> Result<
         );
         return experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message));
     }
-    let Some(mut body) = run.workload.introduction() else { return Ok(()) };
-    let workloads = &mut experiment.workloads;
-    let Some(caller) = workloads.caller else { return Ok(()) };
-    workloads.caller_messages += 1;
-    body["msg_id"] = workloads.caller_messages.into();
-    experiment.cluster.call(caller, server, &body, None)
+    experiment.repeat_introduction(server)
 }
 
 /// Reports a server in the option `servers` that cannot take the requests of the workload.

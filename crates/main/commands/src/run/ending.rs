@@ -2,16 +2,18 @@
 
 use splitbrain_core::base::Verdict;
 use splitbrain_core::fault::UnusedFault;
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::wording::NoEffect;
 
 use crate::commands::concurrency::{end_operations, run_block};
+use crate::commands::intercepts::finish_intercepts;
 use crate::commands::workloads::finish_workload;
-use crate::execution::{await_compared_outputs, await_consoles, report_held_exits};
+use crate::excuses::has_active_fault;
+use crate::execution::{await_compared_outputs, await_consoles, report_held_exits, wait};
 use crate::final_gaps::{moved_file_gaps, report_final_gaps};
 use crate::inspection::names;
 use crate::run::Runner;
-use crate::state::{Experiment, PendingWhen};
+use crate::state::{Experiment, PendingWhen, PolicyRestarts};
 use splitbrain_orchestrator::RunError;
 
 impl Runner {
@@ -69,8 +71,28 @@ fn await_unfinished_work(experiment: &mut Experiment) -> Result<(), RunError> {
     await_consoles(experiment)?;
     await_compared_outputs(experiment)?;
     end_operations(experiment)?;
+    finish_intercepts(experiment)?;
     finish_workload(experiment)?;
+    await_restarted_servers(experiment)?;
     report_held_exits(experiment)
+}
+
+/// A short script must not pass just because it ends before a crash loop shows.
+fn await_restarted_servers(experiment: &mut Experiment) -> Result<(), RunError> {
+    let limit = experiment.cluster.now() + PolicyRestarts::longest_loop();
+    while let Some(until) = experiment.restarts.stable_at().map(|time| time.min(limit))
+        && until > experiment.cluster.now()
+    {
+        wait(experiment, until - experiment.cluster.now())?;
+    }
+    for server in experiment.servers() {
+        if experiment.restarts.is_pending(server) && has_active_fault(experiment) {
+            let message =
+                experiment.render(format_args!("{server} keeps exiting, which a fault may explain; heal all faults"));
+            experiment.report_gap(Gap::new(GapKind::Inconclusive, Impact::Undecided, message))?;
+        }
+    }
+    Ok(())
 }
 
 /// Warns of faults and `when` commands without effect, in the order of their lines.

@@ -104,6 +104,8 @@ pub struct NodeCommands {
     pub certificate_error: Option<NodeName>,
     /// Whether a fault period has had a fault. Nothing excuses load that has failed before.
     pub may_excuse_load: bool,
+    /// No time limit counts before this.
+    limits_count_from: Time,
 }
 
 struct RunningCommand {
@@ -139,10 +141,18 @@ impl NodeCommands {
         }
         // The command may have ended its node in the first step.
         let incarnation = cluster.incarnation(node).unwrap_or(Incarnation(0));
-        let deadline = cluster.present() + limit;
+        let deadline = cluster.present().max(self.limits_count_from) + limit;
         let running = RunningCommand { node, incarnation, text, command, limit, deadline, has_met_early_crash: false };
         self.running.insert(ticket, running);
         Ok(Some(ticket))
+    }
+
+    /// Gives all commands their whole time after a fault, whose length the script's author could not know.
+    pub fn count_limits_from(&mut self, time: Time) {
+        self.limits_count_from = time;
+        for running in self.running.values_mut() {
+            running.deadline = running.deadline.max(time + running.limit);
+        }
     }
 
     /// Returns when the next command is to be ended because it takes too long.

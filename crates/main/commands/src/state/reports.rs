@@ -17,8 +17,8 @@ use splitbrain_core::wording::{CommandFailure, RunWarning, identifier_of};
 use splitbrain_script::Phase;
 
 use crate::state::checks::{CheckLog, RenderedViolation};
-use crate::state::{Experiment, OperationCommand, OperationTicket, StartedCommands};
-use splitbrain_orchestrator::RunError;
+use crate::state::{Experiment, FailureDetails, OperationCommand, OperationTicket, StartedCommands};
+use splitbrain_orchestrator::{RunError, StackDigest};
 use splitbrain_proxy::FaultId;
 
 /// A command, by its line number and its text.
@@ -39,6 +39,8 @@ pub struct Reports {
     /// How many lines and snapshots commands have printed.
     pub printed_outputs: u64,
     pub findings: Vec<ScriptFinding>,
+    /// The details of the failure that the current command is about to report.
+    pub details: Option<FailureDetails>,
     pub checks: CheckLog,
     /// The names of the checks of `verify`, and of the workloads, that have held.
     pub passed_checks: BTreeSet<&'static str>,
@@ -126,6 +128,9 @@ pub struct ScriptFinding {
     /// The [summary](Problem::summary) of the first problem.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub summary: Option<String>,
+    /// What a search needs besides.
+    #[serde(skip)]
+    pub details: FailureDetails,
 }
 
 /// A failure of a program with a network. Traces are frozen, and have these as [`FailureKind::Command`].
@@ -314,10 +319,15 @@ impl Experiment {
         let text = self.render(failure);
         let frozen = failure.frozen();
         let program = match failure {
-            CommandFailure::UnexpectedExit(..) | CommandFailure::ExitAfterInput(..) => Some(ProgramFailure::Exited),
+            CommandFailure::CrashLoop(..) | CommandFailure::UnexpectedExit(..) | CommandFailure::ExitAfterInput(..) => {
+                Some(ProgramFailure::Exited)
+            }
             CommandFailure::NotReady(..) => Some(ProgramFailure::NotReady),
             _ => None,
         };
+        if let Some(details) = FailureDetails::of_program(failure, &self.settings.services) {
+            self.reports.details = Some(details);
+        }
         self.report(&self.current_name(), RenderedViolation { kind, text, frozen, problems: Vec::new() }, program)
     }
 
@@ -385,7 +395,13 @@ impl Experiment {
         let first = first.to_owned();
         let summary = problems.first().and_then(|problem| problem.summary.clone());
         let identifier = identifier_of(&frozen);
+        let mut details = self.take_details(&check, &kind);
+        let is_printed = self.count_message(line, text);
+        let is_hang = program == Some(ProgramFailure::NotReady);
+        let stacks = if is_printed { self.save_stacks(text, is_hang, None) } else { StackDigest::default() };
+        details.hung = stacks.hung;
         let finding = ScriptFinding {
+            details,
             check,
             kind: kind.clone(),
             program,
@@ -399,13 +415,23 @@ impl Experiment {
         };
         self.reports.fail_response(format_args!("failed: {finding}"));
         self.reports.findings.push(finding);
-        let is_printed = self.count_message(line, text);
         self.cluster.record(ScriptEvent::Finding { line, text, kind: &kind, problems: shown })?;
         if is_printed {
             self.print_origin(line, text, false)?;
-            self.print_stacks(text, program == Some(ProgramFailure::NotReady));
+            self.print_digest(&stacks.text);
         }
         Ok(())
+    }
+
+    fn take_details(&mut self, check: &str, kind: &FailureKind) -> FailureDetails {
+        self.reports.details.take().filter(|_| *kind == FailureKind::Command).unwrap_or_else(|| {
+            let mut details = FailureDetails::default();
+            // A search may change the text of other lines while it shrinks.
+            if let ("expect" | "must" | "!", Some((_, line))) = (check, self.current()) {
+                details.identity.line.clone_from(line);
+            }
+            details
+        })
     }
 
     /// Reports a failure if the blockchain of a server is broken.

@@ -55,6 +55,8 @@ pub struct Settings {
     pub largest_disk_delay: Span,
     /// Whether a command can crash a server or give its disk a fault, so that supervisors must log unsynced changes.
     pub wants_disks: bool,
+    /// Whether a command needs the calls between programs, so that connections must be followed from their beginning.
+    pub follows_calls: bool,
     /// Whether a command can make reads fail, so that supervisors must intercept them.
     pub may_fail_reads: bool,
     /// The `crash S at call N` commands that the cluster does not know yet.
@@ -78,6 +80,7 @@ impl Settings {
     /// Has evidence and message counts collected for checks that are not known yet.
     pub fn expect_any_check(&mut self) {
         self.wants_evidence = true;
+        self.follows_calls = true;
         self.counts_messages = true;
         self.counts_since_operations = true;
     }

@@ -1,12 +1,12 @@
 //! Has the stacks of programs saved at a failure, and prints their digest. Neither is an event of the trace.
 
 use crate::state::Experiment;
-use splitbrain_orchestrator::{FailureMoment, ProtocolError, RunError};
+use splitbrain_orchestrator::{FailureMoment, ProtocolError, RunError, StackDigest};
 
 impl Experiment {
     /// Shows stacks under a failure after which the run continues.
     pub fn print_stacks(&self, text: &str, is_hang: bool) {
-        self.print_stacks_of(text, is_hang, None);
+        self.print_digest(&self.save_stacks(text, is_hang, None).text);
     }
 
     /// Shows stacks under the error that stops the run.
@@ -18,11 +18,11 @@ impl Experiment {
             RunError::Limit(_) | RunError::Interrupted => true,
             RunError::System(_) | RunError::Cancelled | RunError::Abandoned => return,
         };
-        self.print_stacks_of(&error.to_string(), is_hang, Some(error));
+        self.print_digest(&self.save_stacks(&error.to_string(), is_hang, Some(error)).text);
     }
 
-    fn print_stacks_of(&self, text: &str, is_hang: bool, stop: Option<&RunError>) {
-        let digest = self.cluster.spawner.save_stacks(&FailureMoment {
+    pub(super) fn save_stacks(&self, text: &str, is_hang: bool, stop: Option<&RunError>) -> StackDigest {
+        self.cluster.spawner.save_stacks(&FailureMoment {
             now: self.cluster.now(),
             command: self.current().map_or("exit", |(_, command)| command),
             awaited_commands: self.node_commands.awaited_by(self.current()),
@@ -31,7 +31,11 @@ impl Experiment {
             is_hang,
             stops_run: stop.is_some(),
             time_of_run: &|node, reading| self.cluster.time_of_reading(node, reading),
-        });
+            last_fault: self.last_fault,
+        })
+    }
+
+    pub(super) fn print_digest(&self, digest: &str) {
         if let Some((err, _)) = self.error_output() {
             for line in digest.lines() {
                 // An error is ignored: if standard error is closed, nobody can be told.

@@ -38,6 +38,6 @@ pub use networked::{
 };
 pub use output_pipe::OutputPipe;
 pub use placeholders::{Servers, fill_in_with_network, is_service_list};
-pub use spawner::{Beginning, FailureMoment, LineCapture, NodeStart, Spawner};
+pub use spawner::{Beginning, FailureMoment, HungThread, LineCapture, NodeStart, Spawner, StackDigest};
 pub use waits::{OngoingWait, RunPosition, Waits};
 pub use wall_clock::WallClock;

@@ -89,9 +89,9 @@ pub trait Spawner {
         BTreeSet::new()
     }
 
-    /// Saves the stacks of programs at a failure. Returns the lines to print under it.
-    fn save_stacks(&self, _failure: &FailureMoment<'_>) -> String {
-        String::new()
+    /// Saves the stacks of programs at a failure.
+    fn save_stacks(&self, _failure: &FailureMoment<'_>) -> StackDigest {
+        StackDigest::default()
     }
 
     /// Returns the spin loops of which supervisors are told, or `None` if the run can never start again.
@@ -133,10 +133,30 @@ pub struct FailureMoment<'a> {
     pub text: &'a str,
     /// Whether a wait has timed out, so that even a thread that looks idle may be the cause.
     pub is_hang: bool,
+    /// When a fault last began or ended.
+    pub last_fault: Option<Time>,
     /// Whether the run ends here.
     pub stops_run: bool,
     /// Converts a time on the clock of a node.
     pub time_of_run: &'a dyn Fn(NodeName, Time) -> Option<Time>,
+}
+
+/// What the stacks of programs say about a failure.
+#[derive(Default)]
+pub struct StackDigest {
+    /// The lines to print under the failure.
+    pub text: String,
+    /// The threads that hang, the latest first.
+    pub hung: Vec<HungThread>,
+}
+
+/// A thread that has waited for another node since a fault, without a deadline.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HungThread {
+    /// Its node.
+    pub node: NodeName,
+    /// Its name and its wait, in one line.
+    pub description: String,
 }
 
 /// What a spawner needs to know of a node.

@@ -99,8 +99,8 @@ impl SimulatedCluster {
         if !is_real_time && !self.ahead.is_allowed {
             return false;
         }
-        // A `when` command may give nodes other inputs as soon as its watch is triggered.
-        if !self.watches.is_empty() || self.is_monitored {
+        // A `when` command may give nodes other inputs as soon as its watch is triggered. So may `intercept`.
+        if !self.watches.is_empty() || !self.calls.traps.is_empty() || self.is_monitored {
             return false;
         }
         // A step may take a port that the next step of another node must find taken.

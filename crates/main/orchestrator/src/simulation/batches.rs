@@ -50,7 +50,7 @@ impl SimulatedCluster {
 
     /// Returns whether nothing can observe or stop the node between the steps of a full batch.
     fn may_batch(&mut self, name: NodeName) -> bool {
-        let is_undisturbed = self.watches.is_empty() && !self.ports.is_in_use();
+        let is_undisturbed = self.watches.is_empty() && self.calls.traps.is_empty() && !self.ports.is_in_use();
         let is_within_limits = self.steps.all + MAX_OFFERS < limits::EVENTS_IN_A_RUN
             && self.steps.in_this_instant + MAX_OFFERS < limits::STEPS_IN_AN_INSTANT
             && self.queue.length() < limits::EVENTS_DUE / 2;

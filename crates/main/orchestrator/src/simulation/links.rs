@@ -163,7 +163,7 @@ impl SimulatedCluster {
     ///
     /// A message that was held when it was sent goes through the faults of its link now, except holds. One that was
     /// held when it arrived has passed the link already.
-    fn send_on(&mut self, held: Vec<HeldMessage>, send_kind: SendKind) -> Result<(), RunError> {
+    pub(super) fn send_on(&mut self, held: Vec<HeldMessage>, send_kind: SendKind) -> Result<(), RunError> {
         for HeldMessage { mut message, has_arrived } in held {
             self.record_message(&message, MessageEvent::Released)?;
             if has_arrived {

@@ -82,6 +82,9 @@ impl SimulatedCluster {
             }
             return Ok(());
         }
+        if self.intercept(&message)? {
+            return Ok(());
+        }
         // A message to a dead node is lost at once. On a slow link it would otherwise delay messages to the next
         // incarnation of the recipient. A cut is the reason of the loss if there is one, so that the cut counts as
         // effective.
@@ -293,7 +296,11 @@ impl SimulatedCluster {
     /// Returns the counts of all messages so far, by what became of them.
     #[must_use]
     pub fn message_counts(&self) -> MessageCounts {
-        MessageCounts { in_flight: self.queue.message_count(), held: self.held.count(), ..self.counted.all }
+        MessageCounts {
+            in_flight: self.queue.message_count(),
+            held: self.held.count() + self.calls.held_count(),
+            ..self.counted.all
+        }
     }
 
     /// Returns the counts of all messages except heartbeats. This is slow, because it reads the whole event queue.

@@ -10,6 +10,7 @@
 //! - `messages.rs` sends, loses and delivers messages, and `held.rs` has those that are held. `links.rs` sets the
 //!   faults of links. `tcp.rs` resets connections and splits packets. `localhost.rs` is the machine that the nodes of
 //!   `network=localhost` share.
+//! - `calls.rs` waits for calls between programs, and loses or holds their packets.
 //! - `timers.rs` has timers, which follow the clocks of their nodes. `dates.rs` has the dates of supervised nodes.
 //! - `lifecycle.rs` starts nodes, `deaths.rs` ends them, and `pauses.rs` pauses them. `node_commands.rs` runs commands
 //!   in them. `watches.rs` triggers the commands of `when`.
@@ -40,6 +41,7 @@ mod ahead;
 mod assertions;
 mod attempts;
 mod batches;
+mod calls;
 mod conduct;
 mod consoles;
 mod dates;
@@ -78,6 +80,7 @@ mod topology;
 mod watches;
 
 pub use assertions::{Assertions, KnownAssertion};
+pub use calls::{CallParty, CallTrap, Interceptor, PacketAction, SeenCall};
 pub use conduct::{Conduct, MessageStorm};
 pub use consoles::ConsoleWait;
 pub use lifecycle::StartConfig;

@@ -19,7 +19,7 @@ use crate::console::NodeConsole;
 use crate::crash::PendingCrash;
 use crate::disk::{FaultSource, NodeDisk};
 use crate::hosts::{
-    Host, HostedProcess, NetworkDevice, ReadinessProbe, SteppedProcess, SupervisorMailbox, WallClockProgram,
+    Host, HostedProcess, NetworkDevice, ProgramEnd, ReadinessProbe, SteppedProcess, SupervisorMailbox, WallClockProgram,
 };
 use crate::node_spec::ServerProgram;
 use crate::queue::EventKey;
@@ -81,13 +81,22 @@ pub struct NodeExit {
     pub disk_exit: Option<DiskExit>,
     /// The failure to report if a program has exited unexpectedly, while its machine lives on.
     pub surprise: Option<CommandFailure>,
+    /// How the program has ended, if neither the script nor a disk fault explains that.
+    pub unexpected_end: Option<ProgramEnd>,
 }
 
 impl NodeExit {
     /// Returns the exit of a node with which nothing was lost.
     #[must_use]
     pub fn of(node: NodeName) -> Self {
-        Self { node, unused_faults: Vec::new(), unreported_writes: Vec::new(), disk_exit: None, surprise: None }
+        Self {
+            node,
+            unused_faults: Vec::new(),
+            unreported_writes: Vec::new(),
+            disk_exit: None,
+            surprise: None,
+            unexpected_end: None,
+        }
     }
 }
 

@@ -24,6 +24,18 @@ impl SimulatedCluster {
         self.nodes.get(name).is_some_and(SimulatedNode::runs_program)
     }
 
+    /// Returns whether a program has been asked to exit, and has not done so yet.
+    #[must_use]
+    pub fn is_stopping(&self, name: NodeName) -> bool {
+        self.runs_program(name) && self.was_asked_to_exit(name)
+    }
+
+    /// Returns whether the script has signalled a program since its last start.
+    #[must_use]
+    pub fn was_asked_to_exit(&self, name: NodeName) -> bool {
+        self.nodes.get(name).is_some_and(|node| node.stop_signal.is_some())
+    }
+
     /// Sends a signal to the program of a live node with a network of its own, and to the processes of its group. Its
     /// end is no surprise then. Returns whether there is such a program.
     ///
@@ -130,7 +142,7 @@ impl SimulatedCluster {
         } else {
             CommandFailure::UnexpectedExit(name, how, log)
         };
-        NodeExit { surprise: Some(failure), ..NodeExit::of(name) }
+        NodeExit { surprise: Some(failure), unexpected_end: Some(end.clone()), ..NodeExit::of(name) }
     }
 
     /// Returns the failure of a program that was asked to exit, and has crashed instead. A disk fault excuses that like

@@ -19,6 +19,7 @@ use crate::queue::EventQueue;
 use crate::run_error::{LimitReached, RunError};
 use crate::simulation::assertions::Assertions;
 use crate::simulation::attempts::Attempts;
+use crate::simulation::calls::Interceptor;
 use crate::simulation::conduct::Conduct;
 use crate::simulation::endpoints::Endpoints;
 use crate::simulation::held::HeldMessages;
@@ -103,6 +104,8 @@ pub struct SimulatedCluster {
     pub(super) operations: Operations,
     /// The watches for messages and deaths of nodes.
     pub watches: Watches,
+    /// The calls between programs, and the traps for them.
+    pub calls: Interceptor,
     pub(super) numbers: LastNumbers,
     pub(super) steps: StepCounts,
     pub(super) ahead: AheadState,

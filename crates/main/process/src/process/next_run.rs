@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::io;
+use std::path::PathBuf;
 use std::rc::Rc;
 
 use splitbrain_core::base::SystemError;
@@ -10,6 +11,7 @@ use splitbrain_orchestrator::RunLoops;
 
 use crate::cpus::pin_to_nth_cpu;
 use crate::process::Processes;
+use crate::reruns::outside_changes;
 
 impl Processes {
     /// Prepares the next run: empties the directories of the nodes, and keeps what was learned about programs.
@@ -26,6 +28,13 @@ impl Processes {
         self.user_files.borrow_mut().forget_found();
         self.forget_nodes().map_err(SystemError::while_trying(|| format!("empty {}", self.nodes.display())))?;
         Ok(self.without_nodes().knowing_loops(RunLoops::default()))
+    }
+
+    /// Returns the files outside the nodes that supervised programs have changed in the last run.
+    #[must_use]
+    pub fn changed_files(&self) -> Vec<PathBuf> {
+        // There is no directory if no node has started.
+        outside_changes(&self.nodes).map(|changes| changes.paths()).unwrap_or_default()
     }
 
     /// Ends the processes that wait for the next run. Returns whether the last run has reused any.

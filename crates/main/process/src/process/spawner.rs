@@ -8,7 +8,7 @@ use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_files::NodeDirectories;
 use splitbrain_orchestrator::{
     Beginning, FailureMoment, Host, NodeFiles, NodeStart, OptionRequirement, RunLoops, ServerProgram, Spawner,
-    Transport,
+    StackDigest, Transport,
 };
 
 use crate::context::TimeMode;
@@ -71,7 +71,7 @@ impl Spawner for Processes {
         }
     }
 
-    fn save_stacks(&self, failure: &FailureMoment<'_>) -> String {
+    fn save_stacks(&self, failure: &FailureMoment<'_>) -> StackDigest {
         self.context.stacks.as_ref().map(|stacks| stacks.save(failure)).unwrap_or_default()
     }
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
 use splitbrain_container::{SAVE_STACKS, StackFiles};
 use splitbrain_core::base::NodeName;
-use splitbrain_orchestrator::{FailureMoment, Interruption};
+use splitbrain_orchestrator::{FailureMoment, Interruption, StackDigest};
 use splitbrain_os::fixed_modes;
 
 use crate::node_process::NodeProcess;
@@ -68,7 +68,7 @@ impl StackCollector {
     }
 
     /// See [`Spawner::save_stacks`](splitbrain_orchestrator::Spawner::save_stacks).
-    pub fn save(&self, failure: &FailureMoment<'_>) -> String {
+    pub fn save(&self, failure: &FailureMoment<'_>) -> StackDigest {
         let cause = if failure.stops_run { RequestCause::Stop } else { RequestCause::Failure };
         let mut state = self.lock();
         state.request(cause, &self.interruption);

@@ -2,7 +2,7 @@
 
 use splitbrain_container::{NamedFrame, Suspicion};
 use splitbrain_core::base::{NodeName, Span, beginning, counted};
-use splitbrain_orchestrator::FailureMoment;
+use splitbrain_orchestrator::{FailureMoment, HungThread, StackDigest};
 
 use crate::stacks::text::{NodeThread, frame_lines, grouped};
 
@@ -12,20 +12,40 @@ const MAX_FRAMES: usize = 8;
 const MAX_LINE_BYTES: usize = 300;
 /// For how long the end of a process may explain a failure, unless it is a crash.
 const RECENT: Span = Span(1_000_000);
+/// A shorter wait may be that for a slow reply.
+const MIN_HANG: Span = Span::seconds(5);
 
 /// Returns the lines to print under a failure. The nodes in `late` have not answered.
-pub(super) fn digest(threads: &[NodeThread], late: &[NodeName], failure: &FailureMoment<'_>) -> String {
+pub(super) fn digest(threads: &[NodeThread], late: &[NodeName], failure: &FailureMoment<'_>) -> StackDigest {
     let groups = grouped(suspects(threads, failure));
     let mut lines: Vec<_> = groups.iter().take(MAX_STACKS).flat_map(|group| lines_of(group)).collect();
     if groups.len() > MAX_STACKS {
         lines.push(format!("… and {}", counted((groups.len() - MAX_STACKS) as u64, "more stack")));
     }
+    let hung = hung_threads(threads, failure);
+    lines.extend(hung.iter().map(|thread| thread.description.clone()));
     if !late.is_empty() {
         let names: Vec<_> = late.iter().map(|node| failure.services.name_of(*node)).collect();
         lines.push(format!("the stacks of {} could not be saved in time", names.join(", ")));
     }
     let text: String = lines.iter().map(|line| format!("    {}\n", beginning(line, MAX_LINE_BYTES))).collect();
-    if text.is_empty() { text } else { format!("  threads:\n{text}") }
+    let text = if text.is_empty() { text } else { format!("  threads:\n{text}") };
+    StackDigest { text, hung }
+}
+
+fn hung_threads(threads: &[NodeThread], failure: &FailureMoment<'_>) -> Vec<HungThread> {
+    let mut hung = Vec::new();
+    for thread in threads.iter().filter(|thread| thread.stack.ended.is_none()) {
+        if let Some(since) = thread.stack.awaits_reply_since.and_then(|time| (failure.time_of_run)(thread.node, time))
+            && failure.last_fault.is_some_and(|fault| since <= fault + RECENT)
+            && since + MIN_HANG <= failure.now
+        {
+            let description = format!("{} since {since} s, without a deadline", thread.heading());
+            hung.push((since, HungThread { node: thread.node, description }));
+        }
+    }
+    hung.sort_by_key(|(since, _)| *since);
+    hung.into_iter().rev().take(MAX_STACKS).map(|(_, thread)| thread).collect()
 }
 
 /// Returns the threads that may explain a failure, first those of the nodes that it names.

@@ -6,6 +6,7 @@ use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
+use std::sync::Arc;
 
 use splitbrain_core::base::input_text::first_disguised;
 use splitbrain_core::base::limits;
@@ -17,6 +18,7 @@ use crate::directives::{MAX_COMBINATIONS, MAX_EXPANDED_LINES, MAX_EXPANSION_DEPT
 use crate::excerpt::in_backquotes;
 use crate::expansion::bindings::{Bindings, Reference};
 use crate::expansion::origins::{ExpansionFrame, Origins};
+use crate::expansion::parameters::references;
 use crate::expansion::template::{ItemKind, Template, TemplateItem};
 use crate::nearest::nearest;
 use crate::notation::Notation;
@@ -83,6 +85,7 @@ pub(super) struct Expander<A: 'static> {
     /// The commands of the main script, by the index of their item.
     pub commands: BTreeMap<usize, ExpandedCommand>,
     pub matrix: Vec<Vec<Assignment>>,
+    pub parameters: Vec<Assignment>,
     pub included: BTreeSet<PathBuf>,
     pub diverted: BTreeSet<DivertedInclude>,
     bindings: Bindings,
@@ -153,6 +156,7 @@ impl<A> Expander<A> {
             origins: Origins::default(),
             commands: BTreeMap::new(),
             matrix: vec![Vec::new()],
+            parameters: Vec::new(),
             included: BTreeSet::new(),
             diverted: BTreeSet::new(),
             bindings: Bindings::default(),
@@ -246,7 +250,9 @@ impl<A> Expander<A> {
             self.parser.diagnostics.keep_first(earlier_errors);
             return Err(errors);
         }
-        let Some(statement) = statement else { return Ok(()) };
+        let Some(mut statement) = statement else { return Ok(()) };
+        let parsed = Arc::get_mut(&mut statement.parsed).expect("expanded lines share nothing");
+        parsed.template = self.template_of(&item.line, comment);
         let name = statement.command.name;
         if matches!(statement.command.phase, Phase::Block | Phase::BlockEnd) && item.name() != name {
             return refuse(
@@ -269,6 +275,17 @@ impl<A> Expander<A> {
         }
         self.statements.push(statement);
         Ok(())
+    }
+
+    /// Returns a line with the values of only its counters, if it uses a parameter.
+    fn template_of(&self, line: &MappedLine, comment: Option<usize>) -> Option<Box<str>> {
+        let text = line.with_quoted_data();
+        let text = text.get(..comment.unwrap_or(text.len()))?.trim();
+        let (parameters, others): (Vec<_>, Vec<_>) =
+            references(text).partition(|(_, name)| self.declarations.contains_key(*name));
+        let counters =
+            others.into_iter().filter_map(|(range, name)| Some((range, self.bindings.values.get(name)?.clone())));
+        (!parameters.is_empty()).then(|| replaced(text, &counters.collect()).into())
     }
 
     /// Parses an expanded line. If its item had errors in an earlier round, it only defines its names.
@@ -323,7 +340,11 @@ impl<A> Expander<A> {
         if values.len() > 1 {
             self.extend_matrix(name, values, place)?;
         }
-        self.declarations.insert(name.to_owned(), here);
+        if self.declarations.insert(name.to_owned(), here).is_none() {
+            let assigned = self.main.source.assignments.iter().find(|assignment| assignment.name == name);
+            let value = assigned.map_or(&values[0], |assignment| &assignment.value).clone();
+            self.parameters.push(Assignment { name: name.to_owned(), value });
+        }
         let value = self.value_of(name, &values[0], place)?;
         self.bindings.values.insert(name.to_owned(), value);
         Ok(())

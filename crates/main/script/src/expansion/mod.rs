@@ -11,6 +11,7 @@ mod bindings;
 mod expander;
 mod formatter;
 mod origins;
+mod parameters;
 mod template;
 
 use std::collections::BTreeSet;
@@ -29,6 +30,7 @@ pub use expander::DivertedInclude;
 use expander::Expander;
 pub(super) use expander::ReplacedFile;
 pub use formatter::format_source;
+pub use parameters::{ExpandedLine, with_parameters};
 pub(super) use template::has_directives;
 
 /// Returns all combinations of the values of those parameters that list several. A script without such parameters has
@@ -104,7 +106,7 @@ pub(super) fn parse<A>(
         }
     }
     expander.result()?;
-    let Expander { mut parser, mut statements, origins, remarks, .. } = expander;
+    let Expander { mut parser, mut statements, origins, remarks, parameters, .. } = expander;
     for statement in &mut statements {
         let parsed = Arc::get_mut(&mut statement.parsed).expect("expanded lines share nothing");
         parsed.origin = origins.describe(statement.place.line).map(Box::from);
@@ -113,5 +115,5 @@ pub(super) fn parse<A>(
     let mut warnings = parser.take_warnings();
     warnings.change_lines(|line| origins.in_main_script(SourceSpan { line, ..FIRST_LINE }).line);
     let remarks = Remarks::new(remarks, statements.iter().map(|statement| statement.place.line));
-    Ok(Script { source_name: source.name.clone(), statements, remarks, warnings, is_expanded: true })
+    Ok(Script { source_name: source.name.clone(), statements, remarks, warnings, is_expanded: true, parameters })
 }

@@ -57,6 +57,12 @@ two_texts! {
         UnexpectedExit(server: NodeName, how: String, log: Vec<String>) =>
             frozen("{server} ended by itself: {how}{}", frozen_log(log))
             message("{server} exited unexpectedly: {how}{}", log_in_words(log)),
+        CrashLoop(server: NodeName, exits: u32, how: String, log: Vec<String>) =>
+            frozen("{server} is in a crash loop: {how}")
+            message("{server} is in a crash loop, with {exits} exits in a row and no fault: {how}{}", log_in_words(log)),
+        Unhealthy(command: String, node: NodeName, limit: Span, last_output: String) =>
+            frozen("the health check `{command}` on {node} did not pass within {limit}")
+            message("the health check `{command}` on {node} did not pass within {limit}{last_output}"),
         ExitAfterInput(node: NodeName, how: String, log: Vec<String>) =>
             frozen("{node} exited after a typed line: {how}{}", frozen_log(log))
             message(

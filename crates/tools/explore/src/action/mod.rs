@@ -3,6 +3,7 @@
 //! Deliberately missing: commands and options that no search generates. A user's lines stay
 //! [statements](Action::User).
 
+pub mod intercept;
 mod network;
 mod selection;
 mod server;
@@ -18,6 +19,7 @@ use splitbrain_core::base::{NodeName, Span};
 use splitbrain_core::fault::StallCommand;
 use splitbrain_orchestrator::NodeSpec;
 
+use crate::action::intercept::InterceptAction;
 use crate::switches::ScheduleCheck;
 
 pub use network::LinkAction;
@@ -38,6 +40,12 @@ pub enum Action {
     Load(Option<LoadSetting>),
     /// `probe within 60s each=all`
     Probe(ServiceGoal, Span),
+    /// `probe`, for the health checks of the script.
+    CheckHealth,
+    /// `probe timeout=continue`, which stays valid whichever heals shrinking removes.
+    AwaitHealth,
+    #[cfg_attr(not(feature = "processes"), allow(dead_code, reason = "only programs have calls"))]
+    Intercept(Box<InterceptAction>),
     /// `printLeader`, which runs the command of `role`.
     PrintLeader,
     /// `stall s1 for 1ms at "main"`
@@ -104,6 +112,7 @@ impl Action {
         match self {
             Self::Link(action) => action.facts().counted_as,
             Self::Server(action) => action.facts().counted_as,
+            Self::Intercept(_) => Some("faults at calls"),
             _ => None,
         }
     }
@@ -134,7 +143,8 @@ impl Action {
             Self::Nodes(_) => "nodes",
             Self::Workload(_) => "workload",
             Self::Load(_) => "load",
-            Self::Probe(..) => "probe",
+            Self::Probe(..) | Self::CheckHealth | Self::AwaitHealth => "probe",
+            Self::Intercept(_) => "intercept",
             Self::PrintLeader => "printLeader",
             Self::Stall(_) => "stall",
             Self::BeginPeriod | Self::EndPeriod => "nemesis",
@@ -216,7 +226,9 @@ impl Display for Action {
             Self::Server(action) => action.fmt(f),
             Self::Verify(check) => write!(f, "{command} {}", check.name()),
             Self::VerifyAll => write!(f, "{command} all"),
-            Self::Stabilize | Self::PrintLeader | Self::Load(None) => f.write_str(command),
+            Self::Intercept(action) => action.fmt(f),
+            Self::AwaitHealth => write!(f, "{command} timeout=continue"),
+            Self::CheckHealth | Self::Stabilize | Self::PrintLeader | Self::Load(None) => f.write_str(command),
             Self::Load(Some(LoadSetting { rate, servers })) => {
                 write!(f, "{command} {}", *rate as f64 / 1_000.0)?;
                 write_option(f, "of", servers.clone().map(SelectedNodes::Only))

@@ -3,6 +3,7 @@
 //! This file has all that generators and shrinkers know about such a command: its text, its [facts](ServerFacts), its
 //! heal and its simpler forms. The heals at the end of a schedule are derived from the facts.
 
+use std::collections::BTreeSet;
 use std::fmt::{self, Display, Formatter};
 use std::sync::Arc;
 
@@ -263,6 +264,36 @@ impl ServerAction {
             Restart(nodes) | RestartWithoutWait(nodes) | Pause(nodes) | Resume(nodes) => nodes.clone(),
             RestartWithin(_) => SelectedNodes::All,
         }
+    }
+
+    /// Returns the actions that do as much of this one as `dependencies` allow. They keep their data and their clocks, and
+    /// even a kill would take what redis has not saved yet.
+    pub(crate) fn sparing(self, dependencies: &BTreeSet<NodeName>, servers: &[NodeName]) -> Vec<Self> {
+        use ServerAction::*;
+        let targets = self.targets().among(servers);
+        let (spared, others): (Vec<_>, Vec<_>) = targets.into_iter().partition(|server| dependencies.contains(server));
+        if spared.is_empty() {
+            return vec![self];
+        }
+        let stop = Stop { servers: spared.into(), is_graceful: true };
+        let mut actions = match self {
+            Crash(_) => vec![Crash(others.into()), stop],
+            Kill(_) => vec![Kill(others.into()), stop],
+            Stop { is_graceful: false, .. } => vec![Stop { servers: others.into(), is_graceful: false }, stop],
+            Disk(_, DiskFault::Heal) => vec![self],
+            Disk(_, fault) => vec![Disk(others.into(), fault)],
+            CrashAt(..) | Clock(..) | FailFiles(..) => Vec::new(),
+            Stop { is_graceful: true, .. }
+            | CancelCrash(_)
+            | RestartWithin(_)
+            | Restart(_)
+            | RestartWithoutWait(_)
+            | Pause(_)
+            | Resume(_)
+            | Nominate(_) => vec![self],
+        };
+        actions.retain(|action| !action.targets().among(servers).is_empty());
+        actions
     }
 
     /// Returns what shrinking tries in place of the action, the simplest first.

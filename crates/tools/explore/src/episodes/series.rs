@@ -2,6 +2,7 @@
 
 use splitbrain_core::base::Time;
 
+use crate::action::Action;
 use crate::episodes::deck::FaultDeck;
 use crate::episodes::scenarios::{Episode, LONG_OUTAGE, SCENARIOS, Scenario};
 use crate::faults::restarts;
@@ -53,6 +54,12 @@ fn recover(stage: &mut Stage<'_>, episode_begin: Time) -> Result<bool, Halt> {
     let is_served = stage.rest(fault_time)?;
     let mut servers = Vec::from_iter(stage.needs_restart.clone());
     servers.retain(|server| stage.run.cluster().is_alive(*server));
+    if stage.plan.has_health_check() {
+        stage.kill(&servers)?;
+        stage.heal_all()?;
+        stage.perform(Action::AwaitHealth)?;
+        return Ok(!stage.run.runner.is_unhealthy() && (is_served || !servers.is_empty()));
+    }
     // Without a workload, a server may not have met the damage yet.
     if servers.is_empty() || stage.goal.is_none() {
         return Ok(is_served);

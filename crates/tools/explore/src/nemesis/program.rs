@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use splitbrain_commands::{Script, TABLE, ThreadMode, client_programs, networked_program};
 use splitbrain_core::base::{Draw, NodeName, Rng, Span};
-use splitbrain_script::{Source, parse};
+use splitbrain_script::{Assignment, Source, parse};
 
 use crate::action::{Action, ClusterSetup, ServerAction, WorkloadSetup};
 use crate::error::SearchSetupError;
@@ -34,6 +34,8 @@ pub struct ProgramSchedule {
     pub(crate) kinds: FaultKinds,
     /// The option for which all servers must run under the supervisor.
     pub(crate) needs_supervisor: Option<String>,
+    /// The parameters of the script, which its saved forms keep.
+    pub parameters: Vec<Assignment>,
 }
 
 impl ProgramSchedule {
@@ -61,7 +63,7 @@ impl ProgramSchedule {
     /// # Errors
     /// The script starts no servers before the faults, or rules out one of the kinds.
     pub fn of_script(script: &Script, kinds: FaultKinds) -> Result<Self, SearchSetupError> {
-        Self::new(Plan::compile(script), kinds)
+        Ok(Self { parameters: script.parameters.clone(), ..Self::new(Plan::compile(script), kinds)? })
     }
 
     fn new(plan: Plan, kinds: FaultKinds) -> Result<Self, SearchSetupError> {
@@ -79,7 +81,7 @@ impl ProgramSchedule {
             ClusterShape { servers, services: plan.services(), client_hosts, has_packets, ..ClusterShape::default() };
         kinds.check(&plan, &cluster)?;
         let needs_supervisor = kinds.needs_episodes().then(|| format!("`--faults {kinds}`"));
-        Ok(Self { plan, cluster, kinds, needs_supervisor })
+        Ok(Self { plan, cluster, kinds, needs_supervisor, parameters: Vec::new() })
     }
 
     /// Returns a notice about the kinds of faults that apply to these servers, but are not drawn.
@@ -189,7 +191,7 @@ impl ProgramSchedule {
     }
 
     /// Draws the rate and the clients of a generated workload. The seeds of other plans depend on these draws too.
-    fn draw_load(&self, plan: &mut Plan, rng: &mut Rng) {
+    pub(crate) fn draw_load(&self, plan: &mut Plan, rng: &mut Rng) {
         let workload = plan.generated_workload().cloned();
         // An impossible order of responses takes many requests at once. Elsewhere a high rate only makes runs slow.
         let rate = rng.one_of(match workload.as_ref().map(|workload| &*workload.name) {
@@ -236,6 +238,7 @@ impl ProgramSchedule {
         {
             return Err(RunEnd::Invalid(format!("`--faults power` {obstacle}; `--faults all` kills servers instead")));
         }
+        run.dependencies = plan.dependencies();
         run.has_stalls = self.kinds.contains(&THREADS);
         if !self.kinds.has_only_stalls() {
             run.begin_faults(self.kinds.has_network_faults());

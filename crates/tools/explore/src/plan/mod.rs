@@ -5,11 +5,13 @@
 //! that names a node which no longer joins.
 
 pub mod recovery;
+#[cfg(feature = "processes")]
+mod saved_script;
 #[cfg(test)]
 mod tests;
 pub mod windows;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display, Formatter};
 use std::mem::discriminant;
 use std::sync::Arc;
@@ -70,6 +72,10 @@ impl PlanLine {
 
     pub(crate) fn is_run(&self) -> bool {
         matches!(self.action, Action::User(UserCommand { spec: Some(_), .. }))
+    }
+
+    fn runs_dependency(&self) -> bool {
+        matches!(&self.action, Action::User(UserCommand { spec: Some(spec), .. }) if spec.is_dependency)
     }
 
     /// Returns the option `threads` of a `run` line.
@@ -159,7 +165,7 @@ impl Plan {
     /// Sets the option `threads` on each `run` line that lacks it.
     pub(crate) fn set_default_threads(&mut self, mode: ThreadMode) {
         for line in &mut self.lines {
-            if line.is_run() && line.threads().is_none() {
+            if line.is_run() && line.threads().is_none() && !line.runs_dependency() {
                 line.set_threads(mode);
             }
         }
@@ -180,6 +186,15 @@ impl Plan {
             }
         }
         numbers
+    }
+
+    /// Returns the servers that are not under test.
+    pub(crate) fn dependencies(&self) -> BTreeSet<NodeName> {
+        let runs: Vec<_> = self.lines.iter().filter(|line| line.is_run()).collect();
+        let mut nodes = self.run_numbers();
+        nodes
+            .retain(|node, number| node.is_server() && runs[..*number].last().is_some_and(|run| run.runs_dependency()));
+        nodes.into_keys().collect()
     }
 
     /// Returns a filled plan with these stalls in place of its random ones. Each follows the `run` line of its node.

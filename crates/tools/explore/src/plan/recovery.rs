@@ -79,6 +79,9 @@ impl Plan {
         }
         let restart_limit = self.recovery.as_ref().map(|recovery| recovery.limit);
         actions.extend(damage.heals(restart_limit));
+        if self.has_health_check() {
+            actions.push(Action::CheckHealth);
+        }
         if let Some(recovery) = &self.recovery {
             actions.extend_from_slice(&recovery.checks);
         }

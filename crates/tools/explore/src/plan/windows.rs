@@ -139,6 +139,12 @@ impl Plan {
         self.windows[0].kind == WindowKind::Workload && self.first_slot().position == self.lines.len()
     }
 
+    /// Returns whether a `healthcheck` precedes the faults.
+    pub(crate) fn has_health_check(&self) -> bool {
+        let end = self.windows.first().map_or(0, |window| window.slots[0].position);
+        self.lines[..end].iter().filter_map(PlanLine::statement).any(|it| it.action.facts().adds_health_check)
+    }
+
     pub(crate) fn first_slot(&self) -> FaultSlot {
         self.windows[0].slots[0]
     }
@@ -169,6 +175,7 @@ impl Plan {
         let is_check_at =
             |index: usize| self.lines[index].statement().is_some_and(|it| is_check(it, is_in_period(index)));
         self.generated_workload().is_some()
+            || self.has_health_check()
             || self.statements_before_periods().iter().flat_map(Statement::and_nested).any(runs_in_background)
             || (first..self.lines.len()).any(is_check_at)
     }

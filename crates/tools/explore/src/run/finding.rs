@@ -2,8 +2,9 @@
 
 use std::cell::RefCell;
 use std::rc::Rc;
+use xxhash_rust::xxh3::xxh3_64;
 
-use splitbrain_commands::{ProgramFailure, ScriptFinding, ScriptOutcome};
+use splitbrain_commands::{FailureDetails, FailureIdentity, ProgramFailure, ScriptFinding, ScriptOutcome};
 use splitbrain_core::base::{Time, Verdict};
 
 use crate::run::headline::{HeadlineRecorder, headline_of_death};
@@ -28,6 +29,8 @@ pub struct Finding {
     pub text: String,
     /// See [`ScriptOutcome::is_debuggable`].
     pub is_debuggable: bool,
+    /// What tells it from others of its kind, and what else may explain it.
+    pub details: Box<FailureDetails>,
 }
 
 /// Why a run has failed.
@@ -58,7 +61,20 @@ pub enum FailureCause {
 
 impl Finding {
     pub(crate) fn new(cause: FailureCause, kind: &str, text: String) -> Self {
-        Self { cause, kind: kind.to_owned(), text, is_debuggable: false }
+        Self { cause, kind: kind.to_owned(), text, is_debuggable: false, details: Box::default() }
+    }
+
+    /// Returns whether both failures have the same identity.
+    pub(crate) fn is_like(&self, other: &Self) -> bool {
+        self.kind == other.kind && self.details.identity == other.details.identity
+    }
+
+    /// Returns the short form of its identity. Users keep it in `--accept`, so it must stay as it is.
+    #[must_use]
+    pub fn id(&self) -> String {
+        let FailureIdentity { line, service, end, messages } = &self.details.identity;
+        let parts: Vec<_> = [&self.kind, line, service, end].into_iter().chain(messages).map(String::as_str).collect();
+        format!("{:08x}", xxh3_64(parts.join("\n").as_bytes()) as u32)
     }
 
     pub(super) fn invalid_script(text: String) -> Self {
@@ -73,11 +89,15 @@ impl Finding {
             None if failed.check == "probe" => FailureCause::Outage,
             None => FailureCause::Check,
         };
-        let text = match recorder.and_then(|recorder| recorder.headline(failed)) {
+        let mut text = match recorder.and_then(|recorder| recorder.headline(failed)) {
             Some(headline) => format!("{headline}\n{failed}"),
             None => failed.to_string(),
         };
-        Self::new(cause, &failed.identifier, text)
+        // The failure itself quotes one line.
+        if failed.details.output.len() > 1 {
+            text += &format!("\n  the output of the command:\n  | {}", failed.details.output.join("\n  | "));
+        }
+        Self { details: Box::new(failed.details.clone()), ..Self::new(cause, &failed.identifier, text) }
     }
 
     /// Returns why a run did not pass: what stopped it, or else its first failed check.
@@ -89,6 +109,7 @@ impl Finding {
                 let mut failure = stopped(FailureCause::NodeFault, KIND_NODE_FAULT)?;
                 if let Some(headline) = headline_of_death(outcome) {
                     failure.text = format!("{headline}\n{}", failure.text);
+                    failure.details.identity = FailureIdentity::of_log(&outcome.stop_log);
                 }
                 Some(failure)
             }

@@ -3,11 +3,11 @@
 //! Timeouts are fixed when nodes start. Delays of links and disks that add up to more than 50 ms must therefore be
 //! [announced](LiveRun::announce), or the script does not repeat the run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use splitbrain_commands::{Command, Runner, Script, ScriptedFault, Statement, TABLE, WaitEnd, check, parse_checked};
-use splitbrain_core::base::Span;
+use splitbrain_core::base::{NodeName, Span};
 use splitbrain_orchestrator::{RunError, SimulatedCluster};
 use splitbrain_protocols::Protocol;
 use splitbrain_script::{LineParser, Source};
@@ -56,6 +56,8 @@ pub struct LiveRun {
     pub(crate) supports_power_loss: bool,
     /// Whether all servers run under the supervisor, in virtual time.
     pub(crate) is_supervised: bool,
+    /// The servers that keep their data and their clocks.
+    pub(crate) dependencies: BTreeSet<NodeName>,
     /// Whether the search stalls threads.
     pub(crate) has_stalls: bool,
     /// The observer of the load, in a random schedule.
@@ -76,6 +78,7 @@ impl LiveRun {
             supports_power_loss: false,
             is_supervised: false,
             has_stalls: false,
+            dependencies: BTreeSet::new(),
             load: None,
             events: BTreeMap::new(),
         }
@@ -111,7 +114,15 @@ impl LiveRun {
 
     /// Executes an action that the search has chosen, and records it.
     pub(crate) fn perform(&mut self, action: impl Into<Action>) -> Result<(), RunEnd> {
-        self.perform_line(PlanLine::fault(action))
+        match action.into() {
+            Action::Server(action) if !self.dependencies.is_empty() => {
+                let mut servers = self.cluster().node_names();
+                servers.retain(|node| node.is_server());
+                let actions = action.sparing(&self.dependencies, &servers);
+                self.perform_lines(&Vec::from_iter(actions.into_iter().map(PlanLine::fault)))
+            }
+            action => self.perform_line(PlanLine::fault(action)),
+        }
     }
 
     /// Executes a line as a saved script would have it, and records it.

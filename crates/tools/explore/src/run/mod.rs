@@ -1,5 +1,6 @@
 //! Executes one script, or the lines that a driver chooses, and returns the failure of the run.
 
+pub mod call_tally;
 mod effects;
 pub mod finding;
 pub mod gaps;
@@ -76,6 +77,10 @@ pub struct ScheduleOutcome {
     pub plan: Plan,
     /// What is wrong with the run, if anything is.
     pub failure: Option<Finding>,
+    /// The ID of that failure, if a search reports only the first schedule with each.
+    pub failure_id: Option<String>,
+    /// Whether the search has no such schedule, and no later one.
+    pub is_past_end: bool,
     /// How many steps the nodes took.
     pub steps: u64,
     /// The abstract states that the servers have reached.

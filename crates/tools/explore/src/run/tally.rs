@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use splitbrain_core::checks::CheckCounts;
 use splitbrain_core::wire::assertion::AssertionKind;
 
+use crate::run::call_tally::CallTally;
 use crate::run::gaps::GapTally;
 use crate::run::load::LoadCounts;
 
@@ -37,6 +38,9 @@ pub struct Tally {
     /// What the schedules could not test.
     #[serde(default, skip_serializing_if = "GapTally::is_empty")]
     pub gaps: GapTally,
+    /// The calls of a sweep, and what their faults have led to.
+    #[serde(default, skip_serializing_if = "CallTally::is_empty")]
+    pub calls: CallTally,
     /// What a pass rests on. Reports of earlier releases do not have it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub evidence: Option<SearchEvidence>,
@@ -120,6 +124,7 @@ impl Tally {
         }
         self.unjudged += other.unjudged;
         self.gaps.add(&other.gaps);
+        self.calls.add(&other.calls);
         if let Some(evidence) = &other.evidence {
             self.evidence.get_or_insert_default().add(evidence);
         }
@@ -142,6 +147,9 @@ impl Tally {
 /// Writes a table of the messages, and a paragraph each for events and checks.
 impl Display for Tally {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        if !self.calls.is_empty() {
+            writeln!(f, "{}", self.calls)?;
+        }
         let names: Vec<_> = self.messages.keys().map(|name| name.escape_debug().to_string()).collect();
         let width = names.iter().map(|name| name.chars().count()).fold("messages".len(), usize::max);
         let mut row = |name: &str, [sent, lost, late, duplicated, deaths]: [&dyn Display; 5]| {

@@ -4,7 +4,7 @@
 //! The run has the script's own seed, whatever the seeds of the search, so all shards agree on its result. It waits
 //! where a schedule has faults, and then heals the network as a schedule does.
 
-use splitbrain_core::gap::GapKind;
+use splitbrain_core::gap::{Gap, GapKind};
 
 use crate::run::ScheduleOutcome;
 use crate::run::gaps::SearchGap;
@@ -17,25 +17,40 @@ const SEEDS_WITHOUT_EVIDENCE: u64 = 3;
 pub(super) enum Baseline {
     /// The search may begin. All its schedules have these gaps.
     Searchable(Vec<SearchGap>),
-    /// The run has failed.
-    Failed(Box<Counterexample>),
+    /// The run has failed. These gaps may explain that.
+    Failed(Box<Counterexample>, Vec<SearchGap>),
     /// These gaps would leave every schedule without evidence.
     Undecided(Vec<SearchGap>),
 }
 
 impl Baseline {
+    /// Adds gaps of the run with this seed. One that is undecided prevents the search.
+    pub(super) fn with_gaps(self, gaps: Vec<Gap>, seed: u64) -> Self {
+        let Self::Searchable(mut all) = self else { return self };
+        all.extend(gaps.into_iter().map(SearchGap::from));
+        if all.iter().any(|it| it.gap.is_undecided()) {
+            return Self::Undecided(all.into_iter().map(|gap| gap.of_seed(seed)).collect());
+        }
+        Self::Searchable(all)
+    }
+
     /// Calls `run` with the script's seed, and with the next ones while there is no evidence.
     pub(super) fn of(own_seed: u64, run: &dyn Fn(u64) -> ScheduleOutcome) -> Self {
         let mut first_lack = None;
         for seed in (0..SEEDS_WITHOUT_EVIDENCE).map(|offset| own_seed.wrapping_add(offset)) {
             let outcome = run(seed);
             let lack = lack_of_evidence(&outcome);
-            let ScheduleOutcome { plan, failure, uses_wall_clock, load, .. } = outcome;
+            let ScheduleOutcome { plan, failure, uses_wall_clock, load, mut gaps, .. } = outcome;
+            // A program may create a file only if it is missing, and so only in this run.
+            gaps.retain(|it| it.gap.kind == GapKind::InheritedFiles);
             if let Some(failure) = failure {
-                return Self::Failed(Box::new(Counterexample { seed, plan, failure, uses_wall_clock }));
+                return Self::Failed(
+                    Box::new(Counterexample { seed, plan, failure, uses_wall_clock }),
+                    gaps.into_iter().map(|gap| gap.of_seed(seed)).collect(),
+                );
             }
             if lack.is_empty() {
-                return Self::Searchable(load.warnings);
+                return Self::Searchable([load.warnings, gaps].concat());
             }
             first_lack.get_or_insert_with(|| lack.into_iter().map(|gap| gap.of_seed(seed)).collect());
         }

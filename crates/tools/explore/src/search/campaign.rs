@@ -19,12 +19,14 @@ use crate::run::finding::FailureCause;
 use crate::run::gaps::SearchGap;
 use crate::run::tally::Tally;
 use crate::run::{ScheduleOutcome, ServersUnderTest, run_schedule};
+use crate::search::accepted::identify;
 use crate::search::baseline::Baseline;
 use crate::search::coverage::Coverage;
 use crate::search::processes::{ProgramRunner, is_same_on_processes};
 use crate::search::program::ProgramSearch;
 use crate::search::report::{ReportedSchedule, SearchReport, SearchedPart};
 use crate::search::saving::file_name;
+use crate::search::sweep::CallSweep;
 use crate::search::{ScheduleRunner, Search, search};
 use crate::shrink::Counterexample;
 use crate::shrink::repeat::FailureCount;
@@ -66,6 +68,8 @@ pub enum CampaignEvent<'e> {
     Tried(&'e ScheduleOutcome, u64),
     /// A program has failed. Shrinking may take minutes, because each attempt starts its processes again.
     Shrinking(&'e Counterexample),
+    /// A sweep has this many schedules, as far as is known.
+    Planned(u64),
     /// A shorter plan is about to run.
     Attempt,
     /// Something has gone wrong with a finding, which is still reported.
@@ -106,13 +110,22 @@ impl Campaign<'_> {
     /// A schedule fails for a reason that is not a finding.
     pub fn run(&self) -> Result<(SearchReport, bool), SearchError> {
         // The schedules of built-in protocols have no script, and no load whose failure is excused.
-        let SearchSubject::Program(search) = self.subject else { return self.search_seeds(&[]) };
-        let baseline = on_own_thread(|| self.program_runner().map(|runner| search.run_baseline(&runner)))?;
+        let SearchSubject::Program(search) = self.subject else { return self.search_seeds(&[], None) };
+        let (sweep, baseline) = on_own_thread(|| -> Result<_, SystemError> {
+            let runner = self.program_runner()?;
+            if search.call_faults.is_empty() {
+                return Ok((None, search.run_baseline(&runner)));
+            }
+            let (sweep, baseline) = CallSweep::begin(&search.schedule, &search.call_faults, &runner);
+            Ok((Some(sweep), baseline))
+        })?;
         let report = match baseline {
-            Baseline::Searchable(gaps) => return self.search_seeds(&gaps),
+            Baseline::Searchable(gaps) => return self.search_seeds(&gaps, sweep.as_ref()),
             Baseline::Undecided(gaps) if !self.is_over() => self.empty_report().undecided_without_faults(gaps),
             Baseline::Undecided(_) => self.empty_report().with_tally(Tally::default()),
-            Baseline::Failed(found) => self.empty_report().failed_without_faults(on_own_thread(|| self.keep(*found))?),
+            Baseline::Failed(found, gaps) => {
+                self.empty_report().failed_without_faults(on_own_thread(|| self.keep(*found))?, gaps)
+            }
         };
         Ok((report, false))
     }
@@ -122,27 +135,50 @@ impl Campaign<'_> {
     }
 
     /// Executes the seeds. Each schedule gets `common_gaps`.
-    fn search_seeds(&self, common_gaps: &[SearchGap]) -> Result<(SearchReport, bool), SearchError> {
+    fn search_seeds(
+        &self,
+        common_gaps: &[SearchGap],
+        sweep: Option<&CallSweep<'_>>,
+    ) -> Result<(SearchReport, bool), SearchError> {
         let options = Search {
             seeds: self.part.seeds,
             jobs: self.jobs,
             findings: self.part.findings,
-            runner: &|worker| self.schedule_runner(worker, common_gaps),
+            runner: &|worker| self.schedule_runner(worker, common_gaps, sweep),
             keep: &|found| self.keep(found),
             is_over: &|| self.is_over(),
         };
         let mut coverage = Coverage::default();
         let mut tally = Tally::default();
         let mut supports_power_loss = false;
+        let mut accepted = match self.subject {
+            SearchSubject::Protocol(_) => Vec::new(),
+            SearchSubject::Program(search) => search.accepted.clone(),
+        };
         let (found, schedules) = search(&options, &mut |seed, outcome| {
             coverage.add(seed, &outcome.states);
             tally.add(&outcome.tally);
             supports_power_loss |= outcome.supports_power_loss;
+            if let Some(known) = accepted.iter_mut().find(|known| outcome.failure_id.as_ref() == Some(&known.id)) {
+                known.seeds.insert(seed);
+            }
+            if sweep.is_some() {
+                (self.notify)(CampaignEvent::Planned(self.part_of(sweep).seeds.count()));
+            }
             (self.notify)(CampaignEvent::Tried(outcome, coverage.states()));
         });
         let found = found.into_iter().collect::<Result<_, _>>()?;
-        let report = SearchReport::new(SearchedPart::release(), self.part.clone(), schedules, found, coverage);
+        let mut report = SearchReport::new(SearchedPart::release(), self.part_of(sweep), schedules, found, coverage);
+        report.accepted = accepted;
         Ok((report.with_tally(tally), supports_power_loss))
+    }
+
+    fn part_of(&self, sweep: Option<&CallSweep<'_>>) -> SearchedPart {
+        let mut part = self.part.clone();
+        if let Some(sweep) = sweep {
+            part.seeds.last = part.seeds.last.min(sweep.count());
+        }
+        part
     }
 
     fn warn(&self, text: String) {
@@ -153,7 +189,12 @@ impl Campaign<'_> {
         self.interruption.early_end().is_some()
     }
 
-    fn schedule_runner<'r>(&'r self, worker: usize, common_gaps: &'r [SearchGap]) -> ScheduleRunner<'r> {
+    fn schedule_runner<'r>(
+        &'r self,
+        worker: usize,
+        common_gaps: &'r [SearchGap],
+        sweep: Option<&'r CallSweep<'_>>,
+    ) -> ScheduleRunner<'r> {
         let search = match self.subject {
             SearchSubject::Protocol(servers) => {
                 return Box::new(|seed| draw_schedule(seed, *servers, self.interruption, &|_| None));
@@ -166,7 +207,11 @@ impl Campaign<'_> {
                 let runner =
                     ProgramRunner::new(processes.with_idle_nodes().quoting_errors(), directory, self.interruption);
                 Box::new(move |seed| {
-                    let mut outcome = search.run_seed(&runner, seed);
+                    let mut outcome = match sweep {
+                        Some(sweep) => sweep.run_number(&runner, seed),
+                        None => search.run_seed(&runner, seed),
+                    };
+                    identify(&mut outcome, &search.accepted);
                     outcome.gaps.extend_from_slice(common_gaps);
                     outcome
                 })
@@ -193,28 +238,50 @@ impl Campaign<'_> {
     /// Shrinks a schedule that has failed, and saves its script.
     fn keep(&self, found: Counterexample) -> Result<ReportedSchedule, SearchError> {
         let seed = found.seed;
+        let id = found.failure.id();
         let (found, repeated) = self.shrink(found)?;
         if self.is_over() {
             let remedy = format!("rerun with `--seeds {seed}` to shrink it");
             self.warn(format!("the search stopped before the script for seed {seed} was fully shrunk; {remedy}"));
         }
-        let (name, plant) = match self.subject {
+        let (name, mut reported) = match self.subject {
             SearchSubject::Protocol(servers) => {
                 self.confirm_on_processes(&found, *servers);
-                (file_name(*servers, &found.failure.kind, seed), servers.bug.map(|bug| bug.name))
+                let name = file_name(*servers, &found.failure.kind, seed);
+                (name, ReportedSchedule::of(found, servers.bug.map(|bug| bug.name), repeated))
             }
             SearchSubject::Program(search) => {
-                if let Some(caveat) = search.caveat(&found) {
-                    self.warn(format!("seed {seed}: {caveat}"));
-                }
-                (format!("{}-{seed}.txt", search.schedule.name()), None)
+                let reported = ReportedSchedule { id: Some(id), repeated, ..self.report_of_program(found, search)? };
+                (format!("{}-{seed}.txt", search.schedule.name()), reported)
             }
         };
-        let mut reported = ReportedSchedule::of(found, plant, repeated);
         if let Err(error) = reported.save(self.out, Path::new(&name)) {
             self.warn(format!("the script for seed {seed} was not saved: {error}"));
         }
         Ok(reported)
+    }
+
+    fn report_of_program(
+        &self,
+        mut found: Counterexample,
+        search: &ProgramSearch,
+    ) -> Result<ReportedSchedule, SystemError> {
+        let seed = found.seed;
+        if let Some(caveat) = search.caveat(&found) {
+            self.warn(format!("seed {seed}: {caveat}"));
+        }
+        // Stacks take another run, and a wrong response or an exit is no sign of a hang.
+        let may_hang = !found.failure.details.identity.line.is_empty() || found.failure.cause == FailureCause::Outage;
+        if may_hang && found.failure.is_debuggable && search.schedule.cluster.has_packets {
+            for thread in self.program_runner()?.hung_threads(&found.plan) {
+                found.failure.text += &format!("\n  {}", thread.description);
+            }
+        }
+        let script = found.plan.saved_script(&search.schedule.parameters).unwrap_or_else(|expanded| {
+            self.warn(format!("the script for seed {seed} has the values of its parameters, and takes no --set"));
+            expanded
+        });
+        Ok(ReportedSchedule { script, ..ReportedSchedule::of(found, None, None) })
     }
 
     fn shrink(&self, found: Counterexample) -> Result<(Counterexample, Option<FailureCount>), SearchError> {
@@ -281,7 +348,13 @@ impl Campaign<'_> {
         let has_episodes = found.plan.recovery.is_some();
         let default_limit = if has_episodes { Some(SHRINK_SECONDS) } else { None };
         let limit = search.shrink_limit.or(default_limit);
-        let (shorter, is_cut_short) = self.program_runner()?.shrink(found, schedule, limit, &on_attempt);
+        let runner = self.program_runner()?;
+        let (shorter, is_cut_short) = if search.call_faults.is_empty() {
+            runner.shrink(found, schedule, limit, &on_attempt)
+        } else {
+            let (shorter, is_cut_short) = runner.shrink_intercepts(found, limit, &on_attempt);
+            (Some(shorter), is_cut_short)
+        };
         if is_cut_short {
             self.warn(format!("the script for seed {} is not fully shrunk; raise --shrink-limit", found.seed));
         }

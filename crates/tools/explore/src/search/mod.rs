@@ -1,6 +1,8 @@
 //! Executes schedules in the order of their seeds, on all CPUs, until enough of them have failed.
 
 #[cfg(feature = "processes")]
+pub mod accepted;
+#[cfg(feature = "processes")]
 mod baseline;
 #[cfg(feature = "processes")]
 pub mod campaign;
@@ -16,8 +18,10 @@ pub mod program;
 pub mod report;
 #[cfg(feature = "processes")]
 pub mod saving;
+#[cfg(feature = "processes")]
+mod sweep;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Condvar, Mutex, PoisonError};
 
 use splitbrain_core::base::Shard;
@@ -92,8 +96,15 @@ const MAX_AHEAD: u64 = 1_024;
 /// gap are returned too. `tried` receives every schedule that counts, in the order of the seeds.
 #[must_use]
 pub fn search<R: Send>(search: &Search<'_, R>, tried: &mut (dyn FnMut(u64, &ScheduleOutcome) + Send)) -> (Vec<R>, u64) {
-    let progress =
-        Progress { tried, next: 0, over: 0, waiting: BTreeMap::new(), wanted: search.findings, is_ended: false };
+    let progress = Progress {
+        tried,
+        next: 0,
+        over: 0,
+        waiting: BTreeMap::new(),
+        wanted: search.findings,
+        is_ended: false,
+        reported: BTreeSet::new(),
+    };
     let shared = SharedProgress { state: Mutex::new(progress), has_changed: Condvar::new() };
     let kept = Mutex::new(BTreeMap::new());
     let keep = |found: Counterexample| {
@@ -109,6 +120,9 @@ pub fn search<R: Send>(search: &Search<'_, R>, tried: &mut (dyn FnMut(u64, &Sche
         {
             log::info!(target: SEARCH, "seed {seed} begins");
             let mut outcome = runner(seed);
+            if outcome.is_past_end {
+                return;
+            }
             log::info!(target: SEARCH, "seed {seed} ends, failure: {:?}", outcome.failure);
             outcome.tally.gaps.add_schedule(seed, &outcome.gaps);
             if outcome.failure.is_none() && (search.is_over)() {
@@ -125,18 +139,23 @@ pub fn search<R: Send>(search: &Search<'_, R>, tried: &mut (dyn FnMut(u64, &Sche
             scope.spawn(move || work(worker));
         }
     });
-    let Progress { over, waiting, wanted, .. } = shared.state.into_inner().expect("no thread panics with it");
+    let Progress { over, waiting, wanted, mut reported, .. } =
+        shared.state.into_inner().expect("no thread panics with it");
     // When the time is over, schedules may have finished while one before them did not. A failure among them is worth
     // keeping.
-    for found in waiting.into_values().filter_map(|(seed, outcome)| counterexample(seed, outcome)).take(wanted) {
+    for found in
+        waiting.into_values().filter_map(|(seed, outcome)| counterexample(seed, outcome, &mut reported)).take(wanted)
+    {
         keep(found);
     }
     (kept.into_inner().expect("no thread panics with it").into_values().collect(), over)
 }
 
-fn counterexample(seed: u64, outcome: ScheduleOutcome) -> Option<Counterexample> {
-    let ScheduleOutcome { plan, failure, uses_wall_clock, .. } = outcome;
-    Some(Counterexample { seed, plan, failure: failure?, uses_wall_clock })
+/// Returns the failure of a schedule, unless an earlier one has had the same.
+fn counterexample(seed: u64, outcome: ScheduleOutcome, reported: &mut BTreeSet<String>) -> Option<Counterexample> {
+    let ScheduleOutcome { plan, failure, failure_id, uses_wall_clock, .. } = outcome;
+    let found = Counterexample { seed, plan, failure: failure?, uses_wall_clock };
+    failure_id.is_none_or(|id| reported.insert(id)).then_some(found)
 }
 
 /// The progress of a search, shared by its threads.
@@ -156,6 +175,8 @@ struct Progress<'t> {
     waiting: BTreeMap<u64, (u64, ScheduleOutcome)>,
     /// How many more schedules have to fail.
     wanted: usize,
+    /// The IDs of the failures that count so far.
+    reported: BTreeSet<String>,
     /// Whether no further schedule may begin.
     is_ended: bool,
 }
@@ -183,7 +204,7 @@ impl SharedProgress<'_> {
         {
             state.over += 1;
             (state.tried)(seed, &outcome);
-            found.extend(counterexample(seed, outcome));
+            found.extend(counterexample(seed, outcome, &mut state.reported));
         }
         state.wanted -= found.len();
         state.is_ended |= state.wanted == 0;

@@ -5,19 +5,25 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use splitbrain_commands::RunOptions;
-use splitbrain_core::base::{Span, SystemError};
+use splitbrain_core::base::{Span, SystemError, listed};
 use splitbrain_core::fault::StallCommand;
+use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::{Event, EventHeader, NodeEvent, Observer, TraceHash};
-use splitbrain_orchestrator::{InMemory, Interruption};
+use splitbrain_orchestrator::{HungThread, InMemory, Interruption};
 use splitbrain_os::temporary::TemporaryDirectory;
 use splitbrain_process::Processes;
 
 use crate::nemesis::program::{ProgramSchedule, replay_prefix};
 use crate::plan::Plan;
 use crate::run::finding::{FailureCause, Finding};
+use crate::run::gaps::SearchGap;
 use crate::run::{RunConfig, ScheduleOutcome, ServersUnderTest};
 use crate::shrink::Counterexample;
 use crate::switches::SearchSwitches;
+
+/// Directories whose files only save time.
+const CACHES: [&str; 3] = [".cache", "__pycache__", ".pytest_cache"];
+const MAX_NAMED_FILES: usize = 5;
 
 /// Returns whether a script has the same events and the same end with servers as processes as it has in memory.
 #[must_use]
@@ -122,13 +128,58 @@ impl ProgramRunner {
         if self.interruption.early_end().is_some() {
             return ScheduleOutcome::default();
         }
-        let outcome = self.next_run().map_or_else(ScheduleOutcome::from, &mut *execute);
+        let mut outcome = self.next_run().map_or_else(ScheduleOutcome::from, &mut *execute);
         // The processes of a program that supports being reset are used for several runs. If it has kept
         // something from an earlier run, the failure would not be one of this schedule.
         if outcome.failure.is_some() && (self.processes.forget_idle_nodes() || outcome.is_supervised_timeout) {
-            return self.next_run().map_or_else(ScheduleOutcome::from, execute);
+            outcome = self.next_run().map_or_else(ScheduleOutcome::from, execute);
         }
+        outcome.gaps.extend(self.inherited_files().map(SearchGap::from));
         outcome
+    }
+
+    /// Returns a warning if the last run has left files that the next one finds.
+    fn inherited_files(&self) -> Option<Gap> {
+        let mut files = self.processes.changed_files();
+        files.retain(|path| !path.iter().any(|part| CACHES.iter().any(|cache| part == *cache)));
+        if files.is_empty() {
+            return None;
+        }
+        let names = listed(
+            files.iter().take(MAX_NAMED_FILES).map(|path| format!("`{}`", path.to_string_lossy().escape_debug())),
+        );
+        let more = if files.len() > MAX_NAMED_FILES { " and more" } else { "" };
+        let message = format!(
+            "a run changed {names}{more}, which later runs inherit, so a schedule may pass or fail for that reason; \
+             keep files in {{data}} or $SPLITBRAIN_DATA, or add `folder={{copy}}` to `run`"
+        );
+        Some(Gap::warning(GapKind::InheritedFiles, message))
+    }
+
+    /// Executes a plan, and returns the threads that hang at its first failure.
+    pub fn hung_threads(self, plan: &Plan) -> Vec<HungThread> {
+        let runner = Self { processes: self.processes.saving_stacks(), ..self };
+        runner.run(plan, None).map(|failure| failure.details.hung).unwrap_or_default()
+    }
+
+    /// Shrinks a failing plan of a sweep. Also returns whether the limit has ended the shrinking.
+    pub fn shrink_intercepts(
+        &self,
+        found: &Counterexample,
+        limit_seconds: Option<u64>,
+        on_attempt: &dyn Fn(),
+    ) -> (Counterexample, bool) {
+        let begin = Instant::now();
+        let is_cut_short = Cell::new(false);
+        let shorter = found.with_fewest_intercepts(&|plan| {
+            is_cut_short.set(limit_seconds.is_some_and(|limit| begin.elapsed() >= Duration::from_secs(limit)));
+            if is_cut_short.get() {
+                return None;
+            }
+            on_attempt();
+            self.run(plan, None)
+        });
+        (shorter, is_cut_short.get())
     }
 
     fn next_run(&self) -> Result<RunConfig, SystemError> {

@@ -2,6 +2,7 @@
 
 use std::sync::OnceLock;
 
+use splitbrain_commands::{CallFault, Statement};
 use splitbrain_core::base::log_target::SEARCH;
 use splitbrain_core::gap::GapKind;
 
@@ -10,11 +11,14 @@ use crate::episodes::calibration::Calibration;
 use crate::episodes::schedule::{EpisodeRun, Liveness, calibrate};
 use crate::error::SearchSetupError;
 use crate::faults::activity::ActivityObserver;
-use crate::faults::kinds::DISKS;
+use crate::faults::kinds::{DISKS, FaultKinds, POWER};
 use crate::nemesis::program::ProgramSchedule;
+use crate::plan::PlanLine;
+use crate::plan::windows::WindowKind;
 use crate::run::ScheduleOutcome;
 use crate::run::finding::FailureCause;
 use crate::run::gaps::SearchGap;
+use crate::search::accepted::AcceptedFailure;
 use crate::search::baseline::Baseline;
 use crate::search::processes::ProgramRunner;
 use crate::shrink::Counterexample;
@@ -28,6 +32,10 @@ pub struct ProgramSearch {
     pub schedule: ProgramSchedule,
     /// The seconds of real time that shrinking one failure may take, if the user has set it.
     pub(super) shrink_limit: Option<u64>,
+    /// The faults of a sweep of calls. Empty in a random search.
+    pub(super) call_faults: Vec<&'static CallFault>,
+    /// The failures past which it goes on.
+    pub accepted: Vec<AcceptedFailure>,
     liveness: Liveness,
     /// Measured by the first thread that needs it.
     calibration: OnceLock<Calibration>,
@@ -56,7 +64,42 @@ impl ProgramSearch {
             }
             schedule.needs_supervisor.get_or_insert_with(|| option.to_owned());
         }
-        Ok(Self { schedule, shrink_limit, liveness, calibration: OnceLock::new() })
+        Ok(Self {
+            schedule,
+            shrink_limit,
+            liveness,
+            call_faults: Vec::new(),
+            accepted: Vec::new(),
+            calibration: OnceLock::new(),
+        })
+    }
+
+    /// Turns the search into a sweep of calls. Without any faults, it has all but the power losses.
+    ///
+    /// # Errors
+    /// The script cannot be swept.
+    pub fn sweeping_calls(mut self, faults: &[&'static CallFault]) -> Result<Self, SearchSetupError> {
+        let plan = &self.schedule.plan;
+        if !self.schedule.cluster.has_packets {
+            return Err(SearchSetupError::NoCalls);
+        }
+        let may_intercept = |it: &Statement| it.command.name == "intercept" || it.action.facts().takes_orders;
+        if plan.lines.iter().filter_map(PlanLine::statement).flat_map(Statement::and_nested).any(may_intercept) {
+            return Err(SearchSetupError::OwnIntercepts);
+        }
+        if plan.windows.len() > 1 || plan.windows[0].kind == WindowKind::Default {
+            return Err(SearchSetupError::NoSweepPeriod);
+        }
+        let is_selected =
+            |fault: &&CallFault| if faults.is_empty() { !fault.is_power_loss() } else { faults.contains(fault) };
+        self.call_faults = CallFault::ALL.into_iter().filter(is_selected).collect();
+        self.schedule.kinds = if faults.iter().any(|fault| fault.is_power_loss()) {
+            FaultKinds::of(&[&POWER])
+        } else {
+            FaultKinds::of(&[])
+        };
+        self.schedule.needs_supervisor = Some("--calls".to_owned());
+        Ok(self)
     }
 
     /// Returns a notice about the times that the search has measured and required, if it has had episodes.

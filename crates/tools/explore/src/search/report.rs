@@ -3,7 +3,7 @@
 //! The digest of a result depends on what was searched, which seeds were tried, what they found, and which states they
 //! reached first. It does not depend on the number of processors or machines. `docs/guides/campaigns.md` describes the fields.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::path::PathBuf;
 
@@ -20,6 +20,7 @@ use crate::run::gaps::SearchGap;
 use crate::run::live::parse_schedule;
 use crate::run::tally::{NOTHING_JUDGED, Tally};
 use crate::search::SeedRange;
+use crate::search::accepted::AcceptedFailure;
 use crate::search::coverage::Coverage;
 use crate::search::merge_error::{ShardFileError, ShardMergeError};
 use crate::shrink::Counterexample;
@@ -64,6 +65,9 @@ pub struct SearchReport {
     /// would.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub found_later: Vec<ReportedSchedule>,
+    /// The known failures, with the schedules that have had them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub accepted: Vec<AcceptedFailure>,
     /// How many abstract states were reached.
     pub states: u64,
     /// The abstract states, and the first seed that reached each.
@@ -92,6 +96,9 @@ pub enum UndecidedSearch {
     /// All schedules are [unjudged](Tally::unjudged).
     #[error("{NOTHING_JUDGED}")]
     NothingJudged,
+    /// A sweep of calls has not run all its schedules.
+    #[error("the sweep ended early, so some faults were not tried")]
+    UnfinishedSweep,
     /// Checks rest on [gaps](SearchReport::gaps).
     #[error("not every schedule could be decided; to repeat one, add `--seeds SEED`")]
     Gaps,
@@ -107,6 +114,9 @@ pub struct ReportedSchedule {
     pub seed: u64,
     /// What is broken, as in [`Flaw::kind`].
     pub kind: String,
+    /// The ID of the failure of a program, for `--accept`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub id: Option<String>,
     /// The evidence.
     pub text: String,
     /// The shortened script.
@@ -145,6 +155,7 @@ impl ReportedSchedule {
             text,
             script,
             repeated: None,
+            id: None,
             saved: None,
             plant,
             kills_program: false,
@@ -156,8 +167,8 @@ impl ReportedSchedule {
 /// Compares names, because a plan that is read from a stored report has only user lines.
 fn kills_program(plan: &Plan) -> bool {
     let has = |command| plan.actions().any(|action| action.command() == command);
-    // The hint is about lost state, and most findings of episodes have a `kill` for other reasons.
-    plan.lines.iter().any(PlanLine::is_run) && has("kill") && !has("probe")
+    // The hint is about lost state, and most findings of episodes have a `kill` for other reasons. So do those of applications.
+    plan.lines.iter().any(PlanLine::is_run) && has("kill") && !has("probe") && plan.services().all().len() < 2
 }
 
 /// The search that a report is about.
@@ -224,8 +235,8 @@ impl SearchReport {
     }
 
     /// Turns an empty report into that of a script that has failed without faults.
-    pub(super) fn failed_without_faults(self, found: ReportedSchedule) -> Self {
-        Self { broken_without_faults: true, found: vec![found], ..self }.with_digest()
+    pub(super) fn failed_without_faults(self, found: ReportedSchedule, gaps: Vec<SearchGap>) -> Self {
+        Self { broken_without_faults: true, found: vec![found], gaps, ..self }.with_digest()
     }
 
     /// Turns an empty report into that of a script that has had no evidence without faults.
@@ -238,14 +249,15 @@ impl SearchReport {
     pub fn with_tally(self, tally: Tally) -> Self {
         let mut gaps = tally.gaps.of_search(self.schedules);
         if !self.found.is_empty() {
-            // There is no pass to qualify, but a fallback may explain a finding.
-            gaps.retain(|it| it.gap.kind == GapKind::HostFallback);
+            // There is no pass to qualify, but these may explain a finding.
+            gaps.retain(|it| matches!(it.gap.kind, GapKind::HostFallback | GapKind::InheritedFiles));
         }
         let verdict = verdict_with(Verdict::Passed, gaps.iter().map(|it| &it.gap), WarningPolicy::Allow);
         let undecided = match self.schedules {
             _ if !self.found.is_empty() => None,
             0 => Some(UndecidedSearch::NoSchedule),
             schedules if tally.unjudged == schedules => Some(UndecidedSearch::NothingJudged),
+            schedules if !tally.calls.is_empty() && schedules < self.seeds() => Some(UndecidedSearch::UnfinishedSweep),
             _ if verdict == Verdict::Undecided => Some(UndecidedSearch::Gaps),
             _ => None,
         };
@@ -421,11 +433,15 @@ fn joined(shards: &[SearchReport]) -> SearchReport {
     }
     let mut found: Vec<_> = shards.iter().flat_map(|shard| shard.found.iter().cloned()).collect();
     found.sort_by_key(|found| found.seed);
+    let mut ids = BTreeSet::new();
+    found.retain(|found| found.id.clone().is_none_or(|id| ids.insert(id)));
     let mut coverage = Coverage::default();
     for shard in shards {
         coverage.join(&shard.coverage);
     }
-    let SearchReport { release, search, script_digest, first, last, findings, .. } = shards[0].clone();
+    let SearchReport { release, search, script_digest, first, last, findings, mut accepted, .. } = shards[0].clone();
+    // A shard of a sweep that has ended early does not know all schedules.
+    let last = shards.iter().map(|shard| shard.last).fold(last, u64::max);
     let counts: Vec<_> = shards.iter().map(|shard| shard.schedules).collect();
     // One machine would stop at the last finding that was asked for. Shards may have gone further.
     let end = findings.checked_sub(1).and_then(|index| found.get(index)).map(|found| found.seed);
@@ -444,8 +460,12 @@ fn joined(shards: &[SearchReport]) -> SearchReport {
         tally.add(tried);
     }
     let report = SearchReport::new(release, part, schedules, found, coverage).with_tally(tally);
+    for (index, failure) in accepted.iter_mut().enumerate() {
+        let seeds = shards.iter().filter_map(|shard| shard.accepted.get(index)).flat_map(|it| &it.seeds);
+        failure.seeds = seeds.copied().filter(|seed| end.is_none_or(|end| *seed <= end)).collect();
+    }
     let has_gaps = end.is_none() && has_gaps(&counts);
-    SearchReport { found_later, schedules_of_shards: if has_gaps { counts } else { Vec::new() }, ..report }
+    SearchReport { found_later, accepted, schedules_of_shards: if has_gaps { counts } else { Vec::new() }, ..report }
         .with_digest()
 }
 

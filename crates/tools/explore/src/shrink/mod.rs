@@ -1,8 +1,10 @@
 //! Shrinks a plan that fails, until no line, option or digit can be taken away.
 //!
-//! A shorter plan counts if it has a failure of the same kind. It must still pass with correct servers: so plans of
+//! A shorter plan counts if it has a failure of the same identity. It must still pass with correct servers: so plans of
 //! state machines keep `verify all`, which leaves out what it cannot check, and plans of programs heal their faults.
 
+#[cfg(feature = "processes")]
+pub mod calls;
 mod machines;
 mod program;
 pub mod repeat;
@@ -63,7 +65,7 @@ impl<'a> Attempts<'a> {
     fn fails(&self, plan: &Plan) -> bool {
         let mut by_script = self.by_script.borrow_mut();
         let failure = by_script.entry(plan.to_string()).or_insert_with(|| (self.run)(plan));
-        failure.as_ref().is_some_and(|failure| failure.kind == self.original.kind)
+        failure.as_ref().is_some_and(|failure| failure.is_like(self.original))
     }
 
     /// Returns the failure of the shortest plan, which is the original one unless that plan was tried.

@@ -55,7 +55,7 @@ impl Counterexample {
         stalls_of: &dyn Fn(&Plan) -> Vec<StallCommand>,
     ) -> Self {
         let budget = self.program_budget();
-        let fails = |plan: &Plan| run(plan).is_some_and(|failure| failure.kind == self.failure.kind);
+        let fails = |plan: &Plan| run(plan).is_some_and(|failure| failure.is_like(&self.failure));
         let plain = self.shrink_faults(schedule, &schedule.plan, 0, run).plan;
         if !plain.has_random_stalls() && fails(&plain) {
             return self.shrink_faults(schedule, &schedule.plan, budget, run);

@@ -40,23 +40,23 @@ impl Counterexample {
     /// Returns the schedule with a shorter script, if one fails too, and how often that script fails.
     #[must_use]
     pub fn repeated(&self, schedule: &ProgramSchedule, run: &WallRun<'_>) -> (Self, FailureCount) {
-        let fails = |plan: &Plan| repeat(run, plan, &self.failure.kind, AT_ONCE).1;
+        let fails = |plan: &Plan| repeat(run, plan, &self.failure, AT_ONCE).1;
         let shorter = self.shrink_faults(schedule, &schedule.plan, MAX_TRIES, &fails);
-        let (count, failure) = repeat(run, &shorter.plan, &self.failure.kind, RUNS);
+        let (count, failure) = repeat(run, &shorter.plan, &self.failure, RUNS);
         if let Some(failure) = failure {
             return (Self { failure, ..shorter }, count);
         }
         // The shorter script has failed only by chance, and not again. The original one counts, including its first
         // failure.
         let whole = self.completed(schedule);
-        let (FailureCount { failed, runs }, _) = repeat(run, &whole.plan, &whole.failure.kind, RUNS - 1);
+        let (FailureCount { failed, runs }, _) = repeat(run, &whole.plan, &whole.failure, RUNS - 1);
         (whole, FailureCount { failed: failed + 1, runs: runs + 1 })
     }
 }
 
-/// Executes a script `runs` times. Returns in how many runs it had a failure of this kind, and the first of these
+/// Executes a script `runs` times. Returns in how many runs it had this failure, and the first of these
 /// failures.
-fn repeat(run: &WallRun<'_>, plan: &Plan, kind: &str, runs: usize) -> (FailureCount, Option<Finding>) {
+fn repeat(run: &WallRun<'_>, plan: &Plan, original: &Finding, runs: usize) -> (FailureCount, Option<Finding>) {
     let mut outcomes = Vec::new();
     while outcomes.len() < runs {
         let batch = outcomes.len()..runs.min(outcomes.len() + AT_ONCE);
@@ -69,7 +69,7 @@ fn repeat(run: &WallRun<'_>, plan: &Plan, kind: &str, runs: usize) -> (FailureCo
         }
     }
     let runs = outcomes.len();
-    let mut failures = outcomes.into_iter().flatten().filter(|failure| failure.kind == kind);
+    let mut failures = outcomes.into_iter().flatten().filter(|failure| failure.is_like(original));
     let first = failures.next();
     (FailureCount { failed: usize::from(first.is_some()) + failures.count(), runs }, first)
 }

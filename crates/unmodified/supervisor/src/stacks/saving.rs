@@ -142,6 +142,7 @@ impl Supervisor {
             name: self.thread_name(tid),
             state,
             deadline: deadline.map(|deadline| Time(deadline / MICROSECOND)),
+            awaits_reply_since: self.awaits_reply(tid).then(|| Time(self.tasks[tid].blocked_at / MICROSECOND)),
             ended: None,
             command: None,
             suspicion,

@@ -18,7 +18,7 @@ use crate::network::SocketDescription;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::syscalls::name_of;
-use crate::wait::{EventWait, WaitReason};
+use crate::wait::{EventWait, Wait, WaitReason};
 
 const MAX_LISTED_FDS: usize = 4;
 /// The lock word of an ordinary mutex for which threads wait.
@@ -95,6 +95,18 @@ impl Supervisor {
     /// Returns whether only another thread can end the wait of this one.
     pub(super) fn waits_for_wakeup(&self, tid: Tid) -> bool {
         self.tasks.wait(tid).is_some_and(|it| it.deadline.is_none() && matches!(it.reason, WaitReason::Futex { .. }))
+    }
+
+    /// Returns whether a thread waits without a deadline on a connection that its node has opened.
+    pub(super) fn awaits_reply(&self, tid: Tid) -> bool {
+        let Some(Wait { reason: WaitReason::Event(event), deadline: None, .. }) = self.tasks.wait(tid) else {
+            return false;
+        };
+        event.files.iter().any(|file| {
+            let (FileKind::IpSocket(socket), Some(network)) = (&file.kind, &self.network) else { return false };
+            // Ephemeral ports are higher than those of almost all services.
+            network.describe_socket(*socket).is_some_and(|it| it.peer.is_some_and(|peer| peer.port() < it.local.port()))
+        })
     }
 
     /// Returns whether a thread is part of a cycle of waits without deadlines.

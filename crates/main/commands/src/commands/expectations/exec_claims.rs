@@ -9,7 +9,7 @@ use crate::claims::CheckResult;
 use crate::commands::programs::{SHORTEN_OUTPUT, run_at};
 use crate::execution::{settle, wait};
 use crate::inspection::quoted;
-use crate::state::{CommandEnd, CommandSpec, EndedCommand, Experiment};
+use crate::state::{CommandEnd, CommandSpec, EndedCommand, Experiment, FailureDetails};
 use splitbrain_orchestrator::{CommandKind, RunError};
 
 /// Runs a command at one node after the other, until it has the wanted output at each of them, at most until `deadline`.
@@ -73,6 +73,11 @@ fn await_output(
             CommandEnd::Exited(0) => check_command_output(&command, output),
             _ => CheckResult::unknown(describe_output(&command)),
         };
+        if result.holds != Some(wanted) {
+            let line = experiment.current().map_or("", |(_, line)| line);
+            experiment.reports.details =
+                Some(FailureDetails::of_command(line, node, &command, &experiment.settings.services));
+        }
         let interval = pause_before_retry(interval, limit, experiment.cluster.now() - start);
         let again = experiment.cluster.now() + interval;
         if result.holds == Some(wanted) || deadline.is_none_or(|deadline| again >= deadline) {

@@ -1,0 +1,210 @@
+//! The faults that `intercept` injects at a call. Each is one entry of a table.
+
+use splitbrain_core::base::Span;
+use splitbrain_orchestrator::{CallParty, PacketAction};
+
+/// Longer than most timeouts and leases, which are at most a minute.
+const LONG: Option<Span> = Some(Span::seconds(65));
+const SHORT: Option<Span> = Some(Span::seconds(1));
+
+/// A fault at one call between two programs.
+#[derive(Debug, PartialEq, Eq)]
+pub struct CallFault {
+    /// Its name in scripts and in `--calls`.
+    pub word: &'static str,
+    pub(crate) summary: &'static str,
+    /// What follows "fails if". It has the placeholders CALLER, CALLEE, NAME and TIME.
+    clause: &'static str,
+    /// Whose packet triggers it.
+    pub sender: CallParty,
+    pub(crate) packet: PacketAction,
+    pub(crate) process: Option<(CallParty, ProcessFault)>,
+    /// Its default duration, unless it has none.
+    pub duration: Option<Span>,
+}
+
+/// What a fault does to a program, until its duration is over.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ProcessFault {
+    Pause,
+    Kill,
+    Crash,
+    Stop { times: u64 },
+}
+
+#[allow(missing_docs, reason = "each has a summary")]
+impl CallFault {
+    pub const ALL: [&Self; 13] = [
+        &Self::LOSE_REPLY,
+        &Self::LOSE_REQUEST,
+        &Self::KILL_CALLER,
+        &Self::PAUSE_CALLER,
+        &Self::DELAY_REQUEST,
+        &Self::HANG,
+        &Self::DELAY_REPLY,
+        &Self::KILL_CALLEE,
+        &Self::RESTART_CALLEE,
+        &Self::RESTART_CALLEE_TWICE,
+        &Self::OUTAGE,
+        &Self::CRASH_CALLER,
+        &Self::CRASH_CALLEE,
+    ];
+
+    pub const LOSE_REPLY: Self = Self {
+        word: "lose-reply",
+        summary: "The request is executed, but the connection is reset in place of the reply.",
+        clause: "the reply to NAME from CALLER to CALLEE is lost",
+        sender: CallParty::Callee,
+        packet: PacketAction::Reset,
+        process: None,
+        duration: None,
+    };
+
+    pub const LOSE_REQUEST: Self = Self {
+        word: "lose-request",
+        summary: "The connection is reset in place of the request.",
+        clause: "the request NAME from CALLER to CALLEE is lost",
+        sender: CallParty::Caller,
+        packet: PacketAction::Reset,
+        process: None,
+        duration: None,
+    };
+
+    pub const KILL_CALLER: Self = Self {
+        word: "kill-caller",
+        summary: "The caller gets SIGKILL before it reads the reply, and restarts after TIME (1s).",
+        clause: "CALLER is killed before it reads the reply of CALLEE to NAME",
+        sender: CallParty::Callee,
+        packet: PacketAction::Pass,
+        process: Some((CallParty::Caller, ProcessFault::Kill)),
+        duration: SHORT,
+    };
+
+    pub const PAUSE_CALLER: Self = Self {
+        word: "pause-caller",
+        summary: "The caller is paused for TIME (65s) before it reads the reply.",
+        clause: "CALLER pauses for TIME before it reads the reply of CALLEE to NAME",
+        sender: CallParty::Callee,
+        packet: PacketAction::Pass,
+        process: Some((CallParty::Caller, ProcessFault::Pause)),
+        duration: LONG,
+    };
+
+    pub const DELAY_REQUEST: Self = Self {
+        word: "delay-request",
+        summary: "The request arrives after TIME (65s), even if the caller has given up.",
+        clause: "the request NAME from CALLER to CALLEE arrives TIME late",
+        sender: CallParty::Caller,
+        packet: PacketAction::Hold,
+        process: None,
+        duration: LONG,
+    };
+
+    pub const HANG: Self = Self {
+        word: "hang",
+        summary: "The reply is lost without a reset, as if a host had died. The caller has TIME (65s) to notice.",
+        clause: "the reply to NAME from CALLER to CALLEE never comes, and the connection stays open",
+        sender: CallParty::Callee,
+        packet: PacketAction::Silence,
+        process: None,
+        duration: LONG,
+    };
+
+    pub const DELAY_REPLY: Self = Self {
+        word: "delay-reply",
+        summary: "The reply arrives after TIME (65s).",
+        clause: "the reply to NAME from CALLER to CALLEE arrives TIME late",
+        sender: CallParty::Callee,
+        packet: PacketAction::Hold,
+        process: None,
+        duration: LONG,
+    };
+
+    pub const KILL_CALLEE: Self = Self {
+        word: "kill-callee",
+        summary: "The callee gets SIGKILL right after it has replied, and restarts after TIME (1s).",
+        clause: "CALLEE is killed right after it has replied to NAME from CALLER",
+        sender: CallParty::Callee,
+        packet: PacketAction::Pass,
+        process: Some((CallParty::Callee, ProcessFault::Kill)),
+        duration: SHORT,
+    };
+
+    pub const RESTART_CALLEE: Self = Self {
+        word: "restart-callee",
+        summary: "The callee gets SIGTERM before the request arrives, and restarts after TIME (10s).",
+        clause: "CALLEE is restarted when CALLER sends NAME",
+        sender: CallParty::Caller,
+        packet: PacketAction::Hold,
+        process: Some((CallParty::Callee, ProcessFault::Stop { times: 1 })),
+        duration: Some(Span::seconds(10)),
+    };
+
+    pub const RESTART_CALLEE_TWICE: Self = Self {
+        word: "restart-callee-twice",
+        summary: "Like restart-callee, and again 20s after the restart.",
+        clause: "CALLEE is restarted twice, first when CALLER sends NAME",
+        sender: CallParty::Caller,
+        packet: PacketAction::Hold,
+        process: Some((CallParty::Callee, ProcessFault::Stop { times: 2 })),
+        duration: Some(Span::seconds(10)),
+    };
+
+    pub const OUTAGE: Self = Self {
+        word: "outage",
+        summary: "Like restart-callee, but TIME is an hour by default.",
+        clause: "CALLEE is down for TIME, from when CALLER sends NAME",
+        sender: CallParty::Caller,
+        packet: PacketAction::Hold,
+        process: Some((CallParty::Callee, ProcessFault::Stop { times: 1 })),
+        duration: Some(Span::seconds(3_600)),
+    };
+
+    pub const CRASH_CALLER: Self = Self {
+        word: "crash-caller",
+        summary: "The caller loses power right after it has sent the request, and restarts after TIME (1s).",
+        clause: "CALLER loses power right after it has sent NAME to CALLEE",
+        sender: CallParty::Caller,
+        packet: PacketAction::Pass,
+        process: Some((CallParty::Caller, ProcessFault::Crash)),
+        duration: SHORT,
+    };
+
+    pub const CRASH_CALLEE: Self = Self {
+        word: "crash-callee",
+        summary: "The callee loses power right after it has replied, and restarts after TIME (1s).",
+        clause: "CALLEE loses power right after it has replied to NAME from CALLER",
+        sender: CallParty::Callee,
+        packet: PacketAction::Pass,
+        process: Some((CallParty::Callee, ProcessFault::Crash)),
+        duration: SHORT,
+    };
+}
+
+impl CallFault {
+    /// Returns the party whose program it hits, if any.
+    #[must_use]
+    pub fn victim(&self) -> Option<CallParty> {
+        self.process.map(|(party, _)| party)
+    }
+
+    /// Returns whether its victim cannot save what it has in memory.
+    #[must_use]
+    pub fn is_abrupt(&self) -> bool {
+        matches!(self.process, Some((_, ProcessFault::Kill | ProcessFault::Crash)))
+    }
+
+    /// Returns whether it needs a simulated disk.
+    #[must_use]
+    pub fn is_power_loss(&self) -> bool {
+        matches!(self.process, Some((_, ProcessFault::Crash)))
+    }
+
+    /// Describes the fault at a call, as a clause that can follow "if".
+    #[must_use]
+    pub fn describe(&self, caller: &str, callee: &str, name: &str, duration: Option<Span>) -> String {
+        let time = duration.or(self.duration).unwrap_or_default().to_string();
+        let clause = self.clause.replace("TIME", &time).replace("CALLER", caller).replace("CALLEE", callee);
+        clause.replace("NAME", &format!("`{name}`"))
+    }
+}

@@ -1,0 +1,102 @@
+//! `healthcheck`: the script's own check that its servers serve.
+
+use splitbrain_core::base::Span;
+use splitbrain_core::wording::CommandFailure;
+use splitbrain_logs::last_output;
+use splitbrain_orchestrator::{CommandKind, RunError};
+use splitbrain_script::{CommandInfo, CommandLine, Diagnostic, Duration, Node, Phase, SourceSpan, arguments};
+
+use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
+use crate::commands::programs::run_at;
+use crate::execution::wait;
+use crate::inspection::quoted;
+use crate::placeholders::check_placeholder_spelling;
+use crate::state::{CheckOutcome, CommandEnd, CommandSpec, EndedCommand, Experiment, FailureDetails, HealthCheck};
+
+/// After a long partition, TCP alone may wait for two minutes.
+const DEFAULT_LIMIT: Span = Span::seconds(180);
+/// An attempt that hangs must leave time for another.
+const ATTEMPT_LIMIT: Span = Span::seconds(60);
+const MIN_PAUSE: Span = Span::seconds(1);
+
+arguments! {
+    /// `healthcheck NODE "COMMAND" [within TIME]`
+    pub struct AddHealthCheck { node: Node, command: CommandLine, time: Option<Duration> => behind("within") }
+}
+
+impl Command for AddHealthCheck {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "healthcheck",
+            phase: Phase::TakesTime,
+            summary: "Wait until a command shows that the servers serve, now and after the faults of a search.",
+            details: "COMMAND runs on NODE as with `exec`, and is retried until it exits with code 0. The run fails \
+                      if it still fails after TIME (180s by default). One attempt may take 60s. Each later `probe` \
+                      repeats all health checks. `master explore` adds a `probe` after its faults, and restarts no \
+                      further server once a health check has failed.",
+            example: "healthcheck c1 \"curl -fs http://s1/health\"",
+            is_check: true,
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
+        let check =
+            HealthCheck { node: self.node, words: self.command.clone(), limit: self.time.unwrap_or(DEFAULT_LIMIT) };
+        experiment.health_checks.push(check.clone());
+        let outcome = await_health(experiment, &check)?;
+        experiment.conclude("healthcheck", outcome)
+    }
+
+    fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
+        check_placeholder_spelling(&self.command, place)
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts {
+            needs: NodeNeeds::NETWORK,
+            adds_health_check: true,
+            needs_own_line: Some("healthcheck"),
+            ..CommandFacts::default()
+        }
+    }
+}
+
+/// Repeats the health checks of the script, until one does not pass. `limit` replaces their own limits.
+pub fn repeat_health_checks(experiment: &mut Experiment, limit: Option<Span>) -> Result<CheckOutcome, RunError> {
+    for check in experiment.health_checks.clone() {
+        let outcome = await_health(experiment, &HealthCheck { limit: limit.unwrap_or(check.limit), ..check })?;
+        experiment.is_unhealthy = !matches!(outcome, CheckOutcome::Held(_));
+        if experiment.is_unhealthy {
+            return Ok(outcome);
+        }
+    }
+    Ok(CheckOutcome::held_for(experiment.health_checks.len(), "health check"))
+}
+
+fn await_health(experiment: &mut Experiment, check: &HealthCheck) -> Result<CheckOutcome, RunError> {
+    let begin = experiment.cluster.now();
+    let deadline = begin + check.limit;
+    loop {
+        let spec = CommandSpec { words: &check.words, kind: CommandKind::Plain, limit: ATTEMPT_LIMIT.min(check.limit) };
+        let Some(ended) = run_at(experiment, check.node, spec)? else {
+            return Ok(CheckOutcome::no_evidence("the health check could not run; run it on a client"));
+        };
+        if ended.end == CommandEnd::Exited(0) {
+            return Ok(CheckOutcome::held_for(1, "health check"));
+        }
+        let now = experiment.cluster.now();
+        if now >= deadline || ended.was_not_found() {
+            return Ok(failure(experiment, check, &ended).into());
+        }
+        // Each attempt starts a process, so the pauses grow. The last attempt begins at the deadline.
+        wait(experiment, (now - begin).max(MIN_PAUSE).min(deadline - now))?;
+    }
+}
+
+fn failure(experiment: &mut Experiment, check: &HealthCheck, ended: &EndedCommand) -> CommandFailure {
+    let command = check.words.join(" ");
+    experiment.reports.details =
+        Some(FailureDetails::of_command(&command, check.node, ended, &experiment.settings.services));
+    CommandFailure::Unhealthy(quoted(&command), check.node, check.limit, last_output(&ended.tail.text))
+}

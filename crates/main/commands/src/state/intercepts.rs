@@ -1,0 +1,168 @@
+//! Executes the faults of `intercept` once their calls have come, and ends them, whichever command is running.
+
+use std::collections::BTreeMap;
+
+use nix::sys::signal::Signal;
+use splitbrain_core::base::{NodeName, Span, Time, limits};
+use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::trace::{Death, ScriptEvent};
+use splitbrain_orchestrator::{RunError, SeenCall};
+use splitbrain_proxy::both_ways;
+
+use crate::call_fault::{CallFault, ProcessFault};
+use crate::state::Experiment;
+
+/// How long programs get to react to the end of a fault. Many retry within 30 seconds.
+const RECOVERY_TIME: Span = Span::seconds(35);
+/// How long a server may wait for its clients after SIGTERM. PostgreSQL would wait forever.
+const DRAIN_TIME: Span = Span::seconds(1);
+/// How long a server runs between two stops.
+const UPTIME: Span = Span::seconds(20);
+
+/// The `intercept` commands of a run.
+#[derive(Default)]
+pub struct Intercepts {
+    /// The index of a command is the ID of its trap.
+    pub commands: Vec<InterceptCommand>,
+    /// What is still to do, each with the index of its command.
+    steps: BTreeMap<Time, Vec<(usize, FaultStep)>>,
+    /// When the programs have had their time to recover from all faults so far.
+    pub recovered_at: Time,
+}
+
+#[derive(Clone, Copy)]
+pub struct InterceptCommand {
+    pub line: usize,
+    pub fault: &'static CallFault,
+    pub duration: Span,
+}
+
+#[derive(Clone, Copy)]
+enum FaultStep {
+    Release,
+    Pause(NodeName),
+    Resume(NodeName),
+    Signal(NodeName, Signal),
+    /// Resets the connections of a server that is still shutting down.
+    Disconnect(NodeName),
+    /// Kills a server that is still shutting down.
+    FinishStop(NodeName),
+    Crash(NodeName),
+    Restart(NodeName),
+}
+
+impl Intercepts {
+    pub fn next_due(&self) -> Option<Time> {
+        self.steps.keys().next().copied()
+    }
+}
+
+impl InterceptCommand {
+    /// Returns the steps of the fault, each with its time after the call.
+    fn steps(self, call: &SeenCall) -> Vec<(Span, FaultStep)> {
+        use FaultStep::*;
+        let duration = self.duration;
+        let Some((party, fault)) = self.fault.process else { return vec![(duration, Release)] };
+        let node = call.node(party);
+        let stop_at = |begin: Span| {
+            let drained = begin + DRAIN_TIME.min(duration);
+            let killed = begin + limits::STOPPING.min(duration);
+            [
+                (begin, Signal(node, self::Signal::SIGTERM)),
+                (drained, Disconnect(node)),
+                (drained, Release),
+                (killed, FinishStop(node)),
+                (begin + duration, Restart(node)),
+            ]
+        };
+        match fault {
+            ProcessFault::Pause => vec![(Span(0), Pause(node)), (duration, Resume(node))],
+            ProcessFault::Kill => vec![(Span(0), Signal(node, self::Signal::SIGKILL)), (duration, Restart(node))],
+            ProcessFault::Crash => vec![(Span(0), Crash(node)), (duration, Restart(node))],
+            ProcessFault::Stop { times } => {
+                (0..times).flat_map(|round| stop_at((duration + UPTIME).times(round))).collect()
+            }
+        }
+    }
+}
+
+impl Experiment {
+    /// Begins the faults whose calls have just been sent. Returns whether there were any.
+    pub fn begin_call_faults(&mut self) -> Result<bool, RunError> {
+        let triggered = std::mem::take(&mut self.cluster.calls.triggered);
+        let now = self.cluster.now();
+        for (id, call) in &triggered {
+            let command = self.intercepts.commands[*id];
+            let [caller, callee] = [call.caller, call.callee].map(|node| self.render(node));
+            let text = &command.fault.describe(&caller, &callee, &call.event.name.text, Some(command.duration));
+            self.cluster.record(ScriptEvent::ConditionMet { text, display: text })?;
+            self.has_triggered_fault = true;
+            self.last_fault = Some(now);
+            self.node_commands.may_excuse_load |= self.fault_periods.is_open;
+            for (after, step) in command.steps(call) {
+                self.intercepts.recovered_at = self.intercepts.recovered_at.max(now + after + RECOVERY_TIME);
+                if after == Span(0) {
+                    self.take_fault_step(*id, step)?;
+                } else {
+                    self.intercepts.steps.entry(now + after).or_default().push((*id, step));
+                }
+            }
+            self.node_commands.count_limits_from(self.intercepts.recovered_at);
+        }
+        Ok(!triggered.is_empty())
+    }
+
+    /// Takes the steps that are due.
+    pub fn continue_call_faults(&mut self) -> Result<(), RunError> {
+        let now = self.cluster.now();
+        while let Some(due) = self.intercepts.steps.first_entry().filter(|first| *first.key() <= now) {
+            self.last_fault = Some(now);
+            for (id, step) in due.remove() {
+                self.take_fault_step(id, step)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn take_fault_step(&mut self, id: usize, step: FaultStep) -> Result<(), RunError> {
+        let cluster = &mut self.cluster;
+        match step {
+            FaultStep::Release => cluster.release_call(id),
+            FaultStep::Pause(node) if cluster.is_running(node) => {
+                cluster.pause(node, self.intercepts.commands[id].line)
+            }
+            FaultStep::Resume(node) if cluster.is_paused(node) => cluster.resume(node).map(drop),
+            FaultStep::Signal(node, signal) if cluster.runs_program(node) => {
+                cluster.signal_program(node, signal).map(drop)
+            }
+            FaultStep::Disconnect(node) if cluster.is_stopping(node) => {
+                let links: Vec<_> = cluster.node_names().into_iter().flat_map(|other| both_ways(node, other)).collect();
+                cluster.reset_connections(&links).map(drop)
+            }
+            FaultStep::FinishStop(node) if cluster.is_stopping(node) => {
+                cluster.signal_program(node, Signal::SIGKILL).map(drop)
+            }
+            FaultStep::Crash(node) if cluster.is_alive(node) => cluster.die(node, Death::Crashed),
+            FaultStep::Restart(node) if cluster.is_stopping(node) => {
+                cluster.die(node, Death::Killed)?;
+                self.restart_and_introduce(node)
+            }
+            FaultStep::Restart(node) if !cluster.runs_program(node) => self.restart_and_introduce(node),
+            // The program, or another command, has got there first.
+            _ => Ok(()),
+        }
+    }
+
+    /// Removes the traps whose calls have not come, with a warning for each.
+    pub fn cancel_intercepts(&mut self) -> Result<(), RunError> {
+        self.cluster.calls.is_in_period = false;
+        for (id, trap) in std::mem::take(&mut self.cluster.calls.traps) {
+            let message = format!(
+                "`intercept` had no effect, because no such call `{}` came; `master show` has the names of calls",
+                trap.name
+            );
+            self.report_gap(Gap::warning(GapKind::NoEffect, message).at(self.intercepts.commands[id].line))?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,97 @@
+//! Lists the schedules of a sweep, so that those come first that find most for their cost.
+
+use std::collections::BTreeSet;
+
+use splitbrain_commands::CallFault;
+use splitbrain_proxy::CallPurpose;
+
+use crate::action::intercept::InterceptAction;
+use crate::sweep::catalog::{CallGroup, Occurrence};
+
+/// More faults in one run would mostly hide each other, and outlast the load.
+const MAX_COMBINED: usize = 10;
+/// These hit all connections of their callee, whichever call triggers them.
+const STOPS: [&CallFault; 3] = [&CallFault::RESTART_CALLEE, &CallFault::RESTART_CALLEE_TWICE, &CallFault::OUTAGE];
+/// These are over at once, so they need no load after them.
+const BRIEF: [&CallFault; 4] =
+    [&CallFault::LOSE_REPLY, &CallFault::LOSE_REQUEST, &CallFault::KILL_CALLER, &CallFault::KILL_CALLEE];
+
+/// The faults of one run.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct SweepSchedule {
+    /// The faults that make the calls of a recovery happen.
+    pub causes: Vec<InterceptAction>,
+    /// The faults under test.
+    pub faults: Vec<InterceptAction>,
+}
+
+/// Some calls, and the faults without which they do not happen.
+pub struct SweepStage<'s> {
+    /// In the order in which they were triggered.
+    pub causes: &'s [InterceptAction],
+    pub groups: Vec<CallGroup>,
+    pub faults: &'s [&'static CallFault],
+}
+
+impl SweepStage<'_> {
+    /// Returns the schedules with many faults of one kind, and those that stop each callee.
+    pub fn screening(&self) -> Vec<SweepSchedule> {
+        let mut rounds = Vec::new();
+        for &fault in self.faults {
+            let schedules = if STOPS.contains(&fault) { self.once_per_callee(fault) } else { self.combined(fault) };
+            rounds.extend(schedules.into_iter().enumerate());
+        }
+        // Each fault gets its first schedule before any gets a second one.
+        rounds.sort_by_key(|(round, _)| *round);
+        rounds.into_iter().map(|(_, schedule)| schedule).collect()
+    }
+
+    fn combined(&self, fault: &'static CallFault) -> Vec<SweepSchedule> {
+        let applies = |group: &&CallGroup| {
+            group.purpose != CallPurpose::Session && group.intercept(fault, Occurrence::First).is_some()
+        };
+        let groups: Vec<_> = self.groups.iter().filter(applies).collect();
+        groups.chunks(MAX_COMBINED).filter_map(|groups| self.schedule(groups, fault, Occurrence::First)).collect()
+    }
+
+    fn once_per_callee(&self, fault: &'static CallFault) -> Vec<SweepSchedule> {
+        let mut callees = BTreeSet::new();
+        let mut schedules: Vec<_> =
+            self.groups.iter().filter_map(|group| self.schedule(&[group], fault, Occurrence::First)).collect();
+        schedules.retain(|schedule| self.causes.is_empty() && callees.insert(schedule.faults[0].call.callee.clone()));
+        schedules
+    }
+
+    /// Returns a schedule for each fault at each call. The two longest faults come once for each pair of services.
+    pub fn singles(&self) -> Vec<SweepSchedule> {
+        let mut schedules = Vec::new();
+        let mut tried = BTreeSet::new();
+        for groups in self.groups.chunk_by(|one, next| one.purpose == next.purpose) {
+            for &fault in self.faults {
+                let is_longest = STOPS[1..].contains(&fault);
+                let is_last = BRIEF.contains(&fault) && self.causes.is_empty();
+                let occurrence = if is_last { Occurrence::Last } else { Occurrence::First };
+                for group in groups {
+                    let Some(schedule) = self.schedule(&[group], fault, occurrence) else { continue };
+                    if !is_longest
+                        || self.causes.is_empty() && tried.insert((fault.word, &group.key.caller, &group.key.callee))
+                    {
+                        schedules.push(schedule);
+                    }
+                }
+            }
+        }
+        schedules
+    }
+
+    fn schedule(
+        &self,
+        groups: &[&CallGroup],
+        fault: &'static CallFault,
+        occurrence: Occurrence,
+    ) -> Option<SweepSchedule> {
+        let faults: Vec<_> = groups.iter().filter_map(|group| group.intercept(fault, occurrence)).collect();
+        let needed = groups.iter().map(|group| group.earlier_faults).max()?;
+        (!faults.is_empty()).then(|| SweepSchedule { causes: self.causes[..needed].to_vec(), faults })
+    }
+}
