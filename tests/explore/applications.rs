@@ -75,14 +75,17 @@ fn shards_add_up_to_the_whole_sweep_with_its_recovery_calls_and_accepted_failure
     for shard in 1..=2 {
         project.write(format!("results/{shard}.json"), json(&format!("{sweep} --shard {shard}/2")));
     }
-    let [whole, merged] = [&sweep, "explore merge results"].map(|it| serde_json::from_slice::<Value>(&json(it)).unwrap());
+    let [whole, merged] =
+        [&sweep, "explore merge results"].map(|it| serde_json::from_slice::<Value>(&json(it)).unwrap());
     assert_eq!(whole, merged);
 }
 
 #[needs(cc, ptrace)]
 #[test]
 fn a_sweep_without_a_period_calls_or_checks_does_not_pass() {
-    let without = |words: &[&str]| SHOP.split_inclusive('\n').filter(|line| !words.iter().any(|it| line.starts_with(it))).collect();
+    let without = |words: &[&str]| {
+        SHOP.split_inclusive('\n').filter(|line| !words.iter().any(|it| line.starts_with(it))).collect()
+    };
     let cases: [(String, _, _); 4] = [
         (without(&["nemesis"]), 2, "--calls requires one fault period"),
         (without(&["expect"]).replace("./shop order 1 2", "sleep 1"), 5, "no TCP call"),
@@ -135,7 +138,8 @@ fn a_restart_policy_hides_no_crash_and_no_crash_loop() {
 #[needs(cc, ptrace)]
 #[test]
 fn show_names_calls_and_debug_opens_the_node_that_hangs() {
-    let script = SHOP.replace("begin\n", "begin\nintercept api ledger \"POST /charges/*\" hang\n").replace("300s", "1s");
+    let script =
+        SHOP.replace("begin\n", "begin\nintercept api ledger \"POST /charges/*\" hang\n").replace("300s", "1s");
     let project = shop(&script.replace("= none", "= no-timeout"));
     assert_says(&golden(&project.run_line("show s.txt")), "[POST /charges/*]");
     assert_says(&master(&project, "debug s.txt --core core", 0), "on api1 has been idle");

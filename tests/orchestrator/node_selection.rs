@@ -80,6 +80,7 @@ const PARSED_ONLY: &[&str] = &[
     "restart @",
     "stop @",
     "reset @ s2",
+    "intercept s2 @ \"x\" hang",
     "type @ \"x\"",
     "exec @ \"x\"",
     "role \"x\" of=@",
@@ -107,8 +108,8 @@ fn assert_cases(start: &str, cases: &[(&str, Verdict, &str)]) {
 
 #[test]
 fn the_lines_cover_each_command_that_takes_servers() {
-    // These take only clients, or a server that is new. `drive` needs processes, so `supervisor/drive.rs` tries it.
-    let exempt = ["joinServer", "leave", "put", "get", "cas", "drive"];
+    // These take only clients, or a server that is new. The last two need processes, and have their own tests.
+    let exempt = ["joinServer", "leave", "put", "get", "cas", "drive", "healthcheck"];
     let lines: Vec<_> = [WITH_ONE, WITH_LIST, PARSED_ONLY].concat().into_iter().flat_map(str::lines).collect();
     for command in TABLE.commands().filter(|command| !exempt.contains(&command.name)) {
         let takes_nodes = command.parameters.iter().any(|parameter| {

@@ -77,10 +77,7 @@ pub fn advance(experiment: &mut Experiment, until: Time) -> Result<bool, RunErro
         return Ok(true);
     }
     check_not_cancelled(&experiment.cluster, until)?;
-    let workload_due = experiment.workloads.running.as_ref().and_then(WorkloadRun::next_due);
-    let command_deadline = experiment.node_commands.next_deadline();
-    let due = [workload_due, command_deadline, next_timed_action(experiment)].into_iter().flatten().min();
-    let happened = match due.filter(|due| *due <= until) {
+    let happened = match next_action(experiment).filter(|due| *due <= until) {
         Some(due) => {
             // The workload must act at `due`, and a command must end, even if no event happens until then.
             if !experiment.cluster.run_next_event(due)? {
@@ -95,8 +92,23 @@ pub fn advance(experiment: &mut Experiment, until: Time) -> Result<bool, RunErro
     Ok(happened || has_reacted)
 }
 
-fn next_timed_action(experiment: &Experiment) -> Option<Time> {
-    experiment.intercepts.next_due().into_iter().chain(experiment.restarts.next_due()).min()
+/// Returns when the script must next act without an event.
+fn next_action(experiment: &Experiment) -> Option<Time> {
+    let Experiment { workloads, node_commands, intercepts, restarts, .. } = experiment;
+    let workload_due = workloads.running.as_ref().and_then(WorkloadRun::next_due);
+    [workload_due, node_commands.next_deadline(), intercepts.next_due(), restarts.next_due()]
+        .into_iter()
+        .flatten()
+        .min()
+}
+
+/// Returns for how long nothing can happen, after [`advance`] has found nothing to run.
+pub fn idle_time(experiment: &Experiment) -> Span {
+    let cluster = &experiment.cluster;
+    match next_action(experiment).into_iter().chain(cluster.next_event_time()).min() {
+        Some(next) if !cluster.goes_by_wall_clock() && !cluster.has_news() => next.max(cluster.now()) - cluster.now(),
+        Some(_) | None => Span(0),
+    }
 }
 
 /// Continues the faults of `intercept`, and restarts servers. No event may be due, so that no node has an input ahead.

@@ -14,8 +14,8 @@
 //!
 //! Deliberately missing: files, command-line arguments and terminals. The console and the binaries handle those.
 
-mod call_fault;
 mod command;
+mod intercept_fault;
 mod state;
 
 mod claims;
@@ -45,7 +45,6 @@ mod statistics;
 mod summary;
 mod transcript;
 
-pub use call_fault::CallFault;
 pub use check::{
     check, check_at_prompt, check_in_block, client_programs, joined_nodes, listed_protocols, networked_program,
     own_program, parse_checked, seed_of, snapshot_names,
@@ -59,6 +58,7 @@ pub use commands::run::set_threads;
 pub use commands::stalls::ThreadMode;
 pub use comparison::{Comparison, ProtocolResult, check_comparable, protocols_to_compare};
 pub use execution::WaitEnd;
+pub use intercept_fault::InterceptFault;
 pub use output::{PlainOutput, SnapshotOutput, Warnings, shows_warnings_twice};
 pub use reference::{
     HELP_WIDTH, in_columns, nearest_command, overview, reference, reference_at_prompt, reference_of,

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use clap::builder::{ArgPredicate, PossibleValuesParser, TypedValueParser};
 use clap::{ArgGroup, Args, Subcommand};
-use splitbrain_commands::CallFault;
+use splitbrain_commands::InterceptFault;
 use splitbrain_core::base::{Shard, Span, limits, whole_number, whole_units};
 use splitbrain_core::gateway::GATEWAYS;
 use splitbrain_explore::planted::{BUGS, PlantedBug};
@@ -68,7 +68,7 @@ pub struct ExploreArguments {
     /// fault at each kind of request (see `master help manual calls`) [default: all but crash-caller and crash-callee].
     #[arg(long, value_name = "FAULTS", num_args = 0..=1, value_delimiter = ',', value_parser = call_faults(), requires = "program",
           conflicts_with_all = ["protocol", "plant", "scope", "faults", "recovery_limit", "majority_serves", "restart_after_full_disk"])]
-    pub calls: Option<Vec<&'static CallFault>>,
+    pub calls: Option<Vec<&'static InterceptFault>>,
     /// Count a known failure instead of reporting it, and go on. ID follows `id:` in a finding. May be repeated.
     #[arg(long, value_name = "ID=REASON", requires = "program", conflicts_with_all = ["protocol", "plant", "scope"])]
     pub accept: Vec<AcceptedFailure>,
@@ -181,9 +181,10 @@ fn fault_kinds() -> impl TypedValueParser<Value = &'static FaultKind> {
     PossibleValuesParser::new(FaultKind::names()).map(|name| FaultKind::named(&name).expect("a possible value"))
 }
 
-fn call_faults() -> impl TypedValueParser<Value = &'static CallFault> {
-    let named = |word: String| CallFault::ALL.into_iter().find(|fault| fault.word == word).expect("a possible value");
-    PossibleValuesParser::new(CallFault::ALL.map(|fault| fault.word)).map(named)
+fn call_faults() -> impl TypedValueParser<Value = &'static InterceptFault> {
+    let named =
+        |word: String| InterceptFault::ALL.into_iter().find(|fault| fault.word == word).expect("a possible value");
+    PossibleValuesParser::new(InterceptFault::ALL.map(|fault| fault.word)).map(named)
 }
 
 #[derive(Subcommand)]

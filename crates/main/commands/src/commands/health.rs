@@ -4,13 +4,14 @@ use splitbrain_core::base::Span;
 use splitbrain_core::wording::CommandFailure;
 use splitbrain_logs::last_output;
 use splitbrain_orchestrator::{CommandKind, RunError};
-use splitbrain_script::{CommandInfo, CommandLine, Diagnostic, Duration, Node, Phase, SourceSpan, arguments};
+use splitbrain_script::{CommandInfo, CommandLine, Diagnostic, Duration, Phase, SingleNode, SourceSpan, arguments};
 
 use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
 use crate::commands::programs::run_at;
 use crate::execution::wait;
 use crate::inspection::quoted;
 use crate::placeholders::check_placeholder_spelling;
+use crate::roles::resolve_targets;
 use crate::state::{CheckOutcome, CommandEnd, CommandSpec, EndedCommand, Experiment, FailureDetails, HealthCheck};
 
 /// After a long partition, TCP alone may wait for two minutes.
@@ -21,7 +22,7 @@ const MIN_PAUSE: Span = Span::seconds(1);
 
 arguments! {
     /// `healthcheck NODE "COMMAND" [within TIME]`
-    pub struct AddHealthCheck { node: Node, command: CommandLine, time: Option<Duration> => behind("within") }
+    pub struct AddHealthCheck { node: SingleNode, command: CommandLine, time: Option<Duration> => behind("within") }
 }
 
 impl Command for AddHealthCheck {
@@ -40,9 +41,10 @@ impl Command for AddHealthCheck {
         }
     }
 
-    fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        let check =
-            HealthCheck { node: self.node, words: self.command.clone(), limit: self.time.unwrap_or(DEFAULT_LIMIT) };
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        let nodes = resolve_targets(experiment, statement, std::slice::from_ref(&self.node), |_, _| true)?;
+        let Some(&node) = nodes.first() else { return Ok(()) };
+        let check = HealthCheck { node, words: self.command.clone(), limit: self.time.unwrap_or(DEFAULT_LIMIT) };
         experiment.health_checks.push(check.clone());
         let outcome = await_health(experiment, &check)?;
         experiment.conclude("healthcheck", outcome)

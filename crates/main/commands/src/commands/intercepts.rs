@@ -8,9 +8,9 @@ use splitbrain_script::{
     Choice, Choices, CommandInfo, Count, Diagnostic, Duration, Nodes, SourceSpan, Text, arguments,
 };
 
-use crate::call_fault::CallFault;
 use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
 use crate::execution::wait;
+use crate::intercept_fault::InterceptFault;
 use crate::readiness::await_readiness;
 use crate::roles::resolve_roles;
 use crate::state::{Experiment, InterceptCommand, Settings};
@@ -21,14 +21,14 @@ arguments! {
         callers: Nodes,
         callees: Nodes,
         call: Text,
-        fault: CallFault,
+        fault: InterceptFault,
         time: Option<Duration> => behind("for"),
         nth: Option<Count> => key_and_name("nth", "N"),
         reply: Option<ReplyChoice> => key_and_name("reply", "KIND"),
     }
 }
 
-impl Choices for CallFault {
+impl Choices for InterceptFault {
     type Chosen = &'static Self;
 
     fn choices() -> Vec<Choice<Self::Chosen>> {
@@ -53,12 +53,13 @@ impl Command for Intercept {
             name: "intercept",
             summary: "Inject a fault at the next call of a given name between two programs.",
             details: "CALL is the name of a request over TCP, as `master explore --calls` and `master show` print it. \
+                      If it ends with `...`, it stands for all names that begin that way. \
                       `nth` chooses a later one, and `reply` counts only replies of one kind. The fault is injected \
                       once, even while another command blocks, and ends on its own. The programs then get 35s to \
                       recover, and the time limit of an `exec` counts only from then on. `probe`, `nemesis end` and \
                       the end of the script wait that long, and cancel the command with a warning if its call has \
                       not come. It needs virtual time. See `master help manual calls`. The faults are:",
-            glossary: CallFault::ALL.map(|fault| (fault.word, fault.summary)).into(),
+            glossary: InterceptFault::ALL.map(|fault| (fault.word, fault.summary)).into(),
             example: "intercept s1 s2 \"POST /orders\" lose-reply",
             ..CommandInfo::default()
         }

@@ -11,7 +11,7 @@ use splitbrain_script::{
 };
 
 use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
-use crate::execution::advance_or_idle;
+use crate::execution::{advance_or_idle, idle_time};
 use crate::inspection::quoted;
 use crate::placeholders::check_placeholder_spelling;
 use crate::printing::print_lines;
@@ -368,6 +368,7 @@ pub fn await_end(experiment: &mut Experiment, ticket: CommandTicket) -> Result<E
     /// The interval at which the master checks whether the command has ended.
     const POLL_INTERVAL: Span = Span::milliseconds(1);
     experiment.node_commands.note_awaited(ticket, experiment.current().cloned());
+    let mut polls = 1;
     loop {
         experiment.node_commands.update(&mut experiment.cluster)?;
         if let Some(ended) = experiment.node_commands.take(ticket) {
@@ -375,8 +376,10 @@ pub fn await_end(experiment: &mut Experiment, ticket: CommandTicket) -> Result<E
         }
         let now = experiment.cluster.present();
         let deadline = experiment.node_commands.next_deadline().unwrap_or(now);
-        let next = deadline.min(now + POLL_INTERVAL);
+        let next = deadline.min(now + POLL_INTERVAL.times(polls));
         // The cluster must run meanwhile, because the command may wait for answers of nodes.
         while advance_or_idle(experiment, next)? {}
+        // An hour has millions of polls. Those before the next event would find nothing.
+        polls = idle_time(experiment).0.div_ceil(POLL_INTERVAL.0).max(1);
     }
 }

@@ -9,7 +9,7 @@ use splitbrain_core::trace::{Death, ScriptEvent};
 use splitbrain_orchestrator::{RunError, SeenCall};
 use splitbrain_proxy::both_ways;
 
-use crate::call_fault::{CallFault, ProcessFault};
+use crate::intercept_fault::{InterceptFault, VictimFault};
 use crate::state::Experiment;
 
 /// How long programs get to react to the end of a fault. Many retry within 30 seconds.
@@ -33,7 +33,7 @@ pub struct Intercepts {
 #[derive(Clone, Copy)]
 pub struct InterceptCommand {
     pub line: usize,
-    pub fault: &'static CallFault,
+    pub fault: &'static InterceptFault,
     pub duration: Span,
 }
 
@@ -76,10 +76,10 @@ impl InterceptCommand {
             ]
         };
         match fault {
-            ProcessFault::Pause => vec![(Span(0), Pause(node)), (duration, Resume(node))],
-            ProcessFault::Kill => vec![(Span(0), Signal(node, self::Signal::SIGKILL)), (duration, Restart(node))],
-            ProcessFault::Crash => vec![(Span(0), Crash(node)), (duration, Restart(node))],
-            ProcessFault::Stop { times } => {
+            VictimFault::Pause => vec![(Span(0), Pause(node)), (duration, Resume(node))],
+            VictimFault::Kill => vec![(Span(0), Signal(node, self::Signal::SIGKILL)), (duration, Restart(node))],
+            VictimFault::Crash => vec![(Span(0), Crash(node)), (duration, Restart(node))],
+            VictimFault::Stop { times } => {
                 (0..times).flat_map(|round| stop_at((duration + UPTIME).times(round))).collect()
             }
         }

@@ -41,6 +41,7 @@ mod ahead;
 mod assertions;
 mod attempts;
 mod batches;
+mod call_traps;
 mod calls;
 mod conduct;
 mod consoles;
@@ -80,7 +81,7 @@ mod topology;
 mod watches;
 
 pub use assertions::{Assertions, KnownAssertion};
-pub use calls::{CallParty, CallTrap, Interceptor, PacketAction, SeenCall};
+pub use call_traps::{CallParty, CallTrap, Interceptor, PacketAction, SeenCall};
 pub use conduct::{Conduct, MessageStorm};
 pub use consoles::ConsoleWait;
 pub use lifecycle::StartConfig;

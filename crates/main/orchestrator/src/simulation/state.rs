@@ -19,7 +19,7 @@ use crate::queue::EventQueue;
 use crate::run_error::{LimitReached, RunError};
 use crate::simulation::assertions::Assertions;
 use crate::simulation::attempts::Attempts;
-use crate::simulation::calls::Interceptor;
+use crate::simulation::call_traps::Interceptor;
 use crate::simulation::conduct::Conduct;
 use crate::simulation::endpoints::Endpoints;
 use crate::simulation::held::HeldMessages;

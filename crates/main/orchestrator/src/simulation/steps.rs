@@ -28,6 +28,12 @@ impl SimulatedCluster {
         self.queue.next_time().is_some_and(|at| at <= until)
     }
 
+    /// Returns when the next event is due.
+    #[must_use]
+    pub fn next_event_time(&self) -> Option<Time> {
+        self.queue.next_time()
+    }
+
     /// Executes the next event if it is due at `until` or before. Returns whether there was one.
     ///
     /// # Errors

@@ -3,7 +3,7 @@
 use std::fmt::{self, Display, Formatter};
 use std::sync::Arc;
 
-use splitbrain_commands::CallFault;
+use splitbrain_commands::InterceptFault;
 use splitbrain_proxy::ReplyKind;
 
 /// The requests with one name from one service to another. Both are written as a script has them.
@@ -18,7 +18,7 @@ pub struct CallKey {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InterceptAction {
     pub call: CallKey,
-    pub fault: &'static CallFault,
+    pub fault: &'static InterceptFault,
     pub nth: u64,
     pub reply: Option<ReplyKind>,
 }

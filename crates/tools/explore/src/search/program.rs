@@ -2,7 +2,7 @@
 
 use std::sync::OnceLock;
 
-use splitbrain_commands::{CallFault, Statement};
+use splitbrain_commands::{InterceptFault, Statement};
 use splitbrain_core::base::log_target::SEARCH;
 use splitbrain_core::gap::GapKind;
 
@@ -33,7 +33,7 @@ pub struct ProgramSearch {
     /// The seconds of real time that shrinking one failure may take, if the user has set it.
     pub(super) shrink_limit: Option<u64>,
     /// The faults of a sweep of calls. Empty in a random search.
-    pub(super) call_faults: Vec<&'static CallFault>,
+    pub(super) call_faults: Vec<&'static InterceptFault>,
     /// The failures past which it goes on.
     pub accepted: Vec<AcceptedFailure>,
     liveness: Liveness,
@@ -78,7 +78,7 @@ impl ProgramSearch {
     ///
     /// # Errors
     /// The script cannot be swept.
-    pub fn sweeping_calls(mut self, faults: &[&'static CallFault]) -> Result<Self, SearchSetupError> {
+    pub fn sweeping_calls(mut self, faults: &[&'static InterceptFault]) -> Result<Self, SearchSetupError> {
         let plan = &self.schedule.plan;
         if !self.schedule.cluster.has_packets {
             return Err(SearchSetupError::NoCalls);
@@ -91,8 +91,8 @@ impl ProgramSearch {
             return Err(SearchSetupError::NoSweepPeriod);
         }
         let is_selected =
-            |fault: &&CallFault| if faults.is_empty() { !fault.is_power_loss() } else { faults.contains(fault) };
-        self.call_faults = CallFault::ALL.into_iter().filter(is_selected).collect();
+            |fault: &&InterceptFault| if faults.is_empty() { !fault.is_power_loss() } else { faults.contains(fault) };
+        self.call_faults = InterceptFault::ALL.into_iter().filter(is_selected).collect();
         self.schedule.kinds = if faults.iter().any(|fault| fault.is_power_loss()) {
             FaultKinds::of(&[&POWER])
         } else {
@@ -106,7 +106,7 @@ impl ProgramSearch {
     #[must_use]
     pub fn liveness_notice(&self) -> Option<String> {
         let calibration = self.calibration.get()?;
-        if !self.schedule.plan.has_steered_workload() {
+        if !self.schedule.plan.has_steered_workload() && !self.schedule.plan.has_health_check() {
             return Some(
                 "only the script's own lines check liveness, because no workload runs during all faults".to_owned(),
             );

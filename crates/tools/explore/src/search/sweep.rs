@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::OnceLock;
 
-use splitbrain_commands::CallFault;
+use splitbrain_commands::InterceptFault;
 use splitbrain_core::gap::{Gap, GapKind, Impact};
 
 use crate::action::intercept::InterceptAction;
@@ -50,7 +50,7 @@ impl<'s> CallSweep<'s> {
     /// Runs the script without faults.
     pub fn begin(
         schedule: &'s ProgramSchedule,
-        faults: &'s [&'static CallFault],
+        faults: &'s [&'static InterceptFault],
         runner: &ProgramRunner,
     ) -> (Self, Baseline) {
         let (mut outcome, calls) = execute(runner, schedule, &[]);
@@ -89,7 +89,7 @@ impl<'s> CallSweep<'s> {
 
     /// Returns the number of schedules. It grows by those of recovery calls when the screening is over.
     pub fn count(&self) -> u64 {
-        let later = self.later.get().map_or_else(|| self.later_schedules(&[]).len(), Vec::len);
+        let later = self.later.get().map_or_else(|| self.normal.after_screening(&[]).len(), Vec::len);
         (self.screening.len() + later) as u64
     }
 
@@ -99,7 +99,7 @@ impl<'s> CallSweep<'s> {
         if index < self.screening.len() {
             return self.screened(runner, index).outcome.clone();
         }
-        let later = self.later.get_or_init(|| self.later_schedules(&self.recoveries(runner)));
+        let later = self.later.get_or_init(|| self.normal.after_screening(&self.recoveries(runner)));
         match later.get(index - self.screening.len()) {
             Some(schedule) => self.run(runner, schedule).outcome,
             None => ScheduleOutcome { is_past_end: true, ..ScheduleOutcome::default() },
@@ -111,24 +111,15 @@ impl<'s> CallSweep<'s> {
         run.get_or_init(|| self.run(runner, schedule))
     }
 
-    /// Returns the calls that only faults have brought about. Each belongs to the first run that has passed with it.
+    /// Returns the calls that only faults have brought about, for each screening run that has passed.
     fn recoveries(&self, runner: &ProgramRunner) -> Vec<SweepStage<'_>> {
-        let mut known: BTreeSet<_> = self.normal.groups.iter().map(|group| &group.key).collect();
         let runs = (0..self.screening.len()).map(|index| self.screened(runner, index));
         let mut stages = Vec::new();
         for run in runs.filter(|run| run.outcome.failure.is_none()) {
-            let groups = run.groups.iter().filter(|group| known.insert(&group.key)).cloned().collect();
+            let groups = run.groups.iter().filter(|group| group.adds_to(&self.normal.groups)).cloned().collect();
             stages.push(SweepStage { causes: &run.triggered, groups, faults: self.normal.faults });
         }
         stages
-    }
-
-    fn later_schedules(&self, recoveries: &[SweepStage<'_>]) -> Vec<SweepSchedule> {
-        let screening = recoveries.iter().flat_map(SweepStage::screening);
-        let singles = [&self.normal].into_iter().chain(recoveries).flat_map(SweepStage::singles);
-        let text = |schedule: &SweepSchedule| Vec::from_iter(schedule.faults.iter().map(ToString::to_string));
-        let mut known: BTreeSet<_> = self.screening.iter().map(|(schedule, _)| text(schedule)).collect();
-        screening.chain(singles).filter(|schedule| known.insert(text(schedule))).collect()
     }
 
     fn run(&self, runner: &ProgramRunner, schedule: &SweepSchedule) -> SweptRun {
@@ -137,6 +128,10 @@ impl<'s> CallSweep<'s> {
         let results =
             self.normal.groups.iter().chain(&groups).map(|group| (group.key.to_string(), [].into())).collect();
         outcome.tally.calls = CallTally { results, after_period: self.after_period.clone() };
+        if let Some(evidence) = &mut outcome.tally.evidence {
+            // The list of calls says more.
+            evidence.load.no_traffic_seen = false;
+        }
         if let [single] = &schedule.faults[..] {
             if calls.triggered.contains(single) {
                 let result = result_of(&outcome);

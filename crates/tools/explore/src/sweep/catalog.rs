@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use splitbrain_commands::CallFault;
+use splitbrain_commands::InterceptFault;
 use splitbrain_core::base::NodeName;
 use splitbrain_orchestrator::{CallParty, SeenCall};
 use splitbrain_proxy::{CallPurpose, ReplyKind};
@@ -26,7 +26,7 @@ pub struct CallGroup {
     /// How many faults the run had had before the first one that a fault would hit.
     pub earlier_faults: usize,
     /// The faults that its caller and its callee may get.
-    permitted: Vec<&'static CallFault>,
+    permitted: Vec<&'static InterceptFault>,
     requests: u64,
     /// For each reply of each kind, the number of its request from 1, or 0 if the period has no such request.
     replies: BTreeMap<ReplyKind, Vec<u64>>,
@@ -93,7 +93,7 @@ impl Parties {
     }
 
     fn new_group(&self, key: CallKey, first: &SeenCall) -> CallGroup {
-        let is_permitted = |fault: &&CallFault| {
+        let is_permitted = |fault: &&InterceptFault| {
             let Some(victim) = fault.victim().map(|party| first.node(party)) else { return true };
             victim.is_server() && !(fault.is_abrupt() && self.dependencies.contains(&victim))
         };
@@ -101,7 +101,7 @@ impl Parties {
             key,
             purpose: first.event.name.purpose,
             earlier_faults: first.earlier_faults,
-            permitted: CallFault::ALL.into_iter().filter(is_permitted).collect(),
+            permitted: InterceptFault::ALL.into_iter().filter(is_permitted).collect(),
             requests: 0,
             replies: BTreeMap::new(),
         }
@@ -109,8 +109,14 @@ impl Parties {
 }
 
 impl CallGroup {
+    /// Returns whether the known groups lack this call, or have it only as a poll that finds nothing.
+    pub fn adds_to(&self, known: &[Self]) -> bool {
+        let has_data = |group: &Self| group.replies.contains_key(&ReplyKind::Data);
+        !known.iter().any(|other| other.key == self.key && (has_data(other) || !has_data(self)))
+    }
+
     /// Returns the line for a fault, unless it cannot happen here. It avoids polls that have found nothing.
-    pub fn intercept(&self, fault: &'static CallFault, occurrence: Occurrence) -> Option<InterceptAction> {
+    pub fn intercept(&self, fault: &'static InterceptFault, occurrence: Occurrence) -> Option<InterceptAction> {
         if !self.permitted.contains(&fault) {
             return None;
         }

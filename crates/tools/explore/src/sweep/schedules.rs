@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use splitbrain_commands::CallFault;
+use splitbrain_commands::InterceptFault;
 use splitbrain_proxy::CallPurpose;
 
 use crate::action::intercept::InterceptAction;
@@ -11,10 +11,16 @@ use crate::sweep::catalog::{CallGroup, Occurrence};
 /// More faults in one run would mostly hide each other, and outlast the load.
 const MAX_COMBINED: usize = 10;
 /// These hit all connections of their callee, whichever call triggers them.
-const STOPS: [&CallFault; 3] = [&CallFault::RESTART_CALLEE, &CallFault::RESTART_CALLEE_TWICE, &CallFault::OUTAGE];
+const STOPS: [&InterceptFault; 3] =
+    [&InterceptFault::RESTART_CALLEE, &InterceptFault::RESTART_CALLEE_TWICE, &InterceptFault::OUTAGE];
+const LOSSES: [&InterceptFault; 2] = [&InterceptFault::LOSE_REPLY, &InterceptFault::LOSE_REQUEST];
 /// These are over at once, so they need no load after them.
-const BRIEF: [&CallFault; 4] =
-    [&CallFault::LOSE_REPLY, &CallFault::LOSE_REQUEST, &CallFault::KILL_CALLER, &CallFault::KILL_CALLEE];
+const BRIEF: [&InterceptFault; 4] = [
+    &InterceptFault::LOSE_REPLY,
+    &InterceptFault::LOSE_REQUEST,
+    &InterceptFault::KILL_CALLER,
+    &InterceptFault::KILL_CALLEE,
+];
 
 /// The faults of one run.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -25,12 +31,18 @@ pub struct SweepSchedule {
     pub faults: Vec<InterceptAction>,
 }
 
+impl SweepSchedule {
+    fn lines(&self) -> Vec<String> {
+        self.causes.iter().chain(&self.faults).map(ToString::to_string).collect()
+    }
+}
+
 /// Some calls, and the faults without which they do not happen.
 pub struct SweepStage<'s> {
     /// In the order in which they were triggered.
     pub causes: &'s [InterceptAction],
     pub groups: Vec<CallGroup>,
-    pub faults: &'s [&'static CallFault],
+    pub faults: &'s [&'static InterceptFault],
 }
 
 impl SweepStage<'_> {
@@ -46,7 +58,28 @@ impl SweepStage<'_> {
         rounds.into_iter().map(|(_, schedule)| schedule).collect()
     }
 
-    fn combined(&self, fault: &'static CallFault) -> Vec<SweepSchedule> {
+    /// Returns all other schedules. A call of a recovery gets every fault after the first causes that lead to it. After
+    /// other causes it may do something else, so it is lost there too.
+    pub fn after_screening(&self, recoveries: &[SweepStage<'_>]) -> Vec<SweepSchedule> {
+        let mut known_groups = Vec::new();
+        let mut firsts = Vec::new();
+        for stage in recoveries {
+            let groups: Vec<_> = stage.groups.iter().filter(|group| group.adds_to(&known_groups)).cloned().collect();
+            known_groups.extend_from_slice(&groups);
+            firsts.push(SweepStage { groups, ..*stage });
+        }
+        let mut schedules: Vec<_> = firsts.iter().flat_map(SweepStage::screening).collect();
+        schedules.extend(self.singles());
+        for fault in self.faults.iter().filter(|fault| LOSSES.contains(fault)) {
+            schedules.extend(recoveries.iter().flat_map(|stage| stage.combined(fault)));
+        }
+        schedules.extend(firsts.iter().flat_map(SweepStage::singles));
+        let mut known: BTreeSet<_> = self.screening().iter().map(SweepSchedule::lines).collect();
+        schedules.retain(|schedule| known.insert(schedule.lines()));
+        schedules
+    }
+
+    fn combined(&self, fault: &'static InterceptFault) -> Vec<SweepSchedule> {
         let applies = |group: &&CallGroup| {
             group.purpose != CallPurpose::Session && group.intercept(fault, Occurrence::First).is_some()
         };
@@ -54,7 +87,7 @@ impl SweepStage<'_> {
         groups.chunks(MAX_COMBINED).filter_map(|groups| self.schedule(groups, fault, Occurrence::First)).collect()
     }
 
-    fn once_per_callee(&self, fault: &'static CallFault) -> Vec<SweepSchedule> {
+    fn once_per_callee(&self, fault: &'static InterceptFault) -> Vec<SweepSchedule> {
         let mut callees = BTreeSet::new();
         let mut schedules: Vec<_> =
             self.groups.iter().filter_map(|group| self.schedule(&[group], fault, Occurrence::First)).collect();
@@ -63,7 +96,7 @@ impl SweepStage<'_> {
     }
 
     /// Returns a schedule for each fault at each call. The two longest faults come once for each pair of services.
-    pub fn singles(&self) -> Vec<SweepSchedule> {
+    fn singles(&self) -> Vec<SweepSchedule> {
         let mut schedules = Vec::new();
         let mut tried = BTreeSet::new();
         for groups in self.groups.chunk_by(|one, next| one.purpose == next.purpose) {
@@ -87,7 +120,7 @@ impl SweepStage<'_> {
     fn schedule(
         &self,
         groups: &[&CallGroup],
-        fault: &'static CallFault,
+        fault: &'static InterceptFault,
         occurrence: Occurrence,
     ) -> Option<SweepSchedule> {
         let faults: Vec<_> = groups.iter().filter_map(|group| group.intercept(fault, occurrence)).collect();

@@ -9,7 +9,7 @@ const SHORT: Option<Span> = Some(Span::seconds(1));
 
 /// A fault at one call between two programs.
 #[derive(Debug, PartialEq, Eq)]
-pub struct CallFault {
+pub struct InterceptFault {
     /// Its name in scripts and in `--calls`.
     pub word: &'static str,
     pub(crate) summary: &'static str,
@@ -18,14 +18,14 @@ pub struct CallFault {
     /// Whose packet triggers it.
     pub sender: CallParty,
     pub(crate) packet: PacketAction,
-    pub(crate) process: Option<(CallParty, ProcessFault)>,
+    pub(crate) process: Option<(CallParty, VictimFault)>,
     /// Its default duration, unless it has none.
     pub duration: Option<Span>,
 }
 
 /// What a fault does to a program, until its duration is over.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ProcessFault {
+pub enum VictimFault {
     Pause,
     Kill,
     Crash,
@@ -33,7 +33,7 @@ pub enum ProcessFault {
 }
 
 #[allow(missing_docs, reason = "each has a summary")]
-impl CallFault {
+impl InterceptFault {
     pub const ALL: [&Self; 13] = [
         &Self::LOSE_REPLY,
         &Self::LOSE_REQUEST,
@@ -76,7 +76,7 @@ impl CallFault {
         clause: "CALLER is killed before it reads the reply of CALLEE to NAME",
         sender: CallParty::Callee,
         packet: PacketAction::Pass,
-        process: Some((CallParty::Caller, ProcessFault::Kill)),
+        process: Some((CallParty::Caller, VictimFault::Kill)),
         duration: SHORT,
     };
 
@@ -86,7 +86,7 @@ impl CallFault {
         clause: "CALLER pauses for TIME before it reads the reply of CALLEE to NAME",
         sender: CallParty::Callee,
         packet: PacketAction::Pass,
-        process: Some((CallParty::Caller, ProcessFault::Pause)),
+        process: Some((CallParty::Caller, VictimFault::Pause)),
         duration: LONG,
     };
 
@@ -126,7 +126,7 @@ impl CallFault {
         clause: "CALLEE is killed right after it has replied to NAME from CALLER",
         sender: CallParty::Callee,
         packet: PacketAction::Pass,
-        process: Some((CallParty::Callee, ProcessFault::Kill)),
+        process: Some((CallParty::Callee, VictimFault::Kill)),
         duration: SHORT,
     };
 
@@ -136,7 +136,7 @@ impl CallFault {
         clause: "CALLEE is restarted when CALLER sends NAME",
         sender: CallParty::Caller,
         packet: PacketAction::Hold,
-        process: Some((CallParty::Callee, ProcessFault::Stop { times: 1 })),
+        process: Some((CallParty::Callee, VictimFault::Stop { times: 1 })),
         duration: Some(Span::seconds(10)),
     };
 
@@ -146,7 +146,7 @@ impl CallFault {
         clause: "CALLEE is restarted twice, first when CALLER sends NAME",
         sender: CallParty::Caller,
         packet: PacketAction::Hold,
-        process: Some((CallParty::Callee, ProcessFault::Stop { times: 2 })),
+        process: Some((CallParty::Callee, VictimFault::Stop { times: 2 })),
         duration: Some(Span::seconds(10)),
     };
 
@@ -156,7 +156,7 @@ impl CallFault {
         clause: "CALLEE is down for TIME, from when CALLER sends NAME",
         sender: CallParty::Caller,
         packet: PacketAction::Hold,
-        process: Some((CallParty::Callee, ProcessFault::Stop { times: 1 })),
+        process: Some((CallParty::Callee, VictimFault::Stop { times: 1 })),
         duration: Some(Span::seconds(3_600)),
     };
 
@@ -166,7 +166,7 @@ impl CallFault {
         clause: "CALLER loses power right after it has sent NAME to CALLEE",
         sender: CallParty::Caller,
         packet: PacketAction::Pass,
-        process: Some((CallParty::Caller, ProcessFault::Crash)),
+        process: Some((CallParty::Caller, VictimFault::Crash)),
         duration: SHORT,
     };
 
@@ -176,12 +176,12 @@ impl CallFault {
         clause: "CALLEE loses power right after it has replied to NAME from CALLER",
         sender: CallParty::Callee,
         packet: PacketAction::Pass,
-        process: Some((CallParty::Callee, ProcessFault::Crash)),
+        process: Some((CallParty::Callee, VictimFault::Crash)),
         duration: SHORT,
     };
 }
 
-impl CallFault {
+impl InterceptFault {
     /// Returns the party whose program it hits, if any.
     #[must_use]
     pub fn victim(&self) -> Option<CallParty> {
@@ -191,13 +191,13 @@ impl CallFault {
     /// Returns whether its victim cannot save what it has in memory.
     #[must_use]
     pub fn is_abrupt(&self) -> bool {
-        matches!(self.process, Some((_, ProcessFault::Kill | ProcessFault::Crash)))
+        matches!(self.process, Some((_, VictimFault::Kill | VictimFault::Crash)))
     }
 
     /// Returns whether it needs a simulated disk.
     #[must_use]
     pub fn is_power_loss(&self) -> bool {
-        matches!(self.process, Some((_, ProcessFault::Crash)))
+        matches!(self.process, Some((_, VictimFault::Crash)))
     }
 
     /// Describes the fault at a call, as a clause that can follow "if".
