@@ -1,6 +1,7 @@
 //! Tests searches of applications: the sweep of calls, dependencies, restart policies, and the identity of failures.
 
 use serde_json::Value;
+use splitbrain_commands::InterceptFault;
 use test_needs::needs;
 use test_series::one_of;
 
@@ -86,7 +87,8 @@ fn a_sweep_without_a_period_calls_or_checks_does_not_pass() {
     let without = |words: &[&str]| {
         SHOP.split_inclusive('\n').filter(|line| !words.iter().any(|it| line.starts_with(it))).collect()
     };
-    let cases: [(String, _, _); 4] = [
+    let cases: [(String, _, _); 5] = [
+        (SHOP.replace("nemesis end", "probe\nnemesis end"), 2, "allows no `probe`"),
         (without(&["nemesis"]), 2, "--calls requires one fault period"),
         (without(&["expect"]).replace("./shop order 1 2", "sleep 1"), 5, "no TCP call"),
         (without(&["expect", "healthcheck"]), 5, "nothing was checked"),
@@ -128,7 +130,7 @@ fn a_restart_policy_hides_no_crash_and_no_crash_loop() {
         ("always", "kill -SEGV $$", 1, "exited unexpectedly"),
         ("on-failure", "sleep 40; exit 1", 1, "crash loop"),
         ("on-failure", "exit 0", 1, "exited unexpectedly"),
-        ("on-failure", "mkdir {data}/a && exit 1; sleep 999", 0, "failed before any fault"),
+        ("on-failure", "mkdir {data}/a && exit 1; sleep 999", 0, "failed without a fault"),
     ] {
         let script = format!("run \"sh -c '{program}'\" network=ip restart={policy}\ncluster servers=2\nwait 41s\n");
         assert_says(&master(&Project::with_script(&script), "s.txt", code), words);
@@ -163,4 +165,23 @@ fn shrinking_keeps_the_complaint_and_findings_differ_in_it() {
 fn a_file_that_only_the_first_run_writes_is_named() {
     let script = "run \"sleep infinity\" network=ip\ncluster servers=1\nnemesis for 1s\nexec s1 \"mkdir -p orders\"\n";
     assert_says(&master(&Project::with_script(script), &format!("{EXPLORE} --seeds 1"), 0), "a run changed `orders`");
+}
+
+/// Each row shows when the programs start, and what the caller and the callee see of a single call.
+#[needs(cc, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn each_fault_has_its_effect() {
+    let mut table = String::new();
+    for InterceptFault { word, .. } in InterceptFault::ALL {
+        let project = shop(&format!(
+            "run \"./shop ledger {{data}}\" port=8000\ncluster service=ledger servers=1\n\
+             run \"./shop once\" network=ip\ncluster service=api servers=1\n\
+             nemesis begin\nintercept api ledger \"POST ...\" {word}\nwait 2s\nnemesis end\nlog all\n"
+        ));
+        let output = master(&project, "s.txt", 0);
+        table += &format!("{word}\n");
+        table.extend(output.lines().filter(|line| line.contains("1: ")).map(|line| format!("  {line}\n")));
+    }
+    insta::assert_snapshot!(table);
 }

@@ -1,5 +1,6 @@
 //! Tests of random and exhaustive searches, and the planted bugs that they must find.
 
+mod application_example;
 mod applications;
 mod episodes;
 mod evidence;

@@ -72,6 +72,8 @@ fn every_fault_command_and_each_of_its_forms_has_a_case() {
     for command in TABLE.commands() {
         if ![Topic::Servers, Topic::Network, Topic::Messages].contains(&command.topic)
             || NO_FAULTS.contains(&command.name)
+// Its faults need calls, so `explore/applications.rs` has their table.
+|| command.name == "intercept"
         {
             continue;
         }

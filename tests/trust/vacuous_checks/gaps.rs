@@ -195,6 +195,8 @@ fn the_table_has_every_kind_and_every_subcommand() {
         .lines()
         .filter(|it| !it.contains("//"))
         .filter_map(|it| it.trim().strip_suffix(',')?.split(' ').next())
+        // Only a search has this one, so `explore/applications.rs` tests it.
+        .filter(|kind| *kind != "InheritedFiles")
         .collect();
     assert_eq!(kinds, ROWS.map(|row| format!("{:?}", row.kind)));
     for row in ROWS {

@@ -20,7 +20,7 @@ pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(),
         experiment.node_commands.may_excuse_load = true;
     }
     let facts = statement.action.facts();
-    if is_fault && facts.joins.is_none() {
+    if is_fault && facts.joins.is_none() && (!only_heals(statement) || experiment.last_fault.is_some()) {
         experiment.last_fault = Some(experiment.cluster.now());
     }
     // Any other command than a wait or a check may make programs print.

@@ -25,6 +25,9 @@ pub enum SearchSetupError {
         "--calls requires one fault period; put `nemesis begin` before the load, and `nemesis end` before the checks"
     )]
     NoSweepPeriod,
+    /// `probe` cancels the faults that still wait for their calls.
+    #[error("--calls allows no `probe` in the fault period; move it after `nemesis end`")]
+    ProbeInSweep,
     /// A sweep needs packets.
     #[error("--calls requires servers that use TCP; add `port=` or `network=ip` to the script's `run` command")]
     NoCalls,

@@ -1,6 +1,7 @@
 //! Prints the progress of a search on standard error: on a terminal as one line that is overwritten, and
 //! elsewhere as a line from time to time.
 
+use std::collections::BTreeSet;
 use std::io::{self, IsTerminal as _};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
@@ -70,6 +71,7 @@ struct Counts {
     seeds: u64,
     schedules: u64,
     found: u64,
+    failure_ids: BTreeSet<String>,
     states: u64,
     /// The number of shorter scripts that were tried.
     attempts: u64,
@@ -91,7 +93,8 @@ impl SearchProgress {
         match event {
             CampaignEvent::Tried(outcome, states) => {
                 counts.schedules += 1;
-                counts.found += u64::from(outcome.failure.is_some());
+                let is_new = outcome.failure_id.clone().is_none_or(|id| counts.failure_ids.insert(id));
+                counts.found += u64::from(outcome.failure.is_some() && is_new);
                 counts.states = states;
             }
             CampaignEvent::Planned(seeds) => {
@@ -108,7 +111,7 @@ impl SearchProgress {
     }
 
     fn parts(&self, counts: &Counts, now: Duration) -> Vec<String> {
-        let Counts { seeds, schedules, found, states, attempts } = counts;
+        let Counts { seeds, schedules, found, states, attempts, .. } = counts;
         let rate = *schedules as f64 / now.as_secs_f64();
         // Without a finished schedule the rate is 0, and the conversion of the quotient fails.
         let for_rest = Duration::try_from_secs_f64(seeds.saturating_sub(*schedules) as f64 / rate).ok();

@@ -106,6 +106,11 @@ fn warn_of_useless(arguments: &ExploreArguments, subject: &SearchSubject) {
         SearchSubject::Protocol(_) if arguments.faults_value().is_some() => {
             tell("notice: --faults has an effect only with --run or --script");
         }
+        SearchSubject::Program(search) if !search.schedule.has_check() && search.schedule.has_health_check() => {
+            tell(
+                "warning: only health checks follow the faults; to find lost or wrong data, add `expect` or `exec` after them",
+            );
+        }
         SearchSubject::Program(search) if !search.schedule.has_check() => {
             let remedy = if search.schedule.has_periods() {
                 "add `expect` or `exec` after the fault period (a search compares no snapshots)"

@@ -17,6 +17,9 @@ const MAX_LINE_CHARACTERS: usize = 200;
 pub struct FailureDetails {
     /// What tells it from other failures of its kind.
     pub identity: FailureIdentity,
+    /// What tells failures apart if the identity has no words: bare numbers, or the last line before a timeout.
+    /// Shrinking may change it.
+    pub particulars: String,
     /// The lines that explain why a command at a node has failed.
     pub output: Vec<String>,
     /// Empty unless the run saves stacks.
@@ -53,11 +56,19 @@ impl FailureDetails {
             // It was interrupted at an arbitrary point of its output.
             CommandEnd::TimedOut(_) | CommandEnd::NodeDied => Default::default(),
         };
+        let particulars = match ended.end {
+            CommandEnd::Exited(_) if text.contains(char::is_alphabetic) => String::new(),
+            CommandEnd::Exited(_) => text.trim().to_owned(),
+            CommandEnd::TimedOut(_) | CommandEnd::NodeDied => {
+                without_values(text.trim().lines().last().unwrap_or_default())
+            }
+        };
         let shown = |line| on_one_line(&beginning(&expand_tabs(line), MAX_LINE_CHARACTERS)).into_owned();
         Self {
             identity: FailureIdentity { line: line.to_owned(), service: service_of(node, services), end, messages },
             output: telling_lines(&text).into_iter().map(shown).collect(),
             hung: Vec::new(),
+            particulars,
         }
     }
 

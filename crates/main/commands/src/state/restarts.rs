@@ -95,9 +95,9 @@ impl Experiment {
             return self.on_behalf_of(self.current().cloned(), |experiment| experiment.report_finding(&failure));
         }
         history.pending = Some(PendingRestart { incarnation: self.cluster.incarnation(server), earliest, latest });
-        if history.unexplained == 1 && self.last_fault.is_none() && end.code != Some(0) {
+        if history.unexplained == 1 && end.code != Some(0) {
             let message = self
-                .render(format_args!("{server} failed before any fault, and is restarted: {}; see its log", end.how));
+                .render(format_args!("{server} failed without a fault, and is restarted: {}; see its log", end.how));
             self.report_gap(Gap::warning(GapKind::Other, message))?;
         }
         Ok(())

@@ -129,6 +129,12 @@ impl ProgramSchedule {
         self.plan.has_check_from(if self.kinds.has_only_stalls() { 0 } else { self.plan.first_slot().position })
     }
 
+    /// Returns whether the script has a `healthcheck` that follows the faults.
+    #[must_use]
+    pub fn has_health_check(&self) -> bool {
+        self.plan.has_health_check()
+    }
+
     /// Returns whether the script marks periods for the faults.
     #[must_use]
     pub fn has_periods(&self) -> bool {

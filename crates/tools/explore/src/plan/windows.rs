@@ -175,7 +175,6 @@ impl Plan {
         let is_check_at =
             |index: usize| self.lines[index].statement().is_some_and(|it| is_check(it, is_in_period(index)));
         self.generated_workload().is_some()
-            || self.has_health_check()
             || self.statements_before_periods().iter().flat_map(Statement::and_nested).any(runs_in_background)
             || (first..self.lines.len()).any(is_check_at)
     }

@@ -12,6 +12,8 @@ const COLUMNS: usize = 80;
 pub struct CallTally {
     /// For each call of the fault period, the worst result of each fault that had a schedule of its own there.
     pub results: BTreeMap<String, BTreeMap<String, CallResult>>,
+    /// Those of them that a run without faults does not make.
+    pub recovery: BTreeSet<String>,
     /// The calls that a run without faults makes only after that period.
     pub after_period: BTreeSet<String>,
 }
@@ -44,6 +46,7 @@ impl CallTally {
     }
 
     pub fn add(&mut self, other: &Self) {
+        self.recovery.extend(other.recovery.iter().cloned());
         self.after_period.extend(other.after_period.iter().cloned());
         for (call, results) in &other.results {
             let known = self.results.entry(call.clone()).or_default();
@@ -57,9 +60,9 @@ impl CallTally {
 impl Display for CallTally {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         for (call, results) in &self.results {
-            writeln!(f, "{call}")?;
+            writeln!(f, "{call}{}", if self.recovery.contains(call) { " (only after a fault)" } else { "" })?;
             if results.is_empty() {
-                writeln!(f, "  not tested on its own")?;
+                writeln!(f, "  not tested: no schedule had this call as its only target")?;
             }
             for result in BTreeSet::from_iter(results.values()) {
                 let mut line = format!("  {}:", result.label());

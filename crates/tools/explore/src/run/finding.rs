@@ -73,7 +73,11 @@ impl Finding {
     #[must_use]
     pub fn id(&self) -> String {
         let FailureIdentity { line, service, end, messages } = &self.details.identity;
-        let parts: Vec<_> = [&self.kind, line, service, end].into_iter().chain(messages).map(String::as_str).collect();
+        let parts: Vec<_> = [&self.kind, line, service, end, &self.details.particulars]
+            .into_iter()
+            .chain(messages)
+            .map(String::as_str)
+            .collect();
         format!("{:08x}", xxh3_64(parts.join("\n").as_bytes()) as u32)
     }
 
@@ -93,8 +97,8 @@ impl Finding {
             Some(headline) => format!("{headline}\n{failed}"),
             None => failed.to_string(),
         };
-        // The failure itself quotes one line.
-        if failed.details.output.len() > 1 {
+        let is_quoted = matches!(&failed.details.output[..], [line] if failed.text.contains(line.trim()));
+        if !is_quoted && !failed.details.output.is_empty() {
             text += &format!("\n  the output of the command:\n  | {}", failed.details.output.join("\n  | "));
         }
         Self { details: Box::new(failed.details.clone()), ..Self::new(cause, &failed.identifier, text) }

@@ -170,6 +170,11 @@ impl Campaign<'_> {
         let found = found.into_iter().collect::<Result<_, _>>()?;
         let mut report = SearchReport::new(SearchedPart::release(), self.part_of(sweep), schedules, found, coverage);
         report.accepted = accepted;
+        if let Some(count) = sweep.map(CallSweep::count)
+            && (report.first > 1 || report.last < count)
+        {
+            self.warn(format!("--seeds selects only a part of the sweep, which has at least {count} schedules"));
+        }
         Ok((report.with_tally(tally), supports_power_loss))
     }
 

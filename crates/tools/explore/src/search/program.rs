@@ -90,6 +90,11 @@ impl ProgramSearch {
         if plan.windows.len() > 1 || plan.windows[0].kind == WindowKind::Default {
             return Err(SearchSetupError::NoSweepPeriod);
         }
+        let slots = &plan.windows[0].slots;
+        let period = &plan.lines[slots[0].position..slots[slots.len() - 1].position];
+        if period.iter().any(|line| line.action.command() == "probe") {
+            return Err(SearchSetupError::ProbeInSweep);
+        }
         let is_selected =
             |fault: &&InterceptFault| if faults.is_empty() { !fault.is_power_loss() } else { faults.contains(fault) };
         self.call_faults = InterceptFault::ALL.into_iter().filter(is_selected).collect();

@@ -236,7 +236,8 @@ impl SearchReport {
 
     /// Turns an empty report into that of a script that has failed without faults.
     pub(super) fn failed_without_faults(self, found: ReportedSchedule, gaps: Vec<SearchGap>) -> Self {
-        Self { broken_without_faults: true, found: vec![found], gaps, ..self }.with_digest()
+        Self { broken_without_faults: true, found: vec![ReportedSchedule { id: None, ..found }], gaps, ..self }
+            .with_digest()
     }
 
     /// Turns an empty report into that of a script that has had no evidence without faults.

@@ -127,7 +127,9 @@ impl<'s> CallSweep<'s> {
         let groups = self.parties.groups(&calls.log);
         let results =
             self.normal.groups.iter().chain(&groups).map(|group| (group.key.to_string(), [].into())).collect();
-        outcome.tally.calls = CallTally { results, after_period: self.after_period.clone() };
+        let is_new = |group: &&CallGroup| self.normal.groups.iter().all(|known| known.key != group.key);
+        let recovery = groups.iter().filter(is_new).map(|group| group.key.to_string()).collect();
+        outcome.tally.calls = CallTally { results, recovery, after_period: self.after_period.clone() };
         if let Some(evidence) = &mut outcome.tally.evidence {
             // The list of calls says more.
             evidence.load.no_traffic_seen = false;

@@ -37,5 +37,9 @@ impl Counterexample {
 
 fn clause_of(action: &Action) -> Option<String> {
     let Action::Intercept(action) = action else { return None };
-    Some(action.fault.describe(&action.call.caller, &action.call.callee, &action.call.name, None))
+    let mut clause = action.fault.describe(&action.call.caller, &action.call.callee, &action.call.name, None);
+    if action.nth > 1 {
+        clause += &format!(" (occurrence {})", action.nth);
+    }
+    Some(clause)
 }

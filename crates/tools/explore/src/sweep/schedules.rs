@@ -14,7 +14,7 @@ const MAX_COMBINED: usize = 10;
 const STOPS: [&InterceptFault; 3] =
     [&InterceptFault::RESTART_CALLEE, &InterceptFault::RESTART_CALLEE_TWICE, &InterceptFault::OUTAGE];
 const LOSSES: [&InterceptFault; 2] = [&InterceptFault::LOSE_REPLY, &InterceptFault::LOSE_REQUEST];
-/// These are over at once, so they need no load after them.
+/// These are over at once, so they are also worth trying at the end of the load.
 const BRIEF: [&InterceptFault; 4] = [
     &InterceptFault::LOSE_REPLY,
     &InterceptFault::LOSE_REQUEST,
@@ -69,11 +69,11 @@ impl SweepStage<'_> {
             firsts.push(SweepStage { groups, ..*stage });
         }
         let mut schedules: Vec<_> = firsts.iter().flat_map(SweepStage::screening).collect();
-        schedules.extend(self.singles());
+        schedules.extend(self.singles(Occurrence::Last));
         for fault in self.faults.iter().filter(|fault| LOSSES.contains(fault)) {
             schedules.extend(recoveries.iter().flat_map(|stage| stage.combined(fault)));
         }
-        schedules.extend(firsts.iter().flat_map(SweepStage::singles));
+        schedules.extend(firsts.iter().chain([self]).flat_map(|stage| stage.singles(Occurrence::First)));
         let mut known: BTreeSet<_> = self.screening().iter().map(SweepSchedule::lines).collect();
         schedules.retain(|schedule| known.insert(schedule.lines()));
         schedules
@@ -96,14 +96,13 @@ impl SweepStage<'_> {
     }
 
     /// Returns a schedule for each fault at each call. The two longest faults come once for each pair of services.
-    fn singles(&self) -> Vec<SweepSchedule> {
+    fn singles(&self, of_brief_faults: Occurrence) -> Vec<SweepSchedule> {
         let mut schedules = Vec::new();
         let mut tried = BTreeSet::new();
         for groups in self.groups.chunk_by(|one, next| one.purpose == next.purpose) {
             for &fault in self.faults {
                 let is_longest = STOPS[1..].contains(&fault);
-                let is_last = BRIEF.contains(&fault) && self.causes.is_empty();
-                let occurrence = if is_last { Occurrence::Last } else { Occurrence::First };
+                let occurrence = if BRIEF.contains(&fault) { of_brief_faults } else { Occurrence::First };
                 for group in groups {
                     let Some(schedule) = self.schedule(&[group], fault, occurrence) else { continue };
                     if !is_longest
