@@ -128,9 +128,16 @@ fn new_log_lines_and_assertions_trigger_faults() {
 fn most_faults_hit_the_leader_that_role_names() {
     let lines = "role \"test {id} = 4\"\nnemesis for 10s\nexpect alive s1";
     let script = store("date", 5, lines).replace("gateway=redis", "network=ip");
-    let report = explore(&fragile_project(), "--faults clocks --findings 12 --shrink-limit 0", &script, 1);
-    let names_leader = |found: &&Value| found["text"].as_str().unwrap().lines().next().unwrap().contains("s4");
-    assert!(report["found"].as_array().unwrap().iter().filter(names_leader).count() >= 6, "{report}");
+    let project = fragile_project();
+    let mut first_seed = 1;
+    let mut headlines = Vec::new();
+    for _ in 0..12 {
+        let options = format!("--faults clocks --seeds {first_seed}..1000 --shrink-limit 0");
+        let found = &explore(&project, &options, &script, 1)["found"][0];
+        first_seed = found["seed"].as_u64().unwrap() + 1;
+        headlines.push(found["text"].as_str().unwrap().lines().next().unwrap().to_owned());
+    }
+    assert!(headlines.iter().filter(|line| line.contains("s4")).count() >= 6, "{headlines:?}");
 }
 
 #[needs(cc, ptrace)]

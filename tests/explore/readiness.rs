@@ -44,8 +44,8 @@ fn a_server_need_not_become_ready_while_its_peers_are_unreachable() {
 #[ignore = "slow"]
 fn a_server_that_never_becomes_ready_is_found_and_the_saved_script_passes_after_the_fix() {
     for (bug, ending) in [("stale-lock", ENDINGS[0]), ("stale-lock", ENDINGS[1]), ("gives-up", ENDINGS[0])] {
-        let (report, saved) = master(&script(bug, ending), "explore --script s.txt --seeds 1..60 --findings 2");
-        assert_eq!(saved.len(), 2, "{report}");
+        let (report, saved) = master(&script(bug, ending), "explore --script s.txt --seeds 1..60");
+        assert_eq!(saved.len(), 1, "{report}");
         for script in saved {
             let (repeated, _) = master(&script, "s.txt");
             assert!(repeated.contains(" is not ready"), "{script}{repeated}");

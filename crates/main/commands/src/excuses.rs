@@ -101,7 +101,7 @@ pub fn has_active_fault(experiment: &Experiment) -> bool {
     let is_away = |server: &NodeName| !cluster.is_running(*server) || cluster.was_asked_to_exit(*server);
     experiment.intercepts.next_due().is_some()
         || experiment.servers.iter().any(is_away)
-        || link_excuse(experiment, FailedAttempts::Many, &|_, _| true).is_some()
+        || link_excuse(experiment, FailedAttempts::Many, &|from, to| from.is_server() || to.is_server()).is_some()
 }
 
 /// Returns a fault that may keep the adapters at these client nodes from responding.

@@ -78,7 +78,7 @@ pub fn repeat_health_checks(experiment: &mut Experiment, limit: Option<Span>) ->
 
 fn await_health(experiment: &mut Experiment, check: &HealthCheck) -> Result<CheckOutcome, RunError> {
     let begin = experiment.cluster.now();
-    let deadline = begin + check.limit;
+
     loop {
         let spec = CommandSpec { words: &check.words, kind: CommandKind::Plain, limit: ATTEMPT_LIMIT.min(check.limit) };
         let Some(ended) = run_at(experiment, check.node, spec)? else {
@@ -88,6 +88,7 @@ fn await_health(experiment: &mut Experiment, check: &HealthCheck) -> Result<Chec
             return Ok(CheckOutcome::held_for(1, "health check"));
         }
         let now = experiment.cluster.now();
+        let deadline = experiment.intercepts.postponed(begin, begin + check.limit);
         if now >= deadline || ended.was_not_found() {
             return Ok(failure(experiment, check, &ended).into());
         }

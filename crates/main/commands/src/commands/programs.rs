@@ -167,6 +167,7 @@ fn warn_of_excused_load(experiment: &mut Experiment, failure: &CommandFailure, l
     if experiment.expects_failure() {
         return Ok(());
     }
+    experiment.reports.has_excused_load = true;
     let failure = experiment.render(failure);
     let message = format!("load has failed after a fault, so later checks may have had less to examine: {failure}");
     experiment.report_gap(Gap::warning(GapKind::NoEvidence, message).at(line))

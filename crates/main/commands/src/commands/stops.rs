@@ -77,6 +77,10 @@ impl Command for Stop {
         let limit = self.time.unwrap_or(limits::STOPPING);
         let mut stopping = Vec::new();
         for server in resolve_targets(experiment, statement, &self.servers, SimulatedCluster::runs_program)? {
+            // Its restart policy would bring it back.
+            if experiment.restarts.cancel(server) && !experiment.cluster.runs_program(server) {
+                continue;
+            }
             if let Some(obstacle) = obstacle(&experiment.cluster, server) {
                 experiment.refuse(&obstacle)?;
             } else if experiment.cluster.signal_program(server, signal)? {

@@ -8,7 +8,6 @@ use splitbrain_core::wording::NoEffect;
 use crate::commands::concurrency::{end_operations, run_block};
 use crate::commands::intercepts::finish_intercepts;
 use crate::commands::workloads::finish_workload;
-use crate::excuses::has_active_fault;
 use crate::execution::{await_compared_outputs, await_consoles, report_held_exits, wait};
 use crate::final_gaps::{moved_file_gaps, report_final_gaps};
 use crate::inspection::names;
@@ -85,12 +84,10 @@ fn await_restarted_servers(experiment: &mut Experiment) -> Result<(), RunError> 
     {
         wait(experiment, until - experiment.cluster.now())?;
     }
-    for server in experiment.servers() {
-        if experiment.restarts.is_pending(server) && has_active_fault(experiment) {
-            let message =
-                experiment.render(format_args!("{server} keeps exiting, which a fault may explain; heal all faults"));
-            experiment.report_gap(Gap::new(GapKind::Inconclusive, Impact::Undecided, message))?;
-        }
+    if experiment.restarts.stable_at().is_some_and(|time| time > limit) {
+        let message =
+            "a server with `restart` keeps exiting, which a fault may explain; end all faults, and see the logs";
+        experiment.report_gap(Gap::new(GapKind::Inconclusive, Impact::Undecided, message))?;
     }
     Ok(())
 }

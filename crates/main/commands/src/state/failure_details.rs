@@ -17,11 +17,13 @@ const MAX_LINE_CHARACTERS: usize = 200;
 pub struct FailureDetails {
     /// What tells it from other failures of its kind.
     pub identity: FailureIdentity,
-    /// What tells failures apart if the identity has no words: bare numbers, or the last line before a timeout.
-    /// Shrinking may change it.
+    /// What else its ID covers, so that accepting one failure hides no other. Shrinking may change it, because it also
+    /// has the retries that a command logs.
     pub particulars: String,
     /// The lines that explain why a command at a node has failed.
     pub output: Vec<String>,
+    /// Whether a fault has made load fail before, on which the check may have relied.
+    pub follows_failed_load: bool,
     /// Empty unless the run saves stacks.
     pub hung: Vec<HungThread>,
 }
@@ -57,7 +59,10 @@ impl FailureDetails {
             CommandEnd::TimedOut(_) | CommandEnd::NodeDied => Default::default(),
         };
         let particulars = match ended.end {
-            CommandEnd::Exited(_) if text.contains(char::is_alphabetic) => String::new(),
+            CommandEnd::Exited(_) if text.contains(char::is_alphabetic) => {
+                let lines: BTreeSet<_> = text.lines().map(without_values).collect();
+                Vec::from_iter(lines).join("\n")
+            }
             CommandEnd::Exited(_) => text.trim().to_owned(),
             CommandEnd::TimedOut(_) | CommandEnd::NodeDied => {
                 without_values(text.trim().lines().last().unwrap_or_default())
@@ -67,8 +72,8 @@ impl FailureDetails {
         Self {
             identity: FailureIdentity { line: line.to_owned(), service: service_of(node, services), end, messages },
             output: telling_lines(&text).into_iter().map(shown).collect(),
-            hung: Vec::new(),
             particulars,
+            ..Self::default()
         }
     }
 

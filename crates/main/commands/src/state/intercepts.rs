@@ -6,7 +6,7 @@ use nix::sys::signal::Signal;
 use splitbrain_core::base::{NodeName, Span, Time, limits};
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::{Death, ScriptEvent};
-use splitbrain_orchestrator::{RunError, SeenCall};
+use splitbrain_orchestrator::{RunError, SeenCall, SimulatedCluster};
 use splitbrain_proxy::both_ways;
 
 use crate::intercept_fault::{InterceptFault, VictimFault};
@@ -52,6 +52,11 @@ enum FaultStep {
 }
 
 impl Intercepts {
+    /// Returns the deadline of a wait, whose time counts only from the recovery.
+    pub fn postponed(&self, begin: Time, deadline: Time) -> Time {
+        deadline + (self.recovered_at.max(begin) - begin)
+    }
+
     pub fn next_due(&self) -> Option<Time> {
         self.steps.keys().next().copied()
     }
@@ -147,7 +152,9 @@ impl Experiment {
                 cluster.die(node, Death::Killed)?;
                 self.restart_and_introduce(node)
             }
-            FaultStep::Restart(node) if !cluster.runs_program(node) => self.restart_and_introduce(node),
+            FaultStep::Restart(node) if cluster.was_asked_to_exit(node) || has_crashed(cluster, node) => {
+                self.restart_and_introduce(node)
+            }
             // The program, or another command, has got there first.
             _ => Ok(()),
         }
@@ -165,4 +172,8 @@ impl Experiment {
         }
         Ok(())
     }
+}
+
+fn has_crashed(cluster: &SimulatedCluster, node: NodeName) -> bool {
+    !cluster.is_alive(node) && matches!(cluster.last_death(node), Some((Death::Crashed, _)))
 }

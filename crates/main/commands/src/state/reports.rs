@@ -46,6 +46,8 @@ pub struct Reports {
     pub passed_checks: BTreeSet<&'static str>,
     /// How many workloads were undecided only because no write was acknowledged.
     pub unacknowledged_workloads: u64,
+    /// Whether a fault has excused a failure of load.
+    pub has_excused_load: bool,
     /// How many commands have failed because of a crash at a call.
     pub failures_excused_by_crash: u64,
     /// The names of the workloads whose kinds of requests servers have got, from any command.
@@ -400,6 +402,7 @@ impl Experiment {
         let is_hang = program == Some(ProgramFailure::NotReady);
         let stacks = if is_printed { self.save_stacks(text, is_hang, None) } else { StackDigest::default() };
         details.hung = stacks.hung;
+        details.follows_failed_load = self.reports.has_excused_load && program.is_none() && check != "must";
         let finding = ScriptFinding {
             details,
             check,

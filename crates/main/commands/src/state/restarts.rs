@@ -27,6 +27,8 @@ pub struct PolicyRestarts(BTreeMap<NodeName, ExitHistory>);
 #[derive(Default)]
 struct ExitHistory {
     restarted_at: Time,
+    /// Whether its last exit may be part of a crash loop.
+    is_suspect: bool,
     /// The exits in a row during faults.
     excused: u32,
     /// The exits in a row that no fault explains.
@@ -49,7 +51,7 @@ impl PolicyRestarts {
 
     /// Returns until when a run must continue to tell whether the servers that have exited stay up.
     pub fn stable_at(&self) -> Option<Time> {
-        let suspects = self.0.values().filter(|history| history.unexplained < CRASH_LOOP_EXITS);
+        let suspects = self.0.values().filter(|history| history.is_suspect && history.unexplained < CRASH_LOOP_EXITS);
         suspects.map(|history| history.pending.map_or(history.restarted_at, |it| it.earliest) + STABLE_TIME).max()
     }
 
@@ -58,8 +60,9 @@ impl PolicyRestarts {
         STABLE_TIME.times(u64::from(CRASH_LOOP_EXITS) + 1)
     }
 
-    pub fn is_pending(&self, server: NodeName) -> bool {
-        self.0.get(&server).is_some_and(|history| history.pending.is_some())
+    /// Keeps a server from being restarted. Returns whether it was about to be.
+    pub fn cancel(&mut self, server: NodeName) -> bool {
+        self.0.remove(&server).is_some_and(|history| history.pending.is_some())
     }
 }
 
@@ -84,6 +87,7 @@ impl Experiment {
         if is_explained || now >= history.restarted_at + stable_time {
             history.unexplained = 0;
         }
+        history.is_suspect = end.code != Some(0) || now < history.restarted_at + stable_time;
         let earliest = now + backoff(history.unexplained);
         let latest = now + backoff(history.excused);
         history.excused = if is_faulty { history.excused + 1 } else { 0 };
@@ -98,7 +102,7 @@ impl Experiment {
         if history.unexplained == 1 && end.code != Some(0) {
             let message = self
                 .render(format_args!("{server} failed without a fault, and is restarted: {}; see its log", end.how));
-            self.report_gap(Gap::warning(GapKind::Other, message))?;
+            self.report_gap(Gap::warning(GapKind::Inconclusive, message))?;
         }
         Ok(())
     }

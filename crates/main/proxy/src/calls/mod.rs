@@ -17,7 +17,7 @@ mod tests;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-use splitbrain_core::base::Time;
+use splitbrain_core::base::{Span, Time};
 use splitbrain_core::ip::Segment;
 
 pub use name::{CallName, CallPurpose, ReplyKind};
@@ -27,6 +27,8 @@ use postgres::PostgresSession;
 const MAX_POSITION: u32 = 12;
 /// The most requests of a connection that wait for a reply.
 const MAX_WAITING: usize = 16;
+/// The parts of a long reply follow each other within a round trip, which takes 2 ms by default.
+const MIN_PUSH_INTERVAL: Span = Span::milliseconds(3);
 
 /// The beginning of a request or of a reply.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,6 +54,7 @@ struct Conversation {
     waiting: Vec<CallName>,
     position: u32,
     last_request_at: Time,
+    last_reply_at: Time,
 }
 
 #[derive(Debug, Default)]
@@ -86,7 +89,9 @@ impl CallTracker {
         if let Some(conversation) = self.connections.get_mut(&(to, from))
             && let Some(data) = conversation.from_callee.new_data(segment)
         {
-            return conversation.replies(data);
+            let pushed = conversation.push(from.port(), now);
+            let replies = conversation.replies(data);
+            return if replies.is_empty() { Vec::from_iter(pushed) } else { replies };
         }
         Vec::new()
     }
@@ -146,6 +151,20 @@ impl Conversation {
         self.position = MAX_POSITION.min(self.position + 1);
         let or_later = if self.position == MAX_POSITION { "+" } else { "" };
         Some(CallName::new(&format!("request {}{or_later} on port {port}", self.position), CallPurpose::Write))
+    }
+
+    /// Notes data of the callee, and names it if it neither answers a request nor continues a reply.
+    fn push(&mut self, port: u16, now: Time) -> Option<CallEvent> {
+        let previous = std::mem::replace(&mut self.last_reply_at, now);
+        // Apart from notifications, PostgreSQL only announces its shutdown.
+        if !self.waiting.is_empty()
+            || now < previous + MIN_PUSH_INTERVAL
+            || matches!(self.protocol, WireProtocol::Postgres(_))
+        {
+            return None;
+        }
+        let name = CallName::new(&format!("push on port {port}"), CallPurpose::Write);
+        Some(CallEvent { name, reply: Some(ReplyKind::Data) })
     }
 
     fn replies(&mut self, data: &[u8]) -> Vec<CallEvent> {

@@ -67,6 +67,16 @@ fn encrypted_requests_are_named_by_their_position() {
     assert_eq!(ask(conversation, b"\x17\x03"), "request 2 on port 80");
 }
 
+#[test]
+fn later_data_without_a_request_is_a_push() {
+    let conversation = &mut Conversation::default();
+    ask(conversation, b"SUB orders 1\r\n");
+    assert_eq!(conversation.push(80, Time(5_000)), None);
+    conversation.replies(b"+OK");
+    assert_eq!(conversation.push(80, Time(7_000)), None);
+    assert_eq!(&*conversation.push(80, Time(20_000)).unwrap().name.text, "push on port 80");
+}
+
 proptest! {
     #[test]
     fn any_data_gets_a_name_that_a_script_can_have(

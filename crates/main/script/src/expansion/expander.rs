@@ -288,6 +288,16 @@ impl<A> Expander<A> {
         (!parameters.is_empty()).then(|| replaced(text, &counters.collect()).into())
     }
 
+    /// Takes the parameters of a directive off the list. Another value would not change the lines that it has produced.
+    fn freeze_parameters_in(&mut self, text: &str) {
+        for (_, name) in references(text) {
+            if let Some(index) = self.parameters.iter().position(|parameter| parameter.name == name) {
+                let frozen = self.parameters.remove(index);
+                self.freeze_parameters_in(&frozen.value);
+            }
+        }
+    }
+
     /// Parses an expanded line. If its item had errors in an earlier round, it only defines its names.
     fn parse(&mut self, line: &MappedLine, frame: &ExpansionFrame, index: usize) -> Option<Statement<A>> {
         let origin = if frame.file.is_yaml() { LineOrigin::Mapped(line) } else { LineOrigin::Expanded(line) };
@@ -402,6 +412,7 @@ impl<A> Expander<A> {
         body: Range<usize>,
         place: SourceSpan,
     ) -> Expanded {
+        self.freeze_parameters_in(times);
         let text = self.substitute(times, place)?;
         let Some(times) = text.parse().ok().filter(|times| (1..MAX_EXPANDED_LINES).contains(times)) else {
             let message = format!("{} is not a count from 1 to {}", in_backquotes(&text), MAX_EXPANDED_LINES - 1);
@@ -428,6 +439,7 @@ impl<A> Expander<A> {
 
     fn include(&mut self, frame: &ExpansionFrame, path: &str, place: SourceSpan) -> Expanded {
         let (name, line) = self.origins.written(place.line);
+        self.freeze_parameters_in(path);
         let written = PathBuf::from(self.substitute(path, place)?);
         let by_name = Path::new(&name).parent().unwrap_or(Path::new("")).join(&written);
         let is_standard_input = frame.file.source.is_standard_input;

@@ -8,7 +8,7 @@ use splitbrain_orchestrator::SimulatedCluster;
 
 use crate::action::{CrashTrigger, ServerAction};
 use crate::faults::definition::{Effect, EpisodeForm, Fault, RapidForm};
-use crate::faults::kinds::{DATA_LOSS, DISKS};
+use crate::faults::kinds::{DATA_LOSS, DISKS, SYNCS};
 use crate::faults::restarts::bounce;
 use crate::faults::shape::{always, has_consensus};
 use crate::faults::stage::{Halt, MAX_EPISODE_DELAY, Stage};
@@ -16,7 +16,8 @@ use crate::faults::testbed::{MAX_DELAY, Testbed};
 use crate::run::live::RunEnd;
 use crate::switches::ScheduleFault::{Crashes, FullDisks, SlowDisks, TornWrites, WipedDisks};
 
-pub static FAULTS: &[Fault] = &[SLOW_DISK, BROKEN_DISK, WIPED_DISK, FULL_DISK, FAILING_DISK, STALLED_DISK, LOST_DISK];
+pub static FAULTS: &[Fault] =
+    &[SLOW_DISK, BROKEN_DISK, WIPED_DISK, FULL_DISK, FAILING_DISK, STALLED_DISK, LOST_DISK, BRIEF_SYNC_ERROR];
 
 /// The syncs of a state machine take time.
 const SLOW_DISK: Fault = Fault {
@@ -212,4 +213,30 @@ fn episode_lost_disk(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt
     }
     stage.kill(&[target])?;
     stage.inject(ServerAction::Disk(target.into(), DiskFault::Wipe))
+}
+
+/// A program's syncs fail for a moment.
+const BRIEF_SYNC_ERROR: Fault = Fault {
+    kind: Some(&SYNCS),
+    rapid: None,
+    episode: Some(EpisodeForm {
+        rank: 21,
+        weight: 12,
+        applies_to: always,
+        effect: Effect::DiskError,
+        inject: episode_brief_sync_error,
+    }),
+};
+
+/// After other disk errors a server is mostly restarted before it can act on what it wrongly believes to be durable.
+fn episode_brief_sync_error(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
+    stage.heal_all()?;
+    stage.trigger = None;
+    stage.inject(ServerAction::Disk(target.into(), DiskFault::Fail(DiskAccess::Syncs)))?;
+    stage.send_rounds(1)?;
+    // Servers that sync by a timer mostly do so each second.
+    stage.idle(Span::seconds(1))?;
+    stage.heal_all()?;
+    stage.send_rounds(2)?;
+    stage.idle(Span::seconds(2))
 }

@@ -51,6 +51,7 @@ pub(super) static KINDS: &[&FaultKind] = &[
     &SURVIVABLE,
     &DRIFT,
     &DATA_LOSS,
+    &SYNCS,
 ];
 
 pub static NETWORK: FaultKind = FaultKind {
@@ -159,6 +160,16 @@ pub static DATA_LOSS: FaultKind = FaultKind {
     includes: &[],
     help: "wipes one disk or lets it lie about syncs, so a correct system may lose data",
     description: "lost disks",
+    is_suggested: |_| false,
+    obstacle: |_, _| None,
+    traits: &[KindTrait::NeedsEpisodes, KindTrait::NeedsDisks, KindTrait::EndsServers],
+};
+
+pub static SYNCS: FaultKind = FaultKind {
+    name: "syncs",
+    includes: &[],
+    help: "lets syncs fail for a moment and leaves the server running, to find errors that it ignores",
+    description: "brief sync errors",
     is_suggested: |_| false,
     obstacle: |_, _| None,
     traits: &[KindTrait::NeedsEpisodes, KindTrait::NeedsDisks, KindTrait::EndsServers],

@@ -195,7 +195,18 @@ impl Stage<'_> {
                 self.hit.extend(servers.into_iter().filter(|server| self.run.cluster().is_alive(*server)));
             }
         }
-        self.run.count(fault.counted_as().expect("only faults are injected"));
+        let performed = match &fault {
+            Action::Server(action) => action
+                .clone()
+                .sparing(&self.run.dependencies, &self.shape.servers)
+                .into_iter()
+                .map(Action::from)
+                .collect(),
+            _ => vec![fault.clone()],
+        };
+        for action in performed {
+            self.run.count(action.counted_as().expect("only faults are injected"));
+        }
         if fault.undo().is_some() || matches!(fault, Action::Server(ServerAction::CrashAt(..))) {
             self.active.push(fault.clone());
         }

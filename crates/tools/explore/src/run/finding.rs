@@ -101,6 +101,9 @@ impl Finding {
         if !is_quoted && !failed.details.output.is_empty() {
             text += &format!("\n  the output of the command:\n  | {}", failed.details.output.join("\n  | "));
         }
+        if failed.details.follows_failed_load {
+            text += "\n  load in the fault period had failed before, which a check must allow for";
+        }
         Self { details: Box::new(failed.details.clone()), ..Self::new(cause, &failed.identifier, text) }
     }
 

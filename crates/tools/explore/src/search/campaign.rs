@@ -121,17 +121,19 @@ impl Campaign<'_> {
         })?;
         let report = match baseline {
             Baseline::Searchable(gaps) => return self.search_seeds(&gaps, sweep.as_ref()),
-            Baseline::Undecided(gaps) if !self.is_over() => self.empty_report().undecided_without_faults(gaps),
-            Baseline::Undecided(_) => self.empty_report().with_tally(Tally::default()),
+            Baseline::Undecided(gaps) if !self.is_over() => {
+                self.empty_report(sweep.as_ref()).undecided_without_faults(gaps)
+            }
+            Baseline::Undecided(_) => self.empty_report(sweep.as_ref()).with_tally(Tally::default()),
             Baseline::Failed(found, gaps) => {
-                self.empty_report().failed_without_faults(on_own_thread(|| self.keep(*found))?, gaps)
+                self.empty_report(sweep.as_ref()).failed_without_faults(on_own_thread(|| self.keep(*found))?, gaps)
             }
         };
         Ok((report, false))
     }
 
-    fn empty_report(&self) -> SearchReport {
-        SearchReport::new(SearchedPart::release(), self.part.clone(), 0, Vec::new(), Coverage::default())
+    fn empty_report(&self, sweep: Option<&CallSweep<'_>>) -> SearchReport {
+        SearchReport::new(SearchedPart::release(), self.part_of(sweep), 0, Vec::new(), Coverage::default())
     }
 
     /// Executes the seeds. Each schedule gets `common_gaps`.

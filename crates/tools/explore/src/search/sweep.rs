@@ -23,7 +23,7 @@ use crate::sweep::schedules::{SweepSchedule, SweepStage};
 const MAX_CALLS: usize = 500;
 
 const NO_CALLS: &str = "the fault period has no TCP call between two nodes to which these faults apply; run the load in \
-                        it, on another node than the servers";
+                        it, on another node than the servers (a gateway runs on theirs)";
 const DATAGRAMS: &str = "the sweep does not cover UDP; also search with `--faults survivable`";
 const LATE_NODES: &str = "the sweep does not cover nodes that join in the fault period; start them before it";
 const NOT_REPEATED: &str = "a call of an earlier run did not come again, so its fault was not tested; the runs must \

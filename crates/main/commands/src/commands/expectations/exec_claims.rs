@@ -51,9 +51,11 @@ fn await_output(
     interval: Span,
 ) -> Result<CheckResult, RunError> {
     let mut wrong = None;
+    let begin = experiment.cluster.now();
+    let postponed = |experiment: &Experiment| deadline.map(|deadline| experiment.intercepts.postponed(begin, deadline));
     loop {
         let start = experiment.cluster.now();
-        let limit = match deadline {
+        let limit = match postponed(experiment) {
             Some(deadline) => deadline.max(start) - start,
             None => limits::COMMAND,
         };
@@ -79,8 +81,10 @@ fn await_output(
                 Some(FailureDetails::of_command(line, node, &command, &experiment.settings.services));
         }
         let interval = pause_before_retry(interval, limit, experiment.cluster.now() - start);
+        // Attempts during an outage of an hour would only cost time.
+        let interval = interval.max(experiment.intercepts.recovered_at - experiment.cluster.now());
         let again = experiment.cluster.now() + interval;
-        if result.holds == Some(wanted) || deadline.is_none_or(|deadline| again >= deadline) {
+        if result.holds == Some(wanted) || postponed(experiment).is_none_or(|deadline| again >= deadline) {
             return Ok(result);
         }
         wrong = Some(result);
