@@ -144,6 +144,7 @@ fn show_names_calls_and_debug_opens_the_node_that_hangs() {
         SHOP.replace("begin\n", "begin\nintercept api ledger \"POST /charges/*\" hang\n").replace("300s", "1s");
     let project = shop(&script.replace("= none", "= no-timeout"));
     assert_says(&golden(&project.run_line("show s.txt")), "[POST /charges/*]");
+    assert_says(&master(&project, "s.txt", 1), "the health check `./shop health` on c1 did not pass");
     assert_says(&master(&project, "debug s.txt --core core", 0), "on api1 has been idle");
     assert_says(&master(&shop(&script.replace("/charges", "/typo")), "s.txt --deny-warnings", 1), "no such call");
 }

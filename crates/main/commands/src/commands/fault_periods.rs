@@ -7,7 +7,7 @@ use splitbrain_core::wording::RunWarning;
 use splitbrain_script::{Choice, Choices, CommandInfo, Diagnostic, Duration, Phase, arguments};
 
 use crate::command::{Command, CommandFacts, FaultMark, Statement};
-use crate::commands::intercepts::finish_intercepts;
+use crate::commands::health::recover_from_intercepts;
 use crate::execution::wait;
 use crate::state::Experiment;
 use splitbrain_orchestrator::RunError;
@@ -56,7 +56,7 @@ impl Command for MarkFaults {
                 experiment.cluster.calls.is_in_period = true;
             }
             (FaultMark::End, true) => {
-                finish_intercepts(experiment)?;
+                recover_from_intercepts(experiment)?;
                 experiment.fault_periods.is_open = false;
             }
             (FaultMark::For(_) | FaultMark::Begin, true) => experiment.refuse(&RunWarning::FaultPeriodOpen)?,

@@ -7,6 +7,7 @@ use splitbrain_orchestrator::{CommandKind, RunError};
 use splitbrain_script::{CommandInfo, CommandLine, Diagnostic, Duration, Phase, SingleNode, SourceSpan, arguments};
 
 use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
+use crate::commands::intercepts::finish_intercepts;
 use crate::commands::programs::run_at;
 use crate::execution::wait;
 use crate::inspection::quoted;
@@ -62,6 +63,16 @@ impl Command for AddHealthCheck {
             ..CommandFacts::default()
         }
     }
+}
+
+/// Waits for the end of the faults at calls, and checks that the servers have recovered from them.
+pub fn recover_from_intercepts(experiment: &mut Experiment) -> Result<(), RunError> {
+    finish_intercepts(experiment)?;
+    if !std::mem::take(&mut experiment.intercepts.needs_health_check) || experiment.health_checks.is_empty() {
+        return Ok(());
+    }
+    let outcome = repeat_health_checks(experiment, None)?;
+    experiment.conclude("probe", outcome)
 }
 
 /// Repeats the health checks of the script, until one does not pass. `limit` replaces their own limits.

@@ -154,6 +154,7 @@ impl Command for ProbeService {
             return experiment.conclude("probe", outcome);
         }
         if !experiment.health_checks.is_empty() && self.servers.is_none() {
+            experiment.intercepts.needs_health_check = false;
             let outcome = repeat_health_checks(experiment, self.time)?;
             experiment.conclude("probe", outcome)?;
             if experiment.workloads.running.is_none() && self.each.is_none() {

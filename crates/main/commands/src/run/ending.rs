@@ -6,7 +6,7 @@ use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::wording::NoEffect;
 
 use crate::commands::concurrency::{end_operations, run_block};
-use crate::commands::intercepts::finish_intercepts;
+use crate::commands::health::recover_from_intercepts;
 use crate::commands::workloads::finish_workload;
 use crate::execution::{await_compared_outputs, await_consoles, report_held_exits, wait};
 use crate::final_gaps::{moved_file_gaps, report_final_gaps};
@@ -70,7 +70,7 @@ fn await_unfinished_work(experiment: &mut Experiment) -> Result<(), RunError> {
     await_consoles(experiment)?;
     await_compared_outputs(experiment)?;
     end_operations(experiment)?;
-    finish_intercepts(experiment)?;
+    recover_from_intercepts(experiment)?;
     finish_workload(experiment)?;
     await_restarted_servers(experiment)?;
     report_held_exits(experiment)

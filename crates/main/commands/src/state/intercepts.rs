@@ -28,6 +28,8 @@ pub struct Intercepts {
     steps: BTreeMap<Time, Vec<(usize, FaultStep)>>,
     /// When the programs have had their time to recover from all faults so far.
     pub recovered_at: Time,
+    /// Whether a fault has begun since the health checks were last repeated.
+    pub needs_health_check: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -102,6 +104,7 @@ impl Experiment {
             let text = &command.fault.describe(&caller, &callee, &call.event.name.text, Some(command.duration));
             self.cluster.record(ScriptEvent::ConditionMet { text, display: text })?;
             self.has_triggered_fault = true;
+            self.intercepts.needs_health_check = true;
             self.last_fault = Some(now);
             self.node_commands.may_excuse_load |= self.fault_periods.is_open;
             for (after, step) in command.steps(call) {
