@@ -16,7 +16,7 @@ mod dumps;
 pub(super) mod expectations;
 pub(super) mod expected_results;
 pub(super) mod fault_periods;
-mod health;
+pub(super) mod health;
 pub(super) mod intercepts;
 mod links;
 pub(super) mod load;
