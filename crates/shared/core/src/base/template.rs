@@ -16,7 +16,7 @@ pub fn without_values(text: &str) -> String {
         if word.contains(char::is_numeric) || is_hex && template.ends_with("*-") {
             match after_value {
                 Some(end) if template[end..].chars().all(|character| "-.,'\" ".contains(character)) => {
-                    template.truncate(end)
+                    template.truncate(end);
                 }
                 Some(_) | None => template.push('*'),
             }
