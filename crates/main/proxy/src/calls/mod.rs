@@ -150,7 +150,8 @@ impl Conversation {
         }
         self.position = MAX_POSITION.min(self.position + 1);
         let or_later = if self.position == MAX_POSITION { "+" } else { "" };
-        Some(CallName::new(&format!("request {}{or_later} on port {port}", self.position), CallPurpose::Write))
+        let text = format!("request {}{or_later} on port {port}", self.position);
+        Some(CallName { is_position: true, ..CallName::new(&text, CallPurpose::Write) })
     }
 
     /// Notes data of the callee, and names it if it neither answers a request nor continues a reply.

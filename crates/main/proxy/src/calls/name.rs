@@ -15,6 +15,8 @@ pub struct CallName {
     pub text: Arc<str>,
     /// What the call probably does.
     pub purpose: CallPurpose,
+    /// Whether it gives only the position of the request in its connection, because the protocol is unknown.
+    pub is_position: bool,
 }
 
 /// What a call probably does. A sweep begins with the first of these.
@@ -59,7 +61,7 @@ impl CallName {
             let end = format!("...{}", short_hash(plain.as_bytes()));
             plain.replace_range(MAX_CHARACTERS - end.len().., &end);
         }
-        Self { text: plain.into(), purpose }
+        Self { text: plain.into(), purpose, is_position: false }
     }
 
     /// Names commands that are sent together. A batch has the same name whatever its size.
