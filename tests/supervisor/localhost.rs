@@ -178,7 +178,8 @@ fn a_run_repeats_and_its_record_shows_the_packets_of_a_dead_node() {
     assert!(first.1 == second.1);
     assert!(first.1[0].windows(8).any(|addresses| addresses == [127, 0, 0, 1, 127, 0, 0, 1]));
     let packets = first.0.lines().filter_map(|line| line.split_once('←')).map(|(_, packet)| packet.trim());
-    let packets = packets.map(|packet| packet.split_once(" [").map_or(packet, |(data, _call_name)| data));
+    // The name of a request follows its data, and does not fit into the column.
+    let packets = packets.map(|packet| packet.trim_end_matches(" …"));
     let expected = ["c1 tcp:7001 hello", "s1 tcp:7001 hello", "c1 tcp:7001 bye", "s1 tcp:7001 reset"];
     assert_eq!(packets.take(4).collect::<Vec<_>>(), expected, "{}", first.0);
 }
