@@ -108,6 +108,7 @@ fn microseconds_an_echo(words: &[&str], pause: Duration) -> f64 {
         let config = SupervisorConfig {
             backups: None,
             may_patch: true,
+            stress_interval_us: None,
             debug_link: None,
             stacks: None,
             syscall_log: None,

@@ -68,6 +68,7 @@ fn a_loop_is_ended_by_cpu_time_and_its_line_is_named() {
     let mut supervisor = master_in(Path::new(env!("CARGO_MANIFEST_DIR")));
     let config = SupervisorConfig {
         may_patch: true,
+        stress_interval_us: None,
         debug_link: None,
         backups: None,
         stacks: None,

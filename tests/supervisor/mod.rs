@@ -45,6 +45,7 @@ mod host_independence;
 #[cfg(has_supervisor)]
 mod hosts;
 mod inherited;
+mod interrupts;
 #[cfg(has_supervisor)]
 mod links;
 mod localhost;

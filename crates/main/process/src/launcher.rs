@@ -13,8 +13,8 @@ use std::rc::{Rc, Weak};
 use nix::unistd::Pid;
 use splitbrain_container::{
     BackupConfig, DiskConfig, GuardConfig, Guarded, NO_PATCHING, NetworkConfig, NodeNamespaces, NodeUser, RawPath,
-    SMALL_ALLOCATOR, SUPERVISOR_COMMAND, StackFiles, SupervisorConfig, SyscallLogConfig, encode_config, node_command,
-    receive_descriptors, send_configs, send_descriptors,
+    SMALL_ALLOCATOR, STRESS_INTERVAL, SUPERVISOR_COMMAND, StackFiles, SupervisorConfig, SyscallLogConfig,
+    encode_config, node_command, receive_descriptors, send_configs, send_descriptors,
 };
 use splitbrain_core::base::log_target::PROCESSES;
 use splitbrain_core::base::placeholders::fill_in_with_sums;
@@ -264,6 +264,7 @@ impl Launcher {
             // The supervisor ends a program that computes forever before the master does, because it can say where.
             step_limit_ms: self.context.step_limit.mul_f32(0.8).as_millis().try_into().unwrap_or(u64::MAX),
             may_patch: std::env::var_os(NO_PATCHING).is_none_or(|value| value.is_empty() || value == "0"),
+            stress_interval_us: std::env::var(STRESS_INTERVAL).ok().and_then(|value| value.parse().ok()),
             file_times: RawPath::from(self.context.file_times.path()),
             backups: network.is_some().then(backup_config),
             stacks: if self.context.stacks.is_some() { self.stack_files() } else { None },

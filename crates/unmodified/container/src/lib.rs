@@ -56,5 +56,7 @@ pub use process_tree::{Orphans, follow_parent};
 pub use program_variables::{escape_variable, program_variable, unescape_variables};
 pub use removal::remove_after_master;
 pub use stack_files::{NamedFrame, StackFiles, Suspicion, ThreadStack};
-pub use supervisor_config::{AdapterCommands, BackupConfig, DiskConfig, NO_PATCHING, NetworkConfig, SupervisorConfig};
+pub use supervisor_config::{
+    AdapterCommands, BackupConfig, DiskConfig, NO_PATCHING, NetworkConfig, STRESS_INTERVAL, SupervisorConfig,
+};
 pub use syscall_log::{MAX_SYSCALL_LOG_BYTES, SyscallLogConfig, SyscallLogOptions, SyscallRecord, SyscallRecordKind};

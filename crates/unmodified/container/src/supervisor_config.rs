@@ -20,6 +20,8 @@ use crate::syscall_log::SyscallLogConfig;
 
 /// The variable with which the user turns off [`SupervisorConfig::may_patch`].
 pub const NO_PATCHING: &str = "SPLITBRAIN_NO_PATCHING";
+/// The variable that sets [`SupervisorConfig::stress_interval_us`].
+pub const STRESS_INTERVAL: &str = "SPLITBRAIN_STRESS_INTERVAL_US";
 
 /// The configuration of a supervisor.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -41,6 +43,8 @@ pub struct SupervisorConfig {
     pub loops: Vec<KnownLoop>,
     /// Whether it may change the program's code, to answer syscalls without a stop.
     pub may_patch: bool,
+    /// If set, the running thread is interrupted this often in real time. Tests check that this changes no trace.
+    pub stress_interval_us: Option<u64>,
     /// The file through which the nodes of the run share the times of their files.
     pub file_times: RawPath,
     /// How it saves the host's files in its private directories, if it has such directories.

@@ -3,6 +3,7 @@
 use std::io;
 use std::os::fd::AsFd as _;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use rustix::fs::{FileType, fstat};
 use splitbrain_container::{SupervisorConfig, die_of};
@@ -231,6 +232,7 @@ fn start(config: &SupervisorConfig, argv: &[String], rng_seed: Draw) -> io::Resu
     supervisor.options = config.options.clone();
     supervisor.spin.start(config.loops.clone());
     supervisor.buffering = NodeBuffering::new(config.may_patch);
+    supervisor.watchdog.set_stress_interval(config.stress_interval_us.map(Duration::from_micros));
     supervisor.clock.set_initial_date(date);
     supervisor.clock.advance_to(now.0 * MICROSECOND);
     supervisor.adopt_files(&config.file_times, config.emulated_mounts.as_ref(), config.backups.clone());

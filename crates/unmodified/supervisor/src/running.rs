@@ -7,6 +7,7 @@ use std::io;
 use std::sync::Arc;
 
 use nix::libc;
+use nix::sys::ptrace;
 
 use crate::action::Resume;
 use crate::ids::Tid;
@@ -15,7 +16,7 @@ use crate::spin::inspection::Computation;
 use crate::state::Supervisor;
 use crate::syscall_buffer::BufferedRun;
 use crate::syscalls::transfer::unfinished_transfer;
-use crate::tracing::{Resumption, Sequel, Signal, TraceEvent, Until, WaitStatus};
+use crate::tracing::{Resumption, Sequel, Signal, TraceEvent, Until, WaitStatus, blocked_signals, pending_signals};
 use crate::watchdog::Trigger;
 
 /// A stop for the caller to handle.
@@ -149,7 +150,7 @@ impl Supervisor {
                 self.spin.expect_interrupt(status.tid());
             }
             match status {
-                WaitStatus::Stopped(_, Signal::SIGSTOP) if self.spin.take_interrupt(tid) => {
+                WaitStatus::Stopped(_, Signal::SIGSTOP) if is_sent_to_thread(tid) && self.spin.take_interrupt(tid) => {
                     if !is_rewound {
                         return Ok(TraceEvent::Interrupt);
                     }
@@ -172,6 +173,10 @@ impl Supervisor {
 
     /// Restarts a read or write that the interrupt has cut short. Any other thread may be in a spin loop.
     fn on_interrupt(&mut self, tid: Tid, computation: &mut Computation) -> io::Result<Sequel> {
+        // The interrupt has only overtaken another signal, which must find the syscall as it is.
+        if pending_signals(tid) & !blocked_signals(tid) != 0 {
+            return Ok(Sequel::Resume);
+        }
         let registers = Registers::of(tid)?;
         if let Some(transferred) = unfinished_transfer(self, tid, &registers) {
             if let Resume::WithRegisters(rewound) = self.restart_at_once(tid, registers, transferred) {
@@ -181,4 +186,9 @@ impl Supervisor {
         }
         self.inspect_computation(tid, &registers, computation)
     }
+}
+
+/// Tells an interrupt from the `SIGSTOP` of a timer, at which the thread may have stopped just before it was sent.
+fn is_sent_to_thread(tid: Tid) -> bool {
+    ptrace::getsiginfo(tid.as_pid()).is_ok_and(|info| info.si_code == libc::SI_TKILL)
 }

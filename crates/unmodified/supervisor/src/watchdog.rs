@@ -71,6 +71,7 @@ struct Watched {
     is_over_limit: bool,
     is_paused: bool,
     long_run: Option<LongRun>,
+    stress_interval: Option<Duration>,
 }
 
 /// What the watchdog's thread knows about a tracee that runs without a stop.
@@ -90,6 +91,36 @@ impl Watchdog {
     pub fn start(self: &Arc<Self>, limit_ms: u64) {
         let shared = Arc::clone(self);
         thread::spawn(move || shared.monitor(Duration::from_millis(limit_ms)));
+        if let Some(interval) = self.lock().stress_interval {
+            self.start_stress(interval);
+        }
+    }
+
+    /// Must be called before [`Self::start`].
+    pub fn set_stress_interval(&self, interval: Option<Duration>) {
+        self.lock().stress_interval = interval;
+    }
+
+    pub fn is_stressing(&self) -> bool {
+        self.lock().stress_interval.is_some()
+    }
+
+    /// Starts a thread that interrupts without a reason, at points where only a slow or busy host would.
+    fn start_stress(self: &Arc<Self>, interval: Duration) {
+        let shared = Arc::clone(self);
+        thread::spawn(move || {
+            loop {
+                thread::sleep(interval);
+                let mut watched = shared.lock();
+                if let Some((pid, tid)) = watched.running
+                    && !watched.is_paused
+                    && watched.trigger.take().is_some()
+                {
+                    log::debug!(target: SCHEDULER, "host tid {tid} is interrupted, as a stress test");
+                    watched.has_interrupted = ptrace::stop_thread(pid, tid.as_pid()).is_ok();
+                }
+            }
+        });
     }
 
     pub fn on_resume(&self, pid: Pid, tid: Tid) {

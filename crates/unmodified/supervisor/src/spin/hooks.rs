@@ -1,6 +1,7 @@
 //! Lends the supervisor's fields to the rest of `spin/`, and applies its decisions.
 
 use std::io;
+use std::time::Duration;
 
 use nix::libc;
 
@@ -38,6 +39,9 @@ impl Supervisor {
         computation: &mut Computation,
     ) -> io::Result<Sequel> {
         let pid = self.tasks[tid].pid;
+        if self.watchdog.is_stressing() {
+            self.tasks[pid].spin.next_probe = Duration::ZERO;
+        }
         let (inspection, verdict) = computation.inspect(self, tid, registers);
         let sequel = self.apply_loop_verdict(tid, verdict)?;
         if matches!(sequel, Sequel::Resume) && inspection.must_preempt(self, pid, tid)? {

@@ -110,8 +110,8 @@ impl Supervisor {
         if matches!(event, TraceEvent::Stop(WaitStatus::Stopped(_, Signal::SIGTRAP))) {
             return Ok(Sequel::Resume);
         }
-        // Another event, such as a signal, came before the instruction. So the thread hits the breakpoint again.
-        if self.tasks.thread(tid).is_some() {
+        // Another event, such as a signal, may have come before the instruction. The thread then hits the breakpoint again.
+        if self.tasks.thread(tid).is_some() && Registers::of(tid).is_ok_and(|now| now.pc() == address) {
             self.tasks[tid].stalls.mark_counted(address);
         }
         Ok(Sequel::Handle(event))
