@@ -18,8 +18,9 @@ use crate::support::process_state::restore_signals_for_children;
 use crate::support::python::{common_variables, search_path};
 use crate::support::waiting::holds_within;
 
-/// The longest that any run under test may take: one that takes longer hangs.
-const BOUND: Duration = Duration::from_secs(300);
+/// The longest that any run under test may take: one that takes longer hangs. `.ci/arm64` sets the variable.
+const BOUND: Duration =
+    Duration::from_secs(if option_env!("SPLITBRAIN_TESTS_EMULATED").is_some() { 1_800 } else { 300 });
 
 /// A run under way.
 pub struct Run {
