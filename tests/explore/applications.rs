@@ -41,10 +41,11 @@ fn a_finding_names_its_call_and_its_script_passes_after_the_fix() {
         ("no-retry", "lose-request", "fails if the request `POST /charges/*` from api to ledger is lost"),
         ("no-timeout", "hang", "(TCP to ledger1:8000) since"),
         ("replies-early", "kill-callee", "fails if api is killed right after it has replied to `POST /orders/*`"),
+        ("impatient", "slow-request", "fails if the request `POST /charges/*` from api to ledger arrives 1s late"),
         ("gives-up", "outage", "fails if ledger is down for 3600s"),
         ("trusts-lookup", "lose-request", "is lost, and the request `GET /charges/*` from api to ledger is lost"),
     ];
-    for (bug, fault, words) in cases.into_iter().step_by(one_of(6)) {
+    for (bug, fault, words) in cases.into_iter().step_by(one_of(7)) {
         let project = shop(SHOP);
         let report = master(&project, &format!("{EXPLORE} --set bug={bug} --calls {fault}"), 1);
         assert_says(&report, words);
@@ -97,6 +98,40 @@ fn a_sweep_without_a_period_calls_or_checks_does_not_pass() {
     for (script, code, words) in cases {
         assert_says(&master(&shop(&script), &format!("{EXPLORE} --calls kill-caller"), code), words);
     }
+}
+
+#[needs(cc, ptrace)]
+#[test]
+fn a_sweep_warns_of_calls_that_it_has_not_tested() {
+    let background = SHOP.replace("1 2", "1").replace("1, 2", "1").replace("end\n", "end\nwait 1s\n");
+    for (script, options, words) in [
+        (SHOP, "--calls kill-caller", "1 call of the fault period had no schedule"),
+        (
+            &background,
+            "--calls lose-request --set bug=replies-early",
+            "`api -> ledger: POST /charges/*` comes only after",
+        ),
+    ] {
+        let report = master(&shop(script), &format!("{EXPLORE} {options} --deny-warnings"), 1);
+        assert_says(&report, words);
+        assert_says(&report, "found: 0");
+    }
+}
+
+#[test]
+fn a_failure_is_accepted_only_once() {
+    let arguments = format!("{EXPLORE} --accept 1a2b3c4d=one --accept 1A2B3C4D=other");
+    assert_says(&master(&Project::with_script(SHOP), &arguments, 2), "1a2b3c4d twice");
+}
+
+#[needs(cc, ptrace)]
+#[test]
+fn a_failure_after_the_last_line_names_an_earlier_one() {
+    let (setup, _) = SHOP.split_once("nemesis begin").unwrap();
+    let hang = format!("{setup}intercept api ledger \"POST ...\" hang\n! exec c1 \"./shop order 1\" within 1s\n");
+    assert_says(&master(&shop(&hang), "s.txt --set bug=no-timeout", 1), "failed: s.txt:6");
+    let crash_loop = "run \"sh -c 'sleep 1; exit 1'\" network=ip restart=always\ncluster servers=1\nwait 2s\n";
+    assert_says(&master(&Project::with_script(crash_loop), "s.txt", 1), "failed: s.txt:3");
 }
 
 #[needs(cc, ptrace)]

@@ -75,7 +75,9 @@ static void charge(int id) {
 
 static void api(int fd, int is_post, int id) {
     if (has("replies-early")) respond(fd, OK), usleep(100000);
+    time_t start = time(NULL);
     if (is_post) charge(id);
+    if (has("impatient") && time(NULL) > start) charge(id + 100);
     if (!has("replies-early")) respond(fd, OK);
 }
 

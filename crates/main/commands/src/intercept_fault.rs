@@ -34,11 +34,12 @@ pub enum VictimFault {
 
 #[allow(missing_docs, reason = "each has a summary")]
 impl InterceptFault {
-    pub const ALL: [&Self; 13] = [
+    pub const ALL: [&Self; 14] = [
         &Self::LOSE_REPLY,
         &Self::LOSE_REQUEST,
         &Self::KILL_CALLER,
         &Self::PAUSE_CALLER,
+        &Self::SLOW_REQUEST,
         &Self::DELAY_REQUEST,
         &Self::HANG,
         &Self::DELAY_REPLY,
@@ -88,6 +89,14 @@ impl InterceptFault {
         packet: PacketAction::Pass,
         process: Some((CallParty::Caller, VictimFault::Pause)),
         duration: LONG,
+    };
+
+    /// After a long delay the caller retries, which often repairs what a race has broken.
+    pub const SLOW_REQUEST: Self = Self {
+        word: "slow-request",
+        summary: "Like delay-request, but TIME is 1s by default, which is within most timeouts.",
+        duration: SHORT,
+        ..Self::DELAY_REQUEST
     };
 
     pub const DELAY_REQUEST: Self = Self {

@@ -47,7 +47,7 @@ pub use node_commands::{
 };
 pub use operations::{NamedOperation, OperationCommand, OperationTicket, PendingOperations};
 pub use read_back::{PlannedRead, ReadBack};
-pub use reports::{BufferedOutput, CommandOutput, ExpectedFailure, ProgramFailure, ScriptFinding};
+pub use reports::{BufferedOutput, CommandName, CommandOutput, ExpectedFailure, ProgramFailure, ScriptFinding};
 pub use restarts::PolicyRestarts;
 pub use role_choices::{ChoicePurpose, Contradiction, RoleChoice, RoleChoices, ServerCondition, is_random};
 pub use service::{EachServes, MissingService, ServiceGoal};
@@ -136,6 +136,8 @@ pub struct HealthCheck {
     pub node: NodeName,
     pub words: Vec<String>,
     pub limit: Span,
+    /// The line that has added it.
+    pub origin: Option<CommandName>,
 }
 
 /// Whether roles have waited for the first election.

@@ -4,6 +4,7 @@
 mod merge;
 pub mod scope;
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use splitbrain_commands::{Script, check, parse_checked};
@@ -35,6 +36,10 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, ToolError> {
     check_out(&arguments.out)?;
     if arguments.calls.is_some() && arguments.seeds.first == 0 {
         return Err(ToolError::usage("the schedules of --calls are numbered from 1, so --seeds cannot begin with 0"));
+    }
+    let mut accepted_ids = BTreeSet::new();
+    if let Some(repeated) = arguments.accept.iter().find(|failure| !accepted_ids.insert(&failure.id)) {
+        return Err(ToolError::usage(format!("--accept names {} twice; give each failure one reason", repeated.id)));
     }
     let has_program = arguments.run.is_some() || arguments.script.is_some();
     let orphans = if has_program { Some(Orphans::adopt()?) } else { None };

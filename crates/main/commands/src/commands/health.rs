@@ -45,7 +45,8 @@ impl Command for AddHealthCheck {
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let nodes = resolve_targets(experiment, statement, std::slice::from_ref(&self.node), |_, _| true)?;
         let Some(&node) = nodes.first() else { return Ok(()) };
-        let check = HealthCheck { node, words: self.command.clone(), limit: self.time.unwrap_or(DEFAULT_LIMIT) };
+        let limit = self.time.unwrap_or(DEFAULT_LIMIT);
+        let check = HealthCheck { node, words: self.command.clone(), limit, origin: experiment.current().cloned() };
         experiment.health_checks.push(check.clone());
         let outcome = await_health(experiment, &check)?;
         experiment.conclude("healthcheck", outcome)
@@ -71,8 +72,18 @@ pub fn recover_from_intercepts(experiment: &mut Experiment) -> Result<(), RunErr
     if !std::mem::take(&mut experiment.intercepts.needs_health_check) || experiment.health_checks.is_empty() {
         return Ok(());
     }
-    let outcome = repeat_health_checks(experiment, None)?;
-    experiment.conclude("probe", outcome)
+    if experiment.current().is_some() {
+        let outcome = repeat_health_checks(experiment, None)?;
+        return experiment.conclude("probe", outcome);
+    }
+    // The end of the script has no line that a failure could name.
+    for check in experiment.health_checks.clone() {
+        experiment.on_behalf_of(check.origin.clone(), |experiment| {
+            let outcome = await_health(experiment, &check)?;
+            experiment.conclude("probe", outcome)
+        })?;
+    }
+    Ok(())
 }
 
 /// Repeats the health checks of the script, until one does not pass. `limit` replaces their own limits.

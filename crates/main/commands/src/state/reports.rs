@@ -427,14 +427,15 @@ impl Experiment {
     }
 
     fn take_details(&mut self, check: &str, kind: &FailureKind) -> FailureDetails {
-        self.reports.details.take().filter(|_| *kind == FailureKind::Command).unwrap_or_else(|| {
-            let mut details = FailureDetails::default();
-            // A search may change the text of other lines while it shrinks.
-            if let ("expect" | "must" | "!", Some((_, line))) = (check, self.current()) {
-                details.identity.line.clone_from(line);
-            }
-            details
-        })
+        if let (Some(details), FailureKind::Command) = (self.reports.details.take(), kind) {
+            return details;
+        }
+        let mut details = FailureDetails::default();
+        // A search may change the text of other lines while it shrinks.
+        if let ("expect" | "must" | "!", Some((_, line))) = (check, self.current()) {
+            details.identity.line.clone_from(line);
+        }
+        details
     }
 
     /// Reports a failure if the blockchain of a server is broken.

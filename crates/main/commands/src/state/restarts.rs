@@ -10,7 +10,7 @@ use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::wording::CommandFailure;
 use splitbrain_orchestrator::{ProgramEnd, RestartPolicy, RunError};
 
-use crate::state::Experiment;
+use crate::state::{CommandName, Experiment};
 
 const MIN_DELAY: Span = Span::seconds(1);
 /// The delay doubles up to about four minutes.
@@ -34,6 +34,8 @@ struct ExitHistory {
     /// The exits in a row that no fault explains.
     unexplained: u32,
     pending: Option<PendingRestart>,
+    /// The last line during which it has exited. Its crash loop may show only after the end of the script.
+    command: Option<CommandName>,
 }
 
 #[derive(Clone, Copy)]
@@ -80,7 +82,11 @@ impl Experiment {
     /// Schedules the restart of a server that has exited, or reports its crash loop.
     pub fn schedule_restart(&mut self, server: NodeName, end: &ProgramEnd, is_faulty: bool) -> Result<(), RunError> {
         let now = self.cluster.now();
+        let command = self.current().cloned();
         let history = self.restarts.0.entry(server).or_default();
+        if command.is_some() {
+            history.command = command;
+        }
         // A worker may exit on purpose after some jobs.
         let stable_time = if end.code == Some(0) { MIN_DELAY } else { STABLE_TIME };
         let is_explained = is_faulty || self.last_fault.is_some_and(|fault| fault >= history.restarted_at);
@@ -95,8 +101,9 @@ impl Experiment {
         if history.unexplained >= CRASH_LOOP_EXITS {
             let log = self.cluster.log_since_start(server);
             let failure = CommandFailure::CrashLoop(server, CRASH_LOOP_EXITS, end.how.clone(), log);
+            let command = history.command.clone();
             // A `!` before the current command is not meant for this.
-            return self.on_behalf_of(self.current().cloned(), |experiment| experiment.report_finding(&failure));
+            return self.on_behalf_of(command, |experiment| experiment.report_finding(&failure));
         }
         history.pending = Some(PendingRestart { incarnation: self.cluster.incarnation(server), earliest, latest });
         if history.unexplained == 1 && end.code != Some(0) {

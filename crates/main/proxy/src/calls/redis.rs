@@ -30,7 +30,7 @@ fn name_of(words: &[&[u8]]) -> Option<CallName> {
     let key = match (&*text, arguments) {
         ("EVAL" | "EVALSHA" | "EVAL_RO" | "EVALSHA_RO", [script, key_count, rest @ ..]) => {
             text += &format!(" {}", short_hash(script));
-            rest.first().filter(|_| *key_count != b"0")
+            if *key_count == b"0" { None } else { rest.first() }
         }
         ("XREAD" | "XREADGROUP", _) => {
             arguments.iter().skip_while(|word| !word.eq_ignore_ascii_case(b"STREAMS")).nth(1)

@@ -45,6 +45,11 @@ impl CallTally {
         self.results.is_empty()
     }
 
+    /// Returns how many calls of the fault period have no result.
+    pub fn untested_count(&self) -> u64 {
+        self.results.values().filter(|results| results.is_empty()).count() as u64
+    }
+
     pub fn add(&mut self, other: &Self) {
         self.recovery.extend(other.recovery.iter().cloned());
         self.after_period.extend(other.after_period.iter().cloned());

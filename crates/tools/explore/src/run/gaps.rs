@@ -41,7 +41,7 @@ pub struct SearchGap {
     /// The user's command, whose line number differs between schedules.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub command: Option<String>,
-    /// How many schedules have the gap.
+    /// How many schedules have the gap. It is 0 for a gap of the search as a whole.
     pub schedules: u64,
     /// Their first seeds.
     pub seeds: BTreeSet<u64>,
@@ -93,6 +93,9 @@ impl From<Gap> for SearchGap {
 /// Writes a line such as `undecided: 2 schedules (seeds 3, 7): …`.
 impl Display for SearchGap {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        if self.schedules == 0 {
+            return write!(f, "{}: {}", self.gap.label(), self.gap);
+        }
         let seeds: Vec<_> = self.seeds.iter().take(MAX_NAMED_SEEDS).map(u64::to_string).collect();
         let noun = if self.schedules == 1 { "seed" } else { "seeds" };
         let more = if self.schedules > seeds.len() as u64 { ", …" } else { "" };

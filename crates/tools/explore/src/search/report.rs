@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 use splitbrain_commands::{Script, Statement};
 use splitbrain_core::base::{Shard, Verdict, counted};
-use splitbrain_core::gap::{GapKind, WarningPolicy, verdict_with};
+use splitbrain_core::gap::{Gap, GapKind, WarningPolicy, verdict_with};
 use splitbrain_core::wire::Digest;
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -252,6 +252,16 @@ impl SearchReport {
         if !self.found.is_empty() {
             // There is no pass to qualify, but these may explain a finding.
             gaps.retain(|it| matches!(it.gap.kind, GapKind::HostFallback | GapKind::InheritedFiles));
+        }
+        // Other shards may have tested them.
+        let untested = if self.shard.is_some() { 0 } else { tally.calls.untested_count() };
+        if untested > 0 && self.found.is_empty() {
+            let message = format!(
+                "{} of the fault period had no schedule of {} own; see `not tested` in the list of calls",
+                counted(untested, "call"),
+                if untested == 1 { "its" } else { "their" }
+            );
+            gaps.push(SearchGap { schedules: 0, ..Gap::warning(GapKind::NoEvidence, message).into() });
         }
         let verdict = verdict_with(Verdict::Passed, gaps.iter().map(|it| &it.gap), WarningPolicy::Allow);
         let undecided = match self.schedules {

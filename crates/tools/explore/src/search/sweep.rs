@@ -78,6 +78,13 @@ impl<'s> CallSweep<'s> {
         } else if self.count() == 0 {
             gaps.push(Gap::new(GapKind::NoEvidence, Impact::Undecided, NO_CALLS));
         }
+        if let Some(call) = self.parties.first_late_write(&calls.log) {
+            let message = format!(
+                "`{call}` comes only after the fault period, so it gets no fault; if it is background work, add a `wait` \
+                 before `nemesis end`"
+            );
+            gaps.push(Gap::warning(GapKind::NoEffect, message));
+        }
         if calls.has_datagrams {
             gaps.push(Gap::warning(GapKind::NoEffect, DATAGRAMS));
         }

@@ -25,6 +25,8 @@ pub struct CallGroup {
     pub purpose: CallPurpose,
     /// How many faults the run had had before the first one that a fault would hit.
     pub earlier_faults: usize,
+    /// Whether its caller goes on to write to another service. No transaction covers both calls.
+    pub is_handover: bool,
     /// The faults that its caller and its callee may get.
     permitted: Vec<&'static InterceptFault>,
     requests: u64,
@@ -39,6 +41,8 @@ pub enum Occurrence {
     First,
     /// No later request repairs the damage.
     Last,
+    /// Each fault of a schedule hits another operation of the load, if there are enough.
+    Spread,
 }
 
 impl Parties {
@@ -88,8 +92,40 @@ impl Parties {
                 *last_request = group.requests;
             }
         }
+        for key in self.handovers(log) {
+            groups[indexes[&key]].is_handover = true;
+        }
         groups.sort_by_key(|group| group.purpose);
         groups
+    }
+
+    /// Returns the calls of the period whose replies are followed by a write of their caller to another service.
+    fn handovers(&self, log: &[SeenCall]) -> BTreeSet<CallKey> {
+        let mut handovers = BTreeSet::new();
+        let mut last_answered = BTreeMap::new();
+        for call in log.iter().filter(|call| call.is_in_period && call.event.name.purpose != CallPurpose::Session) {
+            let Some(key) = self.key_of(call) else { continue };
+            if call.event.reply == Some(ReplyKind::Data) {
+                last_answered.insert(call.caller, key);
+            } else if call.event.reply.is_none()
+                && let Some(previous) = last_answered.remove(&call.caller)
+                && previous.callee != key.callee
+                && call.event.name.purpose == CallPurpose::Write
+            {
+                handovers.insert(previous);
+            }
+        }
+        handovers
+    }
+
+    /// Returns a write that a server makes only after the fault period. Those of health checks also come before it.
+    pub fn first_late_write(&self, log: &[SeenCall]) -> Option<CallKey> {
+        let period_end = log.iter().rposition(|call| call.is_in_period)?;
+        let (earlier, later) = log.split_at(period_end + 1);
+        let known: BTreeSet<_> = earlier.iter().filter_map(|call| self.key_of(call)).collect();
+        let writes =
+            later.iter().filter(|call| call.caller.is_server() && call.event.name.purpose == CallPurpose::Write);
+        writes.filter_map(|call| self.key_of(call)).find(|key| !known.contains(key))
     }
 
     fn new_group(&self, key: CallKey, first: &SeenCall) -> CallGroup {
@@ -101,6 +137,7 @@ impl Parties {
             key,
             purpose: first.event.name.purpose,
             earlier_faults: first.earlier_faults,
+            is_handover: false,
             permitted: InterceptFault::ALL.into_iter().filter(is_permitted).collect(),
             requests: 0,
             replies: BTreeMap::new(),
@@ -116,22 +153,81 @@ impl CallGroup {
     }
 
     /// Returns the line for a fault, unless it cannot happen here. It avoids polls that have found nothing.
-    pub fn intercept(&self, fault: &'static InterceptFault, occurrence: Occurrence) -> Option<InterceptAction> {
+    /// `index` is its position in the schedule.
+    pub fn intercept(
+        &self,
+        fault: &'static InterceptFault,
+        occurrence: Occurrence,
+        index: usize,
+    ) -> Option<InterceptAction> {
         if !self.permitted.contains(&fault) {
             return None;
         }
         let best = self.replies.first_key_value();
-        let (first, last, reply) = if fault.sender == CallParty::Callee {
+        let mut numbers = Vec::new();
+        let mut reply = None;
+        if fault.sender == CallParty::Callee {
             let (kind, replies) = best?;
-            (1, replies.len() as u64, (self.replies.len() > 1).then_some(*kind))
+            numbers.extend(1..=replies.len() as u64);
+            reply = (self.replies.len() > 1).then_some(*kind);
         } else {
-            let answered = best.iter().flat_map(|(_, requests)| requests.iter().copied()).filter(|number| *number > 0);
-            (answered.clone().min().unwrap_or(1), answered.max().unwrap_or(self.requests), None)
-        };
+            numbers.extend(best.iter().flat_map(|(_, requests)| *requests).filter(|number| **number > 0));
+            numbers.sort_unstable();
+            if numbers.is_empty() {
+                numbers.extend(1..=self.requests);
+            }
+        }
         let nth = match occurrence {
-            Occurrence::First => first,
-            Occurrence::Last => last,
+            Occurrence::First => *numbers.first()?,
+            Occurrence::Last => *numbers.last()?,
+            Occurrence::Spread => numbers[index.checked_rem(numbers.len())?],
         };
-        (last > 0).then(|| InterceptAction { call: self.key.clone(), fault, nth, reply })
+        Some(InterceptAction { call: self.key.clone(), fault, nth, reply })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use splitbrain_proxy::{CallEvent, CallName};
+
+    use super::*;
+
+    /// Returns the groups of calls that s1 makes in turn, each given by its callee, name, purpose and reply.
+    fn groups_of(calls: &[(u32, &str, CallPurpose, ReplyKind)]) -> Vec<CallGroup> {
+        let mut log = Vec::new();
+        for &(callee, text, purpose, kind) in calls {
+            log.extend([None, Some(kind)].map(|reply| SeenCall {
+                caller: NodeName::server(1),
+                callee: NodeName::server(callee),
+                event: CallEvent { name: CallName { text: text.into(), purpose, is_position: false }, reply },
+                is_in_period: true,
+                earlier_faults: 0,
+            }));
+        }
+        let labels = (1..=3).map(NodeName::server).map(|node| (node, node.to_string())).collect();
+        Parties { labels, dependencies: BTreeSet::new() }.groups(&log)
+    }
+
+    #[test]
+    fn a_handover_has_data_and_precedes_a_write_to_another_service() {
+        use CallPurpose::{Read, Session, Write};
+        let groups = groups_of(&[
+            (2, "pop", Write, ReplyKind::Data),
+            (3, "begin", Session, ReplyKind::Data),
+            (3, "insert", Write, ReplyKind::Data),
+            (3, "commit", Write, ReplyKind::Data),
+            (2, "poll", Read, ReplyKind::Empty),
+            (3, "delete", Write, ReplyKind::Data),
+        ]);
+        let handovers = groups.iter().filter(|group| group.is_handover).map(|group| &*group.key.name);
+        assert_eq!(Vec::from_iter(handovers), ["pop"]);
+    }
+
+    #[test]
+    fn spread_faults_take_turns_among_the_requests_with_data() {
+        let replies = [ReplyKind::Empty, ReplyKind::Data, ReplyKind::Empty, ReplyKind::Data];
+        let groups = groups_of(&replies.map(|reply| (2, "pop", CallPurpose::Write, reply)));
+        let nth = |index| groups[0].intercept(&InterceptFault::SLOW_REQUEST, Occurrence::Spread, index).unwrap().nth;
+        assert_eq!([0, 1, 2].map(nth), [2, 4, 2]);
     }
 }

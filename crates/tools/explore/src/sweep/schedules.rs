@@ -21,6 +21,11 @@ const BRIEF: [&InterceptFault; 4] = [
     &InterceptFault::KILL_CALLER,
     &InterceptFault::KILL_CALLEE,
 ];
+/// At a handover, these leave an operation half done, or let others overtake it.
+const INTERRUPTIONS: [&InterceptFault; 2] = [&InterceptFault::PAUSE_CALLER, &InterceptFault::KILL_CALLER];
+/// Most of what these find in the screening, `hang`, `restart-callee-twice` and the handovers have found already.
+const SCREENED_LAST: [&InterceptFault; 3] =
+    [&InterceptFault::PAUSE_CALLER, &InterceptFault::DELAY_REPLY, &InterceptFault::RESTART_CALLEE];
 
 /// The faults of one run.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -46,7 +51,7 @@ pub struct SweepStage<'s> {
 }
 
 impl SweepStage<'_> {
-    /// Returns the schedules with many faults of one kind, and those that stop each callee.
+    /// Returns the schedules with many faults of one kind, those that stop each callee, and those at handovers.
     pub fn screening(&self) -> Vec<SweepSchedule> {
         let mut rounds = Vec::new();
         for &fault in self.faults {
@@ -55,7 +60,29 @@ impl SweepStage<'_> {
         }
         // Each fault gets its first schedule before any gets a second one.
         rounds.sort_by_key(|(round, _)| *round);
-        rounds.into_iter().map(|(_, schedule)| schedule).collect()
+        let (last, rounds): (Vec<_>, Vec<_>) =
+            rounds.into_iter().partition(|(_, schedule)| SCREENED_LAST.contains(&schedule.faults[0].fault));
+        let (first, later) = rounds.split_at(rounds.partition_point(|(round, _)| *round == 0));
+        let without_round = |(_, schedule): &(usize, SweepSchedule)| schedule.clone();
+        let [pauses, kills] = INTERRUPTIONS.map(|fault| self.at_handovers(fault));
+
+        let mut schedules: Vec<_> = first.iter().map(without_round).collect();
+        schedules.extend(pauses);
+        schedules.extend(later.iter().map(without_round));
+        schedules.extend(kills);
+        schedules.extend(last.iter().map(without_round));
+        let mut known = BTreeSet::new();
+        schedules.retain(|schedule| known.insert(schedule.lines()));
+        schedules
+    }
+
+    /// Returns one schedule for each handover. A second fault would also stop the replica that could take over.
+    fn at_handovers(&self, fault: &'static InterceptFault) -> Vec<SweepSchedule> {
+        if !self.faults.contains(&fault) || !self.causes.is_empty() {
+            return Vec::new();
+        }
+        let handovers = self.groups.iter().filter(|group| group.is_handover);
+        handovers.filter_map(|group| self.schedule(&[group], fault, Occurrence::First)).collect()
     }
 
     /// Returns all other schedules. A call of a recovery gets every fault after the first causes that lead to it. After
@@ -81,10 +108,12 @@ impl SweepStage<'_> {
 
     fn combined(&self, fault: &'static InterceptFault) -> Vec<SweepSchedule> {
         let applies = |group: &&CallGroup| {
-            group.purpose != CallPurpose::Session && group.intercept(fault, Occurrence::First).is_some()
+            group.purpose != CallPurpose::Session && group.intercept(fault, Occurrence::First, 0).is_some()
         };
         let groups: Vec<_> = self.groups.iter().filter(applies).collect();
-        groups.chunks(MAX_COMBINED).filter_map(|groups| self.schedule(groups, fault, Occurrence::First)).collect()
+        // Several short delays of one operation would add up to a timeout.
+        let occurrence = if *fault == InterceptFault::SLOW_REQUEST { Occurrence::Spread } else { Occurrence::First };
+        groups.chunks(MAX_COMBINED).filter_map(|groups| self.schedule(groups, fault, occurrence)).collect()
     }
 
     fn once_per_callee(&self, fault: &'static InterceptFault) -> Vec<SweepSchedule> {
@@ -122,7 +151,8 @@ impl SweepStage<'_> {
         fault: &'static InterceptFault,
         occurrence: Occurrence,
     ) -> Option<SweepSchedule> {
-        let faults: Vec<_> = groups.iter().filter_map(|group| group.intercept(fault, occurrence)).collect();
+        let faults: Vec<_> =
+            groups.iter().enumerate().filter_map(|(index, group)| group.intercept(fault, occurrence, index)).collect();
         let needed = groups.iter().map(|group| group.earlier_faults).max()?;
         (!faults.is_empty()).then(|| SweepSchedule { causes: self.causes[..needed].to_vec(), faults })
     }
