@@ -97,6 +97,10 @@ impl Supervisor {
 
     /// Handles a seccomp stop that does not count. Returns `None` for any other.
     fn on_hidden_syscall(&mut self, tid: Tid, syscall: &Registers) -> io::Result<Option<Sequel>> {
+        // Whether the launcher's allocator reads the clock, and needs a syscall for it, depends on the host.
+        if syscall.number() == libc::SYS_clock_gettime && !self.tasks.process_of(tid).has_execed() {
+            return Ok(Some(Sequel::Resume));
+        }
         if let Some(repeated) = self.sampled_read(tid, syscall) {
             return self.on_sampled_read(tid, repeated).map(Some);
         }
