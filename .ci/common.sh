@@ -109,7 +109,7 @@ install_test_programs() {
     redis-server:redis-server redis-cli:redis-tools etcd:etcd-server etcdctl:etcd-client
     groff:groff-base openssl:openssl /bin/ps:procps setpriv:util-linux taskset:util-linux strace:strace gdb:gdb
     serf:serf dqlite-demo:go-dqlite curl:curl redis-sentinel:redis-sentinel /usr/sbin/slapd:slapd ldapadd:ldap-utils
-    /usr/sbin/nats-server:nats-server pg_ctlcluster:postgresql /usr/bin/pytest:python3-pytest
+    /usr/sbin/nats-server:nats-server pg_ctlcluster:postgresql /usr/bin/pytest:python3-pytest patchelf:patchelf
   )
   missing=()
   for pair in "${programs[@]}"; do

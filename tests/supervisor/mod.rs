@@ -46,6 +46,7 @@ mod host_independence;
 mod hosts;
 mod inherited;
 mod interrupts;
+mod launcher_clock;
 #[cfg(has_supervisor)]
 mod links;
 mod localhost;
