@@ -22,10 +22,21 @@ const BRIEF: [&InterceptFault; 4] = [
     &InterceptFault::KILL_CALLEE,
 ];
 /// At a handover, these leave an operation half done, or let others overtake it.
-const INTERRUPTIONS: [&InterceptFault; 2] = [&InterceptFault::PAUSE_CALLER, &InterceptFault::KILL_CALLER];
+const INTERRUPTIONS: [(Rank, &InterceptFault); 2] =
+    [(Rank::HandoverPauses, &InterceptFault::PAUSE_CALLER), (Rank::HandoverKills, &InterceptFault::KILL_CALLER)];
 /// Most of what these find in the screening, `hang`, `restart-callee-twice` and the handovers have found already.
 const SCREENED_LAST: [&InterceptFault; 3] =
     [&InterceptFault::PAUSE_CALLER, &InterceptFault::DELAY_REPLY, &InterceptFault::RESTART_CALLEE];
+
+/// The order of the screening. A round has one schedule of each fault.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    FirstRound,
+    HandoverPauses,
+    LaterRounds { round: usize },
+    HandoverKills,
+    LastFaults { round: usize },
+}
 
 /// The faults of one run.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -53,24 +64,23 @@ pub struct SweepStage<'s> {
 impl SweepStage<'_> {
     /// Returns the schedules with many faults of one kind, those that stop each callee, and those at handovers.
     pub fn screening(&self) -> Vec<SweepSchedule> {
-        let mut rounds = Vec::new();
+        let mut ranked = Vec::new();
         for &fault in self.faults {
             let schedules = if STOPS.contains(&fault) { self.once_per_callee(fault) } else { self.combined(fault) };
-            rounds.extend(schedules.into_iter().enumerate());
+            for (round, schedule) in schedules.into_iter().enumerate() {
+                let rank = match round {
+                    _ if SCREENED_LAST.contains(&fault) => Rank::LastFaults { round },
+                    0 => Rank::FirstRound,
+                    _ => Rank::LaterRounds { round },
+                };
+                ranked.push((rank, schedule));
+            }
         }
-        // Each fault gets its first schedule before any gets a second one.
-        rounds.sort_by_key(|(round, _)| *round);
-        let (last, rounds): (Vec<_>, Vec<_>) =
-            rounds.into_iter().partition(|(_, schedule)| SCREENED_LAST.contains(&schedule.faults[0].fault));
-        let (first, later) = rounds.split_at(rounds.partition_point(|(round, _)| *round == 0));
-        let without_round = |(_, schedule): &(usize, SweepSchedule)| schedule.clone();
-        let [pauses, kills] = INTERRUPTIONS.map(|fault| self.at_handovers(fault));
-
-        let mut schedules: Vec<_> = first.iter().map(without_round).collect();
-        schedules.extend(pauses);
-        schedules.extend(later.iter().map(without_round));
-        schedules.extend(kills);
-        schedules.extend(last.iter().map(without_round));
+        for (rank, fault) in INTERRUPTIONS {
+            ranked.extend(self.at_handovers(fault).into_iter().map(|schedule| (rank, schedule)));
+        }
+        ranked.sort_by_key(|(rank, _)| *rank);
+        let mut schedules: Vec<_> = ranked.into_iter().map(|(_, schedule)| schedule).collect();
         let mut known = BTreeSet::new();
         schedules.retain(|schedule| known.insert(schedule.lines()));
         schedules
