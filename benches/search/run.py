@@ -19,6 +19,7 @@ from suites import NO_BUG, Applications, Stores, Suite, Variant
 
 POLL_SECONDS = 0.2
 EXIT_SECONDS = 3
+UNDECIDED = 5
 
 
 @dataclass
@@ -117,7 +118,9 @@ def prove(suite: Suite, variant: Variant, work: Path, options: argparse.Namespac
         os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOWAIT)
         cpu_seconds += sum(process_tree(process.pid).values())
         codes.append(process.wait())
-    outcome = "proved" if codes == [1, 0, 0] else "error"
+    # A fault may aim at a call that only the bug makes. The correct program is then undecided.
+    lacks_call = "no such call" in (work / f"{variant.name}.correct.stdout").read_text()
+    outcome = "proved" if codes == [1, UNDECIDED if lacks_call else 0, 0] else "error"
     headline = f"exit code {codes[0]} with the bug, {codes[1]} without it, {codes[2]} without the faults"
     return Row(outcome, "-", cpu_seconds, headline)
 

@@ -32,5 +32,11 @@ fn the_sweep_finds_the_lost_order_and_the_fix_passes() {
     }
 
     let fixed = project.run_line("scripts/found/script-1.txt --set ack=late");
+    // The script is not shrunk, so it also names a call that the fix has replaced.
+    assert_eq!(fixed.status.code(), Some(5), "{}", golden(&fixed));
+    let saved = project.read("scripts/found/script-1.txt");
+    let is_needed = |line: &&str| !line.starts_with("intercept") || line.contains("SADD shipped");
+    project.write("shrunk.txt", String::from_iter(saved.split_inclusive('\n').filter(is_needed)));
+    let fixed = project.run_line("shrunk.txt --set ack=late");
     assert!(fixed.status.success(), "{}", golden(&fixed));
 }

@@ -9,6 +9,8 @@ use crate::support::binary::golden;
 use crate::support::project::Project;
 
 const SHOP: &str = include_str!("shop.txt");
+const COUNTS_STARTS: &str = "run \"sh -c 'echo >> {data}/starts; exec sleep infinity'\" network=ip\ncluster servers=1\n\
+                             nemesis for 5s\nwait 1s\nexec s1 \"sh check {data}\"\n";
 const EXPLORE: &str = "explore --script s.txt --out found";
 
 fn shop(script: &str) -> Project {
@@ -51,7 +53,8 @@ fn a_finding_names_its_call_and_its_script_passes_after_the_fix() {
         assert_says(&report, words);
         let saved = field(&report, "saved: ");
         master(&project, saved, 1);
-        master(&project, &format!("{saved} --set bug=none"), 0);
+        // Only that bug makes the lookup, so the fixed program cannot get the second fault.
+        master(&project, &format!("{saved} --set bug=none"), if bug == "trusts-lookup" { 5 } else { 0 });
     }
 }
 
@@ -72,7 +75,9 @@ fn shards_add_up_to_the_whole_sweep_with_its_recovery_calls_and_accepted_failure
     let report = master(&project, &format!("{sweep} --findings 9"), 1);
     assert_eq!(report.matches("\nid: ").count(), 1, "{report}");
     let sweep = format!("{sweep} --accept {}=known", field(&report, "id: "));
-    assert_says(&master(&project, &sweep, 0), "schedules: known");
+    let report = master(&project, &sweep, 0);
+    assert_says(&report, "schedules: known");
+    assert_says(&report, "failed, but accepted: lose-");
     let json = |arguments: &str| project.run_line(&format!("{arguments} --format json")).stdout;
     for shard in 1..=2 {
         project.write(format!("results/{shard}.json"), json(&format!("{sweep} --shard {shard}/2")));
@@ -116,6 +121,27 @@ fn a_sweep_warns_of_calls_that_it_has_not_tested() {
         assert_says(&report, words);
         assert_says(&report, "found: 0");
     }
+}
+
+#[needs(ptrace)]
+#[test]
+#[ignore = "slow"]
+fn an_id_lists_the_numbers_that_it_accepts_and_an_exact_id_accepts_no_others() {
+    let check = "starts=$(wc -l < $1/starts); echo started $starts times; [ $starts = 1 ]";
+    let project = Project::with_files(&[("s.txt", COUNTS_STARTS), ("check", check)]);
+    let search = format!("{EXPLORE} --faults stops --shrink-limit 0");
+    let found = master(&project, &format!("{search} --seeds 1..20"), 1);
+    let id = field(&found, "id: ");
+    let seed = field(&found, "seed ").split(':').next().unwrap();
+
+    let all = golden(&project.run_line(&format!("{search} --seeds 1..20 --accept {id}=known")));
+    for words in ["started 2 times", "started 3 times", "covers messages with different numbers", "found: 0"] {
+        assert_says(&all, words);
+    }
+    let exact_id = &field(&all, "  exact ID ")[..8];
+    let only_known = master(&project, &format!("{search} --seeds {seed} --accept {exact_id}=known"), 5);
+    assert_says(&only_known, "every schedule ended at an accepted failure");
+    master(&project, &format!("{search} --seeds 1..20 --accept {exact_id}=known"), 1);
 }
 
 #[test]
@@ -181,7 +207,7 @@ fn show_names_calls_and_debug_opens_the_node_that_hangs() {
     assert_says(&golden(&project.run_line("show s.txt")), "[POST /charges/*]");
     assert_says(&master(&project, "s.txt", 1), "the health check `./shop health` on c1 did not pass");
     assert_says(&master(&project, "debug s.txt --core core", 0), "on api1 has been idle");
-    assert_says(&master(&shop(&script.replace("/charges", "/typo")), "s.txt --deny-warnings", 1), "no such call");
+    assert_says(&master(&shop(&script.replace("/charges", "/typo")), "s.txt", 5), "no such call");
 }
 
 #[needs(ptrace)]
@@ -189,9 +215,7 @@ fn show_names_calls_and_debug_opens_the_node_that_hangs() {
 #[ignore = "slow"]
 fn shrinking_keeps_the_complaint_and_findings_differ_in_it() {
     let check = "case $(wc -l < $1/starts) in 1) exit ;; 2) echo mild ;; *) echo grave ;; esac; echo failed; exit 1";
-    let script = "run \"sh -c 'echo >> {data}/starts; exec sleep infinity'\" network=ip\ncluster servers=1\n\
-                  nemesis for 5s\nwait 1s\nexec s1 \"sh check {data}\"\n";
-    let project = Project::with_files(&[("s.txt", script), ("check", check)]);
+    let project = Project::with_files(&[("s.txt", COUNTS_STARTS), ("check", check)]);
     let report = master(&project, &format!("{EXPLORE} --faults stops --seeds 1..40 --findings 2"), 1);
     assert!(report.contains("| mild") && report.contains("| grave"), "{report}");
 }

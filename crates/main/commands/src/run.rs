@@ -337,6 +337,11 @@ impl Runner {
         });
     }
 
+    /// Lets the run pass with a warning if the call of an `intercept` does not come.
+    pub fn allow_missed_calls(&mut self) {
+        self.configure(&(), |experiment, ()| experiment.intercepts.may_miss_calls = true);
+    }
+
     /// Keeps a [log](splitbrain_orchestrator::Interceptor::log) of the calls between programs.
     pub fn log_calls(&mut self) {
         self.configure(&(), |experiment, ()| {

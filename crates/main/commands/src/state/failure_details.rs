@@ -20,6 +20,8 @@ pub struct FailureDetails {
     /// What else its ID covers, so that accepting one failure hides no other. Shrinking may change it, because it also
     /// has the retries that a command logs.
     pub particulars: String,
+    /// The complaint with all its numbers. Empty if a program has failed, because logs have timestamps.
+    pub verbatim: String,
     /// The lines that explain why a command at a node has failed.
     pub output: Vec<String>,
     /// Whether a fault has made load fail before, on which the check may have relied.
@@ -73,6 +75,7 @@ impl FailureDetails {
             identity: FailureIdentity { line: line.to_owned(), service: service_of(node, services), end, messages },
             output: telling_lines(&text).into_iter().map(shown).collect(),
             particulars,
+            verbatim: text,
             ..Self::default()
         }
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use nix::sys::signal::Signal;
 use splitbrain_core::base::{NodeName, Span, Time, limits};
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::trace::{Death, ScriptEvent};
 use splitbrain_orchestrator::{RunError, SeenCall, SimulatedCluster};
 use splitbrain_proxy::both_ways;
@@ -30,6 +30,8 @@ pub struct Intercepts {
     pub recovered_at: Time,
     /// Whether a fault has begun since the health checks were last repeated.
     pub needs_health_check: bool,
+    /// Whether the run can pass although a call has not come. In a search, one fault may prevent the call of another.
+    pub may_miss_calls: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -163,15 +165,17 @@ impl Experiment {
         }
     }
 
-    /// Removes the traps whose calls have not come, with a warning for each.
+    /// Removes the traps whose calls have not come, with a gap for each.
     pub fn cancel_intercepts(&mut self) -> Result<(), RunError> {
         self.cluster.calls.is_in_period = false;
+        let impact = if self.intercepts.may_miss_calls { Impact::Warning } else { Impact::Undecided };
         for (id, trap) in std::mem::take(&mut self.cluster.calls.traps) {
             let message = format!(
-                "`intercept` had no effect, because no such call `{}` came; `master show` has the names of calls",
+                "`intercept` had no effect, because no such call `{}` came; take its name from `master show`, or \
+                 sweep again if the program has changed",
                 trap.name
             );
-            self.report_gap(Gap::warning(GapKind::NoEffect, message).at(self.intercepts.commands[id].line))?;
+            self.report_gap(Gap::new(GapKind::NoEffect, impact, message).at(self.intercepts.commands[id].line))?;
         }
         Ok(())
     }

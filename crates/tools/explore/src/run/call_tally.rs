@@ -14,7 +14,7 @@ pub struct CallTally {
     pub results: BTreeMap<String, BTreeMap<String, CallResult>>,
     /// Those of them that a run without faults does not make.
     pub recovery: BTreeSet<String>,
-    /// The calls that a run without faults makes only after that period.
+    /// The calls that a run without faults makes after that period.
     pub after_period: BTreeSet<String>,
 }
 
@@ -26,6 +26,7 @@ pub enum CallResult {
     /// The checks have held, but a part of the load has failed.
     LoadFailed,
     Undecided,
+    Accepted,
     Failed,
 }
 
@@ -35,6 +36,7 @@ impl CallResult {
             Self::Survived => "survived",
             Self::LoadFailed => "survived, but load failed",
             Self::Undecided => "undecided",
+            Self::Accepted => "failed, but accepted",
             Self::Failed => "FAILED",
         }
     }
@@ -48,6 +50,13 @@ impl CallTally {
     /// Returns how many calls of the fault period have no result.
     pub fn untested_count(&self) -> u64 {
         self.results.values().filter(|results| results.is_empty()).count() as u64
+    }
+
+    /// Marks the failure of a single schedule as accepted.
+    pub fn accept_failures(&mut self) {
+        for result in self.results.values_mut().flat_map(BTreeMap::values_mut) {
+            *result = CallResult::Accepted.min(*result);
+        }
     }
 
     pub fn add(&mut self, other: &Self) {
@@ -81,7 +90,7 @@ impl Display for CallTally {
             }
         }
         for call in self.after_period.iter().filter(|call| !self.results.contains_key(*call)) {
-            writeln!(f, "{call}\n  not tested: it comes only after the fault period")?;
+            writeln!(f, "{call}\n  not tested: it comes only outside the fault period")?;
         }
         Ok(())
     }

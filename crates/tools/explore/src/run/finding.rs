@@ -78,7 +78,13 @@ impl Finding {
             .chain(messages)
             .map(String::as_str)
             .collect();
-        format!("{:08x}", xxh3_64(parts.join("\n").as_bytes()) as u32)
+        short_hash(&parts)
+    }
+
+    /// Returns an ID that also covers the numbers in the complaint. Users keep it too.
+    #[must_use]
+    pub fn exact_id(&self) -> String {
+        short_hash(&[&self.id(), &self.details.verbatim])
     }
 
     pub(super) fn invalid_script(text: String) -> Self {
@@ -104,7 +110,11 @@ impl Finding {
         if failed.details.follows_failed_load {
             text += "\n  load in the fault period had failed before, which a check must allow for";
         }
-        Self { details: Box::new(failed.details.clone()), ..Self::new(cause, &failed.identifier, text) }
+        let mut details = Box::new(failed.details.clone());
+        if details.verbatim.is_empty() && failed.program.is_none() {
+            details.verbatim.clone_from(&failed.text);
+        }
+        Self { details, ..Self::new(cause, &failed.identifier, text) }
     }
 
     /// Returns why a run did not pass: what stopped it, or else its first failed check.
@@ -127,6 +137,10 @@ impl Finding {
             Verdict::Passed | Verdict::Interrupted => None,
         }
     }
+}
+
+fn short_hash(parts: &[&str]) -> String {
+    format!("{:08x}", xxh3_64(parts.join("\n").as_bytes()) as u32)
 }
 
 /// The first failure that an observer of servers has found. Clones share it.

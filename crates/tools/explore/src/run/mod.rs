@@ -79,6 +79,8 @@ pub struct ScheduleOutcome {
     pub failure: Option<Finding>,
     /// The ID of that failure, if a search reports only the first schedule with each.
     pub failure_id: Option<String>,
+    /// The failure of the run, if the user has accepted it. It is then not in `failure`.
+    pub accepted: Option<Finding>,
     /// Whether the search has no such schedule, and no later one.
     pub is_past_end: bool,
     /// How many steps the nodes took.
@@ -154,6 +156,7 @@ impl RunConfig {
         let recorder = if protocol.is_none() { Some(HeadlineRecorder::attach(&mut observers)) } else { None };
         let mut runner = Runner::new(self.options, SCRIPT_NAME);
         runner.hide_position();
+        runner.allow_missed_calls();
         runner.set_promises(&self.switches.promises());
         for observer in observers {
             runner.add_observer(observer);

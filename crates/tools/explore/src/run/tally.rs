@@ -161,7 +161,10 @@ impl Display for Tally {
         }
         // The stored names are part of the JSON format.
         let in_words = |(name, count): (&String, &u64)| (name.replacen("deaths", "kills and crashes", 1), *count);
-        write_counts(f, "events:", &self.events.iter().map(in_words).collect())?;
+        // The faults of a sweep are in its list of calls.
+        if self.calls.is_empty() || !self.events.is_empty() {
+            write_counts(f, "events:", &self.events.iter().map(in_words).collect())?;
+        }
         // Expectations are not counted, so "none" would read like a failure of a script that has only those.
         if !self.checks.is_empty() {
             write_counts(f, "schedules that passed each check:", &self.checks)?;

@@ -5,34 +5,100 @@ use std::fmt::{self, Display, Formatter};
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
-use splitbrain_core::base::counted;
+use splitbrain_core::base::{beginning, counted};
+use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::wire::printed::on_one_line;
 
 use crate::run::ScheduleOutcome;
 use crate::run::finding::{FailureCause, Finding};
 
 const ID_DIGITS: usize = 8;
+const MAX_MESSAGES: usize = 20;
+const MAX_MESSAGE_CHARACTERS: usize = 200;
+const MAX_MESSAGE_LINES: usize = 3;
 
 /// A value of `--accept`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AcceptedFailure {
-    /// See [`Finding::id`].
+    /// A [`Finding::id`] or a [`Finding::exact_id`].
     pub id: String,
     /// Why the user accepts it.
     pub reason: String,
     /// The schedules that have ended with it.
     pub seeds: BTreeSet<u64>,
+    /// The first different messages of these schedules.
+    messages: Vec<AcceptedMessage>,
 }
 
-/// Gives the failure of a program's schedule its ID, and removes the failure if it is accepted.
+/// One form of an accepted failure. Only the user knows whether another number means another bug.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct AcceptedMessage {
+    /// The first schedule that had it.
+    seed: u64,
+    exact_id: String,
+    text: String,
+}
+
+/// Gives the failure of a program's schedule its ID, or sets the failure aside if it is accepted.
 pub(super) fn identify(outcome: &mut ScheduleOutcome, accepted: &[AcceptedFailure]) {
-    let is_finding =
-        |failure: &&Finding| !matches!(failure.cause, FailureCause::InvalidScript | FailureCause::Environment);
-    outcome.failure_id = outcome.failure.as_ref().filter(is_finding).map(Finding::id);
-    if accepted.iter().any(|known| outcome.failure_id.as_ref() == Some(&known.id)) {
-        outcome.failure = None;
+    let Some(failure) = &outcome.failure else { return };
+    if matches!(failure.cause, FailureCause::InvalidScript | FailureCause::Environment) {
+        return;
+    }
+    if accepted.iter().any(|known| known.covers(failure)) {
+        outcome.accepted = outcome.failure.take();
+        outcome.tally.calls.accept_failures();
         // The run has ended at the failure, so it is no evidence for a pass.
         outcome.tally.unjudged = 1;
         outcome.tally.evidence = None;
+    } else {
+        outcome.failure_id = Some(failure.id());
+    }
+}
+
+impl AcceptedFailure {
+    pub(super) fn covers(&self, failure: &Finding) -> bool {
+        self.id == failure.id() || self.id == failure.exact_id()
+    }
+
+    /// Counts a schedule. They must come in the order of their seeds.
+    pub(super) fn add_schedule(&mut self, seed: u64, failure: &Finding) {
+        self.seeds.insert(seed);
+        let lines = failure.details.verbatim.lines().map(str::trim);
+        let with_numbers: Vec<_> = lines.filter(|line| line.contains(char::is_numeric)).collect();
+        if !with_numbers.is_empty() {
+            let last = with_numbers[with_numbers.len().saturating_sub(MAX_MESSAGE_LINES)..].join(" | ");
+            let text = on_one_line(&beginning(&last, MAX_MESSAGE_CHARACTERS)).into_owned();
+            self.add_message(AcceptedMessage { seed, exact_id: failure.exact_id(), text });
+        }
+    }
+
+    fn add_message(&mut self, message: AcceptedMessage) {
+        let is_new = self.messages.iter().all(|known| known.exact_id != message.exact_id);
+        if is_new && self.messages.len() < MAX_MESSAGES {
+            self.messages.push(message);
+        }
+    }
+
+    /// Replaces the counts with those of all shards, up to a seed.
+    pub(super) fn join(&mut self, shards: &[&Self], last: u64) {
+        self.seeds = shards.iter().flat_map(|shard| shard.seeds.range(..=last)).copied().collect();
+        let mut messages: Vec<_> = shards.iter().flat_map(|shard| &shard.messages).collect();
+        messages.sort_by_key(|message| message.seed);
+        self.messages.clear();
+        for message in messages.into_iter().filter(|message| message.seed <= last) {
+            self.add_message(message.clone());
+        }
+    }
+
+    /// Returns a warning if the ID may have hidden another bug.
+    pub(super) fn gap(&self) -> Option<Gap> {
+        let message = format!(
+            "--accept {} covers messages with different numbers; if one of them is another bug, accept only the exact \
+             IDs of the others",
+            self.id
+        );
+        (self.messages.len() > 1).then(|| Gap::warning(GapKind::Other, message))
     }
 }
 
@@ -47,12 +113,19 @@ impl FromStr for AcceptedFailure {
         if reason.trim().is_empty() || reason.contains(char::is_control) {
             return Err("expected a reason in one line after the ID, as in '1a2b3c4d=mail may be sent twice'");
         }
-        Ok(Self { id: id.to_lowercase(), reason: reason.to_owned(), seeds: BTreeSet::new() })
+        Ok(Self { id: id.to_lowercase(), reason: reason.to_owned(), seeds: BTreeSet::new(), messages: Vec::new() })
     }
 }
 
 impl Display for AcceptedFailure {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        write!(f, "accepted: {} in {}: {}", self.id, counted(self.seeds.len() as u64, "schedule"), self.reason)
+        write!(f, "accepted: {} in {}: {}", self.id, counted(self.seeds.len() as u64, "schedule"), self.reason)?;
+        for AcceptedMessage { seed, exact_id, text } in &self.messages {
+            write!(f, "\n  exact ID {exact_id}, seed {seed}: {text}")?;
+        }
+        if self.messages.len() == MAX_MESSAGES {
+            write!(f, "\n  (only the first {MAX_MESSAGES} messages are listed)")?;
+        }
+        Ok(())
     }
 }

@@ -161,8 +161,10 @@ impl Campaign<'_> {
             coverage.add(seed, &outcome.states);
             tally.add(&outcome.tally);
             supports_power_loss |= outcome.supports_power_loss;
-            if let Some(known) = accepted.iter_mut().find(|known| outcome.failure_id.as_ref() == Some(&known.id)) {
-                known.seeds.insert(seed);
+            if let Some(failure) = &outcome.accepted
+                && let Some(known) = accepted.iter_mut().find(|known| known.covers(failure))
+            {
+                known.add_schedule(seed, failure);
             }
             if sweep.is_some() {
                 (self.notify)(CampaignEvent::Planned(self.part_of(sweep).seeds.count()));

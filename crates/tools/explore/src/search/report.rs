@@ -96,6 +96,9 @@ pub enum UndecidedSearch {
     /// All schedules are [unjudged](Tally::unjudged).
     #[error("{NOTHING_JUDGED}")]
     NothingJudged,
+    /// No schedule has got past the accepted failures.
+    #[error("every schedule ended at an accepted failure, so none has passed")]
+    AllAccepted,
     /// A sweep of calls has not run all its schedules.
     #[error("the sweep ended early, so some faults were not tried")]
     UnfinishedSweep,
@@ -263,10 +266,15 @@ impl SearchReport {
             );
             gaps.push(SearchGap { schedules: 0, ..Gap::warning(GapKind::NoEvidence, message).into() });
         }
+        gaps.extend(
+            self.accepted.iter().filter_map(AcceptedFailure::gap).map(|gap| SearchGap { schedules: 0, ..gap.into() }),
+        );
+        let accepted: u64 = self.accepted.iter().map(|failure| failure.seeds.len() as u64).sum();
         let verdict = verdict_with(Verdict::Passed, gaps.iter().map(|it| &it.gap), WarningPolicy::Allow);
         let undecided = match self.schedules {
             _ if !self.found.is_empty() => None,
             0 => Some(UndecidedSearch::NoSchedule),
+            schedules if accepted == schedules => Some(UndecidedSearch::AllAccepted),
             schedules if tally.unjudged == schedules => Some(UndecidedSearch::NothingJudged),
             schedules if !tally.calls.is_empty() && schedules < self.seeds() => Some(UndecidedSearch::UnfinishedSweep),
             _ if verdict == Verdict::Undecided => Some(UndecidedSearch::Gaps),
@@ -470,13 +478,14 @@ fn joined(shards: &[SearchReport]) -> SearchReport {
     for tried in shards.iter().flat_map(|shard| &shard.tried) {
         tally.add(tried);
     }
-    let report = SearchReport::new(release, part, schedules, found, coverage).with_tally(tally);
     for (index, failure) in accepted.iter_mut().enumerate() {
-        let seeds = shards.iter().filter_map(|shard| shard.accepted.get(index)).flat_map(|it| &it.seeds);
-        failure.seeds = seeds.copied().filter(|seed| end.is_none_or(|end| *seed <= end)).collect();
+        let parts: Vec<_> = shards.iter().filter_map(|shard| shard.accepted.get(index)).collect();
+        failure.join(&parts, end.unwrap_or(u64::MAX));
     }
+    let report =
+        SearchReport { accepted, ..SearchReport::new(release, part, schedules, found, coverage) }.with_tally(tally);
     let has_gaps = end.is_none() && has_gaps(&counts);
-    SearchReport { found_later, accepted, schedules_of_shards: if has_gaps { counts } else { Vec::new() }, ..report }
+    SearchReport { found_later, schedules_of_shards: if has_gaps { counts } else { Vec::new() }, ..report }
         .with_digest()
 }
 
