@@ -5,7 +5,7 @@ use std::io;
 use splitbrain_core::base::{Draw, NodeKind, NodeName};
 
 use crate::abi::MIN_PAGE_BYTES;
-use crate::arch::ThreadControl;
+use crate::arch::{ThreadControl, set_inherited_traps};
 use crate::ids::Tid;
 use crate::state::Supervisor;
 
@@ -34,5 +34,8 @@ fn start_tracee() -> io::Result<Tid> {
     let (mut supervisor, [input, output]) = Supervisor::new(name, 0, Draw::of(0), LIMIT_MS)
         .map_err(|error| io::Error::other(format!("could not set up a supervisor: {error}")))?;
     supervisor.start_program(&["true".to_owned()], [input, output])?;
+    // The tracee never gets this far, and a real one would seem to have failed by itself.
+    set_inherited_traps()
+        .map_err(|error| io::Error::other(format!("the kernel refused to trap reads of the CPU's counter: {error}")))?;
     Ok(Tid::leader_of(supervisor.program.pid.expect("the program has been started")))
 }
