@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use splitbrain_orchestrator::{Interruption, RunLoops, Runtime};
-use splitbrain_os::features::HostFeature;
+use splitbrain_os::features::{HostFeature, allows_random_addresses};
 
 use crate::debugging::DebugHook;
 use crate::file_times::FileTimesJournal;
@@ -65,7 +65,14 @@ impl LaunchContext {
         Some(format!("that needs the supervisor, but {cause}; {remedy}"))
     }
 
-    pub fn warn_if_lacking(&self, feature: HostFeature) {
+    /// Warns if a user's program with this runtime has random addresses.
+    pub fn warn_of_random_addresses(&self, runtime: Runtime) {
+        let feature = HostFeature::FixedAddresses;
+        let is_supervised = matches!(runtime, Runtime::Supervised | Runtime::SupervisedSockets);
+        let is_placed = is_supervised && feature.can_be_emulated();
+        if is_placed || self.time_mode == TimeMode::Wall || allows_random_addresses() {
+            return;
+        }
         if let Some(warning) = feature.explanation(&self.executable) {
             self.fallbacks.borrow_mut().insert(warning);
         }

@@ -23,12 +23,11 @@ use splitbrain_core::run_directory::remove_tree;
 use splitbrain_core::wire::program_disk::DiskSetup;
 use splitbrain_files::{NodeDirectories, backup_cutoff};
 use splitbrain_orchestrator::{Beginning, OptionRequirement, OutputPipe, Runtime, ServerProgram};
-use splitbrain_os::features::{HostFeature, allows_random_addresses};
 use splitbrain_os::platform::{LOCALE, platform};
 use splitbrain_os::{diagnostic_log, fixed_modes};
 use splitbrain_protocols::node::DATA_FOLDER;
 
-use crate::context::{LaunchContext, TimeMode};
+use crate::context::LaunchContext;
 use crate::hash_seed::hash_seed;
 use crate::idle::IdleSlot;
 use crate::node_process::NodeProcess;
@@ -116,6 +115,7 @@ impl Launcher {
     pub fn remember_runtime(&self, runtime: Runtime) {
         if let Some(command) = self.user_program() {
             self.context.runtimes.borrow_mut().insert(command.to_vec(), runtime);
+            self.context.warn_of_random_addresses(runtime);
         }
     }
 
@@ -144,6 +144,7 @@ impl Launcher {
         private: &NodeMounts<'_>,
     ) -> Result<(NodePipes, [OwnedFd; 3]), SystemError> {
         log::info!(target: PROCESSES, "{} t={} starts with a network: {words:?}", self.name, self.beginning.now);
+        self.context.warn_of_random_addresses(Runtime::SupervisedSockets);
         let mut command = self.guard_command()?;
         diagnostic_log::pass_to(&mut command);
         if let Some(name) = &private.mounts.user {
@@ -302,9 +303,6 @@ impl Launcher {
 
     /// Returns the command of a guard, without its program. The program inherits the guard's environment.
     fn guard_command(&self) -> Result<Command, SystemError> {
-        if self.context.time_mode != TimeMode::Wall && !allows_random_addresses() {
-            self.context.warn_if_lacking(HostFeature::FixedAddresses);
-        }
         let mut command = self.command("guard")?;
         platform().detach_guard(command.arg("--"));
         Ok(command)
@@ -312,6 +310,10 @@ impl Launcher {
 
     /// Starts a user program that has no network, under a guard.
     fn start_program(&self, program: &[String], runtime: Runtime) -> Result<NodePipes, SystemError> {
+        // An attempt with a runtime that turns out to be wrong is no part of the run.
+        if self.known_runtime().is_some() {
+            self.context.warn_of_random_addresses(runtime);
+        }
         let mut command = self.guard_command()?;
         if let Some(data) = &self.data {
             command.env(DATA_FOLDER, data);

@@ -52,7 +52,8 @@ impl Debuggee {
         Ok(Self {
             setup: setup.clone(),
             process: process.clone(),
-            has_fixed_addresses: HostFeature::FixedAddresses.refusal(&platform().own_program()).is_none(),
+            has_fixed_addresses: HostFeature::FixedAddresses.can_be_emulated()
+                || HostFeature::FixedAddresses.refusal(&platform().own_program()).is_none(),
             position: ExecutionPosition::default(),
             stop: DebugStop { moment: NodeMoment::default(), thread: 0, address: 0, cause: DebugStopCause::Reached },
             last_moment: process.last,

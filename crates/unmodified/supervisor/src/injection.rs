@@ -5,6 +5,8 @@
 //! Deliberately missing: a way around a seccomp filter that the program has installed itself.
 
 use std::cell::Cell;
+use std::io;
+use std::ops::Range;
 
 use nix::libc;
 use nix::sys::ptrace;
@@ -14,11 +16,12 @@ use rustix::io::Errno;
 use splitbrain_sys::ptrace::{set_sigmask, sigmask, stop_thread};
 
 use crate::abi::{Address, NULL};
-use crate::arch::KEEPS_FIRST_ARG;
+use crate::arch::{KEEPS_FIRST_ARG, SYSCALL};
 use crate::ids::{Pid, Tid};
+use crate::memory::AddressSpace;
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::tracing::{Signal, WaitStatus, wait_for};
+use crate::tracing::{Signal, WaitStatus, is_in_syscall, wait_for};
 
 /// The `si_code` of the stop at the entry of a syscall, and of that at its exit.
 const ENTRY_CODE: i32 = libc::SIGTRAP | libc::PTRACE_EVENT_SECCOMP << 8;
@@ -67,6 +70,30 @@ impl Supervisor {
             is_at_entry: code == ENTRY_CODE,
             taken_stops: Vec::new(),
         })
+    }
+
+    /// Makes a new program execute a syscall, although it has no instruction for that yet.
+    pub fn inject_at_entry_point(
+        &mut self,
+        tid: Tid,
+        memory: &AddressSpace,
+        syscall: impl FnOnce(&mut Injection<'_>) -> Result<u64, Errno>,
+    ) -> io::Result<Result<u64, Errno>> {
+        // A syscall can be injected only at the exit of `execve`.
+        if is_in_syscall(tid) {
+            ptrace::syscall(tid.as_pid(), None)?;
+            wait_for(Some(tid))?;
+        }
+        let registers = Registers::of(tid)?.returning(0);
+        registers.store(tid)?;
+        let code = memory.peek_bytes(registers.pc(), SYSCALL.len());
+        memory.poke_bytes(registers.pc(), &SYSCALL);
+        self.tasks[tid].last_syscall_address = registers.pc();
+        let result = self.inject(tid).and_then(|mut thread| syscall(&mut thread));
+        self.tasks[tid].last_syscall_address = NULL;
+        // The code may have been moved.
+        memory.poke_bytes(Registers::of(tid).unwrap_or(registers).pc(), &code);
+        Ok(result)
     }
 
     /// Makes the kernel execute `rewritten` in place of the syscall at whose entry a thread is stopped.
@@ -119,6 +146,18 @@ impl Injection<'_> {
             Some(result) => Ok(result.cast_unsigned()),
             None => Err(Errno::SRCH),
         }
+    }
+
+    /// Moves a mapping. If the thread is stopped in it, the thread moves along.
+    pub fn move_mapping(&mut self, from: Range<Address>, to: Address) -> Result<(), Errno> {
+        let length = from.end - from.start;
+        let flags = libc::MREMAP_MAYMOVE | libc::MREMAP_FIXED;
+        self.syscall(libc::SYS_mremap, &[from.start, length, length, flags as u64, to])?;
+        if from.contains(&self.instruction) {
+            self.instruction = to + (self.instruction - from.start);
+            self.saved_registers = self.saved_registers.with_pc(to + (self.saved_registers.pc() - from.start));
+        }
+        Ok(())
     }
 
     /// Like the functions below, returns `None` if the thread has been killed.

@@ -29,6 +29,7 @@
 //! | `clock.rs`, `time.rs`, `timers.rs`, `cpu_time.rs` | virtual time, the throttle for busy-waiting, timers and CPU time |
 //! | `machine/` | what a node sees in place of the host: limits, mounts, inodes, `/proc` and `/sys` |
 //! | `namespaces/` | private directories, the user and IPC objects, where the host refuses namespaces; the random names of Unix sockets |
+//! | `placement/` | fixed addresses, where the host keeps them random |
 //! | `probes.rs` | finds out what the host lets a supervisor do |
 //! | `disk/` | power loss and disk faults in the data directory, on top of `splitbrain-disk` |
 //! | `debugger/` | stops a process for `master debug` |
@@ -36,7 +37,7 @@
 //! | `syscall_log/` | the log of `master show --syscalls` |
 //! | `random.rs` | the node's random bytes |
 //! | `vdso.rs`, `instructions.rs`, `random_device.rs` | what needs no syscall: the vDSO, the CPU's counter, random numbers in C++ |
-//! | `spawn.rs`, `launcher.rs`, `lifecycle.rs`, `exec.rs`, `program_end.rs` | start, `clone`, exit and `execve` |
+//! | `spawn.rs`, `launcher.rs`, `lifecycle.rs`, `exec.rs`, `initial_stack.rs`, `program_end.rs` | start, `clone`, exit and `execve` |
 //! | `memory.rs`, `read_cache.rs`, `maps.rs`, `abi.rs`, `registers.rs`, `tracing.rs`, `injection.rs` | typed access to a tracee |
 //! | `arch/` | all that depends on the architecture |
 //! | `streams.rs`, `terminal.rs`, `console.rs` | the pipes for stdin and stdout, and the terminal and status of a console |
@@ -74,6 +75,7 @@ mod go_runtime;
 mod go_test;
 mod growing_file;
 mod ids;
+mod initial_stack;
 mod injection;
 mod instructions;
 mod kernel_signals;
@@ -88,6 +90,7 @@ mod master_pipe;
 mod memory;
 mod namespaces;
 mod network;
+mod placement;
 mod poller;
 mod probes;
 mod process;

@@ -38,6 +38,8 @@ pub struct Process {
     pub memory: AddressSpace,
     /// The part of its stack that `exec.rs` has reserved for the supervisor; null before that.
     pub scratch: Address,
+    /// The address below which `placement/` puts its mappings.
+    pub mmap_base: Address,
     /// Oldest first.
     pub threads: Vec<Tid>,
     /// Processes that are created with `CLONE_FILES` share this.
@@ -85,6 +87,7 @@ impl Process {
             command: None,
             memory: AddressSpace::open(pid)?,
             scratch: NULL,
+            mmap_base: NULL,
             threads: Vec::new(),
             descriptors: Rc::default(),
             limits: Limits::default(),
@@ -115,6 +118,7 @@ impl Process {
         self.parent = Some(parent_pid);
         self.command = parent.command;
         self.scratch = parent.scratch;
+        self.mmap_base = parent.mmap_base;
         self.has_signalfd = parent.has_signalfd;
         self.restarting_signals = parent.restarting_signals;
         self.vdso_clock = parent.vdso_clock;

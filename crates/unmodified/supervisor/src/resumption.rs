@@ -7,6 +7,7 @@ use nix::libc;
 use splitbrain_sys::ptrace;
 
 use crate::ids::Tid;
+use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::tracing::{Resumption, Until, WaitStatus, wait_for};
 
@@ -25,9 +26,31 @@ impl Supervisor {
     /// Runs a thread until any stop, or its exit. After `execve`, its leader stops in its place.
     pub fn run_to_ptrace_stop(&mut self, tid: Tid, wanted: Resumption) -> io::Result<WaitStatus> {
         let mut control = self.tasks[tid].control;
-        let status = control.resume(tid, wanted, |resumption| self.resume_once(tid, resumption))?;
+        let status = control.resume(tid, wanted, |resumption| self.resume_past_placements(tid, resumption))?;
         if self.tasks.thread(tid).is_some() {
             self.tasks[tid].control = control;
+        }
+        Ok(status)
+    }
+
+    /// Hides the stops of `placement/`: the thread stops next where it would if the filter had let the syscall pass.
+    fn resume_past_placements(&mut self, tid: Tid, wanted: Resumption) -> io::Result<WaitStatus> {
+        let mut status = self.resume_once(tid, wanted)?;
+        while self.is_placement_stop(status) {
+            let syscall = Registers::of(tid)?;
+            let placed = self.with_fixed_address(tid, &syscall);
+            placed.store(tid)?;
+            let until_exit = if wanted.until == Until::Event { Until::Syscall } else { wanted.until };
+            status = self.resume_once(tid, until_exit.into())?;
+            if let WaitStatus::Exited(..) | WaitStatus::Signaled(..) = status {
+                break;
+            }
+            let exit = Registers::of(tid)?;
+            exit.with_args(syscall.args()).with_result(exit.result()).store(tid)?;
+            self.note_mapping_change(tid, &placed, exit.result());
+            if wanted.until == Until::Event {
+                status = self.resume_once(tid, Until::Event.into())?;
+            }
         }
         Ok(status)
     }

@@ -9,6 +9,7 @@ use nix::libc;
 use seccompiler::{BpfProgram, apply_filter, sock_filter};
 
 use crate::arch::AUDIT_ARCH;
+use crate::placement::state::{MAPPING_SYSCALLS, PLACEMENT_STOP};
 use crate::syscalls::{Class, LAST_SYSCALL, Profile, Test, Trap, class_of};
 
 /// The offsets of the syscall number, the ABI and the arguments in `seccomp_data`.
@@ -25,7 +26,12 @@ fn compile(profile: Profile) -> BpfProgram {
     // The first number of each range, and the code for all numbers up to the next range.
     let mut ranges: Vec<(u32, BpfProgram)> = Vec::new();
     for number in 0..=LAST_SYSCALL + 1 {
-        let code = code_for(class_of(number), profile);
+        let mut code = code_for(class_of(number), profile);
+        if profile.places_mappings && MAPPING_SYSCALLS.contains(&number) {
+            // The last instruction is the one that lets the syscall pass.
+            code.pop();
+            code.push(give(libc::SECCOMP_RET_TRACE | PLACEMENT_STOP));
+        }
         if ranges.last().is_none_or(|(_, last)| *last != code) {
             ranges.push((number as u32, code));
         }
@@ -117,6 +123,7 @@ mod tests {
         notes_refusals: false,
         has_stalls: false,
         emulates_namespaces: false,
+        places_mappings: false,
         is_ordinary_user: false,
         disk: DiskStops::None,
     };

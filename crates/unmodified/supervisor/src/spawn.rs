@@ -31,6 +31,7 @@ use crate::machine::ipc_ids::IpcIds;
 use crate::machine::paths::LastLink;
 use crate::machine::virtual_files::Substitutes;
 use crate::namespaces::files::emulate_mounts;
+use crate::placement::state::MappingPlacement;
 use crate::poller::Poller;
 use crate::process::{Process, is_go};
 use crate::random::Random;
@@ -91,6 +92,7 @@ impl Supervisor {
             network: None,
             disk: None,
             namespaces: None,
+            placement: MappingPlacement::if_needed(),
             data_directory: None,
             host_entries: HostEntries::default(),
             user_files: None,
@@ -157,6 +159,7 @@ impl Supervisor {
             // The filter is fixed here, also if the program is a wrapper that later executes a Go program.
             is_go: executable.is_some_and(|path| is_go(&path)),
             emulates_namespaces: self.namespaces.is_some(),
+            places_mappings: self.placement.is_some(),
             is_ordinary_user: self.user().is_some_and(|user| user.id() != 0),
             has_network: self.network.is_some(),
             has_terminal: self.terminal.is_some(),

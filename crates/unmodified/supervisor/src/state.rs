@@ -26,6 +26,7 @@ use crate::machine::virtual_files::Substitutes;
 use crate::memory::UserMemory;
 use crate::namespaces::state::EmulatedNamespaces;
 use crate::network::Network;
+use crate::placement::state::MappingPlacement;
 use crate::poller::Poller;
 use crate::process::VDSO_DATA_OFFSET;
 use crate::random::Random;
@@ -85,6 +86,8 @@ pub struct Supervisor {
     pub disk: Option<Disk>,
     /// `None` if the node has real namespaces, or needs none.
     pub namespaces: Option<EmulatedNamespaces>,
+    /// `None` if the kernel chooses the addresses of mappings.
+    pub placement: Option<MappingPlacement>,
     /// The path by which the supervisor reaches `{data}`.
     pub data_directory: Option<PathBuf>,
     pub host_entries: HostEntries,

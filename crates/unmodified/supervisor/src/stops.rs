@@ -187,6 +187,7 @@ impl Supervisor {
         self.tasks[tid].interrupted.take_if(|wait| !wait.syscall.is_same_syscall(&syscall));
         let action = action_of(handle(self, tid, &syscall));
         let action = self.emulate_namespaces(tid, &syscall, action);
+        let action = self.placing_mapping(tid, &syscall, action);
         let action = translate_autobound(self, tid, &syscall, action);
         let action = self.pace_syscall_loop(tid, &syscall, action);
         let resume = match self.recording_changes(&syscall, action) {

@@ -1,10 +1,11 @@
 //! Tries each kind of isolation on this process, which must have a single thread, and must exit afterwards.
 
+use std::io;
 use std::net::Ipv4Addr;
 use std::process::exit;
-use std::{fs, io};
 
 use nix::sched::CloneFlags;
+use splitbrain_os::addresses::are_random;
 use splitbrain_sys::{ForkResult, fork};
 
 use crate::linux::guard::disable_address_randomization;
@@ -18,8 +19,7 @@ use crate::process_tree::exit_status;
 /// # Errors
 /// The kernel refuses, and the host has it on.
 pub fn probe_fixed_addresses() -> io::Result<()> {
-    // If the setting cannot be read, the probe below decides.
-    if fs::read_to_string("/proc/sys/kernel/randomize_va_space").is_ok_and(|text| text.trim() == "0") {
+    if !are_random() {
         return Ok(());
     }
     disable_address_randomization().map_err(while_trying("turn off address randomization"))

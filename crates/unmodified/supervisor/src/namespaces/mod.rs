@@ -26,6 +26,6 @@ pub mod ipc;
 mod ipc_keys;
 pub mod path_map;
 mod sockets;
-mod staging;
+pub mod staging;
 pub mod state;
 pub mod user;

@@ -9,10 +9,10 @@ use std::fs::File;
 use std::io::{self, Write as _};
 
 use nix::libc;
-use nix::sys::personality::{self, Persona};
 use splitbrain_container::{
     MAX_SYSCALL_LOG_BYTES, SyscallLogConfig, SyscallLogOptions, SyscallRecord, SyscallRecordKind,
 };
+use splitbrain_os::addresses::{are_random, can_be_placed};
 
 use crate::ids::{Pid, VirtualPid};
 use crate::registers::Registers;
@@ -60,8 +60,7 @@ impl SyscallLog {
             step: 1,
             options: config.options.clone(),
             pending: BTreeMap::new(),
-            // If the host refuses the query, addresses are assumed to be random.
-            has_fixed_addresses: personality::get().is_ok_and(|it| it.contains(Persona::ADDR_NO_RANDOMIZE)),
+            has_fixed_addresses: !are_random() || can_be_placed(),
             inodes: Numbering::default(),
             futexes: Numbering::default(),
         })

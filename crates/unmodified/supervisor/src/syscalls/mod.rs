@@ -107,6 +107,8 @@ pub struct Profile {
     pub has_stalls: bool,
     /// Whether the supervisor stands in for the node's namespaces.
     pub emulates_namespaces: bool,
+    /// Whether the supervisor chooses the addresses of mappings.
+    pub places_mappings: bool,
     /// Whether the script has named a user other than root.
     pub is_ordinary_user: bool,
     /// What the node's disk needs.

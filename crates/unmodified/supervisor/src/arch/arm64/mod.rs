@@ -34,6 +34,8 @@ pub const CLOCK_SOURCE: &str = "arch_sys_counter";
 pub const AUDIT_ARCH: u32 = 0xc000_00b7;
 /// The index of `child_tid` among the arguments of `clone`.
 pub const CLONE_CHILD_TID_ARG: usize = 4;
+/// `mmap` has no such flag here.
+pub const MAP_32BIT: i32 = 0;
 /// `libc` lacks it for musl.
 #[expect(non_upper_case_globals, reason = "`libc` names it so")]
 pub const SYS_kexec_file_load: i64 = 294;

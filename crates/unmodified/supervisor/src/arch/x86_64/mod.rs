@@ -11,7 +11,7 @@ mod traps;
 mod vdso;
 
 use nix::libc;
-pub use nix::libc::SYS_kexec_file_load;
+pub use nix::libc::{MAP_32BIT, SYS_kexec_file_load};
 use splitbrain_sys::arch::USER_SPACE_END;
 
 pub use self::control::*;
