@@ -47,7 +47,8 @@ pub use hosts::{
     WallClockProgram, fill_in_with_network, how_it_died, is_service_list,
 };
 pub use node_spec::{
-    NodeSpec, OptionRequirement, ProgramNetwork, RequestKinds, RestartPolicy, ServerProgram, WorkingDirectory,
+    ImageSpec, NodeSpec, OptionRequirement, ProgramNetwork, RequestKinds, RestartPolicy, ServerProgram,
+    WorkingDirectory,
 };
 pub use protocol_error::{Activity, LineProblem, NodeFailure, ProtocolError, QUOTABLE_BYTES, Quoted, Transport};
 pub use replay::{

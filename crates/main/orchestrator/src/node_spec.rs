@@ -17,8 +17,10 @@ use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
 /// A `run` line, with its defaults resolved. Placeholders such as `{name}` are not expanded yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeSpec {
-    /// The command line of servers.
+    /// The command line of servers. It may be empty if they have an image.
     pub words: Vec<String>,
+    /// The container image in which servers run. Clients run on the host.
+    pub image: Option<ImageSpec>,
     /// The command line of clients. Empty if they are built in, or only run commands.
     pub client: Vec<String>,
     /// How servers without a network agree, if the script or their `init_ok` has said so.
@@ -53,6 +55,31 @@ pub struct NodeSpec {
     pub requirements: Vec<(&'static str, OptionRequirement)>,
 }
 
+/// The options of `run` that concern a container image.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ImageSpec {
+    /// The path of an archive, a layout or a root directory.
+    pub file: String,
+    /// Replaces the image's entrypoint.
+    pub entrypoint: Option<Vec<String>>,
+    /// Replaces the image's user: `USER[:GROUP]`.
+    pub user: Option<String>,
+    /// Replaces the image's working directory.
+    pub directory: Option<String>,
+    /// The paths that are volumes, besides those that the image declares.
+    pub volumes: Vec<String>,
+    /// The files and directories of the host that are copied, each with its path in the image.
+    pub copies: Vec<(String, String)>,
+}
+
+impl ImageSpec {
+    /// Returns all texts in which placeholders are replaced.
+    pub fn templates(&self) -> impl Iterator<Item = &String> {
+        let copies = self.copies.iter().flat_map(|(source, path)| [source, path]);
+        self.entrypoint.iter().flatten().chain(&self.directory).chain(&self.volumes).chain(copies)
+    }
+}
+
 /// When a server that has exited is started again, as with `Restart=` of systemd.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum RestartPolicy {
@@ -85,10 +112,15 @@ impl NodeSpec {
         self.requirements.iter().find(|(_, requirement)| *requirement == wanted).map(|(option, _)| *option)
     }
 
-    /// Returns the command line of a node of this kind, which is empty if it runs no program.
+    /// Returns the command line of a node of this kind, which is empty if it runs no program. The file of an image
+    /// stands for that image's own command.
     #[must_use]
     pub fn words_of(&self, kind: NodeKind) -> &[String] {
-        if kind.is_server() { &self.words } else { &self.client }
+        match &self.image {
+            _ if !kind.is_server() => &self.client,
+            Some(image) if self.words.is_empty() => std::slice::from_ref(&image.file),
+            _ => &self.words,
+        }
     }
 
     /// Returns all texts in which placeholders are replaced.
@@ -100,7 +132,11 @@ impl NodeSpec {
         };
         let lists = [&self.words, &self.client, &self.names].into_iter().chain(access_commands);
         let environment_values = self.environment.iter().map(|(_, value)| value);
-        lists.flatten().chain(environment_values).chain(self.folder.path())
+        lists
+            .flatten()
+            .chain(environment_values)
+            .chain(self.folder.path())
+            .chain(self.image.iter().flat_map(ImageSpec::templates))
     }
 
     /// Returns whether a node of this kind runs a program on a terminal.

@@ -7,6 +7,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use splitbrain_image::UnpackedImage;
 use splitbrain_orchestrator::{Interruption, RunLoops, Runtime};
 use splitbrain_os::features::{HostFeature, allows_random_addresses};
 
@@ -42,6 +43,8 @@ pub(super) struct LaunchContext {
     pub file_times: Rc<FileTimesJournal>,
     /// The runtime of each program that has started, by its command line in the script.
     pub runtimes: Rc<RefCell<BTreeMap<Vec<String>, Runtime>>>,
+    /// The images by their files. A file that is replaced during a search changes none of its runs.
+    pub images: Rc<RefCell<BTreeMap<String, Rc<UnpackedImage>>>>,
     /// The warnings about features that this host lacks.
     pub fallbacks: Rc<RefCell<BTreeSet<String>>>,
     /// The processes that earlier runs have left for the next one, if runs follow each other.

@@ -146,6 +146,10 @@ impl Launcher {
         log::info!(target: PROCESSES, "{} t={} starts with a network: {words:?}", self.name, self.beginning.now);
         self.context.warn_of_random_addresses(Runtime::SupervisedSockets);
         let mut command = self.guard_command()?;
+        if private.mounts.image.is_some() {
+            // The image has its own paths and locale.
+            command.env_clear();
+        }
         diagnostic_log::pass_to(&mut command);
         if let Some(name) = &private.mounts.user {
             command.envs(NodeUser { name }.variables());
@@ -273,6 +277,8 @@ impl Launcher {
             syscall_log: self.syscall_log(),
             network,
             emulated_mounts: None,
+            user_ids: None,
+            image: None,
             disk: self.disk.clone().map(|(setup, log)| DiskConfig { setup, log_file: log.into() }),
         })
     }
@@ -438,7 +444,7 @@ fn spawn_with_socket(mut command: Command, private: &NodeMounts<'_>) -> io::Resu
     let (guard_input, input) = io::pipe()?;
     (&socket).write_all(guard_config(&private.mounts).as_bytes())?;
     let mut files = Vec::new();
-    if let Some(tmp) = private.kept_tmp {
+    if let Some(tmp) = private.kept {
         files.push(tmp.as_fd());
     }
     files.push(guard_input.as_fd());

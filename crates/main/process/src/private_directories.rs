@@ -3,23 +3,27 @@
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::os::fd::OwnedFd;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use splitbrain_container::{
-    DiskConfig, EmulatedMounts, FOLDER_OF_NODES, NetworkConfig, NodeNamespaces, SupervisorConfig,
+    DiskConfig, EmulatedMounts, FOLDER_OF_NODES, ImageMounts, ImageVolumes, NetworkConfig, NodeNamespaces,
+    SupervisorConfig,
 };
 use splitbrain_core::base::NodeName;
 use splitbrain_core::gateway::{Access, ClientCommands};
+use splitbrain_core::node_options::UserIds;
 use splitbrain_os::temporary::TemporaryDirectory;
 
 /// What a node finds in its private directories.
 pub(super) struct NodeMounts<'a> {
     pub mounts: NodeNamespaces,
-    /// The `/tmp` of the node's last start.
-    pub kept_tmp: Option<&'a OwnedFd>,
+    /// The `/tmp` of the node's last start, or its root if it runs in an image.
+    pub kept: Option<&'a OwnedFd>,
     /// `None` if the kernel mounts the directories.
     pub emulated: Option<EmulatedMounts>,
+    /// The ids of its user, if the supervisor emulates them.
+    pub user_ids: Option<UserIds>,
 }
 
 impl NodeMounts<'_> {
@@ -81,7 +85,11 @@ impl NodeMounts<'_> {
                 *path = Path::new(FOLDER_OF_NODES).join(inside).into();
             }
         }
-        SupervisorConfig { emulated_mounts: self.emulated.clone(), ..config }
+        let image = self.mounts.image.as_ref().map(|image| {
+            let new = image.volumes.iter().filter(|volume| !image.storage_of(volume).exists());
+            ImageVolumes { all: image.volumes.clone(), new: new.cloned().collect() }
+        });
+        SupervisorConfig { emulated_mounts: self.emulated.clone(), user_ids: self.user_ids.clone(), image, ..config }
     }
 }
 
@@ -105,5 +113,38 @@ impl EmulatedDirectories {
         volatile.truncate(1);
         volatile.insert(0, TemporaryDirectory::new_in(persistent.path())?);
         EmulatedMounts::create(node, persistent.path(), volatile[0].path())
+    }
+}
+
+/// The root file systems of one server. Like a container's, the latest outlives a restart, but not a new image.
+pub(super) struct ImageRoots {
+    /// The earlier ones stay, so that no other root gets their device numbers during the run.
+    mounted: Vec<(ImageMounts, OwnedFd)>,
+    scratch: TemporaryDirectory,
+}
+
+impl ImageRoots {
+    pub fn new(scratch: PathBuf) -> Self {
+        Self { mounted: Vec::new(), scratch: TemporaryDirectory::adopt(scratch) }
+    }
+
+    /// Returns the root of the server's last start, if that had the same mounts.
+    pub fn kept_for(&self, mounts: &ImageMounts) -> Option<&OwnedFd> {
+        self.mounted.last().filter(|(last, _)| last == mounts).map(|(_, root)| root)
+    }
+
+    pub fn keep(&mut self, mounts: ImageMounts, root: OwnedFd) {
+        self.mounted.pop_if(|(last, _)| *last == mounts);
+        self.mounted.push((mounts, root));
+    }
+
+    /// Gives mounts the scratch directory of the last start if nothing else differs, and otherwise a new one.
+    pub fn with_own_scratch(&self, mounts: ImageMounts) -> ImageMounts {
+        let numbered = |number: usize| self.scratch.path().join(format!("image-{number}")).into();
+        let as_before = ImageMounts { scratch: numbered(self.mounted.len()), ..mounts };
+        if self.kept_for(&as_before).is_some() {
+            return as_before;
+        }
+        ImageMounts { scratch: numbered(self.mounted.len() + 1), ..as_before }
     }
 }

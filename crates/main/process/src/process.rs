@@ -3,9 +3,10 @@
 //! This file has the state and the settings. `spawner.rs` is the interface to the orchestrator. It starts nodes that
 //! read and write lines with `launching.rs`. For TCP and UDP programs, `sockets.rs` chooses between virtual time
 //! (`supervised.rs`) and real time (`with_device.rs`). `directories.rs` has the paths of a node, and `next_run.rs`
-//! cleans up between runs.
+//! cleans up between runs. `images.rs` prepares the servers that run in container images.
 
 mod directories;
+mod images;
 mod launching;
 mod next_run;
 mod sockets;
@@ -34,7 +35,7 @@ use crate::hosts_file::HostsFile;
 use crate::launcher::Confinement;
 use crate::log_tail::LogTail;
 use crate::pipes::NodePipes;
-use crate::private_directories::EmulatedDirectories;
+use crate::private_directories::{EmulatedDirectories, ImageRoots};
 use crate::real_time_hosts::StartedNode;
 use crate::resident_nodes::ResidentNodes;
 use crate::shims::ShimFiles;
@@ -68,6 +69,7 @@ pub struct Processes {
     renames_nodes: bool,
     /// This follows `directories`, which save files from it when they are dropped.
     emulated_directories: EmulatedDirectories,
+    image_roots: BTreeMap<NodeName, ImageRoots>,
     hosts: HostsFile,
     confinement: Option<Rc<dyn Confinement>>,
     /// Whether this is a later attempt at the run.

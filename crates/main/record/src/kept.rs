@@ -7,14 +7,16 @@
 //! 3. Several masters need no lock: each removes the oldest records first, and takes one that is gone already for
 //!    removed.
 
-use std::fs::{self, DirBuilder, File};
+use std::fs::{self, File};
 use std::io::{self, Read as _, Seek as _, SeekFrom};
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{AtFlags, CWD, Timespec, Timestamps, UTIME_NOW, statvfs, utimensat};
 use splitbrain_core::base::{SystemError, ToolError, whole_number};
 use splitbrain_core::run_directory::{OwnerAccess, remove_tree};
+use splitbrain_os::temporary::{create_private_directory, create_untracked_directory, keep_directory};
+use splitbrain_os::tree_copy::copy_tree;
 
 use super::directory::{NODE_DIRECTORIES, NODE_LOG, node_directories};
 
@@ -52,14 +54,14 @@ struct FileTime {
 }
 
 impl KeptRecords {
-    /// Returns the user's records in the directory for temporary files, or `None` if none are kept. Removes old
+    /// Returns the user's records, or `None` if none are kept. Removes old
     /// ones if the disk is nearly full, so that they do not make the next run fail.
     ///
     /// # Errors
     /// A limit in the environment is no whole number.
     pub fn open() -> Result<Option<Self>, ToolError> {
         let value_of = |variable| std::env::var_os(variable).map(|value| value.to_string_lossy().into_owned());
-        let Some(records) = Self::below(&std::env::temp_dir(), value_of)? else { return Ok(None) };
+        let Some(records) = Self::below(&keep_directory(), value_of)? else { return Ok(None) };
         if free_bytes(&records.directory).is_some_and(|free| free < records.max_bytes) {
             records.remove_old(0, None);
         }
@@ -123,31 +125,23 @@ impl KeptRecords {
     /// The file system fails, or somebody else has taken the directory.
     pub fn take(&self, record: &Path) -> Result<PathBuf, SystemError> {
         let take = || {
-            self.create_private_directory()?;
+            if let Some(parent) = self.directory.parent() {
+                create_untracked_directory(parent)?;
+            }
+            create_private_directory(&self.directory)?;
             // The ends of long files were written after room was made.
             self.remove_old(disk_usage(record), None);
             // An empty directory reserves the name, and is replaced.
-            let destination = tempfile::Builder::new().prefix("").tempdir_in(&self.directory)?.keep();
-            fs::rename(record, &destination)?;
-            Ok(destination)
+            let reserved = tempfile::Builder::new().prefix("").tempdir_in(&self.directory)?;
+            move_directory(record, reserved.path())?;
+            // A relative path stays so, because it is then also valid outside of a container.
+            Ok(self.directory.join(reserved.keep().file_name().unwrap_or_default()))
         };
         take().map_err(self.while_keeping())
     }
 
     fn while_keeping(&self) -> impl FnOnce(io::Error) -> SystemError {
         SystemError::while_trying(|| format!("keep the record of the run in {}", self.directory.display()))
-    }
-
-    /// Creates the directory, in which only this user may write.
-    fn create_private_directory(&self) -> io::Result<()> {
-        match DirBuilder::new().mode(0o700).create(&self.directory) {
-            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
-            Ok(()) | Err(_) => {}
-        }
-        // The name is predictable, so another user may have created it first.
-        let metadata = fs::symlink_metadata(&self.directory)?;
-        let is_own = metadata.is_dir() && metadata.uid() == rustix::process::geteuid().as_raw();
-        if is_own { Ok(()) } else { Err(io::Error::other("it is not a directory that you own")) }
     }
 
     /// Makes a record small enough to be kept, if it is not: disks of nodes go first, then the beginnings of their
@@ -205,6 +199,19 @@ impl KeptRecords {
         }
         entries
     }
+}
+
+/// Moves a directory over an empty one.
+fn move_directory(from: &Path, to: &Path) -> io::Result<()> {
+    match fs::rename(from, to) {
+        Err(error) if error.kind() == io::ErrorKind::CrossesDevices => {}
+        result => return result,
+    }
+    for entry in fs::read_dir(from)? {
+        let name = entry?.file_name();
+        copy_tree(&from.join(&name), &to.join(&name), &mut |_| ())?;
+    }
+    remove_tree(from)
 }
 
 fn file_time(metadata: &fs::Metadata) -> FileTime {

@@ -46,4 +46,4 @@ pub use numbers::{
 pub(super) use phrases::expected_one_of;
 pub use reader::ArgumentReader;
 pub(super) use reader::ParsedLine;
-pub use texts::{CommandLine, Datum, Name, Object, OutsideServices, Text, Variables};
+pub use texts::{CommandLine, CommandLineOrEmpty, Datum, Name, Object, OutsideServices, Text, Variables};

@@ -27,3 +27,14 @@ pub enum ConsoleKind {
     /// A terminal, whose lines are also in the trace.
     Terminal,
 }
+
+/// The ids with which a program seems to start, whatever ids the kernel has for it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UserIds {
+    /// The user.
+    pub uid: u32,
+    /// The primary group.
+    pub gid: u32,
+    /// The supplementary groups.
+    pub groups: Vec<u32>,
+}

@@ -47,6 +47,8 @@ pub enum HostFeature {
     Mounts,
     /// Such a node can also have a user namespace.
     UserNamespaces,
+    /// Such a node can have an image as its root directory.
+    Images,
     /// A node can have a network namespace with a TUN device.
     NetworkDevices,
     /// The sandbox of `master grade` can have its namespaces.
@@ -57,13 +59,14 @@ pub enum HostFeature {
 
 impl HostFeature {
     /// All features, by their numbers.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self::Ptrace,
         Self::FixedAddresses,
         Self::Breakpoints,
         Self::InstructionTraps,
         Self::Mounts,
         Self::UserNamespaces,
+        Self::Images,
         Self::NetworkDevices,
         Self::Sandbox,
         Self::ExecutableTmp,
@@ -118,6 +121,7 @@ impl HostFeature {
             Self::InstructionTraps => arch::TRAPS_PURPOSE,
             Self::Mounts => "private directories for each node",
             Self::UserNamespaces => "the `run` option `user`",
+            Self::Images => "the `run` option `image`",
             Self::NetworkDevices => "programs with sockets in real time",
             Self::Sandbox => "the sandbox of `master grade`",
             Self::ExecutableTmp => "programs in the temporary directory",
@@ -139,6 +143,7 @@ impl HostFeature {
             Self::Breakpoints => "a program that waits in a loop without a syscall may not repeat",
             Self::InstructionTraps => arch::TRAPS_CONSEQUENCE,
             Self::Mounts | Self::UserNamespaces => "this needs ptrace",
+            Self::Images => "servers cannot run in container images",
             Self::NetworkDevices => "`network=ip` works neither with `--time wall` nor with `outside`",
             Self::Sandbox => "`master grade` runs only with `--box off`, which gives submissions all your permissions",
             Self::ExecutableTmp => "a node cannot execute files in its own directories",
@@ -174,7 +179,7 @@ impl HostFeature {
             Self::NetworkDevices => {
                 "this requires root, or unprivileged user namespaces and access to /dev/net/tun".to_owned()
             }
-            Self::Mounts | Self::UserNamespaces | Self::Sandbox => {
+            Self::Mounts | Self::UserNamespaces | Self::Images | Self::Sandbox => {
                 "this requires root, or unprivileged user namespaces".to_owned()
             }
         }

@@ -1,6 +1,8 @@
-//! A temporary directory for the files of nodes. Unlike that of `tempfile`, it is removed whatever modes they have set.
+//! Directories for temporary files, and for those that outlive a run.
 
+use std::fs::{self, DirBuilder};
 use std::io::{self, ErrorKind, Write as _};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
 use splitbrain_core::run_directory::remove_tree;
@@ -8,7 +10,7 @@ use splitbrain_core::run_directory::remove_tree;
 /// The number of bytes that are written to find out whether a file system is full.
 const PROBE_BYTES: usize = 4096;
 
-/// A directory that exists until this is dropped.
+/// A directory that exists until this is dropped. Unlike that of `tempfile`, it is removed whatever modes its files have.
 #[derive(Debug)]
 pub struct TemporaryDirectory(PathBuf);
 
@@ -74,4 +76,37 @@ pub fn full_file_system(directory: &Path) -> Option<io::Error> {
         Err(error) if matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => Some(error),
         Ok(()) | Err(_) => None,
     }
+}
+
+/// Returns the directory for what outlives a run: the records of failures, and saved files of the user.
+#[must_use]
+pub fn keep_directory() -> PathBuf {
+    let chosen = std::env::var_os("SPLITBRAIN_KEEP_DIR").filter(|value| !value.is_empty());
+    chosen.map_or_else(std::env::temp_dir, PathBuf::from)
+}
+
+/// Creates a directory that git ignores, unless it exists.
+///
+/// # Errors
+/// It cannot be created.
+pub fn create_untracked_directory(path: &Path) -> io::Result<()> {
+    if path.is_dir() {
+        return Ok(());
+    }
+    fs::create_dir_all(path)?;
+    fs::write(path.join(".gitignore"), "*\n")
+}
+
+/// Creates a directory that only this user can enter, unless it exists.
+///
+/// # Errors
+/// It cannot be created. Or another user has created it first, which a predictable name allows.
+pub fn create_private_directory(path: &Path) -> io::Result<()> {
+    match DirBuilder::new().mode(0o700).create(path) {
+        Err(error) if error.kind() != ErrorKind::AlreadyExists => return Err(error),
+        Ok(()) | Err(_) => {}
+    }
+    let metadata = fs::symlink_metadata(path)?;
+    let is_own = metadata.is_dir() && metadata.uid() == rustix::process::geteuid().as_raw();
+    if is_own { Ok(()) } else { Err(io::Error::other("it is not a directory that you own")) }
 }

@@ -46,7 +46,7 @@ pub use guard::{END, GuardConfig, Guarded, JOIN_PROCESSOR, PAUSE, SAVE_STACKS, d
 pub use linux::*;
 pub use missing_protection::MissingProtection;
 pub use name_server::{GAI_CONF, NSSWITCH_CONF, RESOLV_CONF, answer_packet};
-pub use node_namespaces::{DeviceConfig, NodeNamespaces, REFUSED, RelayRoute};
+pub use node_namespaces::{DeviceConfig, ImageMounts, NodeNamespaces, REFUSED, RelayRoute};
 pub use node_user::NodeUser;
 pub use private_folders::{
     FOLDER_OF_NODES, PRIVATE_DIRECTORIES, PROJECT_FOLDER, host_directory_of, host_link_target, leads_to_machine,
@@ -57,6 +57,7 @@ pub use program_variables::{escape_variable, program_variable, unescape_variable
 pub use removal::remove_after_master;
 pub use stack_files::{NamedFrame, StackFiles, Suspicion, ThreadStack};
 pub use supervisor_config::{
-    AdapterCommands, BackupConfig, DiskConfig, NO_PATCHING, NetworkConfig, STRESS_INTERVAL, SupervisorConfig,
+    AdapterCommands, BackupConfig, DiskConfig, ImageVolumes, NO_PATCHING, NetworkConfig, STRESS_INTERVAL,
+    SupervisorConfig,
 };
 pub use syscall_log::{MAX_SYSCALL_LOG_BYTES, SyscallLogConfig, SyscallLogOptions, SyscallRecord, SyscallRecordKind};

@@ -1,6 +1,7 @@
 //! What the master asks of a guard that isolates a node. `linux/namespaces.rs` provides it.
 
 use std::net::{Ipv4Addr, SocketAddrV4};
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
@@ -20,8 +21,35 @@ pub struct NodeNamespaces {
     pub nodes: Option<RawPath>,
     /// In virtual time, the user that the script has named.
     pub user: Option<String>,
+    /// In virtual time, the image that takes the place of the host's files, and of `shared` and `user`.
+    pub image: Option<ImageMounts>,
     /// In real time, the network device. With it the node also has network and PID namespaces.
     pub device: Option<DeviceConfig>,
+}
+
+/// The files of a node that runs in an image.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ImageMounts {
+    /// The unpacked image.
+    pub root: RawPath,
+    /// A directory for what the node changes outside its volumes.
+    pub scratch: RawPath,
+    /// The node's data directory, which has each volume under its path.
+    pub data: RawPath,
+    /// The absolute paths of the volumes, without symbolic links. None is inside another.
+    pub volumes: Vec<RawPath>,
+    /// The files and directories of the host that are copied, each with its path in the image.
+    pub copies: Vec<(RawPath, RawPath)>,
+    /// Where the program and commands start.
+    pub working_directory: RawPath,
+}
+
+impl ImageMounts {
+    /// Returns the directory of the host that holds a volume.
+    #[must_use]
+    pub fn storage_of(&self, volume: &Path) -> PathBuf {
+        self.data.join(volume.strip_prefix("/").unwrap_or(volume))
+    }
 }
 
 /// The network of a node in real time.

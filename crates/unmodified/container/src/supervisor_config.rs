@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use splitbrain_core::addresses::SHARED_ADDRESS;
 use splitbrain_core::base::{NamedServices, NodeDate, NodeName, Time};
 use splitbrain_core::gateway::Access;
-use splitbrain_core::node_options::NodeOptions;
+use splitbrain_core::node_options::{NodeOptions, UserIds};
 use splitbrain_core::wire::loops::KnownLoop;
 use splitbrain_core::wire::program_disk::DiskSetup;
 
@@ -63,6 +63,19 @@ pub struct SupervisorConfig {
     pub syscall_log: Option<SyscallLogConfig>,
     /// Its private directories, if the host refuses to mount them.
     pub emulated_mounts: Option<EmulatedMounts>,
+    /// The ids with which its processes start, if the supervisor emulates them and their changes.
+    pub user_ids: Option<UserIds>,
+    /// Its volumes, if it runs in an image.
+    pub image: Option<ImageVolumes>,
+}
+
+/// The volumes of a node in an image, by their paths there.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ImageVolumes {
+    /// All of them.
+    pub all: Vec<RawPath>,
+    /// Those that are filled from the image at this start.
+    pub new: Vec<RawPath>,
 }
 
 /// The network settings of a node.

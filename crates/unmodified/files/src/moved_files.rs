@@ -17,6 +17,7 @@ use splitbrain_core::run_directory::OwnerAccess;
 use splitbrain_os::fixed_modes;
 use splitbrain_os::platform::platform;
 use splitbrain_os::progress_line::print_over_progress;
+use splitbrain_os::temporary::{create_untracked_directory, keep_directory};
 
 use crate::backups::take_backup_notes;
 use crate::original_file::{Fingerprint, removed_data_directory};
@@ -195,9 +196,12 @@ struct MovedFile {
     metadata: Metadata,
 }
 
-/// Copies files into a new directory for temporary files, and returns that directory.
+/// Copies files into a new directory, and returns that directory.
 fn save(files: &[MovedFile]) -> io::Result<PathBuf> {
-    let directory = create_saved_directory(&std::env::temp_dir())?;
+    let parent = keep_directory();
+    let kept = create_untracked_directory(&parent).and_then(|()| create_saved_directory(&parent));
+    // Any place is better than none.
+    let directory = kept.or_else(|_| create_saved_directory(&std::env::temp_dir()))?;
     let copy = |file: &MovedFile| {
         let target = directory.join(file.path.strip_prefix("/").unwrap_or(&file.path));
         if let Some(parent) = target.parent() {

@@ -61,6 +61,9 @@ impl Supervisor {
         process.has_go_filter |= is_go && !process.has_execed();
         (process.memory, process.scratch, process.is_go) = (memory, scratch, is_go);
         (process.descriptors, process.vdso_clock) = (Rc::default(), VdsoClock::stale());
+        if let Some(credentials) = &mut process.credentials {
+            credentials.on_exec();
+        }
         process.aio_contexts.clear();
         process.patches = Patches::default();
         (process.spin, process.breakpoints) = (ProcessSpin::default(), Breakpoints::default());
@@ -95,7 +98,8 @@ impl Supervisor {
                     memory.poke(address, &AuxvEntry { a_type: libc::AT_IGNORE, ..entry });
                 }
                 libc::AT_UID | libc::AT_EUID | libc::AT_GID | libc::AT_EGID => {
-                    if let Some(id) = self.emulated_id() {
+                    if let Some([uid, gid]) = self.emulated_owner(tid) {
+                        let id = if matches!(entry.a_type, libc::AT_UID | libc::AT_EUID) { uid } else { gid };
                         memory.poke(address, &AuxvEntry { a_val: id.into(), ..entry });
                     }
                 }

@@ -14,8 +14,8 @@ use nix::sys::signal::{SigSet, Signal, raise};
 use nix::unistd::{dup2_stderr, dup2_stdin, dup2_stdout, setpgid};
 use rustix::thread::CapabilitySet;
 use splitbrain_container::{
-    Executable, SERVER_CAPABILITIES, TURN_SECONDS, escape_variable, keep_capabilities, node_command, program_variable,
-    restrict_socket_families_of_tracee, unescape_variables,
+    Executable, SERVER_CAPABILITIES, TURN_SECONDS, escape_variable, helper_command, keep_capabilities,
+    program_variable, restrict_socket_families_of_tracee, unescape_variables,
 };
 use splitbrain_core::wire::assertion::ASSERTION_VARIABLES;
 use splitbrain_os::diagnostic_log;
@@ -47,7 +47,7 @@ pub struct TracedCommand<'a> {
 
 impl TracedCommand<'_> {
     pub fn spawn(self) -> io::Result<Pid> {
-        let mut command = node_command("/proc/self/exe", 0);
+        let mut command = helper_command();
         command.arg("traced").arg(serde_json::to_string(&self.profile)?).arg("--").args(self.argv);
         command.envs(self.variables.iter().map(|(name, value)| (escape_variable(name), value)));
         if let Some(directory) = &self.directory {
@@ -95,11 +95,15 @@ pub fn exec_traced(profile: Profile, argv: &[String], variables: &[Variable]) ->
     Err(executable.exec(|command| {
         unescape_variables(command.env_remove(TURN_SECONDS).env_remove(diagnostic_log::INHERITED));
         command.envs(variables.iter().cloned());
-        // Without this variable Python seeds its hashes with `getrandom`, and so from the run's seed.
-        command.env_remove("PYTHONHASHSEED");
-        let defaults =
-            [NO_BYTECODE_CACHE].into_iter().chain(ASSERTION_VARIABLES).chain(profile.has_stalls.then_some(GO_THREADS));
-        command.envs(defaults.filter(|(variable, _)| program_variable(variable).is_none()))
+        let mut defaults = Vec::from(ASSERTION_VARIABLES);
+        defaults.extend(profile.has_stalls.then_some(GO_THREADS));
+        // An image inherits no variables, and leaves no files for the next run.
+        if !profile.is_in_image {
+            // Without this variable Python seeds its hashes with `getrandom`, and so from the run's seed.
+            command.env_remove("PYTHONHASHSEED");
+            defaults.push(NO_BYTECODE_CACHE);
+        }
+        command.envs(defaults.into_iter().filter(|(variable, _)| program_variable(variable).is_none()))
     }))
 }
 

@@ -20,6 +20,7 @@ use splitbrain_core::wire::supervisor::{BACKLOG, BATCH_MARK, Observation, PAUSED
 use splitbrain_os::diagnostic_log;
 
 use crate::disk::Disk;
+use crate::machine::credentials::Credentials;
 use crate::master_pipe;
 use crate::network::Network;
 use crate::stacks::state::NodeStacks;
@@ -230,19 +231,25 @@ fn start(config: &SupervisorConfig, argv: &[String], rng_seed: Draw) -> io::Resu
     let shown_name = config.network.as_ref().map_or_else(|| name.to_string(), |it| it.services.name_of(name));
     supervisor.assertions.node_name.clone_from(&shown_name);
     supervisor.options = config.options.clone();
+    supervisor.credentials = config.user_ids.clone().map(Credentials::new);
+    supervisor.is_in_image = config.image.is_some();
     supervisor.spin.start(config.loops.clone());
     supervisor.buffering = NodeBuffering::new(config.may_patch);
     supervisor.watchdog.set_stress_interval(config.stress_interval_us.map(Duration::from_micros));
     supervisor.clock.set_initial_date(date);
     supervisor.clock.advance_to(now.0 * MICROSECOND);
     supervisor.adopt_files(&config.file_times, config.emulated_mounts.as_ref(), config.backups.clone());
+    for volume in config.image.iter().flat_map(|volumes| &volumes.new) {
+        supervisor.adopt_volume(volume)?;
+    }
     if let Some(log) = &config.syscall_log {
         supervisor.syscall_log = Some(SyscallLog::create(log)?);
     }
     if let Some(disk) = &config.disk {
         let data =
             supervisor.data_directory.clone().ok_or_else(|| io::Error::other("the node has no data directory"))?;
-        supervisor.disk = Some(Disk::open(shown_name, disk, data, rng_seed.named("disk"))?);
+        let volumes = config.image.as_ref().map(|volumes| volumes.all.clone());
+        supervisor.disk = Some(Disk::open(shown_name, disk, data, rng_seed.named("disk"))?.with_volumes(volumes));
     }
     if let Some(files) = &config.stacks {
         let stacks = supervisor.stacks.insert(NodeStacks::listen(files.clone())?);

@@ -13,6 +13,7 @@ use rustix::process::{PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 use crate::abi::{Address, IoEvent, NULL};
 use crate::descriptors::DescriptorTable;
 use crate::ids::{Fd, Pid, Tid, VirtualPid};
+use crate::machine::credentials::Credentials;
 use crate::machine::limits::Limits;
 use crate::memory::AddressSpace;
 use crate::spin::state::ProcessSpin;
@@ -45,6 +46,8 @@ pub struct Process {
     /// Processes that are created with `CLONE_FILES` share this.
     pub descriptors: Rc<DescriptorTable>,
     pub limits: Limits,
+    /// `None` unless its ids are emulated and can change.
+    pub credentials: Option<Credentials>,
     /// Its working directory, if that is in `/proc` or `/sys`. For the kernel it is `/proc` then.
     pub virtual_cwd: Option<String>,
     /// With emulated mounts, the path by which it has last entered a directory.
@@ -91,6 +94,7 @@ impl Process {
             threads: Vec::new(),
             descriptors: Rc::default(),
             limits: Limits::default(),
+            credentials: None,
             virtual_cwd: None,
             entered_directory: None,
             has_own_view: false,
@@ -125,6 +129,7 @@ impl Process {
         self.is_go = parent.is_go;
         self.has_go_filter = parent.has_go_filter;
         self.limits = parent.limits;
+        self.credentials.clone_from(&parent.credentials);
         self.has_own_view = parent.has_own_view;
         self.has_called_chroot = parent.has_called_chroot;
         self.virtual_cwd.clone_from(&parent.virtual_cwd);

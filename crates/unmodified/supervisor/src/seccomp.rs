@@ -56,7 +56,9 @@ fn search(ranges: &[(u32, BpfProgram)]) -> BpfProgram {
 
 fn code_for(class: Option<&Class>, profile: Profile) -> BpfProgram {
     match class {
-        Some(Class::Namespaced(_)) if profile.emulates_namespaces => code_for_trap(&Trap::Always, profile),
+        Some(Class::Namespaced(_)) if profile.emulates_namespaces || profile.emulates_ids => {
+            code_for_trap(&Trap::Always, profile)
+        }
         Some(Class::Pass | Class::Namespaced(_)) => vec![give(libc::SECCOMP_RET_ALLOW)],
         Some(Class::Skip) => vec![give(libc::SECCOMP_RET_ERRNO)],
         Some(Class::Deny(_)) if profile.notes_refusals => code_for_trap(&Trap::Always, profile),
@@ -123,6 +125,8 @@ mod tests {
         notes_refusals: false,
         has_stalls: false,
         emulates_namespaces: false,
+        emulates_ids: false,
+        is_in_image: false,
         places_mappings: false,
         is_ordinary_user: false,
         disk: DiskStops::None,

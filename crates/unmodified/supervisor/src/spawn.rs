@@ -92,6 +92,8 @@ impl Supervisor {
             network: None,
             disk: None,
             namespaces: None,
+            credentials: None,
+            is_in_image: false,
             placement: MappingPlacement::if_needed(),
             data_directory: None,
             host_entries: HostEntries::default(),
@@ -118,7 +120,10 @@ impl Supervisor {
             emulate_mounts(self, mounts);
         }
         self.data_directory = std::env::var_os(DATA_FOLDER).map(|it| self.path_on_host(it.as_ref(), LastLink::Keep));
-        if is_shared && let Some(nodes) = journal.parent() {
+        if is_shared
+            && !self.is_in_image
+            && let Some(nodes) = journal.parent()
+        {
             self.record_user_files(nodes, backups);
         }
         number_working_directories(self);
@@ -129,6 +134,19 @@ impl Supervisor {
             self.note_created(HostInode::of(&file));
         }
         self.inodes.end_step();
+    }
+
+    /// Notes the files of a volume that has just been filled. They may have the inodes of files that a node has known.
+    pub fn adopt_volume(&mut self, path: &Path) -> io::Result<()> {
+        let file = path.symlink_metadata()?;
+        self.note_created(HostInode::of(&file));
+        if file.is_dir() {
+            let children: BTreeSet<_> = fs::read_dir(path)?.flatten().map(|entry| entry.path()).collect();
+            for child in children {
+                self.adopt_volume(&child)?;
+            }
+        }
+        Ok(())
     }
 
     /// Starts the node's program, which stays stopped until the first step.
@@ -160,7 +178,9 @@ impl Supervisor {
             is_go: executable.is_some_and(|path| is_go(&path)),
             emulates_namespaces: self.namespaces.is_some(),
             places_mappings: self.placement.is_some(),
-            is_ordinary_user: self.user().is_some_and(|user| user.id() != 0),
+            emulates_ids: self.credentials.is_some(),
+            is_in_image: self.is_in_image,
+            is_ordinary_user: self.initial_uid().is_some_and(|uid| uid != 0),
             has_network: self.network.is_some(),
             has_terminal: self.terminal.is_some(),
             notes_refusals: self.stacks.is_some(),
@@ -186,6 +206,7 @@ impl Supervisor {
         // When the supervisor exits, the kernel kills all tracees.
         ptrace::setoptions(pid, events | Options::PTRACE_O_EXITKILL)?;
         self.tasks.add_process(pid, Process::new(pid, virtual_pid, self.clock.now())?);
+        self.tasks[pid].credentials.clone_from(&self.credentials);
         self.tasks.add_thread(Tid::leader_of(pid), Thread::new(pid, virtual_pid));
         self.run_queue.push(Tid::leader_of(pid));
         if let Some(directory) = directory.or_else(|| std::env::current_dir().ok().map(RawPath::from)) {

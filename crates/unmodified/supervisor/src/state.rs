@@ -19,6 +19,7 @@ use crate::console::ConsoleProgress;
 use crate::debugger::state::Debugger;
 use crate::disk::Disk;
 use crate::ids::{Pid, Tid, VirtualPid};
+use crate::machine::credentials::Credentials;
 use crate::machine::host_entries::state::HostEntries;
 use crate::machine::inodes::Inodes;
 use crate::machine::ipc_ids::IpcIds;
@@ -86,6 +87,10 @@ pub struct Supervisor {
     pub disk: Option<Disk>,
     /// `None` if the node has real namespaces, or needs none.
     pub namespaces: Option<EmulatedNamespaces>,
+    /// The ids with which the program and commands start, if they are emulated and can change.
+    pub credentials: Option<Credentials>,
+    /// Whether its root directory is a container image, which has none of the user's files.
+    pub is_in_image: bool,
     /// `None` if the kernel chooses the addresses of mappings.
     pub placement: Option<MappingPlacement>,
     /// The path by which the supervisor reaches `{data}`.

@@ -1,5 +1,6 @@
 //! `run`: its options, where each of them applies, and the [`NodeSpec`] that they make.
 
+mod image;
 mod validation;
 
 use std::rc::Rc;
@@ -12,8 +13,8 @@ use splitbrain_core::node_options::{ConsoleKind, NodeOptions};
 use splitbrain_core::wire::program_disk::DiskModel;
 use splitbrain_protocols::Consistency;
 use splitbrain_script::{
-    Choice, Choices, CommandInfo, CommandLine, Consoles, Diagnostic, LineReader, OutsideServices, Port, SourceSpan,
-    Text, Variables, arguments,
+    Choice, Choices, CommandInfo, CommandLine, CommandLineOrEmpty, Consoles, Diagnostic, LineReader, OutsideServices,
+    Port, SourceSpan, Text, Variables, arguments,
 };
 
 use crate::command::{Command, Statement};
@@ -30,7 +31,7 @@ arguments! {
     /// `run "COMMAND" [agreement AGREEMENT] [OPTION=VALUE]...`
     #[derive(Clone)]
     pub struct RunProgram {
-        command: CommandLine,
+        command: CommandLineOrEmpty,
         agreement: Option<ConsistencyChoice> => behind("agreement"),
         network: Option<NetworkChoice> => key_and_name("network", "NETWORK"),
         port: Option<Port> => key_and_name("port", "PORT"),
@@ -50,6 +51,9 @@ arguments! {
         threads: Option<ThreadMode> => key_and_name("threads", "THREADS"),
         dependency: Option<YesOrNo> => key_and_name("dependency", "DEPENDENCY"),
         restart: Option<RestartChoice> => key_and_name("restart", "POLICY"),
+        image: Option<Text> => key_and_name("image", "FILE"),
+        entrypoint: Option<CommandLine> => key_and_name("entrypoint", "COMMAND"),
+        volumes: Option<CommandLine> => key_and_name("volumes", "[SOURCE:]PATH..."),
     }
 }
 
@@ -144,6 +148,7 @@ impl RunProgram {
         use OptionRequirement::{Network, NetworkChoice, PrivateDirectories, Supervisor};
         let directory = self.working_directory();
         let table: &[(&'static str, bool, &[OptionRequirement])] = &[
+            ("image", self.image.is_some(), &[PrivateDirectories]),
             ("network=localhost", self.network == Some(ProgramNetwork::Localhost), &[Supervisor]),
             ("client", self.client.is_some(), &[NetworkChoice, Supervisor]),
             ("console", self.console.is_some(), &[NetworkChoice]),
@@ -174,13 +179,15 @@ impl RunProgram {
 
     fn spec(&self) -> NodeSpec {
         let port = self.port.clone().or_else(|| self.gateway.map(|gateway| gateway.port().into()));
-        // A port implies a network. `client` and `console` without one are an error, which must not cause further ones.
-        let needs_network = port.is_some() || self.client.is_some() || self.console.is_some();
+        // A port or an image implies a network. `client` and `console` without one are an error, which must not cause
+        // further ones.
+        let needs_network = port.is_some() || self.image.is_some() || self.client.is_some() || self.console.is_some();
         let network = if needs_network { self.network.or(Some(ProgramNetwork::Ip)) } else { self.network };
         // Programs for one machine, and those with a client program, are usually written for terminals.
         let is_interactive = network == Some(ProgramNetwork::Localhost) || self.client.is_some();
         NodeSpec {
             words: self.command.clone(),
+            image: self.image_spec(),
             client: self.client.clone().unwrap_or_default(),
             agreement: if network.is_none() { self.agreement } else { None },
             network,
@@ -196,7 +203,7 @@ impl RunProgram {
             is_dependency: self.dependency == Some(true),
             restart: self.restart.unwrap_or_default(),
             options: NodeOptions {
-                user: self.user.clone(),
+                user: if self.image.is_some() { None } else { self.user.clone() },
                 console: self.console.unwrap_or(if is_interactive { ConsoleKind::Terminal } else { ConsoleKind::Log }),
                 threads: self.threads.map(ThreadMode::plan),
             },
@@ -218,6 +225,8 @@ impl RunProgram {
     /// there, where the next run would find it.
     fn working_directory(&self) -> WorkingDirectory {
         match self.folder.as_deref() {
+            // The option names a directory in the image.
+            _ if self.image.is_some() => WorkingDirectory::Inherited,
             None if self.network == Some(ProgramNetwork::Localhost) => WorkingDirectory::Copy(None),
             None => WorkingDirectory::Inherited,
             Some("{project}") => WorkingDirectory::Project,
@@ -266,6 +275,11 @@ impl Command for RunProgram {
                       `folder={project}`, servers and `exec` commands see your working directory under a fixed path, \
                       and with `user`, they run as the user NAME, whoever runs `master`. With `folder={copy}`, the \
                       default for `network=localhost`, each node works in its own copy of your working directory.\n\n\
+                      With `image`, the servers run in a container image: the output of `docker save`, an OCI layout \
+                      or a directory. It implies `network=ip`. COMMAND replaces the image's command, unless it is \
+                      `\"\"`. `entrypoint`, `env`, `folder` and `user` override the image's settings. In `volumes`, \
+                      `SOURCE:PATH` copies a file or directory into the image, and `PATH` alone declares a volume; \
+                      see `master help manual images`.\n\n\
                       `disk=posix` lets `crash` take everything that POSIX does not protect, instead of what ext4 and \
                       XFS can lose; see `master help manual disks`.\n\n\
                       `threads=random` holds single threads at locks and syscalls, as the seed chooses, so that races \

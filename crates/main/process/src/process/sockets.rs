@@ -72,7 +72,9 @@ impl Processes {
             }
         }
         self.hosts.add(names, &program.outside)?;
-        self.hosts.note_command(names, &program.words);
+        // Images with the same COMMAND, which is often empty, are still different programs.
+        let image = program.image.iter().map(|image| &image.file);
+        self.hosts.note_command(names, &Vec::from_iter(image.chain(&program.words).cloned()));
         for &member in names.iter().filter(|name| self.hosts.services.of(**name).is_some()) {
             // Only people use the link. It exists after a restart, and some file systems have none.
             let _ =

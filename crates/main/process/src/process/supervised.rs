@@ -4,7 +4,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use splitbrain_container::{NetworkConfig, NodeNamespaces, PROJECT_FOLDER, RawPath, escape_variable};
+use splitbrain_container::{AdapterCommands, NetworkConfig, NodeNamespaces, PROJECT_FOLDER, RawPath, escape_variable};
 use splitbrain_core::addresses::{SHARED_ADDRESS, address_of};
 use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_core::gateway::{Access, ClientCommands};
@@ -19,6 +19,7 @@ use splitbrain_protocols::node::DATA_FOLDER;
 
 use crate::launcher::Launcher;
 use crate::private_directories::NodeMounts;
+use crate::process::images::ImageStart;
 use crate::process::{Processes, absolute, check_working_directory, create_directory};
 use crate::process_host::ProcessHost;
 use crate::project_copy::copy_working_directory;
@@ -34,6 +35,9 @@ impl Processes {
         let name = launcher.name;
         let data = self.data_of(name);
         create_directory(&data)?;
+        self.renames_nodes = true;
+        let spec = program.image.as_ref().filter(|_| name.is_server());
+        let image = spec.map(|spec| self.prepare_image(name, spec, &program.words)).transpose()?;
         self.before_command(program.words_of(name.kind));
         let commands = self.create_output_directory(launcher)?;
         let fill_in = |word: &String| self.hosts.fill_in_at_start(word, name, &data);
@@ -49,7 +53,12 @@ impl Processes {
             access: None,
         };
         let signs = ReadinessSigns::of(program, name)?;
-        let words: Vec<_> = program.words_of(name.kind).iter().map(fill_in).collect();
+        let mut words: Vec<_> = program.words_of(name.kind).iter().map(fill_in).collect();
+        if let Some(image) = &image {
+            words.clone_from(&image.words);
+            variables.extend(image.environment.iter().map(|(name, value)| (escape_variable(name), value.clone())));
+            network.project_directory = Some(image.mounts.working_directory.clone());
+        }
         if program.has_terminal(name.kind) {
             // Programs then neither move the cursor nor choose colors.
             variables.push(("TERM".to_owned(), "dumb".to_owned()));
@@ -58,10 +67,33 @@ impl Processes {
             variables.extend(program.environment.iter().map(|(name, value)| (escape_variable(name), fill_in(value))));
             network.working_directory = self.working_directory(name, program, &data)?;
         }
-        network.access = match &program.access {
+        network.access = self.access_of(name, program, signs.port);
+        let log_start = launcher.log_length();
+        let directory = if words.is_empty() { None } else { program.folder.path().map(fill_in) };
+        let private = self.private_directories(name, program, directory.as_deref(), image.as_ref())?;
+        let (pipes, directories) = launcher.start_with_network(network, &variables, &words, &private)?;
+        launcher.collect_stacks_of(&pipes);
+        if let Some(ImageStart { mounts, .. }) = image {
+            let [root, ..] = directories;
+            self.image_roots.get_mut(&name).expect("the image was prepared").keep(mounts, root);
+        } else {
+            self.keep_directories(name, directories);
+        }
+        let ports = if self.hosts.is_localhost { Ports::Shared(Vec::new()) } else { Ports::Reported(Vec::new()) };
+        let mut host = ProcessHost::new(launcher, pipes, Runtime::SupervisedSockets, lines);
+        host.mailbox.readiness = Some(ReadinessProbe::new(signs, ports, &launcher.log, log_start));
+        host.mailbox.output_directory = commands;
+        Ok(Box::new(host))
+    }
+
+    /// Returns how requests reach a node, with all placeholders expanded.
+    fn access_of(&self, name: NodeName, program: &NodeSpec, own_port: Option<u16>) -> Option<Access<AdapterCommands>> {
+        let data = self.data_of(name);
+        let fill_in = |word: &String| self.hosts.fill_in_at_start(word, name, &data);
+        match &program.access {
             Some(Access::Adapter(words)) => Some(Access::Adapter(self.hosts.adapter_commands(words, &data))),
             Some(Access::Gateway(gateway, port)) if name.is_server() => {
-                Some(Access::Gateway(*gateway, signs.port.unwrap_or(*port)))
+                Some(Access::Gateway(*gateway, own_port.unwrap_or(*port)))
             }
             Some(Access::Commands(commands)) if name.is_server() => {
                 let read = commands.read.iter().map(fill_in).collect();
@@ -69,19 +101,7 @@ impl Processes {
                 Some(Access::Commands(ClientCommands { read, write }))
             }
             Some(Access::Gateway(..) | Access::Commands(_)) | None => None,
-        };
-        let log_start = launcher.log_length();
-        let directory = if words.is_empty() { None } else { program.folder.path().map(fill_in) };
-        let private = self.private_directories(name, program, directory.as_deref())?;
-        let (pipes, directories) = launcher.start_with_network(network, &variables, &words, &private)?;
-        launcher.collect_stacks_of(&pipes);
-        self.renames_nodes = true;
-        self.keep_directories(name, directories);
-        let ports = if self.hosts.is_localhost { Ports::Shared(Vec::new()) } else { Ports::Reported(Vec::new()) };
-        let mut host = ProcessHost::new(launcher, pipes, Runtime::SupervisedSockets, lines);
-        host.mailbox.readiness = Some(ReadinessProbe::new(signs, ports, &launcher.log, log_start));
-        host.mailbox.output_directory = commands;
-        Ok(Box::new(host))
+        }
     }
 
     /// Creates the directory for the output of commands, and returns its absolute path. It outlasts restarts, because a
@@ -122,6 +142,7 @@ impl Processes {
         name: NodeName,
         program: &NodeSpec,
         directory: Option<&str>,
+        image: Option<&ImageStart>,
     ) -> Result<NodeMounts<'_>, SystemError> {
         let mounts = NodeNamespaces {
             name: self.hosts.services.name_of(name),
@@ -129,7 +150,12 @@ impl Processes {
             nodes: Some(absolute(&self.nodes).into()),
             device: None,
             user: program.options.user.clone(),
+            image: image.map(|image| image.mounts.clone()),
         };
+        if let Some(image) = image {
+            let kept = self.image_roots[&name].kept_for(&image.mounts);
+            return Ok(NodeMounts { mounts, kept, emulated: None, user_ids: Some(image.user_ids.clone()) });
+        }
         let needed = if mounts.user.is_some() { HostFeature::UserNamespaces } else { HostFeature::Mounts };
         let mut emulated = None;
         if self.context.lacks(needed) {
@@ -138,7 +164,12 @@ impl Processes {
             emulated =
                 Some(created.map_err(SystemError::while_trying(|| format!("create the directories of {name}")))?);
         }
-        Ok(NodeMounts { mounts, emulated, kept_tmp: self.directories.get(&name).and_then(NodeDirectories::tmp) })
+        Ok(NodeMounts {
+            mounts,
+            emulated,
+            user_ids: None,
+            kept: self.directories.get(&name).and_then(NodeDirectories::tmp),
+        })
     }
 
     /// Warns if a node cannot execute files in one of its directories, and refuses a program that is among them.

@@ -26,6 +26,8 @@ parameter_kinds! {
     /// A program with its arguments: a text in double quotes, which is split into words as a shell does. There must be
     /// at least one word.
     CommandLine: Vec<String>, Text, in_quotes => |reader, name, word| reader.command_line(name, word);
+    /// A [`CommandLine`] that may be empty.
+    CommandLineOrEmpty: Vec<String>, Text, in_quotes => |reader, name, word| reader.command_line_or_empty(name, word);
     /// Environment variables with their values: a text that is split as a shell does, into words such as `NAME=VALUE`.
     Variables: Vec<(String, String)>, Text, in_quotes => |reader, name, word| reader.variables(name, word);
     /// Services outside of the run: a text with words such as `HOST:PORT`.
@@ -126,6 +128,21 @@ impl ArgumentReader<'_> {
                 Some((words, text))
             }
         }
+    }
+
+    fn command_line_or_empty(&mut self, name: &str, word: &Word<'_>) -> ReadValue<Vec<String>> {
+        if word.text.starts_with("image=") {
+            self.skip_rest();
+            return self.refuse_as(
+                word,
+                "the command is missing",
+                "put `\"\"` before this, for the image's own command",
+            );
+        }
+        if word.value == Some(Value::text("")) {
+            return Some((Vec::new(), String::new()));
+        }
+        self.command_line(name, word)
     }
 
     fn outside_services(&mut self, name: &str, word: &Word<'_>) -> ReadValue<Vec<OutsideService>> {

@@ -29,7 +29,7 @@ use crate::debuggee::Debuggee;
 use crate::gdb::socket::GdbConnection;
 pub use crate::gdb::socket::PrivateSocket;
 use crate::gdb::target::GdbTarget;
-use crate::mapped_files::ExportedCode;
+use crate::mapped_files::{ExportedCode, is_same_file};
 
 const PACKET_BYTES: usize = 1 << 16;
 
@@ -46,6 +46,10 @@ pub fn run_gdb(debuggee: &mut Debuggee, program: &OsStr, arguments: &[OsString])
     let settings = setup.scratch.join("session.gdb");
     fs::write(&settings, include_str!("session.gdb"))?;
     command.arg("-ix").arg(settings);
+    if !is_same_file(&debuggee.locate("/")?, "/".as_ref()) {
+        // The host may have other libraries at the paths of those in an image.
+        command.args(["-iex", "set sysroot target:"]);
+    }
     command.arg("-iex").arg(search_path_setting(&code)).args(["-ex", &format!("target remote {path}")]).args(arguments);
     let mut gdb = TerminalChild::spawn(&mut command, &setup.interruption)?;
     let served = serve(debuggee, socket, &mut || gdb.has_exited());

@@ -28,13 +28,13 @@ use nix::sys::signal::{SigSet, SigmaskHow};
 use rustix::thread::CapabilitySet;
 use seccompiler::BpfProgram;
 use splitbrain_os::platform::platform;
+use splitbrain_os::tree_copy::copy_tree;
 use splitbrain_sys::arch;
 use splitbrain_sys::{StoppedSyscall, SyscallListener, SyscallReply};
 
 use crate::descriptors::{receive_descriptors, send_descriptors};
 use crate::linux::bpf::{ABI, ARM, I386, NUMBER, allow, if_equal, instruction, load};
 use crate::linux::capabilities::{SERVER_CAPABILITIES, keep_capabilities};
-use crate::linux::tree_copy::copy_tree;
 use crate::missing_protection::MissingProtection;
 use crate::private_folders::{MACHINE_ALIAS, host_directory_of};
 

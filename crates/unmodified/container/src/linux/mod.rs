@@ -5,7 +5,8 @@
 //!   connections out of that namespace. `ipc_keys.rs` cleans up after a node that has no namespaces.
 //! - `capabilities.rs` drops capabilities and `socket_filter.rs` blocks socket families that would let a program reach
 //!   the host. `host_errors.rs` explains why the host could not isolate it, and `probes.rs` tries whether it can.
-//! - `host_links.rs` protects the user's files from a node in real time, and copies them with `tree_copy.rs`.
+//! - `host_links.rs` protects the user's files from a node in real time.
+//! - `image_root.rs` makes an image the root directory of a node, and `host_loader.rs` starts `master` from within that.
 //! - `bpf.rs` has the parts of filters.
 //! - `sandbox` runs an untrusted program, for `master grade`.
 
@@ -15,6 +16,8 @@ mod executable;
 mod guard;
 mod host_errors;
 mod host_links;
+mod host_loader;
+mod image_root;
 mod ipc_keys;
 mod mounts;
 mod namespaces;
@@ -22,12 +25,12 @@ mod probes;
 mod relay;
 mod sandbox;
 mod socket_filter;
-mod tree_copy;
 
 pub use capabilities::{SERVER_CAPABILITIES, keep_capabilities};
 pub use executable::{Executable, is_foreign_program, program_paths};
 pub use guard::isolating_guard;
 pub use host_errors::{is_refusal, refusal};
+pub use host_loader::helper_command;
 pub use ipc_keys::HostIpcKey;
 pub use namespaces::{WENT_INTO_BACKGROUND, run_first_process, run_in_namespaces};
 pub use probes::{probe_fixed_addresses, probe_mounts, probe_network_device, probe_sandbox};

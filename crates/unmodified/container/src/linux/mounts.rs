@@ -8,7 +8,10 @@ use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
 use rustix::fs::{AtFlags, CWD, Timespec, Timestamps, UTIME_OMIT, utimensat};
-use rustix::mount::{MountFlags, MoveMountFlags, OpenTreeFlags, mount, move_mount, open_tree};
+use rustix::mount::{
+    MountFlags, MoveMountFlags, OpenTreeFlags, UnmountFlags, mount, mount_bind, move_mount, open_tree, unmount,
+};
+use rustix::process::pivot_root;
 
 use crate::config::RawPath;
 use crate::node_user::{HOME_FOLDER, NodeUser};
@@ -16,6 +19,11 @@ use crate::private_folders::{
     FOLDER_OF_NODES, HOME_IN_TMP, LinkStyle, MACHINE, MACHINE_ALIAS, PROJECT_FOLDER, RunSkeleton, host_directory_of,
     is_linked_in_memory, is_linked_in_tmp, link_host_entries, shared_entries,
 };
+
+/// The devices of a sandbox and of an image.
+pub(super) const DEVICES: [&str; 5] = ["/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom"];
+const DEVICE_LINKS: [(&str, &str); 4] =
+    [("fd", "/proc/self/fd"), ("stdin", "fd/0"), ("stdout", "fd/1"), ("stderr", "fd/2")];
 
 /// Mounts private directories in this mount namespace. `kept` is the `/tmp` of the node's last start. Returns the
 /// private directories, of which the first can be mounted again at the next start.
@@ -113,16 +121,37 @@ impl CoveredFolder {
     }
 }
 
-fn mount_in_memory(folder: &Path, options: &CStr) -> io::Result<()> {
+pub(super) fn mount_in_memory(folder: &Path, options: &CStr) -> io::Result<()> {
     Ok(mount("tmpfs", folder, "tmpfs", MountFlags::NOSUID | MountFlags::NODEV, options)?)
 }
 
 /// Returns a copy of the mount at `folder`, which is not attached to any path yet.
-fn copy_mount(folder: &Path, flags: OpenTreeFlags) -> io::Result<OwnedFd> {
+pub(super) fn copy_mount(folder: &Path, flags: OpenTreeFlags) -> io::Result<OwnedFd> {
     let flags = flags | OpenTreeFlags::OPEN_TREE_CLONE | OpenTreeFlags::OPEN_TREE_CLOEXEC;
     Ok(open_tree(CWD, folder, flags)?)
 }
 
-fn attach(mount: &OwnedFd, folder: &Path) -> io::Result<()> {
+pub(super) fn attach(mount: &OwnedFd, folder: &Path) -> io::Result<()> {
     Ok(move_mount(mount.as_fd(), "", CWD, folder, MoveMountFlags::MOVE_MOUNT_F_EMPTY_PATH)?)
+}
+
+/// Puts the [`DEVICES`] and the links to the standard streams into an empty directory.
+pub(super) fn mount_devices(dev: &Path) -> io::Result<()> {
+    for device in DEVICES {
+        let point = dev.join(device.trim_start_matches("/dev/"));
+        File::create(&point)?;
+        mount_bind(device, point)?;
+    }
+    for (name, target) in DEVICE_LINKS {
+        symlink(target, dev.join(name))?;
+    }
+    Ok(())
+}
+
+/// Makes a mount point the root of this mount namespace, and drops all other mounts.
+pub(super) fn change_root(root: &Path) -> io::Result<()> {
+    env::set_current_dir(root)?;
+    // This mounts the old root over the new one, from where it is removed.
+    pivot_root(".", ".")?;
+    Ok(unmount(".", UnmountFlags::DETACH)?)
 }

@@ -41,6 +41,7 @@ use crate::guard::not_started;
 use crate::linux::capabilities::{SERVER_CAPABILITIES, keep_capabilities, limit_bounding_set};
 use crate::linux::host_errors::{is_refusal, refusal, while_trying};
 use crate::linux::host_links::{forward_name_changes, serve_name_changes};
+use crate::linux::image_root::enter_image;
 use crate::linux::mounts::mount_private_folders;
 use crate::linux::relay::{open_routes, start_relay};
 use crate::linux::socket_filter::restrict_socket_families;
@@ -63,11 +64,17 @@ pub(super) const WITHOUT_NETWORK: CloneFlags =
 
 impl NodeNamespaces {
     /// Sets the host name, directories and user in the new namespaces of this process. Returns the private directories.
-    pub(super) fn set_up(&self, kept_tmp: Option<OwnedFd>) -> io::Result<[OwnedFd; 3]> {
+    pub(super) fn set_up(&self, kept: Option<OwnedFd>) -> io::Result<[OwnedFd; 3]> {
         sethostname(self.name.as_bytes()).map_err(while_trying("set the hostname"))?;
+        if let (Some(image), Some(nodes)) = (&self.image, &self.nodes) {
+            let directories = enter_image(image, kept, nodes)?;
+            // The supervisor emulates the users of the image.
+            become_user(NodeUser { name: "root" })?;
+            return Ok(directories);
+        }
         let user = self.user.as_deref().map(|name| NodeUser { name });
         let style = if self.device.is_some() { LinkStyle::Relative } else { LinkStyle::Marked };
-        let directories = mount_private_folders(kept_tmp, &self.shared, self.nodes.as_ref(), user, style)
+        let directories = mount_private_folders(kept, &self.shared, self.nodes.as_ref(), user, style)
             .map_err(while_trying("mount private directories"))?;
         if let Some(user) = user {
             become_user(user)?;

@@ -33,7 +33,7 @@ pub fn of_kept_change(node: &str, KeptChange { path, limit }: &KeptChange) -> Ga
     Gap::new(GapKind::DiskModelLimit, Impact::LaterChecks, message)
 }
 
-pub fn of_outside_file(node: &str, usage: OutsideUse, path: &Path) -> Gap {
+pub fn of_outside_file(node: &str, usage: OutsideUse, path: &Path, is_in_image: bool) -> Gap {
     let file = path.to_string_lossy().escape_debug().to_string();
     let (impact, cause) = match usage {
         OutsideUse::UnsyncedData => {
@@ -55,9 +55,12 @@ pub fn of_outside_file(node: &str, usage: OutsideUse, path: &Path) -> Gap {
             (Impact::LaterChecks, format!("wrote {file} and at least {count} other files outside {{data}}"))
         }
     };
-    let message = format!(
-        "{node} {cause}, but a crash affects only {{data}}; pass {{data}} to the program as its data directory, and \
-         keep scratch files in /run"
-    );
+    let remedy = if is_in_image {
+        "add the file's directory to the option `volumes`"
+    } else {
+        "pass {data} to the program as its data directory"
+    };
+    let message =
+        format!("{node} {cause}, but a crash affects only {{data}}; {remedy}, and keep scratch files in /run");
     Gap::new(GapKind::DataOutsideDisk, impact, message)
 }

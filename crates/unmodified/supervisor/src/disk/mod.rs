@@ -35,7 +35,7 @@ use std::{fs, io};
 
 use rustix::fs::{Mode, OFlags};
 use rustix::io::Errno;
-use splitbrain_container::DiskConfig;
+use splitbrain_container::{DiskConfig, FOLDER_OF_NODES, RawPath};
 use splitbrain_core::base::Draw;
 use splitbrain_core::fault::DiskAccess;
 use splitbrain_core::gap::Gap;
@@ -64,6 +64,8 @@ pub struct Disk {
     node_name: String,
     /// The data directory, as the kernel writes it in `/proc`.
     root: PathBuf,
+    /// In an image, the mount points at which parts of that directory appear again.
+    volumes: Option<Vec<RawPath>>,
     log_file: PathBuf,
     log: UndoLog,
     notes: FileNotes,
@@ -152,6 +154,7 @@ impl Disk {
         Ok(Self {
             node_name,
             root: root_of(data),
+            volumes: None,
             log_file,
             log,
             notes,
@@ -167,6 +170,10 @@ impl Disk {
             tearing,
             has_lost_power: false,
         })
+    }
+
+    pub fn with_volumes(self, volumes: Option<Vec<RawPath>>) -> Self {
+        Self { volumes, ..self }
     }
 
     /// Returns whether a scheduled crash has happened.
@@ -239,8 +246,16 @@ impl Disk {
     }
 
     /// Returns the path in the data directory of what the kernel calls `real`; `None` if that is outside.
+    fn path_on_disk<'a>(&self, real: &'a Path) -> Option<&'a Path> {
+        let is_in_volume = self.volumes.iter().flatten().any(|volume| real.starts_with(volume));
+        // The directory of all nodes is mounted over a volume at `/run`.
+        let base = if is_in_volume && !real.starts_with(FOLDER_OF_NODES) { Path::new("/") } else { &self.root };
+        real.strip_prefix(base).ok()
+    }
+
+    /// Returns that path as text, also for a deleted file.
     fn name_of_real(&self, real: &Path) -> Option<String> {
-        let name = shown(real.strip_prefix(&self.root).ok()?);
+        let name = shown(self.path_on_disk(real)?);
         let deleted = match name.strip_suffix(" (deleted)") {
             Some(deleted) if !real.exists() => deleted,
             _ => return Some(name),
@@ -258,7 +273,7 @@ impl Disk {
     /// Returns the name of a directory entry, which need not exist.
     fn name_of_entry(&self, path: &Path) -> Option<String> {
         let real = real_path(path.parent()?)?.join(path.file_name()?);
-        Some(shown(real.strip_prefix(&self.root).ok()?))
+        Some(shown(self.path_on_disk(&real)?))
     }
 
     /// Returns the name of an open file in the data directory; `None` if it is outside.

@@ -26,7 +26,8 @@ fn shown(real: &Path, namespaces: Option<&EmulatedNamespaces>) -> PathBuf {
     let real = &namespaces.map_or_else(|| real.to_owned(), |it| it.paths.in_node(real));
     // Without a working directory, the path stays absolute.
     let directory = std::env::current_dir().unwrap_or_default();
-    real.strip_prefix(directory).unwrap_or(real).to_string_lossy().into_owned().into()
+    let relative = real.strip_prefix(&directory).ok().filter(|_| directory.parent().is_some());
+    relative.unwrap_or(real).to_string_lossy().into_owned().into()
 }
 
 /// Returns on whose behalf a thread runs.
@@ -42,14 +43,14 @@ impl Disk {
     /// Reports only the first file of each use, since a store may have thousands.
     pub(super) fn report_outside_file(&mut self, usage: OutsideUse, path: &Path) {
         if self.reported_uses.insert(usage) {
-            self.unreported_gaps.push(gaps::of_outside_file(&self.node_name, usage, path));
+            self.unreported_gaps.push(gaps::of_outside_file(&self.node_name, usage, path, self.volumes.is_some()));
         }
     }
 
     /// Follows a file that was created or opened for writing, if it is outside and survives a crash.
     pub(super) fn follow_if_outside(&mut self, context: DiskContext<'_>, path: &Path, flags: OFlags) {
         let Some(real) = real_path(path) else { return };
-        if real.starts_with(&self.root) {
+        if self.path_on_disk(&real).is_some() {
             return;
         }
         let Ok(file) = fs::metadata(path) else { return };

@@ -9,7 +9,7 @@
 //! | `sparse_files.rs` | the space that a file takes |
 //! | `file_locks.rs` | who holds which lock: `/proc/locks`, and deadlocks |
 //! | `ipc_ids.rs`, `ipc_table.rs` | the ids of System V objects, and `/proc/sysvipc` |
-//! | `user.rs` | the user, if the script names one |
+//! | `user.rs`, `credentials.rs` | the user, if the script or an image names one |
 //! | `paths.rs` | the path arguments of syscalls, for their handlers and for the kernel |
 //! | `resolver.rs`, `path_walk.rs` | resolve a path through symlinks, mounts and virtual files |
 //! | `system_files.rs`, `process_files.rs` | the virtual files in `/proc`, `/sys`, `/dev` and `/etc` |
@@ -17,6 +17,7 @@
 //!
 //! Deliberately missing: a virtual CPU model, and copies of the host's other files.
 
+pub mod credentials;
 pub mod file_locks;
 mod file_times;
 pub mod host_entries;

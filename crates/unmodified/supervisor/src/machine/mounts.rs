@@ -65,7 +65,9 @@ impl Mounts {
         let known =
             mounts.filter_map(|mount| Some((device_of(mount.path)?, if *mount == NODES { &ROOT } else { mount })));
         let pipe = std::io::pipe().ok().and_then(|(reader, _)| rustix::fs::fstat(reader).ok());
-        Self(known.chain(pipe.map(|pipe| (pipe.st_dev, &PIPES))).collect())
+        // The `/dev` of an image is a file system of its own, in which the host's devices are mounted.
+        let devices = device_of("/dev/null").map(|device| (device, &DEV));
+        Self(known.chain(devices).chain(pipe.map(|pipe| (pipe.st_dev, &PIPES))).collect())
     }
 
     pub fn of_device(&self, device: u64) -> &'static Mount {

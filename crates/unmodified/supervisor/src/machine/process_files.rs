@@ -206,11 +206,18 @@ fn stat_line(supervisor: &Supervisor, task: Task, real: &str) -> Option<String> 
 fn status_line(supervisor: &Supervisor, task: Task, line: &str) -> Option<String> {
     let (name, value) = line.split_once(":\t")?;
     let kib = |bytes: u64| format!("{:>8} kB", bytes / 1_024);
-    let (emulated_id, server_capabilities) = (supervisor.emulated_id(), SERVER_CAPABILITIES.bits());
+    let emulated_ids = supervisor.emulated_ids(task.pid);
+    let credentials = supervisor.tasks[task.pid].credentials.as_ref();
+    let server_capabilities = SERVER_CAPABILITIES.bits();
     let value = match name {
-        "Uid" | "Gid" if emulated_id.is_some() => format!("{0}\t{0}\t{0}\t{0}", emulated_id?),
+        "Uid" | "Gid" if emulated_ids.is_some() => {
+            let [user, group] = emulated_ids?;
+            let [real, effective, saved] = if name == "Uid" { user.to_array() } else { group.to_array() };
+            format!("{real}\t{effective}\t{saved}\t{effective}")
+        }
+        "Groups" if credentials.is_some() => credentials?.groups.iter().map(|gid| format!("{gid} ")).collect(),
         "CapBnd" if supervisor.namespaces.is_some() => format!("{server_capabilities:016x}"),
-        "CapPrm" | "CapEff" if emulated_id == Some(0) => format!("{server_capabilities:016x}"),
+        "CapPrm" | "CapEff" if supervisor.emulated_id() == Some(0) => format!("{server_capabilities:016x}"),
         "Groups" if supervisor.user().is_some() => " ".to_owned(),
         "Name" | "Umask" | "Uid" | "Gid" | "FDSize" | "Groups" | "Threads" | "NoNewPrivs" => value.to_owned(),
         "SigPnd" | "ShdPnd" | "SigBlk" | "SigIgn" | "SigCgt" => value.to_owned(),

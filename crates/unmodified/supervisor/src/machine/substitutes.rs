@@ -16,6 +16,7 @@ use splitbrain_disk::HostInode;
 use crate::action::{Handled, on_success};
 use crate::descriptors::fd_link;
 use crate::ids::{Fd, Tid};
+use crate::machine::paths::LastLink;
 use crate::machine::virtual_files::{Content, Substitute, VirtualFile};
 use crate::registers::Registers;
 use crate::state::Supervisor;
@@ -40,7 +41,8 @@ pub fn open_substitute(
         syscall.replaced_by(libc::SYS_memfd_create, [supervisor.scratch_string(tid, "substitute"), flags, 0, 0, 0, 0])
     } else {
         let flags = (libc::O_TMPFILE | libc::O_RDWR | cloexec) as u64;
-        let path = supervisor.scratch_string(tid, "/tmp");
+        let directory = supervisor.path_on_host("/tmp".as_ref(), LastLink::Follow);
+        let path = supervisor.scratch_string(tid, directory.as_os_str().as_encoded_bytes());
         syscall.replaced_by(libc::SYS_openat, [libc::AT_FDCWD as u64, path, flags, 0o600, 0, 0])
     };
     on_success(create, move |supervisor, fd| {

@@ -19,7 +19,12 @@ impl Supervisor {
 
     /// Returns whether the script has named root. A uid of 0 that comes from the master does not count.
     pub fn is_root(&self) -> bool {
-        self.user().is_some_and(|user| user.id() == 0)
+        self.initial_uid() == Some(0)
+    }
+
+    /// Returns the uid with which programs start, unless it is the master's.
+    pub fn initial_uid(&self) -> Option<u32> {
+        self.credentials.as_ref().map(|it| it.user.real).or_else(|| Some(self.user()?.id()))
     }
 
     /// Returns the uid and gid of a file of the host. A named user owns every file: the kernel would report

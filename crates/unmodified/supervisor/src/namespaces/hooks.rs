@@ -7,8 +7,8 @@ use rustix::io::Errno;
 
 use crate::abi::Address;
 use crate::action::SyscallAction;
-use crate::arch;
 use crate::ids::{Fd, Pid, Tid};
+use crate::machine::credentials::IdSet;
 use crate::machine::path_walk::{LastLink, ResolvedPath};
 use crate::memory::AddressSpace;
 use crate::namespaces::staging::KernelCall;
@@ -20,6 +20,7 @@ use crate::state::Supervisor;
 impl Supervisor {
     /// Translates what the handler of a syscall has decided, if the node's namespaces are emulated.
     pub fn emulate_namespaces(&mut self, tid: Tid, syscall: &Registers, action: SyscallAction) -> SyscallAction {
+        let action = user::translate_chown(self, tid, syscall, action);
         let Some(namespaces) = &mut self.namespaces else { return action };
         let paths = std::mem::take(&mut namespaces.path_arguments);
         let Some(mut call) = KernelCall::of(tid, syscall, &action) else { return action };
@@ -27,9 +28,6 @@ impl Supervisor {
         let result = match registers.number() {
             libc::SYS_execve | libc::SYS_execveat => exec::execve(self, &mut call, &paths),
             libc::SYS_getcwd => files::getcwd(self, &mut call, registers.decode()),
-            arch::SYS_chown | arch::SYS_lchown | libc::SYS_fchown | libc::SYS_fchownat => {
-                user::chown(self, &mut call).and_then(|()| files::redirect(self, &mut call, &paths))
-            }
             libc::SYS_setuid | libc::SYS_setreuid | libc::SYS_setresuid | libc::SYS_setfsuid => {
                 user::setuid(self, &mut call)
             }
@@ -114,13 +112,26 @@ impl Supervisor {
         let _ = self.inject(tid).and_then(|mut it| it.syscall(libc::SYS_prctl, &[libc::PR_SET_NAME as u64, name]));
     }
 
-    /// Returns the uid of the node's user, which is also its gid, if the kernel knows it by others.
+    /// Returns the uid with which programs start, if the kernel knows them by another.
     pub fn emulated_id(&self) -> Option<u32> {
-        self.namespaces.as_ref().and(self.user()).map(|user| user.id())
+        self.initial_uid().filter(|_| self.namespaces.is_some() || self.credentials.is_some())
     }
 
-    /// Translates `count` uids and gids that the kernel has stored at an address.
+    /// Returns the uids and the gids of a process, if the kernel knows it by others.
+    pub fn emulated_ids(&self, pid: Pid) -> Option<[IdSet; 2]> {
+        let initial = self.emulated_id()?;
+        Some(self.tasks[pid].credentials.as_ref().map_or([IdSet::all(initial); 2], |it| [it.user, it.group]))
+    }
+
+    /// Returns the effective uid and gid of a thread, if they are emulated. All that it looks at seems to have them too.
+    pub fn emulated_owner(&self, tid: Tid) -> Option<[u32; 2]> {
+        Some(self.emulated_ids(self.tasks.thread(tid)?.pid)?.map(|ids| ids.effective))
+    }
+
+    /// Translates `count` alternating uids and gids that the kernel has stored at an address.
     pub fn translate_user_at(&self, tid: Tid, address: Address, count: usize) -> Result<(), Errno> {
-        self.emulated_id().map_or(Ok(()), |id| self.memory(tid).write_bytes(address, &id.to_le_bytes().repeat(count)))
+        let Some(owner) = self.emulated_owner(tid) else { return Ok(()) };
+        let bytes: Vec<_> = owner.into_iter().cycle().take(count).flat_map(u32::to_le_bytes).collect();
+        self.memory(tid).write_bytes(address, &bytes)
     }
 }

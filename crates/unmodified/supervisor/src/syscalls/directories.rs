@@ -149,7 +149,9 @@ fn list_host_directory(supervisor: &mut Supervisor, directory: &Path) -> Option<
     let mut entries: Vec<_> = fs::read_dir(directory).ok()?.flatten().map(|entry| (entry.file_name(), entry)).collect();
     entries.retain(|(name, _)| name != BYTECODE_CACHE || !hides_cache(supervisor, &directory.join(name)));
     let own = fs::metadata(directory).ok()?;
-    if let Some((mount, path)) = private_root(supervisor, &own) {
+    if let Some((mount, path)) = private_root(supervisor, &own)
+        && !supervisor.is_in_image
+    {
         entries.retain(|(_, entry)| !is_from_host(supervisor, mount, &path, entry));
     }
     if let Some(private) = supervisor.host_entries.unfolded_from(directory) {

@@ -63,8 +63,8 @@ pub enum Class {
     Deny(Errno),
     /// If `trap` stops it, `handler` decides. The stop counts as `cost` towards the end of the turn.
     Emulate { trap: Trap, handler: Handler, cost: u64 },
-    /// Like `Pass`, unless the namespaces are emulated. Then the handler may return a result, in a stop that does not
-    /// count.
+    /// Like `Pass`, unless the namespaces or the ids are emulated. Then the handler may return a result, in a stop that
+    /// does not count.
     Namespaced(Handler),
     /// The kernel executes it, after the handler has taken note in a stop that does not count.
     Observed(Handler),
@@ -107,6 +107,10 @@ pub struct Profile {
     pub has_stalls: bool,
     /// Whether the supervisor stands in for the node's namespaces.
     pub emulates_namespaces: bool,
+    /// Whether it emulates the uids and gids of processes.
+    pub emulates_ids: bool,
+    /// Whether the program runs in a container image.
+    pub is_in_image: bool,
     /// Whether the supervisor chooses the addresses of mappings.
     pub places_mappings: bool,
     /// Whether the script has named a user other than root.

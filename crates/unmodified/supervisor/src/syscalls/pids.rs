@@ -2,6 +2,7 @@
 
 use nix::libc;
 use rustix::io::Errno;
+use rustix::thread::CapabilitySet;
 
 use crate::abi::{Address, CapHeader, field_address};
 use crate::action::SyscallAction::{PassThrough, Return};
@@ -81,6 +82,9 @@ fn with_real_pid(supervisor: &Supervisor, syscall: Registers, pid: VirtualPid) -
 /// `capget` and `capset`, whose pid is in a struct.
 pub fn translate_cap_header(supervisor: &mut Supervisor, call: &Syscall, header: Address) -> Handled {
     let tid = call.tid;
+    if call.number() == libc::SYS_capset {
+        note_capset(supervisor, call);
+    }
     let address = field_address!(header, CapHeader, pid);
     // A fault is left to the kernel, which does not read the pid if the version is wrong.
     let virtual_pid = supervisor.memory(tid).read(address).map_or(CALLER, VirtualPid);
@@ -94,4 +98,13 @@ pub fn translate_cap_header(supervisor: &mut Supervisor, call: &Syscall, header:
         supervisor.tasks.process_of(tid).memory.poke(address, &virtual_pid.0);
         Ok(PassThrough)
     })
+}
+
+/// Notes whether a process with emulated ids asks for the right to change them. It has that only if the node began as root.
+fn note_capset(supervisor: &mut Supervisor, call: &Syscall) {
+    let effective: u32 = supervisor.memory(call.tid).read(call.decode_at::<Address>(1)).unwrap_or(0);
+    let is_raised = supervisor.is_root() && u64::from(effective) & CapabilitySet::SETGID.bits() != 0;
+    if let Some(credentials) = &mut supervisor.tasks.process_of_mut(call.tid).credentials {
+        credentials.has_raised_capabilities = is_raised && credentials.user.effective != 0;
+    }
 }

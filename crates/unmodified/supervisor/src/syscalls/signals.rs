@@ -391,7 +391,7 @@ pub fn read_signalfd(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> 
         for info in bytes.chunks_exact_mut(INFO_BYTES) {
             let [signal, _, code, pid] = <[i32; 4]>::decode(info);
             let pid = if has_real_pid(signal, code) { supervisor.tasks.virtual_pid(Pid::from_raw(pid)).0 } else { pid };
-            if let Some(id) = supervisor.emulated_id()
+            if let Some([id, _]) = supervisor.emulated_owner(tid)
                 && pid != 0
             {
                 info[offset_of!(libc::signalfd_siginfo, ssi_uid)..][..size_of::<u32>()]

@@ -15,8 +15,8 @@ use crate::abi::{Address, FILE_BLOCK_BYTES, NULL, Plain as _, Statx, Timespec};
 use crate::action::SyscallAction::{PassThrough, Return};
 use crate::action::{Handled, errno_of, on_success, rewrite};
 use crate::arch::Stat;
-use crate::arguments::Syscall;
-use crate::ids::{Fd, VirtualPid};
+use crate::arguments::{Syscall, TypedHandler as _};
+use crate::ids::{Fd, Tid, VirtualPid};
 use crate::line_buffering::PSEUDOTERMINAL;
 use crate::machine::inodes::{FileTimes, number_of_name};
 use crate::machine::mounts::{Mount, ROOT};
@@ -24,6 +24,7 @@ use crate::machine::paths::{HostPath, LastLink, PathArg, PathTarget};
 use crate::machine::sparse_files::{SECTOR_BYTES, sparse_bytes};
 use crate::machine::virtual_files::{Content, VirtualFile};
 use crate::memory::UserMemory;
+use crate::namespaces::user::set_ids;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::terminal::{CONTROLLING_TERMINAL, TERMINAL_PATH};
@@ -167,17 +168,17 @@ fn report_status(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg, flag
             report(supervisor, status_of_terminal(supervisor)).map(Return)
         }
         Ok(file) if path.given.is_empty() && supervisor.is_assertion_file(&file) => {
-            let status = status_at(supervisor, &path, &file);
+            let status = status_at(supervisor, tid, &path, &file);
             report(supervisor, FileStatus { mode: libc::S_IFCHR | 0o666, rdev: PSEUDOTERMINAL, ..status }).map(Return)
         }
         Ok(file) if sees_alike => {
-            let status = status_at(supervisor, &path, &file);
+            let status = status_at(supervisor, tid, &path, &file);
             report(supervisor, status).map(Return)
         }
         Err(error) if error.kind() == ErrorKind::NotFound && sees_alike && !path.is_translated => Ok(PassThrough),
         file => on_success(supervisor.with_host_path(tid, call, arg, &path)?, move |supervisor, _| {
             let Ok(file) = file else { return Ok(0) };
-            let status = status_at(supervisor, &path, &file);
+            let status = status_at(supervisor, tid, &path, &file);
             report(supervisor, status)
         }),
     }
@@ -185,6 +186,9 @@ fn report_status(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg, flag
 
 /// `setuid` and its kin, and `chroot`.
 pub fn change_view(supervisor: &mut Supervisor, call: &Syscall) -> Handled {
+    if call.number() != libc::SYS_chroot && supervisor.credentials.is_some() {
+        return set_ids.invoke(supervisor, call);
+    }
     if call.number() == libc::SYS_chroot && supervisor.namespaces.is_some() {
         // A path is redirected once it has been looked up.
         supervisor.locate(call.tid, call, PathArg::FIRST, LastLink::Follow)?;
@@ -355,9 +359,12 @@ pub fn status_of_virtual(supervisor: &Supervisor, file: &VirtualFile) -> FileSta
     FileStatus { mount, number, mode, links: 1, owner, rdev, size: size as u64, sparse_bytes: None, times }
 }
 
-fn status_at(supervisor: &mut Supervisor, path: &HostPath, file: &Metadata) -> FileStatus {
+fn status_at(supervisor: &mut Supervisor, tid: Tid, path: &HostPath, file: &Metadata) -> FileStatus {
     let sparse_bytes = sparse_bytes(&path.for_supervisor, file);
-    FileStatus { sparse_bytes, ..status_of(supervisor, file, || path.file_name()) }
+    let status = status_of(supervisor, file, || path.file_name());
+    let is_virtual = supervisor.substitutes.find(file).is_some();
+    let owner = supervisor.emulated_owner(tid).filter(|_| !is_virtual).unwrap_or(status.owner);
+    FileStatus { owner, sparse_bytes, ..status }
 }
 
 fn status_of_terminal(supervisor: &Supervisor) -> FileStatus {
@@ -370,6 +377,9 @@ fn status_of_terminal(supervisor: &Supervisor) -> FileStatus {
 fn owner_of_virtual(supervisor: &Supervisor, path: &str) -> [u32; 2] {
     let id = path.strip_prefix("/proc/").and_then(|rest| rest.split('/').next()?.parse().ok());
     let pid = id.and_then(|id| supervisor.tasks.real_pid(VirtualPid(id)));
+    if let Some(owner) = pid.and_then(|pid| supervisor.emulated_owner(Tid::leader_of(pid))) {
+        return owner;
+    }
     let real = pid.and_then(|pid| fs::metadata(format!("/proc/{pid}")).ok());
     real.map_or([0, 0], |it| supervisor.emulated_id().map_or([it.uid(), it.gid()], |id| [id; 2]))
 }

@@ -3,12 +3,13 @@
 use nix::libc;
 use rustix::io::Errno;
 
-use crate::abi::{Address, NULL, Plain as _, Sysinfo, Timespec, page_bytes};
+use crate::abi::{Address, NULL, Plain as _, Sysinfo, Timespec, encode_all, page_bytes};
 use crate::action::SyscallAction::{PassThrough, Return};
 use crate::action::{Handled, on_success, rewrite};
 use crate::arch;
 use crate::arguments::{MmapArgs, Syscall};
 use crate::ids::{Tid, VirtualPid};
+use crate::machine::credentials::Credentials;
 use crate::machine::limits::{Limit, within_host};
 use crate::machine::{FREE_MEMORY_BYTES, KERNEL_RELEASE, KERNEL_VERSION, MEMORY_BYTES};
 use crate::random_device;
@@ -84,8 +85,16 @@ pub fn prlimit(
 }
 
 /// The kernel lets no ordinary user drop supplementary groups, so those of the master's user are hidden.
-pub fn getgroups(supervisor: &mut Supervisor, _: &Syscall, room: i32) -> Handled {
+pub fn getgroups(supervisor: &mut Supervisor, call: &Syscall, room: i32, list: Address) -> Handled {
     let is_valid = room >= 0;
+    if let Some(Credentials { groups, .. }) = &supervisor.tasks.process_of(call.tid).credentials {
+        match usize::try_from(room) {
+            Ok(0) => {}
+            Ok(room) if room >= groups.len() => supervisor.memory(call.tid).write_bytes(list, &encode_all(groups))?,
+            _ => return Err(Errno::INVAL),
+        }
+        return Ok(Return(groups.len() as i64));
+    }
     Ok(if supervisor.user().is_some() && is_valid { Return(0) } else { PassThrough })
 }
 

@@ -269,7 +269,7 @@ pub fn send_credentials(supervisor: &Supervisor, tid: Tid, syscall: &Registers) 
     let (address, _) = find_credentials(supervisor.memory(tid), syscall.decode::<MsgArgs>().header)?;
     let given @ [pid, ids @ ..]: [u32; 3] = supervisor.memory(tid).read(address).ok()?;
     let pid = supervisor.tasks.real_pid(VirtualPid(pid.cast_signed()))?.as_raw().cast_unsigned();
-    let [uid, gid] = if supervisor.emulated_id().is_some_and(|id| ids == [id; 2]) { host_ids() } else { ids };
+    let [uid, gid] = if supervisor.emulated_owner(tid) == Some(ids) { host_ids() } else { ids };
     supervisor.tasks.process_of(tid).memory.poke(address, &[pid, uid, gid]);
     Some(execute(*syscall, move |supervisor, _| {
         supervisor.tasks.process_of(tid).memory.poke(address, &given);

@@ -73,7 +73,7 @@ fn probe(feature: HostFeature) -> ExitCode {
         }
         HostFeature::FixedAddresses => container::probe_fixed_addresses(),
         HostFeature::Mounts => container::probe_mounts(None),
-        HostFeature::UserNamespaces => container::probe_mounts(Some("probe")),
+        HostFeature::UserNamespaces | HostFeature::Images => container::probe_mounts(Some("probe")),
         HostFeature::NetworkDevices => container::probe_network_device(),
         HostFeature::Sandbox => container::probe_sandbox(),
         HostFeature::ExecutableTmp => Err(misuse("this feature needs no probe")),

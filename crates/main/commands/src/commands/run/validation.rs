@@ -17,7 +17,10 @@ impl RunProgram {
     /// Returns the first error in the options.
     pub(super) fn validate(&self, place: SourceSpan) -> Option<Diagnostic> {
         let spec = self.spec();
-        if self.network.is_none() && spec.port.is_none() {
+        if let Some(error) = self.check_image(place) {
+            return Some(error);
+        }
+        if self.network.is_none() && spec.port.is_none() && spec.image.is_none() {
             return check_without_network(&spec, place);
         }
         self.check_outside(&spec, place)

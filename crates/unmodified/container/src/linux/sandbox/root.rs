@@ -7,18 +7,15 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{StatVfsMountFlags, statvfs};
-use rustix::mount::{MountFlags, UnmountFlags, mount, mount_bind, mount_bind_recursive, mount_remount, unmount};
-use rustix::process::{pivot_root, umask};
+use rustix::mount::{MountFlags, mount, mount_bind, mount_bind_recursive, mount_remount};
+use rustix::process::umask;
 use serde::{Deserialize, Serialize};
 
 use crate::linux::host_errors::while_trying;
+use crate::linux::mounts::{change_root, mount_devices};
 
 /// The directories of the host that every sandbox can read.
 pub const SYSTEM_FOLDERS: [&str; 8] = ["/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32", "/etc"];
-/// The devices of a sandbox.
-const DEVICES: [&str; 5] = ["/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom"];
-const DEVICE_LINKS: [(&str, &str); 4] =
-    [("fd", "/proc/self/fd"), ("stdin", "fd/0"), ("stdout", "fd/1"), ("stderr", "fd/2")];
 
 /// The directories that a program in a sandbox sees. All paths are absolute.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -50,12 +47,7 @@ impl SandboxFolders {
 
     fn mount_all(&self) -> io::Result<()> {
         mount("tmpfs", &self.mount_point, "tmpfs", MountFlags::NOSUID, c"mode=755")?;
-        for device in DEVICES.map(Path::new) {
-            mount_bind(device, self.mount_point_for(device, device)?)?;
-        }
-        for (name, target) in &DEVICE_LINKS {
-            symlink(target, self.within(Path::new("/dev")).join(name))?;
-        }
+        mount_devices(&self.mount_point_for(Path::new("/dev"), Path::new("/dev"))?)?;
         for (folder, path) in &self.writable {
             mount_bind(folder, self.mount_point_for(folder, path)?)?;
         }
@@ -90,10 +82,7 @@ impl SandboxFolders {
     }
 
     fn enter(&self) -> io::Result<()> {
-        std::env::set_current_dir(&self.mount_point)?;
-        // This mounts the old root over the new one, from where it is removed.
-        pivot_root(".", ".")?;
-        unmount(".", UnmountFlags::DETACH)?;
+        change_root(&self.mount_point)?;
         make_read_only(Path::new("/"))
     }
 

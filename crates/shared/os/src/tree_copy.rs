@@ -1,4 +1,4 @@
-//! Copies a file or a tree of the host for a node.
+//! Copies a file or a tree.
 //!
 //! Deliberately missing: a limit on the size of the copy.
 
@@ -9,7 +9,10 @@ use std::path::Path;
 
 /// Copies a file or tree with its modes and times. Calls `on_created` with each new entry. Sockets, FIFOs, devices and
 /// unreadable entries are left out.
-pub(super) fn copy_tree(original: &Path, copy: &Path, on_created: &mut dyn FnMut(&Path)) -> io::Result<()> {
+///
+/// # Errors
+/// The copy cannot be written.
+pub fn copy_tree(original: &Path, copy: &Path, on_created: &mut dyn FnMut(&Path)) -> io::Result<()> {
     TreeCopy { excluded: None, on_created }.entry(original, copy)?;
     // It is an error if the original itself was left out.
     copy.symlink_metadata().map(drop)
