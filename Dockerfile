@@ -1,17 +1,22 @@
-# An image with splitbrain, Python and a C and C++ compiler, for x86-64 or arm64.
+# An image with splitbrain, Python, gdb and a C and C++ compiler, for x86-64 or arm64.
 # docs/reference/installation.md says how to use it.
 
-FROM rust:1.94-bookworm AS build
+ARG RUST_IMAGE=rust:1.94-bookworm
+ARG BASE_IMAGE=debian:bookworm-slim
+
+FROM $RUST_IMAGE AS build
 WORKDIR /source
 COPY . .
 RUN cargo install --path . --locked --root /installed
 
-FROM debian:bookworm-slim
+FROM $BASE_IMAGE
 RUN apt-get update \
-    && apt-get install -y --no-install-recommends g++ make procps python3 tini \
+    && apt-get install -y --no-install-recommends g++ gdb make procps python3 tini \
     && rm -rf /var/lib/apt/lists/*
 COPY --from=build /installed/bin/ /usr/local/bin/
 WORKDIR /work
+# The records of failures go to the mounted project, because `docker run --rm` deletes /tmp.
+ENV SPLITBRAIN_KEEP_DIR=.splitbrain
 # The first process of a container must reap orphans, and cannot die of its own signals.
 ENTRYPOINT ["tini", "--"]
 CMD ["bash"]

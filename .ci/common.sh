@@ -110,6 +110,7 @@ install_test_programs() {
     groff:groff-base openssl:openssl /bin/ps:procps setpriv:util-linux taskset:util-linux strace:strace gdb:gdb
     serf:serf dqlite-demo:go-dqlite curl:curl redis-sentinel:redis-sentinel /usr/sbin/slapd:slapd ldapadd:ldap-utils
     /usr/sbin/nats-server:nats-server pg_ctlcluster:postgresql /usr/bin/pytest:python3-pytest patchelf:patchelf
+    busybox:busybox-static
   )
   missing=()
   for pair in "${programs[@]}"; do

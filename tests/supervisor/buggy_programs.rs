@@ -73,6 +73,8 @@ fn a_loop_is_ended_by_cpu_time_and_its_line_is_named() {
         backups: None,
         stacks: None,
         emulated_mounts: None,
+        user_ids: None,
+        image: None,
         name: "n0".parse().unwrap(),
         now: Default::default(),
         date: Default::default(),

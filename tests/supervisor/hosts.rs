@@ -10,7 +10,7 @@ use test_series::one_of;
 use super::setup::{master_after, sample};
 use crate::support::binary::{Run, golden, kill, launcher_in, stdout_of};
 use crate::support::hosts::{RESTRICT, master_on};
-use crate::support::project::Project;
+use crate::support::project::{Project, quoted};
 use crate::support::waiting::wait_until;
 
 const PROGRAMS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/supervisor/hosts");
@@ -72,20 +72,26 @@ fn a_restarted_node_is_the_same_on_other_hosts() {
     }
 }
 
-#[needs(cc, namespaces, ptrace)]
+#[needs("cc with libc.a", namespaces, ptrace)]
 #[test]
-fn temporary_files_have_the_same_names_under_address_randomization() {
-    let script = on_idle_server("app", &"exec s1 \"mktemp\"\n".repeat(3));
-    let [expected, found] = ["plain", "aslr"].map(|host| stdout_of(&start_on(host, &script).end()));
-    // About one process in 1,400 keeps its random stack, because that is in the way of the fixed one.
-    assert!(expected.lines().any(|line| line.contains("/tmp/") && found.contains(line)), "{expected}{found}");
+fn addresses_repeat_on_a_host_that_keeps_them_random() {
+    for linking in ["-static", "-static-pie", "-pie"] {
+        let project = Project::with_program("p", &format!("cc {linking} tests/supervisor/hosts/mappings.c"));
+        let script = on_idle_server("app", "exec s1 \"./p\"\n");
+        let run = |host| stdout_of(&Run::begin(&mut master_on(host, project.path()), script.as_str()).end());
+        // Where Linux puts libraries, and the heap of a static PIE, depends on its version.
+        let reference = if linking == "-static" { "plain" } else { "aslr" };
+        assert_eq!(run("aslr"), run(reference), "{linking}");
+    }
 }
 
 #[needs(cc, ptrace)]
 #[test]
 fn random_addresses_are_a_gap_until_the_user_accepts_them() {
-    for (value, passes) in [("", false), ("1", true)] {
-        let mut master = master_on("aslr", Path::new(PROGRAMS));
+    for (host, value, passes) in
+        [("aslr", "", true), ("aslr,no-placement", "", false), ("aslr,no-placement", "1", true)]
+    {
+        let mut master = master_on(host, Path::new(PROGRAMS));
         master.arg("--deny-warnings").env("SPLITBRAIN_ALLOW_ASLR", value);
         let output = Run::begin(&mut master, on_idle_server("app", "")).end();
         assert_eq!(output.status.success(), passes, "{}", golden(&output));
@@ -160,10 +166,63 @@ fn an_ordinary_user_can_grade_on_an_older_kernel() {
 
 #[needs(sed, cc, ptrace)]
 #[test]
-fn without_ptrace_a_submission_gets_no_grade_instead_of_zero_points() {
-    let output =
-        golden(&subcommand_on("no-ptrace", course().path(), "grade --box off --scripts scripts --out out ada"));
-    assert!(output.starts_with("exit code: 4") && output.contains("the kernel refused ptrace"), "{output}");
+fn without_a_supervisor_a_submission_gets_no_grade_instead_of_zero_points() {
+    let hosts = if cfg!(target_arch = "x86_64") { &["no-ptrace", "no-tsc"][..] } else { &["no-ptrace"] };
+    for host in hosts {
+        let output = golden(&subcommand_on(host, course().path(), "grade --box off --scripts scripts --out out ada"));
+        assert!(output.starts_with("exit code: 4") && output.contains("the kernel refused"), "{output}");
+    }
+}
+
+#[needs(cc, perl, landlock, ptrace)]
+#[test]
+fn a_careless_submission_reaches_nothing_of_the_course_with_or_without_namespaces() {
+    for (host, options, expected) in [
+        ("plain", "", "ada  1 "),
+        ("docker", "", "ada  1 "),
+        ("docker", "--share .", "ada  1 "),
+        ("docker", "--box off", "error: allowed: cat"),
+        ("docker,no-landlock", "", "the kernel does not offer the Landlock"),
+    ] {
+        let project = Project::new();
+        project
+            .shell(&format!("cp -r {}/tests/grade/careless/. .; chmod -R a+rwX .", quoted(env!("CARGO_MANIFEST_DIR"))));
+        let mut master = master_on(host, project.path());
+        master.args("grade --scripts scripts --out grades ada ben".split(' ')).args(options.split_whitespace());
+        master.arg("--build").arg(format!("sh probe.sh {}", quoted(&project)));
+        let output = golden(&Run::begin(&mut master, "").end());
+        assert!(output.contains(expected), "{host} {options}: {output}");
+    }
+}
+
+#[needs(cc, perl, landlock, ptrace)]
+#[test]
+fn the_sandbox_without_namespaces_limits_the_disk_and_has_no_network() {
+    let project = Project::with_files(&[
+        ("scripts/a.txt", "run \"sh run.sh\" network=ip\ncluster servers=1\nwait 1s\nexpect alive s1\n"),
+        ("ada/run.sh", "for name in /tmp/a b c; do head -c 900000 /dev/zero >$name; done; sleep 9"),
+    ]);
+    let mut master = master_on("docker", project.path());
+    master.args("grade --scripts scripts --out out --disk-limit 2 ada".split(' '));
+    master.args(["--build", "perl -e 'exit !!socket(my $udp, 2, 2, 0)'"]);
+    let output = golden(&Run::begin(&mut master, "").end());
+    assert!(output.contains("a server wrote more than 2 MB of files"), "{output}");
+}
+
+#[needs(linux)]
+#[test]
+fn the_record_of_a_failure_can_be_kept_on_another_file_system() {
+    let project = Project::with_script("cluster servers=1 clients=1\nexpect get c1 a == 1\n");
+    let temporary = Project::new_in("/dev/shm");
+    let mut master = project.master(&["s.txt"]);
+    master.env("TMPDIR", temporary.path()).env("SPLITBRAIN_KEEP_DIR", "kept").env_remove("SPLITBRAIN_KEEP_MB");
+    let errors = String::from_utf8(master.output().unwrap().stderr).unwrap();
+    let show = errors.lines().find_map(|line| line.strip_prefix("show: master ")).expect(&errors);
+    assert!(
+        show.starts_with("show kept/") && project.has("kept/.gitignore") && temporary.names("").is_empty(),
+        "{errors}"
+    );
+    assert!(stdout_of(&project.run_line(show)).contains("c1"));
 }
 
 #[needs(mount, unshare, namespaces, ptrace)]

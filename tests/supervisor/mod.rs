@@ -44,6 +44,7 @@ mod host_entries;
 mod host_independence;
 #[cfg(has_supervisor)]
 mod hosts;
+mod images;
 mod inherited;
 mod interrupts;
 mod launcher_clock;

@@ -153,7 +153,13 @@ fn threads_stalls_and_forks_run_as_without_the_log() {
 #[test]
 fn the_log_repeats_without_namespaces_and_with_random_addresses() {
     let script = format!("{REQUEST}exec s1 \"./program files /tmp\"\n");
-    let log = checked_log(|directory| master_on("docker", directory), &program(), &script, 0, &[Comparison::SecondLog]);
+    let log = checked_log(
+        |directory| master_on("docker,no-placement", directory),
+        &program(),
+        &script,
+        0,
+        &[Comparison::SecondLog],
+    );
     for part in ["futex(#1, FUTEX_WAIT", "fsync(3</tmp/file>) = 0", "<TCP:[s1:80->c1:"] {
         assert!(log.contains(part), "{part}: {log}");
     }

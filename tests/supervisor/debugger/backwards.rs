@@ -4,6 +4,7 @@ use splitbrain_core::base::Draw;
 use test_needs::needs;
 
 use super::{batch, c_project, gdb, master, project_with, run};
+use crate::support::hosts::master_on;
 use crate::support::text::assert_in_order;
 
 /// The session leads from a segfault to the write that caused it, and back to the segfault.
@@ -129,4 +130,13 @@ fn gdb_starts_at_a_rust_panic() {
 #[ignore = "slow"]
 fn gdb_starts_at_a_go_panic() {
     assert_panic_is_debugged("go -gcflags=-N", "subject.go", "subject.go:10", "'main.balances'.array[1]");
+}
+
+#[needs(cc, gdb, ptrace, fixed_addresses)]
+#[test]
+fn going_backwards_works_in_a_default_container() {
+    let project = c_project("\"./p crash\"", "wait 2s");
+    let mut master = master_on("docker", project.path());
+    let output = run(master.args(["debug", "s.txt", "--"]).args(batch("watch slot; reverse-continue")));
+    assert_in_order(&output, &["evict", "// clears"]);
 }

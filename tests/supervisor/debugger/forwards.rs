@@ -138,9 +138,9 @@ fn ctrl_c_stops_a_program_that_computes_and_not_the_session() {
 
 #[needs(cc, gdb, ptrace)]
 #[test]
-fn a_default_container_lacks_only_going_backwards() {
+fn a_host_with_random_addresses_lacks_only_going_backwards() {
     let project = c_project("\"./p crash\" folder={copy}", "wait 2s");
-    let mut master = master_on("docker", project.path());
+    let mut master = master_on("docker,no-placement", project.path());
     master.args(["debug", "s.txt", "--at", "1s", "--"]).args(batch("watch slot; continue; continue; reverse-continue"));
     assert_in_order(&run(&mut master), &["evict", "SIGSEGV", "// crashes", "going backwards needs the same addresses"]);
 }

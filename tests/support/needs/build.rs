@@ -18,7 +18,8 @@ fn main() -> ExitCode {
     }
     let features = [
         ("linux", is_linux()),
-        ("fixed_addresses", succeeds(Command::new("setarch").args(["-R", "true"]))),
+        ("fixed_addresses", has_fixed_addresses()),
+        ("landlock", has_landlock()),
         ("ptrace", is_linux() && allows_ptrace()),
         ("namespaces", allows_namespaces()),
         ("tun", File::options().read(true).write(true).open("/dev/net/tun").is_ok()),
@@ -41,6 +42,16 @@ fn is_linux() -> bool {
         return true;
     }
     false
+}
+
+fn has_fixed_addresses() -> bool {
+    // This file exists with `CONFIG_CHECKPOINT_RESTORE`, which the supervisor needs to place mappings.
+    fs::metadata("/proc/sys/kernel/ns_last_pid").is_ok() || succeeds(Command::new("setarch").args(["-R", "true"]))
+}
+
+/// Asks `landlock_create_ruleset` for its version. The crate for that would be compiled a second time for this script.
+fn has_landlock() -> bool {
+    is_linux() && succeeds(Command::new("perl").args(["-e", "exit(syscall(444, 0, 0, 1) < 3)"]))
 }
 
 fn allows_ptrace() -> bool {

@@ -12,9 +12,10 @@ use std::sync::Mutex;
 use proc_macro::{Delimiter, Group, TokenStream, TokenTree};
 
 /// Requirements that are not programs, with their descriptions. `build.rs` probes them.
-const FEATURES: [(&str, &str); 10] = [
+const FEATURES: [(&str, &str); 11] = [
     ("linux", "Linux"),
-    ("fixed_addresses", "permission to turn off address randomization"),
+    ("fixed_addresses", "a host on which supervised programs have fixed addresses"),
+    ("landlock", "Landlock of Linux 6.2"),
     ("ptrace", "ptrace on x86-64 or arm64"),
     ("namespaces", "permission to create namespaces"),
     ("tun", "access to /dev/net/tun"),

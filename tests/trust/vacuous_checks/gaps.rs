@@ -133,7 +133,7 @@ impl Row {
     fn master(&self, directory: &Project, arguments: &str) -> String {
         let mut command = launcher_in("env", directory.path());
         if self.kind == GapKind::HostFallback {
-            command.arg(&*RESTRICT).arg("aslr").env_remove("SPLITBRAIN_ALLOW_ASLR");
+            command.arg(&*RESTRICT).arg("aslr,no-placement").env_remove("SPLITBRAIN_ALLOW_ASLR");
         }
         command.arg(env!("CARGO_BIN_EXE_master")).args(arguments.split(' '));
         golden(&Run::begin(command.env("SPLITBRAIN_KEEP_MB", "0"), "").end())

@@ -27,6 +27,7 @@ use splitbrain_os::platform::{LOCALE, platform};
 use splitbrain_os::{diagnostic_log, fixed_modes};
 use splitbrain_protocols::node::DATA_FOLDER;
 
+use crate::confinement::{Confinement, SandboxEmulation};
 use crate::context::LaunchContext;
 use crate::hash_seed::hash_seed;
 use crate::idle::IdleSlot;
@@ -57,33 +58,6 @@ pub(super) struct Launcher {
     /// The simulated disk that a supervisor gives the program, and the file for its undo log.
     pub disk: Option<(DiskSetup, PathBuf)>,
     pub confinement: Option<Rc<dyn Confinement>>,
-}
-
-/// Keeps programs that nobody trusts away from the machine and from each other.
-pub trait Confinement {
-    /// Makes the directory of a node, before any file is written there.
-    ///
-    /// # Errors
-    /// The directory cannot be made.
-    fn prepare(&self, node: NodeName) -> Result<(), SystemError>;
-
-    /// Moves a node's copy of the program's directory into its data directory, where a simulated disk covers it.
-    ///
-    /// # Errors
-    /// The files cannot be moved.
-    fn move_copy(&self, node: NodeName, data: &std::path::Path) -> std::io::Result<()>;
-
-    /// Removes the files of all nodes, for another attempt at the run.
-    ///
-    /// # Errors
-    /// A file cannot be removed.
-    fn reset(&self) -> io::Result<()>;
-
-    /// Returns the words that run the words after them in confinement. The master has made all directories of the node.
-    ///
-    /// # Errors
-    /// A directory cannot be made.
-    fn command(&self, node: NodeName) -> Result<Vec<OsString>, SystemError>;
 }
 
 impl Launcher {
@@ -157,7 +131,8 @@ impl Launcher {
                 command.env_remove(variable);
             }
         }
-        command.args(self.confining_command()?.into_iter().map(|word| private.for_helper(word)));
+        command
+            .args(self.confining_command(Runtime::SupervisedSockets)?.into_iter().map(|word| private.for_helper(word)));
         command.args(SUPERVISOR_COMMAND).args(words.iter().map(|word| private.renamed(word)));
         command.envs(variables.iter().map(|(name, value)| (name, private.renamed(value))));
         let config = self.supervisor_config(Some(network), &mut command)?;
@@ -192,11 +167,11 @@ impl Launcher {
         Err(self.start_error()(io::Error::other(reason)))
     }
 
-    fn confining_command(&self) -> Result<Vec<OsString>, SystemError> {
+    fn confining_command(&self, runtime: Runtime) -> Result<Vec<OsString>, SystemError> {
         let Some(confinement) = &self.confinement else { return Ok(Vec::new()) };
         // The log has to be there, so that the program can be made its owner.
         open_log(&self.log)?;
-        confinement.command(self.name)
+        confinement.command(self.name, runtime)
     }
 
     fn start_error(&self) -> impl FnOnce(io::Error) -> SystemError {
@@ -328,13 +303,20 @@ impl Launcher {
             command.envs(self.context.shims.environment()?);
         }
         command.env("PYTHONHASHSEED", hash_seed(self.name, self.beginning).to_string());
-        command.args(self.confining_command()?);
+        command.args(self.confining_command(runtime)?);
         let words = program.iter().map(|word| fill_in_with_sums(word, self.name));
         if runtime == Runtime::Supervised {
             command.args(SUPERVISOR_COMMAND).args(words);
             diagnostic_log::pass_to(&mut command);
             let guard = encode_config(&GuardConfig::new(Guarded::Helper));
-            let supervisor = encode_config(&self.supervisor_config(None, &mut command)?);
+            let mut config = self.supervisor_config(None, &mut command)?;
+            if let Some(confinement) = &self.confinement
+                && let Some(SandboxEmulation { mounts, user_ids }) = confinement.emulation(self.name)?
+            {
+                config.emulated_mounts = Some(mounts);
+                config.user_ids = Some(user_ids);
+            }
+            let supervisor = encode_config(&config);
             let pipes = self.spawn(command, NodeProcess::Guard, &(guard + &supervisor))?;
             self.collect_stacks_of(&pipes);
             return Ok(pipes);

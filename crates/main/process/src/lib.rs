@@ -29,6 +29,7 @@
 
 mod activity;
 mod batch;
+mod confinement;
 mod context;
 mod cpus;
 mod debugging;
@@ -62,10 +63,11 @@ mod timer_thread;
 mod wall_limit;
 mod watchdog;
 
+pub use confinement::{Confinement, SandboxEmulation};
 pub use context::TimeMode;
 pub use cpus::keep_to_processor;
 pub use debugging::DebugHook;
-pub use launcher::{Confinement, fix_environment};
+pub use launcher::fix_environment;
 pub use log_tail::last_lines;
 pub use process::{Processes, UNDO_LOG_DIRECTORY};
 pub use removal::Removal;

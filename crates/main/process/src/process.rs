@@ -27,12 +27,12 @@ use splitbrain_orchestrator::{Interruption, RunLoops, Runtime};
 use splitbrain_os::fixed_modes;
 use splitbrain_os::temporary::TemporaryDirectory;
 
+use crate::confinement::Confinement;
 use crate::context::{LaunchContext, TimeMode};
 use crate::cpus::{pin_to_current_cpu, unpin};
 use crate::debugging::DebugHook;
 use crate::file_times::FileTimesJournal;
 use crate::hosts_file::HostsFile;
-use crate::launcher::Confinement;
 use crate::log_tail::LogTail;
 use crate::pipes::NodePipes;
 use crate::private_directories::{EmulatedDirectories, ImageRoots};

@@ -53,13 +53,15 @@ pub enum HostFeature {
     NetworkDevices,
     /// The sandbox of `master grade` can have its namespaces.
     Sandbox,
+    /// It can have Landlock in their place.
+    Landlock,
     /// Files in the temporary directory can be executed.
     ExecutableTmp,
 }
 
 impl HostFeature {
     /// All features, by their numbers.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::Ptrace,
         Self::FixedAddresses,
         Self::Breakpoints,
@@ -69,6 +71,7 @@ impl HostFeature {
         Self::Images,
         Self::NetworkDevices,
         Self::Sandbox,
+        Self::Landlock,
         Self::ExecutableTmp,
     ];
 
@@ -124,6 +127,7 @@ impl HostFeature {
             Self::Images => "the `run` option `image`",
             Self::NetworkDevices => "programs with sockets in real time",
             Self::Sandbox => "the sandbox of `master grade`",
+            Self::Landlock => "the weaker sandbox of `master grade`, from Landlock",
             Self::ExecutableTmp => "programs in the temporary directory",
         }
     }
@@ -145,7 +149,12 @@ impl HostFeature {
             Self::Mounts | Self::UserNamespaces => "this needs ptrace",
             Self::Images => "servers cannot run in container images",
             Self::NetworkDevices => "`network=ip` works neither with `--time wall` nor with `outside`",
-            Self::Sandbox => "`master grade` runs only with `--box off`, which gives submissions all your permissions",
+            Self::Sandbox => {
+                "`master grade` needs its weaker sandbox, which does not stop submissions from seeing which files and \
+                 processes exist, nor, unless you are root, from changing the modes and times of your files; older \
+                 kernels also let signals and Unix sockets through (`master help manual grading-reference`)"
+            }
+            Self::Landlock => "`master grade` runs only with `--box off`, which gives submissions all your permissions",
             Self::ExecutableTmp => "a node cannot execute files in its own directories",
         }
     }
@@ -173,6 +182,7 @@ impl HostFeature {
             Self::Breakpoints => "use a host that allows ptrace and has debug registers".to_owned(),
             Self::InstructionTraps => arch::TRAPS_REMEDY.to_owned(),
             Self::ExecutableTmp => "set TMPDIR to a directory that is not mounted with `noexec`".to_owned(),
+            Self::Landlock => "use Linux 6.2 or newer, with `landlock` in /sys/kernel/security/lsm".to_owned(),
             // All remaining features need namespaces.
             _ if host.is_confined => "in a container, use `docker run --privileged`".to_owned(),
             _ if host.restricts_namespaces => sysctl(APPARMOR_RESTRICTION, 0),

@@ -1,7 +1,7 @@
 //! Gives each node of a run, and each build, a sandbox with a fresh copy of the submission.
 //!
-//! Nodes share no directory, so they reach each other only by messages. All files of a node are in one file system in
-//! memory, whose size is its limit. They outlive a restart of the node, and end with the run.
+//! Nodes share no directory, so they reach each other only by messages. All files of a node are below one directory,
+//! whose size is limited. They outlive a restart of the node, and end with the run.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -12,12 +12,16 @@ use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
 use splitbrain_container::{
-    ExceededLimit, ResourceLimits, SANDBOX_COMMAND, Sandbox, SandboxFolders, SandboxReport, TURN_SECONDS, is_disk_full,
-    limit_folder,
+    EmulatedMounts, ExceededLimit, FOLDER_OF_NODES, LandlockOptions, NOBODY, ResourceLimits, SANDBOX_COMMAND, Sandbox,
+    SandboxFolders, SandboxIsolation, SandboxReport, TURN_SECONDS, holds_more_than, is_disk_full, limit_folder,
 };
 use splitbrain_core::base::{NodeName, SystemError};
+use splitbrain_core::node_options::UserIds;
 use splitbrain_core::run_directory::remove_tree;
-use splitbrain_process::{Confinement, UNDO_LOG_DIRECTORY};
+use splitbrain_orchestrator::Runtime;
+use splitbrain_os::features::HostFeature;
+use splitbrain_os::fixed_modes;
+use splitbrain_process::{Confinement, SandboxEmulation, UNDO_LOG_DIRECTORY};
 use splitbrain_protocols::node::DATA_FOLDER;
 
 use crate::files::{FileList, give_to_program, make_folder_for_program};
@@ -28,12 +32,49 @@ const SUBMISSION: &str = "/submission";
 const DATA: &str = "/data";
 /// The name of the copy within the directory of a node.
 pub(super) const COPY: &str = "copy";
+/// Without namespaces, root gives each worker its own uid from this one on, so that submissions cannot signal each
+/// other, or change the modes of each other's files. Distributions give these ids to no person.
+const FIRST_WORKER_UID: u32 = 62_000;
+
+/// What sandboxes are built from.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SandboxKind {
+    /// Nothing: programs only get their copies and limits.
+    Off,
+    /// Namespaces, which isolate best.
+    Namespaces,
+    /// Landlock, which a default container allows.
+    Landlock,
+}
+
+impl SandboxKind {
+    /// Returns the best kind that this host allows.
+    ///
+    /// # Errors
+    /// It allows none.
+    pub fn of_host() -> Result<Self, SystemError> {
+        let master = Path::new("/proc/self/exe");
+        let Some(no_namespaces) = HostFeature::Sandbox.refusal(master) else { return Ok(Self::Namespaces) };
+        let Some(no_landlock) = HostFeature::Landlock.refusal(master) else { return Ok(Self::Landlock) };
+        Err(refused_sandbox(&format!("{no_namespaces}, and {no_landlock}")))
+    }
+}
+
+/// Returns the error for a sandbox that more privileges would allow.
+pub(super) fn refused_sandbox(reason: &str) -> SystemError {
+    let source = io::Error::other(format!(
+        "{reason}\n  The sandbox needs user, mount, pid and network namespaces, or else Landlock; {}. With --box off, \
+         submissions run without a sandbox and have all of your permissions.",
+        HostFeature::Sandbox.remedy()
+    ));
+    SystemError { attempt: "create a sandbox for submissions".to_owned(), source }
+}
 
 /// What all sandboxes of a course have in common.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct BoxRules {
-    /// Whether programs run in sandboxes. If not, they only get their copies and limits.
-    pub is_on: bool,
+    /// What they are built from.
+    pub kind: SandboxKind,
     /// The limits of each node.
     pub limits: ResourceLimits,
     /// The directories that programs may read besides those of the system, as paths without links.
@@ -49,44 +90,108 @@ pub(super) struct Boxes {
     pub submission: FileList,
     /// The directory that has a directory for each sandbox.
     pub folder: PathBuf,
+    /// The uid of the programs, if this process is root.
+    user: u32,
     /// The directories of the sandboxes that have their copies.
     prepared: RefCell<BTreeSet<PathBuf>>,
 }
 
 impl Boxes {
-    pub fn new(rules: BoxRules, submission: FileList, folder: PathBuf) -> Self {
-        Self { rules, submission, folder, prepared: RefCell::default() }
+    pub fn new(rules: BoxRules, submission: FileList, folder: PathBuf, worker: usize) -> Self {
+        let user = if rules.kind == SandboxKind::Landlock { FIRST_WORKER_UID + worker as u32 } else { NOBODY };
+        Self { rules, submission, folder, user, prepared: RefCell::default() }
     }
 
-    /// Makes the directory of a sandbox with its copy, unless an earlier start has, and returns the sandbox.
-    pub fn sandbox(&self, name: &str) -> io::Result<Sandbox> {
-        let BoxRules { is_on, limits, shared, hidden } = &self.rules;
+    /// Returns how many bytes the directory of a sandbox may hold.
+    fn capacity(&self) -> u64 {
+        self.submission.bytes + self.rules.limits.disk_bytes
+    }
+
+    /// Makes the directory of a sandbox with its copy, unless an earlier start has. Returns that directory.
+    fn create_folder(&self, name: &str) -> io::Result<PathBuf> {
         let folder = self.folder.join(name);
-        let [copy, temporary, mount_point] = [COPY, "tmp", "root"].map(|name| folder.join(name));
         if self.prepared.borrow_mut().insert(folder.clone()) {
-            fs::create_dir_all(&folder)?;
-            if *is_on {
-                limit_folder(&folder, self.submission.bytes + limits.disk_bytes)?;
+            fixed_modes::create_dir_all(&folder)?;
+            if self.rules.kind == SandboxKind::Namespaces {
+                limit_folder(&folder, self.capacity())?;
             }
-            self.submission.copy_to(&copy)?;
-            [&temporary, &mount_point].into_iter().try_for_each(|folder| make_folder_for_program(folder))?;
+            self.submission.copy_to(&folder.join(COPY), self.user)?;
+            for name in ["tmp", "root"] {
+                make_folder_for_program(&folder.join(name), self.user)?;
+            }
         }
-        let writable = [(&copy, SUBMISSION), (&temporary, "/tmp"), (&temporary, "/dev/shm")];
-        let writable = writable.map(|(folder, path)| (folder.clone(), PathBuf::from(path))).to_vec();
-        let folders = SandboxFolders { mount_point, writable, readable: shared.clone(), hidden: hidden.clone() };
-        let (working_folder, home) = if *is_on { (SUBMISSION.into(), "/tmp".into()) } else { (copy, temporary) };
-        let names: &[_] = if *is_on { &["HOME", "TMPDIR", "XDG_CACHE_HOME", "GOCACHE"] } else { &["TMPDIR"] };
-        let variables = names.iter().map(|name| ((*name).to_owned(), home.display().to_string())).collect();
-        let (folders, report) = (is_on.then_some(folders), folder.with_extension("report"));
+        Ok(folder)
+    }
+
+    /// Returns the directories of a sandbox, with those by which the master and a node's supervisor work together.
+    fn sandbox_folders(&self, folder: &Path) -> SandboxFolders {
+        let mut renamed = vec![(COPY, SUBMISSION), ("tmp", "/tmp"), ("tmp", "/dev/shm")];
+        if has_plain_data(folder) {
+            renamed.push(("data", DATA));
+        }
+        let mut writable: Vec<_> = renamed.into_iter().map(|(name, path)| (folder.join(name), path.into())).collect();
+        // Only a program with a network of its own has the first two, and only one with a simulated disk the third.
+        let parts = ["files", "commands", UNDO_LOG_DIRECTORY].map(|part| folder.join(part));
+        writable.extend(parts.into_iter().filter(|part| part.exists()).map(|part| (part.clone(), part)));
+        let mut readable = self.rules.shared.clone();
+        readable.extend(["shims", "hosts"].map(|name| self.folder.join(name)));
+        SandboxFolders { mount_point: folder.join("root"), writable, readable, hidden: self.rules.hidden.clone() }
+    }
+
+    /// Returns the sandbox of a node that starts with this runtime, or without one that of a build.
+    pub fn sandbox(&self, name: &str, runtime: Option<Runtime>) -> io::Result<Sandbox> {
+        let folder = self.create_folder(name)?;
+        let folders = self.sandbox_folders(&folder);
+        let log = folder.join("log");
+        if self.rules.kind != SandboxKind::Off {
+            for (writable, _) in &folders.writable {
+                give_to_program(writable, self.user)?;
+            }
+            // Programs open `/dev/stderr` by its name. A build has no log yet.
+            let _ = give_to_program(&log, self.user);
+        }
+        let (isolation, working_folder) = match self.rules.kind {
+            SandboxKind::Off => (SandboxIsolation::None, folder.join(COPY)),
+            SandboxKind::Namespaces => (SandboxIsolation::Namespaces(folders), SUBMISSION.into()),
+            SandboxKind::Landlock => {
+                let options = LandlockOptions {
+                    user: self.user,
+                    disk: (folder.clone(), self.capacity()),
+                    has_emulated_network: runtime == Some(Runtime::SupervisedSockets),
+                };
+                (SandboxIsolation::Landlock(folders, options), folder.join(COPY))
+            }
+        };
         Ok(Sandbox {
-            folders,
+            isolation,
             working_folder,
-            variables,
-            limits: *limits,
-            may_link: false,
-            report,
-            log: folder.join("log"),
+            variables: self.variables(&folder, runtime),
+            limits: self.rules.limits,
+            may_link: runtime.is_none(),
+            report: folder.with_extension("report"),
+            log,
         })
+    }
+
+    fn variables(&self, folder: &Path, runtime: Option<Runtime>) -> Vec<(String, String)> {
+        let has_fixed_paths = match self.rules.kind {
+            SandboxKind::Off => false,
+            SandboxKind::Namespaces => true,
+            SandboxKind::Landlock => matches!(runtime, Some(Runtime::Supervised | Runtime::SupervisedSockets)),
+        };
+        let home = if has_fixed_paths { "/tmp".to_owned() } else { folder.join("tmp").display().to_string() };
+        let mut variables = vec![("TMPDIR", home.clone())];
+        if self.rules.kind != SandboxKind::Off {
+            variables.extend(["HOME", "XDG_CACHE_HOME", "GOCACHE"].map(|name| (name, home.clone())));
+        }
+        if has_fixed_paths && has_plain_data(folder) {
+            variables.push((DATA_FOLDER, DATA.to_owned()));
+        }
+        if runtime.is_some() {
+            // An endless loop is found before the limit of CPU time is reached, since its line says more.
+            variables.push((TURN_SECONDS, self.rules.limits.processor_seconds.div_ceil(3).to_string()));
+        }
+        variables.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
     }
 
     /// Returns the names of the sandboxes that were made, each with its directory.
@@ -101,7 +206,11 @@ impl Boxes {
         let of_box = |folder: &PathBuf| {
             let has_long_log =
                 folder.join("log").metadata().is_ok_and(|log| log.len() > self.rules.limits.output_bytes);
-            let is_full = self.rules.is_on && is_disk_full(folder);
+            let is_full = match self.rules.kind {
+                SandboxKind::Off => false,
+                SandboxKind::Namespaces => is_disk_full(folder),
+                SandboxKind::Landlock => holds_more_than(folder, self.capacity()),
+            };
             let limits = [has_long_log.then_some(ExceededLimit::Output), is_full.then_some(ExceededLimit::Disk)];
             let limits = limits.into_iter().flatten().map(SandboxReport::Exceeded);
             limits.chain(SandboxReport::read(&folder.with_extension("report"))).collect::<Vec<_>>()
@@ -109,31 +218,30 @@ impl Boxes {
         self.prepared.borrow().iter().flat_map(of_box).min()
     }
 
-    /// Returns the sandbox of a node, with the directories by which the master and the node's supervisor work together.
-    fn sandbox_of_node(&self, node: NodeName) -> io::Result<Sandbox> {
-        let name = node.to_string();
-        let (mut sandbox, folder) = (self.sandbox(&name)?, self.folder.join(&name));
-        // An endless loop is found before the limit of processor time is reached, since its line says more.
-        sandbox.variables.push((TURN_SECONDS.to_owned(), sandbox.limits.processor_seconds.div_ceil(3).to_string()));
-        let Some(folders) = &mut sandbox.folders else { return Ok(sandbox) };
-        folders.readable.extend(["shims", "hosts"].map(|name| self.folder.join(name)));
-        // Only a program with a network of its own has the first two, and only one with a simulated disk the third.
-        let parts = ["files", "commands", UNDO_LOG_DIRECTORY].map(|part| folder.join(part));
-        folders.writable.extend(parts.into_iter().filter(|part| part.exists()).map(|part| (part.clone(), part)));
-        if folder.join("data").exists() && !folder.join("files").exists() {
-            folders.writable.push((folder.join("data"), DATA.into()));
-            sandbox.variables.push((DATA_FOLDER.to_owned(), DATA.to_owned()));
+    /// Returns the mounts that give a node without namespaces the paths that it would have with them.
+    fn emulated_mounts(&self, node: NodeName) -> io::Result<EmulatedMounts> {
+        let folder = self.folder.join(node.to_string());
+        let mut others = vec![(folder.join(COPY), SUBMISSION.into())];
+        if has_plain_data(&folder) {
+            others.push((folder.join("data"), DATA.into()));
+        } else {
+            others.push((self.folder.clone(), FOLDER_OF_NODES.into()));
         }
-        folders.writable.iter().try_for_each(|(folder, _)| give_to_program(folder))?;
-        // Programs open `/dev/stderr` by its name.
-        let _ = give_to_program(&folder.join("log"));
-        Ok(sandbox)
+        // These may be below the host's `/tmp`. The last row decides which path the sandbox's own has.
+        others.extend(self.rules.shared.iter().map(|shared| (shared.clone(), shared.clone())));
+        others.push((folder.join("tmp"), "/tmp".into()));
+        EmulatedMounts::of_sandbox(&["tmp", "tmp", "root"].map(|name| folder.join(name)), &others)
     }
+}
+
+/// Returns whether this is the directory of a server without a network.
+fn has_plain_data(folder: &Path) -> bool {
+    folder.join("data").exists() && !folder.join("files").exists()
 }
 
 impl Confinement for Boxes {
     fn prepare(&self, node: NodeName) -> Result<(), SystemError> {
-        self.sandbox(&node.to_string())
+        self.create_folder(&node.to_string())
             .map(drop)
             .map_err(SystemError::while_trying(|| "copy the submission".to_owned()))
     }
@@ -159,8 +267,16 @@ impl Confinement for Boxes {
         Ok(())
     }
 
-    fn command(&self, node: NodeName) -> Result<Vec<OsString>, SystemError> {
-        let sandbox = self.sandbox_of_node(node).and_then(|sandbox| sandbox_command(&sandbox));
+    fn emulation(&self, node: NodeName) -> Result<Option<SandboxEmulation>, SystemError> {
+        if self.rules.kind != SandboxKind::Landlock {
+            return Ok(None);
+        }
+        let mounts = self.emulated_mounts(node).map_err(SystemError::while_trying(|| "create a sandbox".to_owned()))?;
+        Ok(Some(SandboxEmulation { mounts, user_ids: UserIds { uid: NOBODY, gid: NOBODY, groups: Vec::new() } }))
+    }
+
+    fn command(&self, node: NodeName, runtime: Runtime) -> Result<Vec<OsString>, SystemError> {
+        let sandbox = self.sandbox(&node.to_string(), Some(runtime)).and_then(|sandbox| sandbox_command(&sandbox));
         sandbox.map_err(SystemError::while_trying(|| "create a sandbox".to_owned()))
     }
 }

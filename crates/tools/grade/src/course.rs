@@ -22,10 +22,11 @@ use splitbrain_process::Removal;
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::assignment::{GradedScript, usage_error};
-use crate::boxes::BoxRules;
+use crate::boxes::{BoxRules, SandboxKind, refused_sandbox};
 use crate::files::{FileList, only_folder_in};
 use crate::job::{Job, JobError, Task, grade_of_listing};
 use crate::marks::{Gradebook, RunGrade, RunResult, ScriptMarks, SubmissionMarks};
+use crate::other_user::{check_shared_folders, create_temporary, temporary_parent};
 use crate::reports::{course_files, submission_files};
 use crate::results::{BUILD_LOG, ResultFolder, SAVED};
 
@@ -83,7 +84,9 @@ pub fn grade(
     listener: &mut dyn FnMut(GradingEvent<'_>),
 ) -> Result<Option<Gradebook>, ToolError> {
     let submissions = name_submissions(course)?;
-    let temporary = TemporaryDirectory::new().and_then(|folder| Ok((folder.path().canonicalize()?, folder)));
+    check_shared_folders(&course.rules)?;
+    let temporary = create_temporary(&temporary_parent(&course.rules), &course.rules)
+        .and_then(|folder| Ok((folder.path().canonicalize()?, folder)));
     let (temporary, _folder) =
         temporary.map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
     let _removal = Removal::at_exit(interruption, &temporary, "/proc/self/exe".into());
@@ -152,7 +155,8 @@ fn is_named_by(course: &Course, folder: &Path) -> bool {
 fn inputs_hash(course: &Course, script: &GradedScript) -> u128 {
     let golden =
         script.golden.as_ref().map(|golden| FileList::of(golden, &[]).ok().and_then(|files| files.hash().ok()));
-    let BoxRules { is_on, limits, shared, hidden: _ } = &course.rules;
+    let BoxRules { kind, limits, shared, hidden: _ } = &course.rules;
+    let is_on = *kind != SandboxKind::Off;
     // Points are no part of it: a change of them needs no run.
     let commands: Vec<_> = script.text.lines().filter(|line| !line.starts_with('#')).collect();
     let inputs = (env!("CARGO_PKG_VERSION"), commands, golden, &course.build, is_on, limits, shared);
@@ -341,7 +345,7 @@ impl JobStarter {
     }
 
     fn new_folder(&self) -> Result<TemporaryDirectory, SystemError> {
-        TemporaryDirectory::new_in(&self.temporary)
+        create_temporary(&self.temporary, &self.rules)
             .map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))
     }
 
@@ -367,7 +371,7 @@ impl JobStarter {
         let executes_own_files =
             course.build.is_some() || programs.iter().any(|it| it.contains('/') && !it.starts_with('/'));
         if executes_own_files
-            && !self.rules.is_on
+            && self.rules.kind != SandboxKind::Namespaces
             && let Some(why) = HostFeature::ExecutableTmp.explanation(Path::new("/proc/self/exe"))
         {
             return Err(
@@ -393,17 +397,11 @@ fn explain(JobError { reason, is_refusal }: JobError) -> SystemError {
             source,
         };
     }
-    let advice = if is_refusal {
-        format!("\n  {NEEDS_NAMESPACES}; {}. {WITHOUT_BOXES}", HostFeature::Sandbox.remedy())
-    } else {
-        String::new()
-    };
-    let attempt = if is_refusal { "create a sandbox for submissions" } else { "run a test command" };
-    SystemError { attempt: attempt.to_owned(), source: std::io::Error::other(reason + &advice) }
+    if is_refusal {
+        return refused_sandbox(&reason);
+    }
+    SystemError { attempt: "run a test command".to_owned(), source: std::io::Error::other(reason) }
 }
-
-const NEEDS_NAMESPACES: &str = "The sandbox needs user, mount, pid and network namespaces";
-const WITHOUT_BOXES: &str = "With --box off, submissions run without a sandbox and have all of your permissions.";
 
 /// Explains that no sandbox has a program.
 fn missing_program(program: &str) -> String {

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{Access, access};
 use rustix::process::geteuid;
-use splitbrain_container::NOBODY;
+use splitbrain_os::fixed_modes;
 use xxhash_rust::xxh3::{Xxh3, xxh3_128};
 
 /// The most bytes of a submission, also after its build. Each node gets a copy, in memory.
@@ -104,8 +104,8 @@ impl FileList {
     }
 
     /// Copies everything into a new directory, which a program in a sandbox may change.
-    pub fn copy_to(&self, folder: &Path) -> io::Result<()> {
-        make_folder_for_program(folder)?;
+    pub fn copy_to(&self, folder: &Path, user: u32) -> io::Result<()> {
+        make_folder_for_program(folder, user)?;
         for (path, metadata) in &self.entries {
             let (source, copy) = (self.folder.join(path), folder.join(path));
             if metadata.is_symlink() {
@@ -121,7 +121,7 @@ impl FileList {
                 }
                 fs::set_permissions(&copy, Permissions::from_mode(mode_of(metadata)))?;
             }
-            give_to_program(&copy)?;
+            give_to_program(&copy, user)?;
         }
         Ok(())
     }
@@ -146,12 +146,12 @@ fn mode_of(metadata: &Metadata) -> u32 {
 }
 
 /// Makes a directory that a program in a sandbox may change, if it is not there.
-pub(super) fn make_folder_for_program(folder: &Path) -> io::Result<()> {
-    fs::create_dir_all(folder)?;
-    give_to_program(folder)
+pub(super) fn make_folder_for_program(folder: &Path, user: u32) -> io::Result<()> {
+    fixed_modes::create_dir_all(folder)?;
+    give_to_program(folder, user)
 }
 
 /// Makes the user of the sandboxes the owner of a file, if this process is root.
-pub(super) fn give_to_program(path: &Path) -> io::Result<()> {
-    if geteuid().is_root() { lchown(path, Some(NOBODY), Some(NOBODY)) } else { Ok(()) }
+pub(super) fn give_to_program(path: &Path, user: u32) -> io::Result<()> {
+    if geteuid().is_root() { lchown(path, Some(user), Some(user)) } else { Ok(()) }
 }

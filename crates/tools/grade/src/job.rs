@@ -19,7 +19,7 @@ use splitbrain_commands::{
     snapshot_names,
 };
 use splitbrain_container::{
-    ExceededLimit, GuardConfig, Guarded, Orphans, ResourceLimits, Sandbox, SandboxReport, encode_config,
+    ExceededLimit, GuardConfig, Guarded, NOBODY, Orphans, ResourceLimits, SandboxReport, encode_config,
     enter_own_mounts, follow_parent, is_refusal, node_command, refusal, send_configs,
 };
 use splitbrain_core::base::{NodeName, SystemError, Verdict, beginning};
@@ -34,12 +34,13 @@ use splitbrain_golden::{
 };
 use splitbrain_logs::exception_in_file;
 use splitbrain_os::children::end_in_words;
+use splitbrain_os::fixed_modes;
 use splitbrain_os::temporary::full_file_system;
 use splitbrain_process::listen_for_signals;
 use splitbrain_process::{Processes, TimeMode, fix_environment, keep_to_processor};
 
 use crate::assignment::{GradedScript, parse};
-use crate::boxes::{BoxRules, Boxes, COPY, sandbox_command};
+use crate::boxes::{BoxRules, Boxes, COPY, SandboxKind, sandbox_command};
 use crate::files::{FileList, ListError};
 use crate::marks::{PAGE_FILE, RunGrade, RunResult, SCRIPT_FILE};
 use crate::reason::{ProgramEnds, reason};
@@ -127,7 +128,7 @@ impl Job {
     fn grade(&self) -> Result<Option<RunResult>, SystemError> {
         follow_parent(self.parent)
             .map_err(SystemError::while_trying(|| "arrange to exit together with `master grade`".to_owned()))?;
-        if self.rules.is_on {
+        if self.rules.kind == SandboxKind::Namespaces {
             enter_own_mounts().map_err(SystemError::while_trying(|| "create a sandbox".to_owned()))?;
         }
         // The nodes of a run work one at a time, and are fastest on one processor. A build gets no more than a run.
@@ -141,13 +142,13 @@ impl Job {
         match &self.task {
             Task::Build { command, built, log } => {
                 rules.limits = BUILD_LIMITS;
-                let grade = build(&Boxes::new(rules, submission, folder), command, built, log);
+                let grade = build(&Boxes::new(rules, submission, folder, self.worker), command, built, log);
                 grade
                     .map(|grade| Some(grade.into()))
                     .map_err(SystemError::while_trying(|| "build the submission".to_owned()))
             }
             Task::Run { script, seed, results, evidence } => {
-                let boxes = Rc::new(Boxes::new(rules, submission, folder));
+                let boxes = Rc::new(Boxes::new(rules, submission, folder, self.worker));
                 let Some(run) = GradedRun::execute(script, *seed, Revision::Latest, boxes, &self.scratch)? else {
                     return Ok(None);
                 };
@@ -183,8 +184,14 @@ impl Job {
         EarlierRules::Allowed.find_match(current, |revision| {
             // The files of the first run are its evidence if no revision matches.
             let scratch = self.scratch.join(revision.name());
-            fs::create_dir(&scratch).map_err(SystemError::while_trying(|| format!("create {}", scratch.display())))?;
-            let boxes = Rc::new(Boxes::new(self.rules.clone(), run.boxes.submission.clone(), scratch.join("nodes")));
+            fixed_modes::create_dir_all(&scratch)
+                .map_err(SystemError::while_trying(|| format!("create {}", scratch.display())))?;
+            let boxes = Rc::new(Boxes::new(
+                self.rules.clone(),
+                run.boxes.submission.clone(),
+                scratch.join("nodes"),
+                self.worker,
+            ));
             let Some(rerun) = GradedRun::execute(run.script, seed, revision, boxes, &scratch)? else {
                 return Ok(Some(RerunEnd::Interrupted));
             };
@@ -222,7 +229,8 @@ fn grade_of_report(report: SandboxReport, subject: &str, limits: &ResourceLimits
 }
 
 fn build(boxes: &Boxes, command: &str, built: &Path, saved_log: &Path) -> io::Result<RunGrade> {
-    let (sandbox, folder) = (Sandbox { may_link: true, ..boxes.sandbox("build")? }, boxes.folder.join("build"));
+    let sandbox = boxes.sandbox("build", None)?;
+    let folder = boxes.folder.join("build");
     let log = File::options().create(true).append(true).open(folder.join("log"))?;
     // The guard ends all processes of the build even if this job is killed. In a group of its own, it is not killed too.
     let job = std::process::id();
@@ -246,7 +254,7 @@ fn build(boxes: &Boxes, command: &str, built: &Path, saved_log: &Path) -> io::Re
             failed(&failed_build(end, &log.replace(&format!("{}/", folder.join(COPY).display()), "")))
         }
         None => match FileList::of(&folder.join(COPY), &[]) {
-            Ok(files) => return files.copy_to(built).map(|()| RunGrade::Passed),
+            Ok(files) => return files.copy_to(built, NOBODY).map(|()| RunGrade::Passed),
             // The build itself may have made its files unreadable.
             Err(error) => failed(&format!("after the build: {error}")),
         },

@@ -17,12 +17,13 @@ mod course;
 mod files;
 mod job;
 mod marks;
+mod other_user;
 mod reason;
 mod reports;
 mod results;
 
 pub use assignment::{GradedScript, read_scripts};
-pub use boxes::BoxRules;
+pub use boxes::{BoxRules, SandboxKind};
 pub use course::{Course, GradingEvent, grade};
 pub use job::do_job;
 pub use marks::{Gradebook, Points, RunGrade, ScriptMarks, SubmissionMarks};

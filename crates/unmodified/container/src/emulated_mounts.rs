@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 
 use rustix::process::geteuid;
 use serde::{Deserialize, Serialize};
+use splitbrain_os::fixed_modes;
 
 use crate::config::RawPath;
 use crate::node_namespaces::NodeNamespaces;
@@ -80,6 +81,33 @@ impl EmulatedMounts {
         // A working directory that was removed needs no second path.
         if let Ok(project) = std::env::current_dir() {
             mounts.bind(PROJECT_FOLDER, project)?;
+        }
+        Ok(mounts)
+    }
+
+    /// Returns the mounts for a sandbox without namespaces. `private` are its [`PRIVATE_DIRECTORIES`]. Each of `others`
+    /// is a directory of the host, and its path in the sandbox.
+    ///
+    /// # Errors
+    /// A mount point cannot be created.
+    pub fn of_sandbox(private: &[PathBuf; 3], others: &[(PathBuf, PathBuf)]) -> io::Result<Self> {
+        let mut mounts = Self {
+            table: PRIVATE_DIRECTORIES
+                .iter()
+                .zip(private)
+                .map(|(point, source)| (point.into(), source.into()))
+                .collect(),
+            private: private.each_ref().map(RawPath::from),
+            // A sandbox has no journal of file times, from which anything could be stale.
+            is_first_start: false,
+            // Nor can it create IPC objects.
+            ipc_keys: "/dev/null".into(),
+        };
+        for (source, point) in others {
+            if PRIVATE_DIRECTORIES.iter().any(|private| point.starts_with(private)) {
+                fixed_modes::create_dir_all(&mounts.on_host(point))?;
+            }
+            mounts.table.push((point.into(), source.canonicalize()?.into()));
         }
         Ok(mounts)
     }

@@ -111,7 +111,9 @@ impl ImageManifest {
         }
         let problem = match matching.len() {
             1 => return Ok(matching.remove(0)),
-            0 if other_platforms.is_empty() => "it has no manifest of an image; save the image again".to_owned(),
+            0 if other_platforms.is_empty() => {
+                "it is truncated or empty, and has no manifest; save it again".to_owned()
+            }
             0 => format!(
                 "it is for another architecture or system ({}); build or pull it with `--platform {host}`",
                 Vec::from_iter(other_platforms).join(", ")

@@ -23,9 +23,11 @@ pub fn doctor() -> Result<Verdict, ToolError> {
         return print(format!("{WITHOUT_LINUX}           cause:  {cause}\n           remedy: {remedy}\n"));
     }
     let describe = |feature: HostFeature| match feature.refusal(master) {
+        _ if feature == HostFeature::Landlock && HostFeature::Sandbox.refusal(master).is_none() => String::new(),
         None => format!("ok       {}\n", feature.purpose()),
         Some(_) if feature.can_be_emulated() && HostFeature::Ptrace.refusal(master).is_none() => {
-            format!("ok       {}, emulated\n", feature.purpose())
+            let scope = if feature == HostFeature::FixedAddresses { " for supervised programs" } else { "" };
+            format!("ok       {}, emulated{scope}\n", feature.purpose())
         }
         Some(cause) => {
             let details = [("cause: ", cause), ("effect:", feature.consequence()), ("remedy:", &feature.remedy())];

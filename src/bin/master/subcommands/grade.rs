@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use splitbrain_console::erase_progress;
 use splitbrain_container::{Orphans, ResourceLimits};
 use splitbrain_core::base::{ToolError, Verdict, counted};
-use splitbrain_grade::{BoxRules, Course, GradingEvent, read_scripts, summary_line};
+use splitbrain_grade::{BoxRules, Course, GradingEvent, SandboxKind, read_scripts, summary_line};
 use splitbrain_os::workers;
 use splitbrain_process::listen_for_signals;
 
@@ -118,11 +118,19 @@ fn course(arguments: &GradeArguments) -> Result<Course, ToolError> {
         scripts: read_scripts(scripts, goldens.as_deref(), program.as_deref())?,
         seeds: (first..=last).collect(),
         build: arguments.build.clone(),
-        rules: BoxRules { is_on: arguments.sandbox.into(), limits, shared, hidden },
+        rules: BoxRules { kind: sandbox_kind(arguments)?, limits, shared, hidden },
         results: arguments.out.clone(),
         resume: arguments.resume,
         jobs: workers::count(arguments.jobs),
     })
+}
+
+fn sandbox_kind(arguments: &GradeArguments) -> Result<SandboxKind, ToolError> {
+    let kind = if arguments.sandbox.into() { SandboxKind::of_host()? } else { SandboxKind::Off };
+    if kind == SandboxKind::Landlock {
+        tell("note: this host refuses namespaces, so submissions run in a weaker sandbox; see `master doctor`");
+    }
+    Ok(kind)
 }
 
 /// Returns the path of an option's directory without links.

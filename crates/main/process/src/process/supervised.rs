@@ -156,6 +156,16 @@ impl Processes {
             let kept = self.image_roots[&name].kept_for(&image.mounts);
             return Ok(NodeMounts { mounts, kept, emulated: None, user_ids: Some(image.user_ids.clone()) });
         }
+        if let Some(confinement) = &self.confinement
+            && let Some(sandbox) = confinement.emulation(name)?
+        {
+            return Ok(NodeMounts {
+                mounts,
+                kept: None,
+                emulated: Some(sandbox.mounts),
+                user_ids: Some(sandbox.user_ids),
+            });
+        }
         let needed = if mounts.user.is_some() { HostFeature::UserNamespaces } else { HostFeature::Mounts };
         let mut emulated = None;
         if self.context.lacks(needed) {

@@ -36,7 +36,7 @@ pub use namespaces::{WENT_INTO_BACKGROUND, run_first_process, run_in_namespaces}
 pub use probes::{probe_fixed_addresses, probe_mounts, probe_network_device, probe_sandbox};
 pub use relay::relay;
 pub use sandbox::{
-    ExceededLimit, NOBODY, ResourceLimits, SYSTEM_FOLDERS, Sandbox, SandboxFolders, SandboxReport, enter_own_mounts,
-    is_disk_full, limit_folder, run_in_sandbox,
+    ExceededLimit, LandlockOptions, NOBODY, ResourceLimits, SYSTEM_FOLDERS, Sandbox, SandboxFolders, SandboxIsolation,
+    SandboxReport, enter_own_mounts, holds_more_than, is_disk_full, limit_folder, probe_landlock, run_in_sandbox,
 };
 pub use socket_filter::{restrict_socket_families, restrict_socket_families_of_tracee};

@@ -19,7 +19,12 @@ const X32: u32 = 0x4000_0000;
 /// # Errors
 /// The kernel refuses the filter.
 pub fn restrict_socket_families() -> io::Result<()> {
-    install(&refuse(libc::ENOSYS))
+    install(&CONFINED_FAMILIES, &refuse(libc::ENOSYS))
+}
+
+/// Like [`restrict_socket_families`], for a process in the host's network namespace.
+pub(super) fn refuse_network_sockets() -> io::Result<()> {
+    install(&[libc::AF_UNIX], &refuse(libc::ENOSYS))
 }
 
 /// Like [`restrict_socket_families`], but stops at a native `io_uring_setup`, which the tracer must refuse. Without a
@@ -28,16 +33,16 @@ pub fn restrict_socket_families() -> io::Result<()> {
 /// # Errors
 /// The kernel refuses the filter.
 pub fn restrict_socket_families_of_tracee() -> io::Result<()> {
-    install(&[instruction(libc::BPF_RET, libc::SECCOMP_RET_TRACE)])
+    install(&CONFINED_FAMILIES, &[instruction(libc::BPF_RET, libc::SECCOMP_RET_TRACE)])
 }
 
-fn install(on_native_ring: &[sock_filter]) -> io::Result<()> {
+fn install(families: &[i32], on_native_ring: &[sock_filter]) -> io::Result<()> {
     let native = [libc::SYS_socket, libc::SYS_socketpair].map(|number| number as u32);
     let filter = [
         load(ABI),
-        if_equal(I386, &[load(NUMBER), socketcall(), syscalls([359, 360], &refuse(libc::ENOSYS))].concat()),
-        if_equal(ARM, &syscalls([281, 288], &refuse(libc::ENOSYS))),
-        syscalls(native, on_native_ring),
+        if_equal(I386, &[load(NUMBER), socketcall(), syscalls(families, [359, 360], &refuse(libc::ENOSYS))].concat()),
+        if_equal(ARM, &syscalls(families, [281, 288], &refuse(libc::ENOSYS))),
+        syscalls(families, native, on_native_ring),
     ];
     seccompiler::apply_filter(&filter.concat()).map_err(|error| match error {
         seccompiler::Error::Prctl(error) | seccompiler::Error::Seccomp(error) => error,
@@ -46,8 +51,8 @@ fn install(on_native_ring: &[sock_filter]) -> io::Result<()> {
 }
 
 /// Returns the filter for one ABI, in which `socket` and `socketpair` have these numbers.
-fn syscalls([socket, socketpair]: [u32; 2], on_ring: &[sock_filter]) -> BpfProgram {
-    let allowed = CONFINED_FAMILIES.map(|family| if_equal(family.cast_unsigned(), &allow()));
+fn syscalls(families: &[i32], [socket, socketpair]: [u32; 2], on_ring: &[sock_filter]) -> BpfProgram {
+    let allowed: Vec<_> = families.iter().map(|family| if_equal(family.cast_unsigned(), &allow())).collect();
     let check_family = [load(FIRST_ARGUMENT), allowed.concat(), refuse(libc::EAFNOSUPPORT)].concat();
     [
         load(NUMBER),

@@ -76,6 +76,7 @@ fn probe(feature: HostFeature) -> ExitCode {
         HostFeature::UserNamespaces | HostFeature::Images => container::probe_mounts(Some("probe")),
         HostFeature::NetworkDevices => container::probe_network_device(),
         HostFeature::Sandbox => container::probe_sandbox(),
+        HostFeature::Landlock => container::probe_landlock(),
         HostFeature::ExecutableTmp => Err(misuse("this feature needs no probe")),
     };
     let Err(reason) = result else { return ExitCode::SUCCESS };

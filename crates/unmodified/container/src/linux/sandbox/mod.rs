@@ -2,7 +2,7 @@
 //!
 //! The program has namespaces of its own for processes, network, mounts and shared memory. It sees the system's
 //! directories, which it cannot change, and the directories of its own node; see `root.rs`. `watch.rs` ends it at its
-//! limits.
+//! limits, and `privileges.rs` takes its privileges. On a host without namespaces, `restricted.rs` replaces `root.rs`.
 //!
 //! Three processes form a chain, and each ends with the one before it:
 //! 1. [`run_in_sandbox`] makes the namespaces, and ends as the program has ended.
@@ -13,10 +13,11 @@
 //! Deliberately missing: a defence against bugs of the kernel, which a virtual machine gives; and cgroups, whose count
 //! of memory includes the page cache and so depends on what else the host has done.
 
+mod privileges;
+mod restricted;
 mod root;
 mod watch;
 
-use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
@@ -25,38 +26,68 @@ use std::path::{Path, PathBuf};
 use std::process::{ExitCode, ExitStatus, exit};
 
 use nix::libc;
-use nix::sched::{CloneFlags, unshare};
+use nix::sched::CloneFlags;
 use nix::sys::prctl::{set_child_subreaper, set_dumpable, set_pdeathsig};
 use nix::sys::signal::{SigSet, Signal};
 use rustix::mount::{MountFlags, mount};
-use rustix::process::{Gid, Resource, Rlimit, Uid, geteuid, setrlimit};
-use rustix::thread::{CapabilitySet, set_thread_gid, set_thread_groups, set_thread_uid};
-use seccompiler::{BpfProgram, SeccompAction, SeccompFilter};
+use rustix::process::{Gid, Resource, Uid, geteuid};
+use rustix::thread::{set_thread_res_gid, set_thread_res_uid};
 use serde::{Deserialize, Serialize};
 use splitbrain_os::platform::{Linux, Platform as _};
-use splitbrain_sys::arch;
-use splitbrain_sys::{ForkResult, fork};
+use splitbrain_sys::{ForkResult, arch, fork};
 
 use crate::guard::{close_stdin_and_stdout, end_like, open_null};
-use crate::linux::capabilities::{SERVER_CAPABILITIES, keep_capabilities, limit_bounding_set};
+use crate::linux::capabilities::{SERVER_CAPABILITIES, keep_capabilities};
 use crate::linux::executable::Executable;
 use crate::linux::host_errors::{is_refusal, while_trying};
-use crate::linux::namespaces::{enter_new_namespaces, map_ids, start_loopback};
-use crate::linux::socket_filter::restrict_socket_families;
+use crate::linux::namespaces::{enter_new_namespaces, start_loopback};
+use crate::linux::sandbox::privileges::{
+    become_nobody, leave_root, limit_shared_processes, lower_limit, restrict_syscalls,
+};
+use crate::linux::sandbox::restricted::restrict_files;
+use crate::linux::sandbox::watch::FILE_BYTES;
+use crate::linux::socket_filter::refuse_network_sockets;
 use crate::process_tree::exit_status;
 use crate::program_variables::escape_variable;
 
+pub use privileges::NOBODY;
+pub use restricted::{LandlockOptions, probe_landlock};
 pub use root::{SYSTEM_FOLDERS, SandboxFolders};
-pub use watch::{ExceededLimit, ResourceLimits, is_disk_full};
+pub use watch::{ExceededLimit, ResourceLimits, holds_more_than, is_disk_full};
 
-/// The user and the group as which a program runs if the master is root.
-pub const NOBODY: u32 = 65_534;
+/// The syscalls that make symbolic links and FIFOs.
+const LINK_SYSCALLS: [i64; 4] = [libc::SYS_symlinkat, libc::SYS_mknodat, arch::SYS_symlink, arch::SYS_mknod];
+/// The syscalls that would reach the host's IPC objects without a namespace.
+const IPC_SYSCALLS: [i64; 11] = [
+    libc::SYS_semget,
+    libc::SYS_semctl,
+    libc::SYS_semop,
+    libc::SYS_semtimedop,
+    libc::SYS_shmat,
+    libc::SYS_shmctl,
+    libc::SYS_msgctl,
+    libc::SYS_msgsnd,
+    libc::SYS_msgrcv,
+    libc::SYS_mq_open,
+    libc::SYS_mq_unlink,
+];
+
+/// What separates a program from the host.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum SandboxIsolation {
+    /// Nothing. Only the limits hold.
+    None,
+    /// It sees only these directories.
+    Namespaces(SandboxFolders),
+    /// It can use only these directories, under their paths on the host.
+    Landlock(SandboxFolders, LandlockOptions),
+}
 
 /// A sandbox for one program.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Sandbox {
-    /// The directories that the program sees. `None` means that there is no sandbox, and only the limits hold.
-    pub folders: Option<SandboxFolders>,
+    /// What separates the program from the host.
+    pub isolation: SandboxIsolation,
     /// The directory in which the program begins, as it sees that.
     pub working_folder: PathBuf,
     /// Environment variables in addition to those of this process. They override `env=`.
@@ -117,7 +148,7 @@ fn start_first_process(sandbox: &Sandbox, words: &[String], report: &File) -> io
     // The guard sends SIGTERM to the whole process group, and means the program.
     SigSet::from(Signal::SIGTERM).thread_block()?;
     let null = open_null()?;
-    if sandbox.folders.is_some() {
+    if let SandboxIsolation::Namespaces(_) = sandbox.isolation {
         let others = CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWIPC | CloneFlags::CLONE_NEWUTS;
         enter_new_namespaces(CloneFlags::CLONE_NEWNS | CloneFlags::CLONE_NEWPID | others)?;
         start_loopback().map_err(while_trying("bring up the loopback device"))?;
@@ -145,7 +176,7 @@ fn be_first_process(sandbox: &Sandbox, words: &[String], report: &File, null: &F
     set_child_subreaper(true)?;
     // A log that cannot be opened is not monitored. The master checks the length of a node's log too.
     let log = File::open(&sandbox.log).ok();
-    if let Some(folders) = &sandbox.folders {
+    if let SandboxIsolation::Namespaces(folders) = &sandbox.isolation {
         folders.mount_as_root_folder()?;
     }
     let ForkResult::Parent { child: program } = fork()? else {
@@ -153,15 +184,28 @@ fn be_first_process(sandbox: &Sandbox, words: &[String], report: &File, null: &F
         eprintln!("{error}");
         exit(1)
     };
+    if let SandboxIsolation::Landlock(_, options) = &sandbox.isolation
+        && geteuid().is_root()
+    {
+        // In a container, root may not see how much memory another user's processes share. The real uid stays, so the
+        // program still cannot signal this process.
+        set_thread_res_gid(None, Gid::from_raw(options.user), None)?;
+        set_thread_res_uid(None, Uid::from_raw(options.user), None)?;
+        set_pdeathsig(Signal::SIGKILL)?;
+    }
     set_dumpable(false)?;
     close_stdin_and_stdout(null)?;
-    // Without a sandbox the directory is on a file system of the host, which others may have filled.
-    let own_disk = sandbox.folders.as_ref().map(|_| sandbox.working_folder.as_path());
-    let status = sandbox.limits.watch(program, own_disk, log.as_ref())?.unwrap_or_else(|limit| {
+    let is_full = || match &sandbox.isolation {
+        // The directory is on a file system of the host, which others may have filled.
+        SandboxIsolation::None => false,
+        SandboxIsolation::Namespaces(_) => is_disk_full(&sandbox.working_folder),
+        SandboxIsolation::Landlock(_, LandlockOptions { disk: (folder, bytes), .. }) => holds_more_than(folder, *bytes),
+    };
+    let status = sandbox.limits.watch(program, &is_full, log.as_ref())?.unwrap_or_else(|limit| {
         SandboxReport::Exceeded(limit).write(report);
         ExitStatus::from_raw(libc::SIGKILL)
     });
-    if sandbox.folders.is_none() {
+    if !matches!(sandbox.isolation, SandboxIsolation::Namespaces(_)) {
         Linux.end_descendants(&Default::default());
     }
     Ok(status)
@@ -170,6 +214,10 @@ fn be_first_process(sandbox: &Sandbox, words: &[String], report: &File, null: &F
 fn become_program(sandbox: &Sandbox, words: &[String], report: &File) -> io::Result<Infallible> {
     confine(sandbox).inspect_err(|error| SandboxReport::of_error(error).write(report))?;
     Err(Executable::find(words).exec(|command| {
+        // Libraries fall back on these for a uid that `/etc/passwd` lacks. `env=` may override them.
+        if !matches!(sandbox.isolation, SandboxIsolation::None) {
+            command.env("USER", "nobody").env("LOGNAME", "nobody");
+        }
         for (name, value) in &sandbox.variables {
             command.env(name, value).env_remove(escape_variable(name));
         }
@@ -183,59 +231,28 @@ fn confine(sandbox: &Sandbox) -> io::Result<()> {
     std::env::set_current_dir(&sandbox.working_folder)?;
     // An error is ignored: this only tells the kernel whom to kill first if the host has no memory left.
     let _ = fs::write("/proc/self/oom_score_adj", "1000");
-    let set = |resource, max| setrlimit(resource, Rlimit { current: Some(max), maximum: Some(max) });
-    set(Resource::Core, 0)?;
-    if sandbox.folders.is_none() {
-        // Without a sandbox the directory is on a disk of the host.
-        set(Resource::Fsize, sandbox.limits.disk_bytes)?;
-        return keep_capabilities(SERVER_CAPABILITIES);
-    }
-    // The user nobody cannot do this any more if the kernel refuses it a user namespace.
-    limit_bounding_set(CapabilitySet::empty())?;
-    // The kernel counts processes for each user namespace. Without one, all sandboxes of root would share their count.
-    let is_counted_alone = !geteuid().is_root() || {
-        become_nobody().map_err(while_trying("run a program as user `nobody`"))?;
-        let has_namespace = unshare(CloneFlags::CLONE_NEWUSER).is_ok();
-        if has_namespace {
-            // Without a map `seteuid` fails, which `make` calls for each command.
-            map_ids(NOBODY, NOBODY, NOBODY, NOBODY)?;
+    lower_limit(Resource::Core, 0)?;
+    // The monitor ends the program at its limit, and names that. This one holds until the monitor has polled.
+    let processes = 2 * sandbox.limits.processes;
+    let mut refused = if sandbox.may_link { Vec::new() } else { LINK_SYSCALLS.to_vec() };
+    match &sandbox.isolation {
+        SandboxIsolation::None => {
+            lower_limit(Resource::Fsize, sandbox.limits.disk_bytes)?;
+            return keep_capabilities(SERVER_CAPABILITIES);
         }
-        has_namespace
-    };
-    if is_counted_alone {
-        // The monitor ends the program at its limit, and names that. This one holds until the monitor has polled.
-        let max = rustix::process::getrlimit(Resource::Nproc).maximum.unwrap_or(u64::MAX);
-        set(Resource::Nproc, max.min(2 * sandbox.limits.processes))?;
+        SandboxIsolation::Namespaces(_) => become_nobody(processes)?,
+        SandboxIsolation::Landlock(folders, LandlockOptions { user, has_emulated_network, .. }) => {
+            rustix::process::umask(0o022.into());
+            restrict_files(folders, &sandbox.log)?;
+            leave_root(*user)?;
+            limit_shared_processes(processes)?;
+            refused.extend(IPC_SYSCALLS);
+            if !has_emulated_network {
+                refuse_network_sockets().map_err(while_trying("install the syscall filter"))?;
+            }
+        }
     }
-    keep_capabilities(CapabilitySet::empty())?;
-    restrict_socket_families().map_err(while_trying("install the syscall filter"))?;
-    let filter = filter(sandbox).map_err(io::Error::other)?;
-    seccompiler::apply_filter(&filter).map_err(io::Error::other).map_err(while_trying("install the syscall filter"))
-}
-
-fn become_nobody() -> io::Result<()> {
-    set_thread_groups(&[])?;
-    set_thread_gid(Gid::from_raw(NOBODY))?;
-    set_thread_uid(Uid::from_raw(NOBODY))?;
-    // A change of the user makes the files of this process in `/proc` those of root.
-    Ok(set_dumpable(true)?)
-}
-
-/// Returns the filter that refuses syscalls as an older kernel would: those by which a program could keep memory that
-/// no process of it has mapped, or reach the keys of the teacher's session.
-fn filter(sandbox: &Sandbox) -> Result<BpfProgram, seccompiler::BackendError> {
-    let mut refused = vec![libc::SYS_memfd_create, libc::SYS_shmget, libc::SYS_msgget];
-    refused.extend([libc::SYS_keyctl, libc::SYS_add_key, libc::SYS_request_key]);
-    // In a user namespace of its own a program could mount a file system in memory without a limit.
-    refused.extend([libc::SYS_mount, libc::SYS_fsopen]);
-    if !sandbox.may_link {
-        refused.extend([libc::SYS_symlinkat, libc::SYS_mknodat]);
-        refused.extend([arch::SYS_symlink, arch::SYS_mknod].into_iter().filter(|number| arch::has_syscall(*number)));
-    }
-    // The filter of socket families refuses `io_uring` and the x32 numbers of all syscalls.
-    let rules: BTreeMap<_, _> = refused.into_iter().map(|call| (call, Vec::new())).collect();
-    let (refusal, architecture) = (SeccompAction::Errno(libc::ENOSYS as u32), std::env::consts::ARCH.try_into()?);
-    SeccompFilter::new(rules, SeccompAction::Allow, refusal, architecture)?.try_into()
+    restrict_syscalls(refused)
 }
 
 /// Gives this process mounts of its own, so that it can [limit directories](limit_folder). It must have a single
@@ -253,8 +270,6 @@ pub fn enter_own_mounts() -> io::Result<()> {
 /// # Errors
 /// The kernel refuses.
 pub fn limit_folder(folder: &Path, bytes: u64) -> io::Result<()> {
-    /// The least size that a file counts for. Empty files take memory too.
-    const FILE_BYTES: u64 = 2_048;
     let options = std::ffi::CString::new(format!("size={bytes},nr_inodes={},mode=755", bytes / FILE_BYTES))?;
     let mounted = mount("tmpfs", folder, "tmpfs", MountFlags::NOSUID | MountFlags::NODEV, &*options);
     mounted.map_err(while_trying("mount a tmpfs"))

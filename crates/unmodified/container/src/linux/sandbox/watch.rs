@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::os::fd::AsFd as _;
+use std::os::unix::fs::MetadataExt as _;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
 use std::process::ExitStatus;
@@ -19,6 +20,10 @@ use serde::{Deserialize, Serialize};
 
 /// The time between two polls of the program, in milliseconds.
 const POLL_MS: u16 = 25;
+/// Measuring a directory may take a walk through all its files.
+const POLLS_PER_DISK_CHECK: u64 = 4;
+/// The least size that a file counts for. Empty files take room too.
+pub(super) const FILE_BYTES: u64 = 2_048;
 /// The unit of CPU times in `/proc`, on all architectures.
 const TICKS_IN_A_SECOND: u64 = 100;
 const MEGABYTE: u64 = 1 << 20;
@@ -71,12 +76,11 @@ impl ResourceLimits {
         }
     }
 
-    /// Waits until the child `program` ends or goes over a limit. Reaps all other children meanwhile. `disk` is a
-    /// directory on the file system that only the program fills.
+    /// Waits until the child `program` ends or goes over a limit. Reaps all other children meanwhile.
     pub(super) fn watch(
         &self,
         program: Pid,
-        disk: Option<&Path>,
+        is_full: &dyn Fn() -> bool,
         log: Option<&File>,
     ) -> io::Result<Result<ExitStatus, ExceededLimit>> {
         let id = rustix::process::Pid::from_raw(program.as_raw()).expect("a child has an id");
@@ -84,7 +88,8 @@ impl ResourceLimits {
         for polls in 1.. {
             // An error is ignored: a signal only makes this poll early.
             let _ = poll(&mut [PollFd::new(end.as_fd(), PollFlags::POLLIN)], POLL_MS);
-            if let Some(limit) = self.exceeded(disk, log, polls * u64::from(POLL_MS) / 1_000) {
+            let is_full = polls % POLLS_PER_DISK_CHECK == 0 && is_full();
+            if let Some(limit) = self.exceeded(is_full, log, polls * u64::from(POLL_MS) / 1_000) {
                 return Ok(Err(limit));
             }
             while let Some((child, status)) = wait(WaitOptions::NOHANG)? {
@@ -96,7 +101,7 @@ impl ResourceLimits {
         unreachable!("the polls have no end")
     }
 
-    fn exceeded(&self, disk: Option<&Path>, log: Option<&File>, seconds: u64) -> Option<ExceededLimit> {
+    fn exceeded(&self, is_full: bool, log: Option<&File>, seconds: u64) -> Option<ExceededLimit> {
         let (own, processes) = own_and_descendants();
         let sum = |part: fn(&Usage) -> u64| processes.iter().map(part).sum::<u64>();
         // After an error, the next poll tries again.
@@ -109,7 +114,7 @@ impl ResourceLimits {
         let limits = [
             (ExceededLimit::Processes, sum(|process| process.threads) > self.processes),
             (ExceededLimit::Output, log > self.output_bytes),
-            (ExceededLimit::Disk, disk.is_some_and(is_disk_full)),
+            (ExceededLimit::Disk, is_full),
             (ExceededLimit::Memory, has_much_memory),
             (ExceededLimit::ProcessorTime, ticks > self.processor_seconds * TICKS_IN_A_SECOND),
             (ExceededLimit::WallTime, self.wall_seconds.is_some_and(|max| seconds > max)),
@@ -125,6 +130,31 @@ pub fn is_disk_full(folder: &Path) -> bool {
     // A directory that cannot be examined is no evidence against the program.
     let is_in_memory = rustix::fs::statfs(folder).is_ok_and(|disk| disk.f_type == nix::libc::TMPFS_MAGIC);
     is_in_memory && statvfs(folder).is_ok_and(|disk| disk.f_bavail == 0 || disk.f_files > 0 && disk.f_favail == 0)
+}
+
+/// Returns whether a directory would not fit into a file system in memory of this size.
+#[must_use]
+pub fn holds_more_than(folder: &Path, max_bytes: u64) -> bool {
+    /// The unit of `st_blocks`.
+    const BLOCK_BYTES: u64 = 512;
+    let mut bytes = 0;
+    let mut files = 0;
+    let mut unread = vec![folder.to_owned()];
+    while let Some(directory) = unread.pop() {
+        // The program may remove its files meanwhile.
+        for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
+            match entry.metadata() {
+                Ok(file) if file.is_dir() => unread.push(entry.path()),
+                Ok(file) => bytes += file.blocks() * BLOCK_BYTES / file.nlink().max(1),
+                Err(_) => {}
+            }
+            files += 1;
+            if bytes.max(files * FILE_BYTES) > max_bytes {
+                return true;
+            }
+        }
+    }
+    false
 }
 
 /// What one process uses.

@@ -1,0 +1,1 @@
+# The other submission must neither read nor change this file.

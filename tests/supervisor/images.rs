@@ -1,0 +1,169 @@
+//! Tests servers that run in container images. `.ci/docker` compares them with a real engine.
+
+use std::process::Output;
+
+use serde_json::{Value, json};
+use test_needs::needs;
+
+use crate::support::binary::{Run, golden, stdout_of};
+use crate::support::compiler::compiled;
+use crate::support::hosts::master_on;
+use crate::support::project::Project;
+use crate::support::text::assert_in_order;
+
+/// Returns a project with the directory `root`, which has BusyBox, and the user `app`.
+fn project_with_root() -> Project {
+    let project = Project::with_files(&[
+        ("root/etc/passwd", "root:x:0:0::/root:/bin/sh\napp:x:70:71::/db:/bin/sh\n"),
+        ("root/etc/group", "root:x:0:\napp:x:71:\n"),
+        ("root/db/seed", "seed\n"),
+    ]);
+    project.shell(
+        "mkdir root/bin; cp $(command -v busybox) root/bin
+         for name in sh sleep cat echo id ls rm su sync wget httpd chown stat; do ln -s busybox root/bin/$name; done
+         for library in $(ldd root/bin/busybox 2>&1 | grep -o '/[^ ]*'); do cp --parents $library root; done",
+    );
+    project
+}
+
+/// Packs `root` as `docker save` would.
+fn save(project: &Project, file: &str, config: &Value) {
+    let digest = project.shell("tar -cf layer.tar -C root .; sha256sum layer.tar");
+    let architecture = if cfg!(target_arch = "x86_64") { "amd64" } else { "arm64" };
+    let rootfs = json!({"diff_ids": [format!("sha256:{digest:.64}")]});
+    project.write(
+        "config.json",
+        json!({"os": "linux", "architecture": architecture, "config": config, "rootfs": rootfs}).to_string(),
+    );
+    project.write("manifest.json", r#"[{"Config": "config.json", "Layers": ["layer.tar"]}]"#);
+    project.shell(&format!("tar -cf {file} layer.tar config.json manifest.json"));
+}
+
+fn run(project: &Project, arguments: &[&str], script: &str) -> Output {
+    project.write("s.txt", script);
+    project.master(arguments).env("XDG_CACHE_HOME", project.join("cache")).output().unwrap()
+}
+
+#[needs(busybox, tar, namespaces, ptrace)]
+#[test]
+fn the_settings_of_an_image_apply_unless_the_script_overrides_them() {
+    let project = project_with_root();
+    let report = "echo $0 $A $HOME $PWD $(id -u):$(id -g) $LANG >/seen; sleep 99";
+    let config = json!({"Entrypoint": ["sh", "-c", report], "Cmd": ["{id}"], "Env": ["A=own"], "WorkingDir": "/new", "User": "app"});
+    save(&project, "a.tar", &config);
+    let script = r#"
+        run "" image=a.tar
+        cluster service=own servers=1
+        run "{name}" image=a.tar env=A=given folder=/db user=0:5
+        cluster service=given servers=1
+        run "-f -h /db" image=a.tar entrypoint=httpd port=80
+        cluster service=web servers=1 clients=1
+        wait 1s
+        exec own "cat /seen"
+        exec given "cat /seen"
+        drive own "wget -qO- http://web/seed"
+        exec c1 "ls a.tar"
+    "#;
+    let output = stdout_of(&run(&project, &["s.txt"], script));
+    assert_in_order(&output, &["{id} own /db /new 70:71\n", "given1 given /root /db 0:5\n", "seed\n", "a.tar\n"]);
+}
+
+#[needs(busybox, tar, namespaces, ptrace)]
+#[test]
+fn a_crash_takes_unsynced_data_from_volumes_and_no_run_changes_the_image() {
+    let project = project_with_root();
+    project.write("s1.conf", "mine\n");
+    save(&project, "a.tar", &json!({"Cmd": ["sleep", "999"], "Volumes": {"/db": {}}}));
+    let script = r#"
+        run "" image=a.tar volumes="/added {name}.conf:/etc/app.conf"
+        cluster servers=1
+        exec s1 "sh -c 'cat /etc/app.conf; echo x >/etc/app.conf; rm /bin/wget; echo x >/db/synced; sync'"
+        exec s1 "sh -c 'echo x >/db/lost; echo x >/added/lost; rm /db/seed'"
+        crash s1
+        restart s1
+        exec s1 "sh -c 'echo /db/* /added/* /bin/w*; ls {data}/db'"
+        crash s1
+        disk s1 wipe
+        restart s1
+        exec s1 "ls /db"
+    "#;
+    for _ in 0..2 {
+        let output = stdout_of(&run(&project, &["s.txt"], script));
+        assert_eq!(output, "mine\n/db/seed /db/synced /added/* /bin/w*\nseed\nsynced\nseed\n");
+        assert!(!project.has_temporary());
+    }
+}
+
+#[needs(busybox, namespaces, ptrace)]
+#[test]
+fn a_crash_does_not_pass_if_the_data_is_in_no_volume() {
+    let script = r#"
+        run "sh -c 'cat /db/state || echo 1 >/db/state; sleep 99'" image=root
+        cluster servers=1
+        wait 1s
+        crash s1
+        restart s1
+        wait 1s
+        expect exec s1 "cat /db/state" == 1
+    "#;
+    let output = golden(&run(&project_with_root(), &["s.txt"], script));
+    assert_in_order(&output, &["exit code: 5", "unsynced data in /db/state", "the option `volumes`"]);
+}
+
+#[needs(busybox, namespaces, ptrace)]
+#[test]
+fn an_entrypoint_can_switch_from_root_to_another_user() {
+    let script = r#"
+        run "sleep 99" image=root
+        cluster servers=1
+        exec s1 "sh -c 'chown -R app:app /db && su app -c \"id; stat -c %U /db; ! chown 0 /db\"; id -u'"
+    "#;
+    let output = stdout_of(&run(&project_with_root(), &["s.txt"], script));
+    assert_eq!(output, "uid=70(app) gid=71(app) groups=71(app)\napp\nchown: /db: Operation not permitted\n0\n");
+}
+
+#[needs(busybox, "cc with libc.a", root, namespaces, ptrace)]
+#[test]
+fn random_changes_of_ids_have_the_results_of_the_kernel() {
+    let project = project_with_root();
+    project.install("root/p", &compiled("cc -static tests/supervisor/hosts/credentials.c"));
+    let script = "run \"sleep 99\" image=root\ncluster servers=1\nexec s1 \"/p\"\n";
+    assert_eq!(stdout_of(&run(&project, &["s.txt"], script)), project.shell("root/p"));
+}
+
+#[needs("cc with libc.a", gdb, namespaces, ptrace, fixed_addresses)]
+#[test]
+fn stacks_and_gdb_work_in_an_image_with_one_file() {
+    let project = Project::new();
+    project.shell("mkdir root");
+    project.install("root/p", &compiled("cc -static -g -w -pthread tests/supervisor/debugger/subject.c"));
+    let script = "run \"/p crash\" image=root\ncluster servers=1\nwait 2s\n";
+    run(&project, &["s.txt", "--out", "out"], script);
+    assert!(project.read("out/nodes/s1/stacks").contains("subject.c:"));
+    let arguments = ["debug", "s.txt", "--", "-nx", "-batch", "-ex", "watch slot", "-ex", "reverse-continue"];
+    assert_in_order(&golden(&run(&project, &arguments, script)), &["evict", "// clears"]);
+    assert_eq!(project.names("root"), ["p"]);
+}
+
+#[needs(busybox, cc, namespaces, ptrace)]
+#[test]
+fn what_cannot_work_is_refused() {
+    let project = project_with_root();
+    for (host, line, code, reason) in [
+        ("plain", "image=root", 2, "for the image's own command"),
+        ("plain", r#""sh" volumes=/db"#, 2, "requires `image`"),
+        ("plain", r#""sh" image=root folder={copy}"#, 2, "absolute path in the image"),
+        ("plain", r#""sh" image=root volumes=a:/b:ro"#, 2, "remove the mode"),
+        ("plain", r#""" image=root"#, 4, "it has no command"),
+        ("plain", r#""sh" image=root user=other"#, 4, "has no user `other`"),
+        ("plain", r#""sh" image=root volumes=named:/db"#, 4, "for an empty volume, write only its path"),
+        ("plain", r#""sh" image=root volumes=root/db/seed:/etc/hosts"#, 4, "splitbrain provides it"),
+        ("plain", r#""sh" image=root volumes=root/db/seed:/etc"#, 4, "a file cannot replace a directory"),
+        ("docker", r#""sh" image=root"#, 4, "docker run --privileged"),
+    ] {
+        let mut master = master_on(host, project.path());
+        master.env("XDG_CACHE_HOME", project.join("cache"));
+        let output = golden(&Run::begin(&mut master, format!("run {line}\ncluster servers=1\n")).end());
+        assert_in_order(&output, &[&format!("exit code: {code}"), reason]);
+    }
+}
