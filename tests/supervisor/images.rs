@@ -61,7 +61,9 @@ fn the_settings_of_an_image_apply_unless_the_script_overrides_them() {
         wait 1s
         exec own "cat /seen"
         exec given "cat /seen"
-        drive own "wget -qO- http://web/seed"
+        exec own "wget -qO- http://web/seed"
+        drive own "sh -c 'wget -qO- --post-data=\"crash web\" $SPLITBRAIN_URL'"
+        ! expect alive web
         exec c1 "ls a.tar"
     "#;
     let output = stdout_of(&run(&project, &["s.txt"], script));
@@ -150,6 +152,7 @@ fn stacks_and_gdb_work_in_an_image_with_one_file() {
 fn what_cannot_work_is_refused() {
     let project = project_with_root();
     for (host, line, code, reason) in [
+        ("plain", r#""""#, 2, "the quoted command is empty"),
         ("plain", "image=root", 2, "for the image's own command"),
         ("plain", r#""sh" volumes=/db"#, 2, "requires `image`"),
         ("plain", r#""sh" image=root folder={copy}"#, 2, "absolute path in the image"),

@@ -14,7 +14,6 @@ use splitbrain_core::base::SystemError;
 use splitbrain_core::base::log_target::PROCESSES;
 use splitbrain_sys::arch;
 
-use crate::addresses::can_be_placed;
 use crate::platform::platform;
 
 /// Why the portable platform lacks a feature.
@@ -135,7 +134,8 @@ impl HostFeature {
     /// Returns whether the supervisor provides the feature where the host lacks it.
     #[must_use]
     pub fn can_be_emulated(self) -> bool {
-        matches!(self, Self::Mounts | Self::UserNamespaces) || self == Self::FixedAddresses && can_be_placed()
+        matches!(self, Self::Mounts | Self::UserNamespaces)
+            || self == Self::FixedAddresses && platform().can_place_mappings()
     }
 
     /// Returns what happens without the feature.

@@ -3,7 +3,6 @@
 //! run scripts in parallel. `features.rs` knows what the host allows, and `platform` what differs on macOS.
 //! The processes of nodes are in splitbrain-container and splitbrain-process.
 
-pub mod addresses;
 pub mod capture;
 pub mod children;
 pub mod diagnostic_log;

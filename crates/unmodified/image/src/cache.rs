@@ -15,6 +15,7 @@ use std::{env, io};
 use rustix::fs::{AtFlags, CWD, FlockOperation, Timespec, Timestamps, UTIME_NOW, flock, utimensat};
 use rustix::process::geteuid;
 use splitbrain_core::run_directory::remove_tree;
+use splitbrain_os::platform::platform;
 use splitbrain_os::temporary::{TemporaryDirectory, create_private_directory};
 
 use crate::config::ImageConfig;
@@ -122,8 +123,7 @@ impl ImageCache {
         read_layers(&source, &layers, Some(&partial.path().join(ROOT)), &budget)?;
         fs::write(partial.path().join(CONFIG), serde_json::to_vec(&config)?)?;
         // After a power loss of the host, an image must not have its name without its content.
-        #[cfg(target_os = "linux")]
-        rustix::fs::syncfs(File::open(partial.path())?)?;
+        platform().sync_file_system(&File::open(partial.path())?)?;
         // The user's `rm -r` may have left its read-only directories.
         remove_tree(&complete)?;
         fs::rename(partial.path(), complete)?;

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use splitbrain_sys::arch::IMAGE_PLATFORM;
 
 use crate::config::ImageConfig;
 use crate::digest::BlobDigest;
@@ -80,16 +81,6 @@ pub fn is_layout(directory: &Path) -> bool {
     has("oci-layout") || has(OCI_INDEX) && has("blobs") || has(DOCKER_INDEX) && !has("etc")
 }
 
-/// Returns this host's platform, with Go's name of the architecture.
-pub fn host_platform() -> String {
-    let architecture = match std::env::consts::ARCH {
-        "x86_64" => "amd64",
-        "aarch64" => "arm64",
-        other => other,
-    };
-    format!("linux/{architecture}")
-}
-
 /// Returns the digest after which a file is named, if it is.
 pub fn digest_in_name(file: &str) -> Option<BlobDigest> {
     let name = file.rsplit(['/', ':']).next()?;
@@ -98,12 +89,11 @@ pub fn digest_in_name(file: &str) -> Option<BlobDigest> {
 
 impl ImageManifest {
     pub fn find(source: &ImageSource) -> io::Result<Self> {
-        let host = host_platform();
         let mut matching: Vec<Self> = Vec::new();
         let mut other_platforms = BTreeSet::new();
         for files in list_images(source)? {
             let image = Self::read(source, files)?;
-            if image.platform != host {
+            if image.platform != IMAGE_PLATFORM {
                 other_platforms.insert(image.platform.escape_debug().to_string());
             } else if matching.iter().all(|known| known.id != image.id) {
                 matching.push(image);
@@ -115,7 +105,7 @@ impl ImageManifest {
                 "it is truncated or empty, and has no manifest; save it again".to_owned()
             }
             0 => format!(
-                "it is for another architecture or system ({}); build or pull it with `--platform {host}`",
+                "it is for another architecture or system ({}); build or pull it with `--platform {IMAGE_PLATFORM}`",
                 Vec::from_iter(other_platforms).join(", ")
             ),
             count => format!("it has {count} images; save only one, as in `docker save -o FILE NAME:TAG`"),
@@ -128,7 +118,7 @@ impl ImageManifest {
         let platform = format!("{os}/{architecture}");
         let names = files.layers.unwrap_or_default();
         let digests = rootfs.diff_ids.unwrap_or_default();
-        if platform == host_platform() && names.len() != digests.len() {
+        if platform == IMAGE_PLATFORM && names.len() != digests.len() {
             return Err(io::Error::other("its manifest and its configuration list different numbers of layers"));
         }
         let layers = names.into_iter().zip(digests).map(|(file, content_digest)| ImageLayer { file, content_digest });

@@ -9,10 +9,10 @@ use ruzstd::encoding::{CompressionLevel, compress_to_vec};
 use serde_json::{Value, json};
 use splitbrain_core::base::Draw;
 use splitbrain_os::temporary::TemporaryDirectory;
+use splitbrain_sys::arch::IMAGE_PLATFORM;
 use tar::{Builder, EntryType, Header};
 
 use crate::digest::BlobDigest;
-use crate::manifest::host_platform;
 use crate::{ImageAccount, ImageCache, UnpackedImage};
 
 /// Packs entries such as `directory/`, `file:content`, `symlink>target` and `hardlink=target`.
@@ -73,7 +73,7 @@ impl Fixture {
 
     fn with_layers(layers: &[Vec<u8>]) -> Self {
         let fixture = Self::new();
-        fixture.index(&[fixture.manifest(&host_platform(), layers, <[u8]>::to_vec)]);
+        fixture.index(&[fixture.manifest(IMAGE_PLATFORM, layers, <[u8]>::to_vec)]);
         fixture
     }
 
@@ -174,7 +174,7 @@ fn random_entries_change_nothing_outside_the_root() {
             from[Draw::of(seed).numbered(index).below(from.len() as u64) as usize].to_owned()
         };
         let layers: Vec<_> = (0..4).map(|index| layer(&(pick(index, &names) + &pick(index + 9, &kinds)))).collect();
-        fixture.index(&[fixture.manifest(&host_platform(), &layers, <[u8]>::to_vec)]);
+        fixture.index(&[fixture.manifest(IMAGE_PLATFORM, &layers, <[u8]>::to_vec)]);
         unpacked += usize::from(fixture.open("layout").is_ok());
         assert_eq!((listing(&outside).as_str(), state()), ("a/ b:kept", before), "seed {seed}");
     }
@@ -187,7 +187,7 @@ fn all_forms_of_an_image_share_one_directory_also_in_parallel() {
     let mut roots = Vec::new();
     for compress in [chunked_zstd, gzip, <[u8]>::to_vec] {
         let foreign = fixture.manifest("linux/s390x", &[layer("a:2")], compress);
-        fixture.index(&[foreign, fixture.manifest(&host_platform(), &[layer("a:1")], compress)]);
+        fixture.index(&[foreign, fixture.manifest(IMAGE_PLATFORM, &[layer("a:1")], compress)]);
         std::thread::scope(|scope| {
             let threads = [(); 4].map(|()| scope.spawn(|| fixture.open("layout").unwrap().root));
             roots.extend(threads.map(|thread| thread.join().unwrap()));
@@ -229,7 +229,7 @@ fn a_bad_image_is_refused_with_its_reason() {
     check(fixture.open("redis:7"), "does not pull");
     fixture.index(&[fixture.manifest("linux/s390x", &[], gzip)]);
     check(fixture.open("layout"), "another architecture or system (linux/s390x)");
-    fixture.index(&["a:1", "a:2"].map(|entry| fixture.manifest(&host_platform(), &[layer(entry)], gzip)));
+    fixture.index(&["a:1", "a:2"].map(|entry| fixture.manifest(IMAGE_PLATFORM, &[layer(entry)], gzip)));
     check(fixture.open("layout"), "it has 2 images");
 }
 
@@ -237,7 +237,7 @@ fn a_bad_image_is_refused_with_its_reason() {
 fn only_an_unused_image_is_removed() {
     let fixture = Fixture::new();
     let add = |entry| {
-        fixture.index(&[fixture.manifest(&host_platform(), &[layer(entry)], gzip)]);
+        fixture.index(&[fixture.manifest(IMAGE_PLATFORM, &[layer(entry)], gzip)]);
         fixture.open("layout").unwrap().root
     };
     let [old, recent] = ["a/", "b/"].map(add);

@@ -125,6 +125,25 @@ pub trait Platform {
         path.canonicalize()
     }
 
+    /// Returns whether the programs that this process starts get random addresses.
+    fn has_random_addresses(&self) -> bool {
+        true
+    }
+
+    /// Returns whether the supervisor can move a program to fixed addresses.
+    fn can_place_mappings(&self) -> bool {
+        false
+    }
+
+    /// Makes all files durable that are on the same file system as this one.
+    ///
+    /// # Errors
+    /// The disk fails.
+    fn sync_file_system(&self, _file: &std::fs::File) -> io::Result<()> {
+        rustix::fs::sync();
+        Ok(())
+    }
+
     /// Asks for a pipe to hold so many bytes.
     fn enlarge_pipe(&self, _pipe: &io::PipeWriter, _bytes: usize) {}
 

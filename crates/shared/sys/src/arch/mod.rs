@@ -15,6 +15,8 @@ pub use self::syscalls::*;
 pub const HAS_SUPERVISOR: bool = cfg!(any(target_arch = "x86_64", target_arch = "aarch64"));
 /// The architectures that have one, for messages.
 pub const SUPERVISED_ARCHITECTURES: &str = "x86-64 or arm64";
+/// The platform of the container images that the supervisor can run.
+pub const IMAGE_PLATFORM: &str = if cfg!(target_arch = "x86_64") { "linux/amd64" } else { "linux/arm64" };
 
 /// Returns an auxiliary vector, or a part of one, as a supervised program sees it.
 #[must_use]

@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use std::process::exit;
 
 use nix::sched::CloneFlags;
-use splitbrain_os::addresses::are_random;
+use splitbrain_os::platform::platform;
 use splitbrain_sys::{ForkResult, fork};
 
 use crate::linux::guard::disable_address_randomization;
@@ -19,7 +19,7 @@ use crate::process_tree::exit_status;
 /// # Errors
 /// The kernel refuses, and the host has it on.
 pub fn probe_fixed_addresses() -> io::Result<()> {
-    if !are_random() {
+    if !platform().has_random_addresses() {
         return Ok(());
     }
     disable_address_randomization().map_err(while_trying("turn off address randomization"))

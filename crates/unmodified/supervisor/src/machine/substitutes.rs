@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
+use std::path::PathBuf;
 use std::rc::Rc;
 use std::sync::LazyLock;
 
@@ -36,20 +37,30 @@ pub fn open_substitute(
     /// A sandbox denies `memfd_create`, to the supervisor as well as to its program.
     static HAS_MEMFD: LazyLock<bool> = LazyLock::new(|| memfd_create("probe", MemfdFlags::CLOEXEC).is_ok());
     let cloexec = flags & libc::O_CLOEXEC;
-    let create = if *HAS_MEMFD {
+    // The file systems of some containers lack `O_TMPFILE`.
+    let named = (!*HAS_MEMFD).then(|| temporary_path(supervisor));
+    let create = if let Some(path) = &named {
+        let flags = (libc::O_CREAT | libc::O_EXCL | libc::O_RDWR | cloexec) as u64;
+        let path = supervisor.scratch_string(tid, path.as_os_str().as_encoded_bytes());
+        syscall.replaced_by(libc::SYS_openat, [libc::AT_FDCWD as u64, path, flags, 0o600, 0, 0])
+    } else {
         let flags = if cloexec == 0 { 0 } else { u64::from(libc::MFD_CLOEXEC) };
         syscall.replaced_by(libc::SYS_memfd_create, [supervisor.scratch_string(tid, "substitute"), flags, 0, 0, 0, 0])
-    } else {
-        let flags = (libc::O_TMPFILE | libc::O_RDWR | cloexec) as u64;
-        let directory = supervisor.path_on_host("/tmp".as_ref(), LastLink::Follow);
-        let path = supervisor.scratch_string(tid, directory.as_os_str().as_encoded_bytes());
-        syscall.replaced_by(libc::SYS_openat, [libc::AT_FDCWD as u64, path, flags, 0o600, 0, 0])
     };
     on_success(create, move |supervisor, fd| {
         // After an error the program finds an empty file, and can report that itself.
         let _ = fill_substitute(supervisor, tid, Fd(fd as i32), file);
+        if let Some(path) = named {
+            rustix::fs::unlink(path)?;
+        }
         Ok(fd)
     })
+}
+
+/// Returns the name that a substitute has until its `open` returns. Outside a sandbox, nodes may share `/tmp`.
+fn temporary_path(supervisor: &Supervisor) -> PathBuf {
+    let path = format!("/tmp/.splitbrain-substitute-{}", std::process::id());
+    supervisor.path_on_host(path.as_ref(), LastLink::Keep)
 }
 
 fn fill_substitute(supervisor: &mut Supervisor, tid: Tid, fd: Fd, file: VirtualFile) -> std::io::Result<()> {

@@ -1,7 +1,7 @@
 //! What the supervisor remembers while it places mappings.
 
 use nix::libc;
-use splitbrain_os::addresses::{are_random, can_be_placed};
+use splitbrain_os::platform::platform;
 
 use crate::ids::{Tid, VirtualPid};
 use crate::maps::mappings_in;
@@ -21,7 +21,7 @@ pub struct MappingPlacement {
 impl MappingPlacement {
     /// Returns `None` if the kernel's addresses are fixed already, or cannot be changed.
     pub fn if_needed() -> Option<Self> {
-        (are_random() && can_be_placed()).then_some(Self { cached: None })
+        (platform().has_random_addresses() && platform().can_place_mappings()).then_some(Self { cached: None })
     }
 
     /// Returns the free addresses of a process, to which the thread belongs.

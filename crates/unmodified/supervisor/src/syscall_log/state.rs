@@ -12,7 +12,7 @@ use nix::libc;
 use splitbrain_container::{
     MAX_SYSCALL_LOG_BYTES, SyscallLogConfig, SyscallLogOptions, SyscallRecord, SyscallRecordKind,
 };
-use splitbrain_os::addresses::{are_random, can_be_placed};
+use splitbrain_os::platform::platform;
 
 use crate::ids::{Pid, VirtualPid};
 use crate::registers::Registers;
@@ -60,7 +60,7 @@ impl SyscallLog {
             step: 1,
             options: config.options.clone(),
             pending: BTreeMap::new(),
-            has_fixed_addresses: !are_random() || can_be_placed(),
+            has_fixed_addresses: !platform().has_random_addresses() || platform().can_place_mappings(),
             inodes: Numbering::default(),
             futexes: Numbering::default(),
         })

@@ -16,6 +16,7 @@ use std::{env, fs, io};
 
 use nix::fcntl::{FcntlArg, fcntl};
 use nix::sched::{CpuSet, sched_getcpu, sched_setaffinity};
+use nix::sys::personality::{self, Persona};
 use nix::sys::prctl;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::{Pid, gettid};
@@ -140,6 +141,22 @@ impl Platform for Linux {
     fn real_path(&self, path: &Path) -> io::Result<PathBuf> {
         let file = rustix::fs::open(path, OFlags::PATH | OFlags::CLOEXEC, Mode::empty())?;
         fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd()))
+    }
+
+    fn has_random_addresses(&self) -> bool {
+        // A setting that cannot be read is assumed to have its default.
+        if personality::get().is_ok_and(|flags| flags.contains(Persona::ADDR_NO_RANDOMIZE)) {
+            return false;
+        }
+        !fs::read_to_string("/proc/sys/kernel/randomize_va_space").is_ok_and(|text| text.trim() == "0")
+    }
+
+    fn can_place_mappings(&self) -> bool {
+        splitbrain_sys::can_set_memory_map()
+    }
+
+    fn sync_file_system(&self, file: &fs::File) -> io::Result<()> {
+        Ok(rustix::fs::syncfs(file)?)
     }
 
     fn enlarge_pipe(&self, pipe: &io::PipeWriter, bytes: usize) {
