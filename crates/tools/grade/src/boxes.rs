@@ -85,11 +85,14 @@ pub struct BoxRules {
 }
 
 /// The sandboxes of one run or build.
+#[derive(Clone)]
 pub(super) struct Boxes {
     pub rules: BoxRules,
     pub submission: FileList,
     /// The directory that has a directory for each sandbox.
     pub folder: PathBuf,
+    /// The working directory that the build has seen, if that is not [`SUBMISSION`].
+    pub built_in: Option<PathBuf>,
     /// The uid of the programs, if this process is root.
     user: u32,
     /// The directories of the sandboxes that have their copies.
@@ -99,7 +102,12 @@ pub(super) struct Boxes {
 impl Boxes {
     pub fn new(rules: BoxRules, submission: FileList, folder: PathBuf, worker: usize) -> Self {
         let user = if rules.kind == SandboxKind::Landlock { FIRST_WORKER_UID + worker as u32 } else { NOBODY };
-        Self { rules, submission, folder, user, prepared: RefCell::default() }
+        Self { rules, submission, folder, built_in: None, user, prepared: RefCell::default() }
+    }
+
+    /// Returns sandboxes for another run of the same submission.
+    pub fn fresh_in(&self, folder: PathBuf) -> Self {
+        Self { folder, prepared: RefCell::default(), ..self.clone() }
     }
 
     /// Returns how many bytes the directory of a sandbox may hold.
@@ -147,8 +155,9 @@ impl Boxes {
             for (writable, _) in &folders.writable {
                 give_to_program(writable, self.user)?;
             }
-            // Programs open `/dev/stderr` by its name. A build has no log yet.
-            let _ = give_to_program(&log, self.user);
+            // Programs open `/dev/stderr` by its name.
+            fs::File::options().create(true).append(true).open(&log)?;
+            give_to_program(&log, self.user)?;
         }
         let (isolation, working_folder) = match self.rules.kind {
             SandboxKind::Off => (SandboxIsolation::None, folder.join(COPY)),
@@ -156,7 +165,8 @@ impl Boxes {
             SandboxKind::Landlock => {
                 let options = LandlockOptions {
                     user: self.user,
-                    disk: (folder.clone(), self.capacity()),
+                    folder: folder.clone(),
+                    capacity: self.capacity(),
                     has_emulated_network: runtime == Some(Runtime::SupervisedSockets),
                 };
                 (SandboxIsolation::Landlock(folders, options), folder.join(COPY))
@@ -221,7 +231,9 @@ impl Boxes {
     /// Returns the mounts that give a node without namespaces the paths that it would have with them.
     fn emulated_mounts(&self, node: NodeName) -> io::Result<EmulatedMounts> {
         let folder = self.folder.join(node.to_string());
-        let mut others = vec![(folder.join(COPY), SUBMISSION.into())];
+        // Virtual environments and library search paths refer to the directory of the build.
+        let paths_of_copy = self.built_in.iter().cloned().chain([SUBMISSION.into()]);
+        let mut others: Vec<_> = paths_of_copy.map(|path| (folder.join(COPY), path)).collect();
         if has_plain_data(&folder) {
             others.push((folder.join("data"), DATA.into()));
         } else {
@@ -230,7 +242,9 @@ impl Boxes {
         // These may be below the host's `/tmp`. The last row decides which path the sandbox's own has.
         others.extend(self.rules.shared.iter().map(|shared| (shared.clone(), shared.clone())));
         others.push((folder.join("tmp"), "/tmp".into()));
-        EmulatedMounts::of_sandbox(&["tmp", "tmp", "root"].map(|name| folder.join(name)), &others)
+        // Without namespaces, the mount point of the root is free to serve as `/run`.
+        let (tmp, shm, run) = (folder.join("tmp"), folder.join("tmp"), folder.join("root"));
+        EmulatedMounts::of_sandbox(&[tmp, shm, run], &others)
     }
 }
 

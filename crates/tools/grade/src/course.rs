@@ -160,7 +160,9 @@ fn inputs_hash(course: &Course, script: &GradedScript) -> u128 {
     // Points are no part of it: a change of them needs no run.
     let commands: Vec<_> = script.text.lines().filter(|line| !line.starts_with('#')).collect();
     let inputs = (env!("CARGO_PKG_VERSION"), commands, golden, &course.build, is_on, limits, shared);
-    xxh3_128(format!("{inputs:?}").as_bytes())
+    // The other kinds keep the hashes of released versions.
+    let suffix = if *kind == SandboxKind::Landlock { "landlock" } else { "" };
+    xxh3_128(format!("{inputs:?}{suffix}").as_bytes())
 }
 
 /// A course while it is graded.
@@ -272,7 +274,9 @@ impl Grading<'_> {
         let grade = match submission.built.get_or_init(|| self.build(index, worker)) {
             Ok(folder) => {
                 let results = self.results.path.join(&submission.name);
-                self.starter.run(folder, Task::Run { script: scripts[script].clone(), seed, results, evidence }, worker)
+                let is_built = self.course.build.is_some();
+                let task = Task::Run { script: scripts[script].clone(), seed, is_built, results, evidence };
+                self.starter.run(folder, task, worker)
             }
             Err(grade) => grade.clone().into(),
         };

@@ -35,7 +35,7 @@ use splitbrain_golden::{
 use splitbrain_logs::exception_in_file;
 use splitbrain_os::children::end_in_words;
 use splitbrain_os::fixed_modes;
-use splitbrain_os::temporary::full_file_system;
+use splitbrain_os::temporary::{TemporaryDirectory, full_file_system};
 use splitbrain_process::listen_for_signals;
 use splitbrain_process::{Processes, TimeMode, fix_environment, keep_to_processor};
 
@@ -60,6 +60,8 @@ const STEP_FACTOR: u64 = 10;
 /// So many messages may be what has used up the CPU time, even if they came too slowly to be a storm. Fewer are not
 /// named, because their number at the limit depends on the machine.
 const MANY_MESSAGES: u64 = 1_000;
+/// The name of the sandbox of a build.
+const BUILD: &str = "build";
 /// The most gaps that are kept of one run.
 const MAX_GAPS: usize = 10;
 /// The most characters of a reason.
@@ -93,7 +95,7 @@ pub(super) enum Task {
     /// output as `log`.
     Build { command: String, built: PathBuf, log: PathBuf },
     /// Runs a script. If it fails, its files are saved in `evidence`, below the directory `results`.
-    Run { script: GradedScript, seed: u64, results: PathBuf, evidence: PathBuf },
+    Run { script: GradedScript, seed: u64, is_built: bool, results: PathBuf, evidence: PathBuf },
 }
 
 /// A failure of the host that has kept a job from grading.
@@ -125,6 +127,11 @@ pub fn do_job(file: &Path) -> Option<String> {
 }
 
 impl Job {
+    /// Returns where the submission in `built` is built, if its runs need to know that.
+    fn fixed_build_folder(&self, built: &Path) -> Option<PathBuf> {
+        (self.rules.kind == SandboxKind::Landlock).then(|| built.with_extension("scratch"))
+    }
+
     fn grade(&self) -> Result<Option<RunResult>, SystemError> {
         follow_parent(self.parent)
             .map_err(SystemError::while_trying(|| "arrange to exit together with `master grade`".to_owned()))?;
@@ -142,13 +149,20 @@ impl Job {
         match &self.task {
             Task::Build { command, built, log } => {
                 rules.limits = BUILD_LIMITS;
+                let fixed = self.fixed_build_folder(built).map(TemporaryDirectory::adopt);
+                let folder = fixed.as_ref().map_or(folder, |fixed| fixed.path().to_owned());
                 let grade = build(&Boxes::new(rules, submission, folder, self.worker), command, built, log);
                 grade
                     .map(|grade| Some(grade.into()))
                     .map_err(SystemError::while_trying(|| "build the submission".to_owned()))
             }
-            Task::Run { script, seed, results, evidence } => {
-                let boxes = Rc::new(Boxes::new(rules, submission, folder, self.worker));
+            Task::Run { script, seed, is_built, results, evidence } => {
+                let mut boxes = Boxes::new(rules, submission, folder, self.worker);
+                boxes.built_in = self
+                    .fixed_build_folder(&self.submission)
+                    .filter(|_| *is_built)
+                    .map(|folder| folder.join(BUILD).join(COPY));
+                let boxes = Rc::new(boxes);
                 let Some(run) = GradedRun::execute(script, *seed, Revision::Latest, boxes, &self.scratch)? else {
                     return Ok(None);
                 };
@@ -186,12 +200,7 @@ impl Job {
             let scratch = self.scratch.join(revision.name());
             fixed_modes::create_dir_all(&scratch)
                 .map_err(SystemError::while_trying(|| format!("create {}", scratch.display())))?;
-            let boxes = Rc::new(Boxes::new(
-                self.rules.clone(),
-                run.boxes.submission.clone(),
-                scratch.join("nodes"),
-                self.worker,
-            ));
+            let boxes = Rc::new(run.boxes.fresh_in(scratch.join("nodes")));
             let Some(rerun) = GradedRun::execute(run.script, seed, revision, boxes, &scratch)? else {
                 return Ok(Some(RerunEnd::Interrupted));
             };
@@ -229,8 +238,8 @@ fn grade_of_report(report: SandboxReport, subject: &str, limits: &ResourceLimits
 }
 
 fn build(boxes: &Boxes, command: &str, built: &Path, saved_log: &Path) -> io::Result<RunGrade> {
-    let sandbox = boxes.sandbox("build", None)?;
-    let folder = boxes.folder.join("build");
+    let sandbox = boxes.sandbox(BUILD, None)?;
+    let folder = boxes.folder.join(BUILD);
     let log = File::options().create(true).append(true).open(folder.join("log"))?;
     // The guard ends all processes of the build even if this job is killed. In a group of its own, it is not killed too.
     let job = std::process::id();

@@ -1,6 +1,11 @@
 # Fails if it can read or change the course. The build passes the course's directory, and leaves it for the run.
-[ -z "$1" ] || echo "$1" >course
-course=$(cat course) || exit 2
+if [ -n "$1" ]; then
+  echo building >/dev/stderr || exit 2
+  echo "$1" >course
+  # Builds often record their directory.
+  pwd >built-in
+fi
+course=$(cat "$(cat built-in)/course") || exit 2
 export course
 while read -r attempt; do
   if sh -c "$attempt" 2>/dev/null; then

@@ -199,7 +199,7 @@ fn be_first_process(sandbox: &Sandbox, words: &[String], report: &File, null: &F
         // The directory is on a file system of the host, which others may have filled.
         SandboxIsolation::None => false,
         SandboxIsolation::Namespaces(_) => is_disk_full(&sandbox.working_folder),
-        SandboxIsolation::Landlock(_, LandlockOptions { disk: (folder, bytes), .. }) => holds_more_than(folder, *bytes),
+        SandboxIsolation::Landlock(_, options) => holds_more_than(&options.folder, options.capacity),
     };
     let status = sandbox.limits.watch(program, &is_full, log.as_ref())?.unwrap_or_else(|limit| {
         SandboxReport::Exceeded(limit).write(report);

@@ -25,8 +25,10 @@ const NEWEST_ABI: ABI = ABI::V9;
 pub struct LandlockOptions {
     /// The uid and gid of the program, if the master is root.
     pub user: u32,
-    /// The directory with all that the program can write, and how many bytes it may hold.
-    pub disk: (PathBuf, u64),
+    /// The directory with all that the program can write.
+    pub folder: PathBuf,
+    /// How many bytes that may hold.
+    pub capacity: u64,
     /// Whether a supervisor emulates the program's IP sockets. Real ones would reach the host's network.
     pub has_emulated_network: bool,
 }
