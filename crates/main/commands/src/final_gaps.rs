@@ -1,5 +1,5 @@
-//! Reports the gaps that are certain only at the end of a run: stalls that missed, assertions that nobody read, and
-//! files that nodes took from the user.
+//! Reports the gaps that are certain only at the end of a run: stalls that missed, assertions that nobody read, programs
+//! that never started, and files that nodes took from the user.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -21,6 +21,7 @@ pub fn report_final_gaps(experiment: &mut Experiment) -> Result<(), RunError> {
     let mut gaps = experiment.cluster.stalls.gaps();
     gaps.extend(experiment.settings.services.describe(|| experiment.cluster.assertions.unflushed_gap()));
     gaps.extend(disabled_assertions(experiment));
+    gaps.extend(missed_upgrade(experiment));
     for gap in gaps {
         experiment.report_gap(gap)?;
     }
@@ -35,6 +36,15 @@ pub fn moved_file_gaps(experiment: &Experiment) -> Vec<Gap> {
         Gap::warning(GapKind::Other, message)
     };
     experiment.cluster.spawner.save_all_user_files().into_iter().map(gap).collect()
+}
+
+fn missed_upgrade(experiment: &Experiment) -> Option<Gap> {
+    let line = experiment.unused_run.as_ref().filter(|run| run.is_followed_by_restart)?.line;
+    let message = format!(
+        "the program of `run` in line {line} never started, because `restart` keeps a server's program; to upgrade a \
+         server, start it with `joinServer`"
+    );
+    Some(Gap::warning(GapKind::NoEffect, message))
 }
 
 /// Returns a gap if a file on the command line of a server without a supervisor has assertions.

@@ -115,11 +115,20 @@ pub struct Experiment {
     pub hints: Hints,
     /// Whether the last `run` has the option `disk`, until the user is warned of a server that ignores it.
     pub checks_disk_option: bool,
+    /// The last `run` line, until a node starts with its program.
+    pub unused_run: Option<UnusedRun>,
     /// Whether a `when` command has injected a fault since a check last reset this.
     pub has_triggered_fault: bool,
     /// The last point of the history at which the servers were known not to have [lost disks](Self::has_lost_disks).
     pub disks_intact_at: Moment,
     has_begun: bool,
+}
+
+/// A `run` line whose program no node has started.
+pub struct UnusedRun {
+    pub line: usize,
+    /// If so, the script probably means to test an upgrade.
+    pub is_followed_by_restart: bool,
 }
 
 /// A `when` command whose condition has not been true yet.
@@ -282,6 +291,7 @@ impl Experiment {
     pub fn start(&mut self, node: NodeName) -> Result<(), RunError> {
         self.learn_agreement()?;
         let program = self.settings.server_program.clone();
+        self.unused_run = None;
         self.start_with(node, &program)?;
         if self.checks_disk_option && node.is_server() && !self.cluster.has_program_disk(node) {
             self.checks_disk_option = false;
@@ -294,6 +304,9 @@ impl Experiment {
     pub fn restart(&mut self, server: NodeName) -> Result<(), RunError> {
         self.learn_agreement()?;
         let program = self.cluster.program_of(server).unwrap_or(&self.settings.server_program).clone();
+        if let Some(run) = &mut self.unused_run {
+            run.is_followed_by_restart = true;
+        }
         self.start_with(server, &program)?;
         self.learn_agreement()
     }

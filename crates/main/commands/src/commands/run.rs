@@ -19,7 +19,7 @@ use splitbrain_script::{
 
 use crate::command::{Command, Statement};
 use crate::commands::stalls::ThreadMode;
-use crate::state::{Experiment, Settings};
+use crate::state::{Experiment, Settings, UnusedRun};
 use splitbrain_orchestrator::{
     NodeSpec, OptionRequirement, ProgramNetwork, RestartPolicy, RunError, ServerProgram, WorkingDirectory,
 };
@@ -304,7 +304,7 @@ impl Command for RunProgram {
         }
     }
 
-    fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let spec = NodeSpec { services: experiment.settings.services.clone(), ..self.spec() };
         // Not an error, because a program may have such an argument.
         if self.network.is_none()
@@ -324,6 +324,7 @@ impl Command for RunProgram {
         }
         experiment.settings.server_program = ServerProgram::User(Rc::new(spec));
         experiment.checks_disk_option = self.disk.is_some();
+        experiment.unused_run = Some(UnusedRun { line: statement.place.line, is_followed_by_restart: false });
         Ok(())
     }
 
