@@ -49,6 +49,10 @@ int main(int argc, char **argv) {
         lengths[slot] = length;
         hash = hash * 31 + (unsigned long)address;
     }
+#ifdef MAP_32BIT
+    hash += (unsigned long)mmap(NULL, 5000, WRITABLE, ANONYMOUS | MAP_32BIT, -1, 0);
+    hash += (unsigned long)mmap((void *)(1UL << 40), 5000, WRITABLE, ANONYMOUS | MAP_32BIT, -1, 0);
+#endif
     assert(mmap(NULL, 0, WRITABLE, ANONYMOUS, -1, 0) == MAP_FAILED);
     assert(mmap(NULL, -1, WRITABLE, ANONYMOUS, -1, 0) == MAP_FAILED);
     assert(mkstemp(name) >= 0 && unlink(name) == 0);

@@ -52,6 +52,12 @@ impl FreeRanges {
         self.0.insert(start, end);
     }
 
+    /// Returns the lowest address at which `length` bytes fit within a range.
+    pub fn lowest(&self, within: &Range<Address>, length: u64) -> Option<Address> {
+        let mut parts = self.0.range(..within.end).map(|(start, end)| within.start.max(*start)..within.end.min(*end));
+        parts.find(|part| part.end.saturating_sub(part.start) >= length).map(|part| part.start)
+    }
+
     /// Returns the highest address at which `length` bytes fit below `ceiling`.
     pub fn highest(&self, ceiling: Address, length: u64) -> Option<Address> {
         let mut ranges = self.0.range(..ceiling).rev();

@@ -19,6 +19,9 @@ use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::tracing::WaitStatus;
 
+/// Where Linux puts mappings with `MAP_32BIT`.
+const LOW_ADDRESSES: Range<Address> = 1 << 30..1 << 31;
+
 impl Supervisor {
     /// Returns whether a thread has stopped only so that its mapping can be placed.
     pub fn is_placement_stop(&self, status: WaitStatus) -> bool {
@@ -88,13 +91,14 @@ fn place_mmap(syscall: &Registers, free: &FreeRanges, base: Address, top: Addres
     let [hint, length, _, flags, _, offset] = syscall.args();
     let has = |flag: i32| flags & flag as u64 != 0;
     let hinted = pages_at(hint / page_bytes() * page_bytes(), length);
+    let top = if has(MAP_32BIT) { LOW_ADDRESSES.end } else { top };
     let takes_hint = hint != NULL && hinted.end <= top && free.is_free(hinted);
     if takes_hint || has(libc::MAP_FIXED | libc::MAP_FIXED_NOREPLACE) {
         return None;
     }
     let length = whole_pages(length);
     let address = if has(MAP_32BIT) {
-        free.highest(1 << 31, length)
+        free.lowest(&LOW_ADDRESSES, length)
     } else if !has(libc::MAP_ANONYMOUS) {
         free.highest_aligned(base, length, offset)
     } else if hint == NULL && !has(libc::MAP_SHARED) {
