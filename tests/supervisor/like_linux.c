@@ -38,7 +38,9 @@ static void holes(void) {
     ftruncate(fd, 64 << 20);
     CHECK(status("sparse").st_blocks < 8);
     pwrite(fd, "x", 1, 32 << 20);
-    CHECK(status("sparse").st_blocks > 0 && status("sparse").st_blocks < 8192);
+    // Some file systems, such as fuse-overlayfs, do not tell where holes are. The file then counts in full.
+    long limit = lseek(fd, 0, SEEK_HOLE) == 0 ? 8192 : (64 << 20) / 512;
+    CHECK(status("sparse").st_blocks > 0 && status("sparse").st_blocks <= limit);
     posix_fallocate(new_file("allocated"), 0, 1 << 20);
     CHECK(status("allocated").st_blocks >= 2048);
 }

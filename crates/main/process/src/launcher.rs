@@ -492,10 +492,8 @@ pub fn fix_environment(command: &mut Command) {
     command.env_clear().env("LANG", LOCALE).env("LC_ALL", LOCALE).env("TZ", "UTC").env("PYTHONHASHSEED", "0");
     // A step is over when its output has arrived, so Python must not buffer it.
     command.env("PYTHONUNBUFFERED", "1");
-    // Without the variable HOME, as in some containers, the user database has the directory.
-    if let Some(home) = std::env::home_dir() {
-        command.env("HOME", home);
-    }
+    // Without the variable HOME, as in some containers, the user database may have the directory.
+    command.env("HOME", std::env::home_dir().unwrap_or_else(|| "/tmp".into()));
     for name in INHERITED_VARIABLES {
         if let Some(value) = std::env::var_os(name) {
             command.env(name, value);
