@@ -3,6 +3,7 @@
 //!
 //! With etcd on this machine, it also measures how long a partition of ten seconds takes in virtual time. Last
 //! come the costs of spin loops and of the search for them; `-- spin` measures only these.
+//! `-- image FILE` measures how long a node takes to start in an image that has `sleep`.
 //!
 //! This program is its own server and client. `serve` answers each byte, and counts the bytes of longer requests. `ask`
 //! prints how many round trips a second its connections make. `send` prints how many MiB a second arrive. `upload`
@@ -35,6 +36,7 @@ fn main() {
         ["send", address] => println!("{:.0}", send(address)),
         ["upload", address] => println!("{:.3}", upload(address)),
         ["spin", ..] => spin_loops(),
+        ["image", file, ..] => start_in_image(file),
         _ => compare(),
     }
 }
@@ -242,6 +244,25 @@ fn partition_of_etcd() {
         .collect();
     seconds.sort_by(f64::total_cmp);
     println!("ten seconds of a partition of etcd: {:.2} s (median of {RUNS})", seconds[RUNS / 2]);
+}
+
+/// Measures whole runs that start one node, with and without an image.
+fn start_in_image(file: &str) {
+    const RUNS: usize = 21;
+    let time = |option: &String| {
+        let mut script = tempfile::NamedTempFile::new().expect("a file");
+        writeln!(script, "run \"sleep 9\" {option}\ncluster servers=1\nwait 1s").expect("it can be written");
+        let begin = Instant::now();
+        assert!(Command::new(env!("CARGO_BIN_EXE_master")).arg(script.path()).status().expect("it starts").success());
+        begin.elapsed()
+    };
+    let options = ["network=ip".to_owned(), format!("image={file:?}")];
+    println!("the first run, which may unpack the image: {:.0?}", time(&options[1]));
+    let mut pairs: Vec<_> = (0..RUNS).map(|_| options.each_ref().map(time)).collect();
+    for (index, option) in options.iter().enumerate() {
+        pairs.sort_by_key(|pair| pair[index]);
+        println!("{option}: {:.0?} (median of {RUNS})", pairs[RUNS / 2][index]);
+    }
 }
 
 /// Measures the CPU time of servers that wait in loops, and what the search for such loops costs a computation.

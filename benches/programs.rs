@@ -113,6 +113,8 @@ fn microseconds_an_echo(words: &[&str], pause: Duration) -> f64 {
             stacks: None,
             syscall_log: None,
             emulated_mounts: None,
+            user_ids: None,
+            image: None,
             name: "n0".parse().unwrap(),
             now: Default::default(),
             date: Default::default(),
