@@ -84,14 +84,14 @@ fn a_crash_takes_unsynced_data_from_volumes_and_no_run_changes_the_image() {
         crash s1
         restart s1
         exec s1 "sh -c 'echo /db/* /added/* /bin/w*; ls {data}/db'"
-        crash s1
+        kill s1
         disk s1 wipe
         restart s1
-        exec s1 "ls /db"
+        exec s1 "sh -c 'ls /db; cat /etc/app.conf'"
     "#;
     for _ in 0..2 {
         let output = stdout_of(&run(&project, &["s.txt"], script));
-        assert_eq!(output, "mine\n/db/seed /db/synced /added/* /bin/w*\nseed\nsynced\nseed\n");
+        assert_eq!(output, "mine\n/db/seed /db/synced /added/* /bin/w*\nseed\nsynced\nseed\nmine\n");
         assert!(!project.has_temporary());
     }
 }
@@ -168,5 +168,21 @@ fn what_cannot_work_is_refused() {
         master.env("XDG_CACHE_HOME", project.join("cache"));
         let output = golden(&Run::begin(&mut master, format!("run {line}\ncluster servers=1\n")).end());
         assert_in_order(&output, &[&format!("exit code: {code}"), reason]);
+    }
+}
+
+#[needs(busybox, namespaces, ptrace)]
+#[test]
+fn an_upgrade_that_would_have_no_effect_is_reported() {
+    let project = project_with_root();
+    let script = r#"
+        run "sleep 99" image=root volumes=/db
+        cluster service=db servers=1
+        kill db1
+        run "sleep 99" image=root volumes="/db s.txt:/db/conf"
+    "#;
+    for (command, message) in [("restart", "in line 5 never started"), ("joinServer", "`/db/conf` is in a volume")] {
+        let output = run(&project, &["--deny-warnings", "s.txt"], &format!("{script}{command} db1\n"));
+        assert!(!output.status.success() && String::from_utf8_lossy(&output.stderr).contains(message), "{output:?}");
     }
 }

@@ -116,7 +116,7 @@ impl EmulatedDirectories {
     }
 }
 
-/// The root file systems of one server. Like a container's, the latest outlives a restart, but not a new image.
+/// The root file systems of one server. The latest outlives a restart, but neither a wipe nor a new image.
 pub(super) struct ImageRoots {
     /// The earlier ones stay, so that no other root gets their device numbers during the run.
     mounted: Vec<(ImageMounts, OwnedFd)>,
@@ -138,11 +138,22 @@ impl ImageRoots {
         self.mounted.push((mounts, root));
     }
 
+    /// Returns the path of a new copy that a volume from an earlier start would cover.
+    pub fn covered_copy<'m>(&self, mounts: &'m ImageMounts) -> Option<&'m Path> {
+        let earlier = self.mounted.last().map_or(&[][..], |(last, _)| &last.copies);
+        let is_covered = |path: &&Path| {
+            mounts.volumes.iter().any(|volume| path.starts_with(volume) && mounts.storage_of(volume).exists())
+        };
+        mounts.copies.iter().filter(|copy| !earlier.contains(copy)).map(|(_, path)| &**path).find(is_covered)
+    }
+
     /// Gives mounts the scratch directory of the last start if nothing else differs, and otherwise a new one.
     pub fn with_own_scratch(&self, mounts: ImageMounts) -> ImageMounts {
         let numbered = |number: usize| self.scratch.path().join(format!("image-{number}")).into();
         let as_before = ImageMounts { scratch: numbered(self.mounted.len()), ..mounts };
-        if self.kept_for(&as_before).is_some() {
+        // A server must not recover from a wipe with what it has stored outside its volumes.
+        let was_wiped = as_before.volumes.iter().any(|volume| !as_before.storage_of(volume).exists());
+        if self.kept_for(&as_before).is_some() && !was_wiped {
             return as_before;
         }
         ImageMounts { scratch: numbered(self.mounted.len() + 1), ..as_before }

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 
 use splitbrain_container::marked_target;
 use splitbrain_os::fixed_modes;
+use splitbrain_os::temporary::keep_directory;
 
 /// The limits of a copy. Each node of each run gets one.
 const MAX_ENTRIES: u64 = 10_000;
@@ -31,13 +32,16 @@ pub fn copy_working_directory(to: &Path, nodes: &Path) -> io::Result<()> {
     let nodes = nodes.canonicalize()?;
     // A temporary directory that does not exist has no files to leave out.
     let temporary = std::env::temp_dir().canonicalize().unwrap_or_default();
-    ProjectCopy { root: root.clone(), nodes, temporary, entries: 0, bytes: 0 }.copy_directory(&root, to)
+    let kept = keep_directory().canonicalize().unwrap_or_default();
+    ProjectCopy { root: root.clone(), nodes, temporary, kept, entries: 0, bytes: 0 }.copy_directory(&root, to)
 }
 
 struct ProjectCopy {
     root: PathBuf,
     nodes: PathBuf,
     temporary: PathBuf,
+    /// The directory of saved records.
+    kept: PathBuf,
     entries: u64,
     bytes: u64,
 }
@@ -66,6 +70,7 @@ impl ProjectCopy {
         let is_run_directory = path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"splitbrain-"));
         path == self.nodes
             || Some(path) == self.nodes.parent()
+            || path == self.kept && self.kept != self.temporary
             || is_run_directory && path.parent() == Some(&self.temporary)
     }
 

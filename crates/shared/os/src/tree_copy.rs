@@ -3,9 +3,37 @@
 //! Deliberately missing: a limit on the size of the copy.
 
 use std::fs::{self, File};
-use std::io;
+use std::io::{self, Read as _};
 use std::os::unix::fs::{MetadataExt as _, symlink};
 use std::path::Path;
+
+use rustix::fs::{SeekFrom, seek};
+use rustix::io::Errno;
+
+/// The unit of `st_blocks`.
+const SECTOR_BYTES: u64 = 512;
+
+/// Fills an empty file, and keeps holes. A database may have a sparse file that is larger than the disk.
+///
+/// # Errors
+/// A file cannot be read or written.
+pub fn copy_content(mut source: &File, mut copy: &File) -> io::Result<()> {
+    let metadata = source.metadata()?;
+    if metadata.blocks() * SECTOR_BYTES >= metadata.len() {
+        return io::copy(&mut source, &mut copy).map(drop);
+    }
+    let mut end = 0;
+    loop {
+        let start = match seek(source, SeekFrom::Data(end)) {
+            Err(Errno::NXIO) => return copy.set_len(metadata.len()),
+            start => start?,
+        };
+        end = seek(source, SeekFrom::Hole(start))?;
+        seek(source, SeekFrom::Start(start))?;
+        seek(copy, SeekFrom::Start(start))?;
+        io::copy(&mut source.take(end - start), &mut copy)?;
+    }
+}
 
 /// Copies a file or tree with its modes and times. Calls `on_created` with each new entry. Sockets, FIFOs, devices and
 /// unreadable entries are left out.
@@ -33,9 +61,9 @@ impl TreeCopy<'_> {
             return Ok(());
         }
         let copy = if file.is_file() {
-            let Ok(mut source) = File::open(from) else { return Ok(()) };
-            let mut copy = File::create_new(to)?;
-            io::copy(&mut source, &mut copy)?;
+            let Ok(source) = File::open(from) else { return Ok(()) };
+            let copy = File::create_new(to)?;
+            copy_content(&source, &copy)?;
             copy
         } else if file.is_dir() && self.excluded != Some((file.dev(), file.ino())) {
             let Ok(entries) = fs::read_dir(from) else { return Ok(()) };

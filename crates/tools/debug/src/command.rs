@@ -209,7 +209,12 @@ fn save_core(debuggee: &Debuggee, path: &Path) -> io::Result<Verdict> {
     let file = File::options().write(true).create_new(true).mode(0o600).open(path)?;
     // A partial core file is useless. The write error matters more than a failure to remove it.
     write_core(debuggee, &code, &file).inspect_err(|_| _ = fs::remove_file(path))?;
-    (debuggee.setup.tell)(&format!("open: {}", ShellCommand::new("gdb").path(&code.executable).path(path)));
+    let mut gdb = ShellCommand::new("gdb");
+    if code.is_in_image {
+        gdb = gdb.option("-iex", format!("set sysroot {}", code_directory(path).display()));
+        gdb = gdb.option("-iex", crate::gdb::search_path_setting(&code).to_string_lossy().into_owned());
+    }
+    (debuggee.setup.tell)(&format!("open: {}", gdb.path(&code.executable).path(path)));
     Ok(Verdict::Passed)
 }
 

@@ -62,6 +62,8 @@ pub struct ExportedCode {
     pub executable: PathBuf,
     /// The path of each file, by the name of its regions.
     pub paths: BTreeMap<String, PathBuf>,
+    /// If so, the host may have other libraries at the same paths.
+    pub is_in_image: bool,
 }
 
 impl ExportedCode {
@@ -80,7 +82,7 @@ impl ExportedCode {
             Some(path) => path.clone(),
             None => export(debuggee, name, &debuggee.locate("/proc/self/exe")?, copies)?,
         };
-        Ok(Self { executable, paths })
+        Ok(Self { executable, paths, is_in_image: !is_same_file(&debuggee.locate("/")?, "/".as_ref()) })
     }
 }
 

@@ -1,19 +1,18 @@
 //! Copies the files that a node has at the stop point. The node may be dead.
 
 use std::fs::{self, File};
-use std::io::{self, Read as _};
+use std::io;
 use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::{MetadataExt as _, symlink};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::channel;
 use std::sync::{Arc, OnceLock};
 
-use rustix::fs::{SeekFrom, seek};
-use rustix::io::Errno;
 use splitbrain_container::debug_link::{DebugReport, DebugRequest, StopPlan};
 use splitbrain_container::leads_to_machine;
 use splitbrain_core::base::NodeName;
 use splitbrain_core::run_directory::OwnerAccess;
+use splitbrain_os::tree_copy::copy_content;
 
 use crate::debuggee::{divergence_warning, not_repeated};
 use crate::mapped_files::is_same_file;
@@ -93,21 +92,9 @@ fn copy_directories(node: &Path, tmp: Option<&File>, copy: &Path) -> io::Result<
     Ok(())
 }
 
-/// A database may have a sparse file that is larger than the disk.
 fn copy_sparse_file(from: &Path, to: &Path) -> io::Result<()> {
-    let (source, mut copy) = (File::open(from)?, File::create_new(to)?);
-    let mut end = 0;
-    loop {
-        let start = match seek(&source, SeekFrom::Data(end)) {
-            Err(Errno::NXIO) => break,
-            start => start?,
-        };
-        end = seek(&source, SeekFrom::Hole(start))?;
-        seek(&source, SeekFrom::Start(start))?;
-        seek(&copy, SeekFrom::Start(start))?;
-        io::copy(&mut (&source).take(end - start), &mut copy)?;
-    }
-    copy.set_len(source.metadata()?.len())?;
+    let (source, copy) = (File::open(from)?, File::create_new(to)?);
+    copy_content(&source, &copy)?;
     copy.set_permissions(source.metadata()?.permissions())
 }
 

@@ -47,6 +47,10 @@ pub struct ImageCache {
     pub(crate) directory: PathBuf,
 }
 
+fn unusable_cache(directory: &Path) -> impl FnOnce(io::Error) -> io::Error {
+    move |error| io::Error::other(format!("cannot use the cache {}: {error}; set XDG_CACHE_HOME", directory.display()))
+}
+
 impl ImageCache {
     /// Opens the cache in the user's cache directory. For a user without one, it is in the temporary directory.
     ///
@@ -67,9 +71,7 @@ impl ImageCache {
 
     fn at(directory: &Path) -> io::Result<Self> {
         // Images have setuid programs, and may have secrets.
-        create_private_directory(directory).map_err(|error| {
-            io::Error::other(format!("cannot use the cache {}: {error}; set XDG_CACHE_HOME", directory.display()))
-        })?;
+        create_private_directory(directory).map_err(unusable_cache(directory))?;
         Ok(Self { directory: directory.canonicalize()? })
     }
 
@@ -95,7 +97,7 @@ impl ImageCache {
         if let Ok(image) = load(&link) {
             return Ok(image);
         }
-        let lock = File::create(self.directory.join("lock"))?;
+        let lock = File::create(self.directory.join("lock")).map_err(unusable_cache(&self.directory))?;
         flock(&lock, FlockOperation::LockExclusive)?;
         // Another run may have added it meanwhile.
         if let Ok(image) = load(&link) {

@@ -78,6 +78,7 @@ impl OciDescriptor {
 /// Returns whether a directory describes an image, and is not a root file system itself.
 pub fn is_layout(directory: &Path) -> bool {
     let has = |name| directory.join(name).exists();
+    // The root of a web application may have files with the names of both indexes.
     has("oci-layout") || has(OCI_INDEX) && has("blobs") || has(DOCKER_INDEX) && !has("etc")
 }
 

@@ -12,7 +12,7 @@ use splitbrain_image::{ImageAccount, ImageCache, UnpackedImage};
 use splitbrain_orchestrator::ImageSpec;
 use splitbrain_os::features::HostFeature;
 use splitbrain_os::rooted_path::resolve_in;
-use splitbrain_os::temporary::create_private_directory;
+use splitbrain_os::temporary::{create_private_directory, keep_directory};
 
 use crate::private_directories::ImageRoots;
 use crate::process::Processes;
@@ -83,7 +83,8 @@ impl Processes {
         if words.is_empty() {
             return Err(io::Error::other("it has no command; give one, as in `run \"/bin/server\" image=FILE`"));
         }
-        let account = ImageAccount::find(&image.root, spec.user.as_deref().unwrap_or(image.config.user()))?;
+        let user = spec.user.as_ref().map(|user| self.hosts.fill_in_at_start(user, name, &data));
+        let account = ImageAccount::find(&image.root, user.as_deref().unwrap_or(image.config.user()))?;
         let environment = image.config.environment(&self.hosts.services.name_of(name), &account.home);
         Ok(ImageStart { words, environment, user_ids: account.ids, mounts: self.image_mounts(name, spec, image)? })
     }
@@ -103,22 +104,28 @@ impl Processes {
         // A directory must not replace a file that was copied into it.
         copies.sort_by_key(|(_, path)| path.iter().count());
         let volumes = volumes_of(image, &Vec::from_iter(spec.volumes.iter().map(fill_in)))?;
-        let working_directory =
-            spec.directory.as_ref().map_or_else(|| image.config.working_directory(), fill_in).into();
+        let working_directory = spec.directory.as_ref().map_or_else(|| image.config.working_directory(), fill_in);
+        if is_provided(&working_directory) && working_directory != Path::new(&seen_data) {
+            let path = working_directory.display();
+            return Err(io::Error::other(format!(
+                "`{path}` cannot be the working directory, because splitbrain provides it"
+            )));
+        }
+        let working_directory = working_directory.into();
         let data = self.data_of(name).canonicalize()?.into();
 
         let scratch = self.directory_of(name).canonicalize()?.join(EmulatedMounts::DIRECTORY);
         create_private_directory(&scratch)?;
         let roots = self.image_roots.entry(name).or_insert_with(|| ImageRoots::new(scratch.clone()));
         let root = RawPath::from(&image.root);
-        Ok(roots.with_own_scratch(ImageMounts {
-            root,
-            scratch: scratch.into(),
-            data,
-            volumes,
-            copies,
-            working_directory,
-        }))
+        let mounts = ImageMounts { root, scratch: scratch.into(), data, volumes, copies, working_directory };
+        if let Some(path) = roots.covered_copy(&mounts) {
+            return Err(io::Error::other(format!(
+                "`{}` is in a volume that exists already, so nothing can be copied there; choose a path outside it",
+                path.display()
+            )));
+        }
+        Ok(roots.with_own_scratch(mounts))
     }
 }
 
@@ -156,6 +163,11 @@ fn checked_source(source: &Path, nodes: &Path) -> io::Result<PathBuf> {
         .map_err(|error| io::Error::other(format!("{error}; for an empty volume, write only its path in the image")))?;
     if nodes.starts_with(&source) {
         return Err(io::Error::other("it contains the run directory; name a subdirectory, or move TMPDIR or --out"));
+    }
+    if keep_directory().canonicalize().is_ok_and(|kept| kept.starts_with(&source)) {
+        return Err(io::Error::other(
+            "it contains the records of earlier runs; name a subdirectory, or move SPLITBRAIN_KEEP_DIR",
+        ));
     }
     let mut bytes = 0;
     let mut unvisited = vec![source.clone()];

@@ -29,7 +29,7 @@ use crate::debuggee::Debuggee;
 use crate::gdb::socket::GdbConnection;
 pub use crate::gdb::socket::PrivateSocket;
 use crate::gdb::target::GdbTarget;
-use crate::mapped_files::{ExportedCode, is_same_file};
+use crate::mapped_files::ExportedCode;
 
 const PACKET_BYTES: usize = 1 << 16;
 
@@ -46,8 +46,7 @@ pub fn run_gdb(debuggee: &mut Debuggee, program: &OsStr, arguments: &[OsString])
     let settings = setup.scratch.join("session.gdb");
     fs::write(&settings, include_str!("session.gdb"))?;
     command.arg("-ix").arg(settings);
-    if !is_same_file(&debuggee.locate("/")?, "/".as_ref()) {
-        // The host may have other libraries at the paths of those in an image.
+    if code.is_in_image {
         command.args(["-iex", "set sysroot target:"]);
     }
     command.arg("-iex").arg(search_path_setting(&code)).args(["-ex", &format!("target remote {path}")]).args(arguments);
@@ -58,7 +57,7 @@ pub fn run_gdb(debuggee: &mut Debuggee, program: &OsStr, arguments: &[OsString])
 }
 
 /// Lets gdb find the libraries that the node has under other paths.
-fn search_path_setting(code: &ExportedCode) -> OsString {
+pub fn search_path_setting(code: &ExportedCode) -> OsString {
     let directories: BTreeSet<_> = code.paths.values().filter_map(|path| path.parent()).map(Path::as_os_str).collect();
     let mut setting = OsString::from("set solib-search-path .");
     for directory in directories {

@@ -46,7 +46,12 @@ pub(super) fn enter_image(image: &ImageMounts, kept: Option<OwnedFd>, nodes: &Pa
     let kept = copy_mount(&root, OpenTreeFlags::empty())?;
     mount_run(&create_directory(&root, "/run")?)?;
     for volume in &image.volumes {
-        mount_volume(&image.storage_of(volume), &create_directory(&root, volume)?).map_err(at_path(volume))?;
+        let point = create_directory(&root, volume)?;
+        // The supervisor knows the files of a volume by their paths, so a crash would spare them elsewhere.
+        if point.strip_prefix(&root) != volume.strip_prefix("/") {
+            return Err(at_path(volume)(io::Error::other("it is behind a symbolic link that the image does not have")));
+        }
+        mount_volume(&image.storage_of(volume), &point).map_err(at_path(volume))?;
     }
     create_directory(&root, &image.working_directory)?;
     // No link of the image may lead into a directory of the host, so all paths are resolved before the first is mounted.
