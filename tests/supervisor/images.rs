@@ -63,7 +63,7 @@ fn the_settings_of_an_image_apply_unless_the_script_overrides_them() {
         exec given "cat /seen"
         exec own "wget -qO- http://web/seed"
         drive own "sh -c 'wget -qO- --post-data=\"crash web\" $SPLITBRAIN_URL'"
-        ! expect alive web
+        expect not alive web
         exec c1 "ls a.tar"
     "#;
     let output = stdout_of(&run(&project, &["s.txt"], script));
