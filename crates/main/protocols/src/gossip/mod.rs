@@ -18,15 +18,20 @@
 //! promised. Its stamp is never issued again, because each incarnation has a number of its own in its stamps.
 //!
 //! # Deliberately missing
-//! Background anti-entropy, deletion (a store only grows), and `cas`, which needs consensus.
+//! Background anti-entropy in scripts (standalone servers have `reconciliation.rs`), deletion
+//! (a store only grows), and `cas`, which needs consensus.
 
+mod key_index;
 mod messages;
+pub mod reconciliation;
 mod record;
 mod replica;
 mod server;
 mod stabilization;
 
 pub use messages::{GossipMessage, GossipWrite};
+pub(crate) use record::GossipRecord;
+pub use replica::Replica;
 pub use server::{GossipBug, GossipServer};
 
 use splitbrain_core::machine::Message as _;

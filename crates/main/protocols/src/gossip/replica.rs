@@ -1,6 +1,7 @@
 //! The data of one gossip server: for each key the write that won, the chain of the writes that won, and a digest.
 
 use std::borrow::Cow;
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
@@ -11,6 +12,7 @@ use splitbrain_core::wire::control::{Inspect, InspectOk, Part, PartSummary};
 use splitbrain_core::wire::{Digest, Stamp, StateChange};
 use xxhash_rust::xxh3::xxh3_128;
 
+use crate::gossip::key_index::{HashRange, KeyHash, KeyIndex};
 use crate::gossip::messages::GossipWrite;
 
 /// A server's store and chain.
@@ -30,6 +32,8 @@ pub struct Replica {
     shown_store: StoreDigest,
     shown_chain: ChainDigest,
     changes: StateChange,
+    /// Only standalone servers need it.
+    index: OnceCell<KeyIndex>,
 }
 
 /// A replica without its blocks.
@@ -53,6 +57,7 @@ impl Default for Replica {
             shown_store: StoreDigest::default(),
             shown_chain: ChainDigest::default(),
             changes,
+            index: OnceCell::new(),
         }
     }
 }
@@ -77,7 +82,11 @@ impl Replica {
         self.shown_store.replace(&entry.key, replaced.map(|present| &present.value), &entry.value);
         let old_digest = replaced.map_or(0, digest_of);
         let sum_of_others = self.digest.0.wrapping_sub(old_digest);
-        self.digest = Digest(sum_of_others.wrapping_add(digest_of(entry)));
+        let new_digest = digest_of(entry);
+        self.digest = Digest(sum_of_others.wrapping_add(new_digest));
+        if let Some(index) = self.index.get_mut() {
+            index.insert(&entry.key, new_digest);
+        }
         // A write may win with the value that the key already has.
         if replaced.is_none_or(|present| present.value != entry.value) {
             self.changes.store.push((entry.key.clone(), entry.value.clone()));
@@ -86,6 +95,26 @@ impl Replica {
         self.changes.digest = Some(self.digest);
         self.changes.length = Some(self.chain.length());
         Ok(Some(hash))
+    }
+
+    /// Builds the index for pulls now, so that the first one does not hold up a server with a large store.
+    pub fn prepare_pulls(&self) {
+        self.index();
+    }
+
+    pub(super) fn index(&self) -> &KeyIndex {
+        self.index.get_or_init(|| {
+            let mut index = KeyIndex::new();
+            for entry in self.entries.values() {
+                index.insert(&entry.key, digest_of(entry));
+            }
+            index
+        })
+    }
+
+    /// Returns the writes whose keys are in a range, which must not be empty.
+    pub(super) fn writes_in(&self, range: HashRange) -> impl Iterator<Item = (KeyHash, &GossipWrite)> {
+        self.index().keys_in(range).map(|(hash, key)| (hash, &self.entries[key]))
     }
 
     /// Returns all that a restart needs.
@@ -117,7 +146,7 @@ impl Replica {
 
     /// Returns all writes, in pieces of about [`limits::CHUNK_BYTES`] encoded. An empty store results in one empty
     /// piece.
-    pub fn pieces(&self) -> Vec<Vec<GossipWrite>> {
+    pub(super) fn pieces(&self) -> Vec<Vec<GossipWrite>> {
         let mut pieces = vec![Vec::new()];
         let mut bytes = 0;
         for entry in self.entries.values() {
@@ -156,7 +185,7 @@ impl Replica {
 /// About how many bytes an entry takes on the wire, without its key and value.
 const ENTRY_BYTES: usize = 180;
 
-fn encoded_bytes(entry: &GossipWrite) -> usize {
+pub(super) fn encoded_bytes(entry: &GossipWrite) -> usize {
     entry.key.encoded_bytes() + entry.value.encoded_bytes() + ENTRY_BYTES
 }
 

@@ -55,6 +55,11 @@ impl GossipServer {
         }
     }
 
+    /// Returns the server's data.
+    pub fn replica(&self) -> &Replica {
+        &self.replica
+    }
+
     fn handle_request(&mut self, from: NodeName, request: &Request, outputs: &mut Outputs) -> Result<(), Violation> {
         match request {
             Request::Read(read) => outputs.respond_in(read.session, from, self.answer_read(read)),
