@@ -11,6 +11,7 @@
 //!    support it.
 //! 3. For a consensus protocol, implement `ProtocolUnderTest`, add the protocol to `invariant_tests.rs` in
 //!    splitbrain-explore, and list its messages in `tests/support/consensus/words.rs`. All consensus tests then include it.
+//!    For `server restore`, implement `RestorableServer`, and list the server in `node/backup.rs`.
 
 pub mod client;
 pub mod gossip;

@@ -2,10 +2,11 @@
 //!
 //! - `shell.rs` joins a machine and its log. `step.rs` defines the inputs and outputs of a step, and their lines;
 //!   `line_node.rs` reads and writes these on the pipes of a process.
-//! - [`checkpoint`] bounds the memory and the restart time of standalone servers.
+//! - [`checkpoint`] bounds the memory and the restart time of standalone servers. [`backup`] restores their logs.
 //!
 //! Deliberately missing: nodes on sockets, in real time; they are in splitbrain-standalone.
 
+pub mod backup;
 pub mod checkpoint;
 mod line_node;
 pub mod log;

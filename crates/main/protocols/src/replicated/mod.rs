@@ -19,6 +19,7 @@ mod progress;
 mod read_confirmations;
 mod record;
 mod request_table;
+mod restoring;
 mod store;
 mod transit;
 
@@ -43,3 +44,4 @@ pub(crate) use read_confirmations::{Leadership, ReadConfirmations};
 #[doc(hidden)]
 pub use record::ReplicatedRecord;
 pub(crate) use record::{begin_incarnation, decode_record};
+pub(crate) use restoring::{LastTerm, LogStanding, RestorableServer};

@@ -1,14 +1,18 @@
 //! The restart of a Multi-Paxos server, from its records or from a checkpoint and the records after it.
 
+use std::rc::Rc;
+
 use serde::{Deserialize, Serialize};
 use splitbrain_core::base::{Incarnation, NodeName};
-use splitbrain_core::ledger::{BlocksInRecord, Chain, StoredStateError};
+use splitbrain_core::ledger::{Block, BlocksInRecord, Chain, StoredStateError};
 use splitbrain_core::machine::{Outputs, StandaloneMachine, Violation};
 
 use crate::multi_paxos::acceptor::AcceptorCheckpoint;
 use crate::multi_paxos::record::PaxosRecord;
 use crate::multi_paxos::server::PaxosServer;
-use crate::replicated::{begin_incarnation, decode_record};
+use crate::replicated::{
+    LastTerm, LogStanding, ReplicatedRecord as _, RestorableServer, begin_incarnation, decode_record,
+};
 
 /// What the records say besides the state of the acceptor.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
@@ -106,5 +110,22 @@ impl StandaloneMachine for PaxosServer {
                 }
             })
         }
+    }
+}
+
+impl RestorableServer for PaxosServer {
+    fn standing(&self) -> LogStanding {
+        let is_learner = self.recorded.is_disk_lost;
+        let Some(ballot) = self.acceptor.accepted else {
+            // Without a ballot, the server has only copied decided blocks.
+            return LogStanding { last_term: LastTerm::default(), committed: self.acceptor.log.accepted(), is_learner };
+        };
+        let last_term = LastTerm { number: ballot.number, leader: Some(ballot.server) };
+        LogStanding { last_term, committed: self.decided(), is_learner }
+    }
+
+    fn seed_records(&self, skip: u64, blocks: &[Rc<Block>]) -> Vec<Vec<u8>> {
+        let decided = skip + blocks.len() as u64;
+        vec![PaxosRecord::Accept { ballot: None, skip, decided, blocks: blocks.into() }.encode()]
     }
 }

@@ -49,7 +49,8 @@ pub enum LogProblem {
     /// The log is shorter than it was at its last checkpoint.
     #[error(
         "the log ends before offset {synced}, up to which it was synced according to the file `checkpoint`, so it may \
-         lack acknowledged writes. Nothing was changed; put the complete log back, or use an empty data directory"
+         lack acknowledged writes. Nothing was changed; put the complete log back. If this directory is a backup, \
+         pass it to `server restore`"
     )]
     BehindCheckpoint {
         /// The end of the checkpoint's last frame, as an offset in the file.
@@ -57,7 +58,9 @@ pub enum LogProblem {
     },
     /// Blocks before the checkpoint cannot be read back.
     #[error(
-        "{} damaged: {why}. No damaged block was printed or sent; {REPAIR}",
+        "{} damaged: {why}. No damaged block was printed or sent. The server can run without these blocks while another \
+         one leads, so start it again if it has stopped. To repair it, copy the damaged bytes from a backup (not the whole \
+         file, which lacks later writes)",
         if first == last { format!("block {first} is") } else { format!("blocks {first} to {last} are") }
     )]
     DamagedBlocks {
@@ -84,4 +87,15 @@ pub enum LogProblem {
         "not a splitbrain log of format version {FORMAT}. Nothing was changed; each server needs its own data directory"
     )]
     Unknown,
+}
+
+impl LogProblem {
+    /// Returns whether the log lacks something that it once had.
+    #[must_use]
+    pub fn is_damage(&self) -> bool {
+        matches!(
+            self,
+            Self::Corrupt(_) | Self::CutShort { .. } | Self::BehindCheckpoint { .. } | Self::DamagedBlocks { .. }
+        )
+    }
 }

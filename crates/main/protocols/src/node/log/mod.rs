@@ -10,6 +10,7 @@
 //! Deliberately missing: compaction, because chains keep all their blocks. A [checkpoint](super::checkpoint) saves
 //! reading them.
 
+mod copy;
 mod directory;
 mod error;
 pub mod frame;
@@ -18,6 +19,7 @@ mod owner;
 mod reader;
 mod synced;
 
+pub use copy::{CopyProblem, LogCopy};
 pub use directory::{FolderError, LockedFolder, sync_folder};
 pub(super) use error::REPAIR;
 pub use error::{LogError, LogProblem};

@@ -31,7 +31,7 @@ use crate::node::log::medium::{Medium, Preamble, read_range};
 
 /// The first bytes of the file. The digit is the version of its format.
 const MAGIC: &[u8; 4] = b"SBL2";
-const PREAMBLE_BYTES: u64 = 4096;
+pub(super) const PREAMBLE_BYTES: u64 = 4096;
 /// The length of the part of the preamble that is not just zeros, in bytes.
 const USED_BYTES: usize = 16;
 /// The space that is reserved at once, in bytes.
@@ -122,7 +122,7 @@ impl SyncedLogFile {
                     return Ok(());
                 }
                 Err(Errno::EOPNOTSUPP | Errno::ENOSYS) => return Ok(()),
-                Err(Errno::ENOSPC | Errno::EDQUOT) if reserved > bytes => {
+                Err(Errno::ENOSPC | Errno::EDQUOT | Errno::EFBIG) if reserved > bytes => {
                     // The failed attempt may have reserved a part of the space.
                     self.file.set_len(self.end)?;
                     reserved = bytes.max(reserved / 2);
@@ -193,7 +193,7 @@ impl Drop for SyncedLogFile {
 
 /// Reads the preamble of a file. A file without a valid one is read as a log from its first byte, and refused if it is
 /// not a log.
-fn read_preamble(file: &File) -> io::Result<Preamble> {
+pub(super) fn read_preamble(file: &File) -> io::Result<Preamble> {
     let mut bytes = [0; USED_BYTES];
     match file.read_exact_at(&mut bytes, 0) {
         Ok(()) => {}

@@ -1,14 +1,19 @@
 //! The restart of a Raft server, from its records or from a checkpoint and the records after it.
 
+use std::rc::Rc;
+
 use serde::{Deserialize, Serialize};
 use splitbrain_core::base::NodeName;
-use splitbrain_core::ledger::{BlocksInRecord, Chain, StoredStateError};
+use splitbrain_core::ledger::{Block, BlocksInRecord, Chain, StoredStateError};
 use splitbrain_core::machine::{Outputs, StandaloneMachine, Violation};
 
 use crate::raft::log::RaftLogCheckpoint;
+use crate::raft::messages::RaftEntry;
 use crate::raft::record::RaftRecord;
 use crate::raft::server::RaftServer;
-use crate::replicated::{begin_incarnation, decode_record};
+use crate::replicated::{
+    LastTerm, LogStanding, ReplicatedRecord as _, RestorableServer, begin_incarnation, decode_record,
+};
 
 /// The durable state of a server. A change of its form needs a new format number of the checkpoint.
 #[derive(Serialize, Deserialize)]
@@ -87,5 +92,28 @@ impl StandaloneMachine for RaftServer {
                 RaftRecord::Life | RaftRecord::Learner | RaftRecord::Term { .. } => Vec::new(),
             })
         }
+    }
+}
+
+impl RestorableServer for RaftServer {
+    fn standing(&self) -> LogStanding {
+        let last_term = LastTerm { number: self.log.last().term, leader: None };
+        LogStanding { last_term, committed: self.decided(), is_learner: self.is_learner }
+    }
+
+    fn seed_records(&self, skip: u64, blocks: &[Rc<Block>]) -> Vec<Vec<u8>> {
+        // All blocks get the first term, and follow its no-op.
+        let term = 1;
+        let committed = |skip: u64, entries: Vec<RaftEntry>| {
+            RaftRecord::Append { skip, commit: skip + entries.len() as u64, entries: entries.into() }.encode()
+        };
+        let mut records = Vec::new();
+        if skip == 0 {
+            records.push(RaftRecord::Term { term, vote: None }.encode());
+            records.push(committed(0, vec![RaftEntry { term, block: None }]));
+        }
+        let entries = blocks.iter().map(|block| RaftEntry { term, block: Some(Rc::clone(block)) });
+        records.push(committed(skip + 1, entries.collect()));
+        records
     }
 }
