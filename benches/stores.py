@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
-"""Measures three standalone servers on loopback: memory and restart time, catching up, and puts per second."""
+"""Measures three standalone servers on loopback: memory, restarts, catching up, puts, traffic and backups."""
 
 import argparse
 import contextlib
 import json
+import re
 import secrets
+import shutil
 import socket
 import statistics
 import subprocess
@@ -29,6 +31,7 @@ class Cluster:
         self.servers: dict[int, subprocess.Popen[str]] = {}
         with contextlib.ExitStack() as stack:
             ports = [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in SERVERS]
+        self.ports = ports
         (work / "cluster").write_text("".join(f"server {n} 127.0.0.1:{ports[n - 1]}\n" for n in SERVERS))
         self.options = ["--cluster", str(work / "cluster"), "--protocol", protocol]
         if has_secret:
@@ -74,6 +77,16 @@ class Cluster:
         if load.returncode != 0:
             raise RuntimeError(f"the load has failed: {figures}")
         return int(figures["operations_per_second"])
+
+    def put(self, lines: str) -> None:
+        command = [str(self.programs / "client"), "1", *self.options]
+        subprocess.run(command, input=lines, text=True, capture_output=True, check=True)
+
+    def carried_mib(self) -> float:
+        """Returns what the open connections of the servers have carried."""
+        ends = " or ".join(f"sport = :{port} or dport = :{port}" for port in self.ports)
+        sockets = subprocess.check_output(["ss", "-Htin", ends], text=True)
+        return sum(map(int, re.findall(r"bytes_received:(\d+)", sockets))) / 2**20
 
     def restart_seconds(self, number: int) -> float:
         """Kills a server, and returns the time from its start until it responds with its recovered chain."""
@@ -158,8 +171,72 @@ def puts(protocol: str, options: argparse.Namespace) -> None:
         print(f"{protocol}, {clients} clients: old {old:,.0f} puts/s, new {plain:.2f}, with a secret {secret:.2f}")
 
 
+def traffic(protocol: str, options: argparse.Namespace) -> None:
+    def store(megabytes: range) -> None:
+        for megabyte in megabytes:
+            cluster.put("".join(f"put k{megabyte}-{key} {'x' * 20_000}\n" for key in range(50)))
+        time.sleep(3)
+
+    with cluster_of(options.new, protocol, options.data) as cluster:
+        store(range(10))
+        before = cluster.carried_mib()
+        for number in range(20):
+            cluster.put(f"put small {number}\n")
+            time.sleep(0.6)
+        print(f"{protocol}: 20 small puts on 10 MB carried {cluster.carried_mib() - before:.3f} MiB")
+        store(range(10, 150))
+        cluster.kill(3)
+        shutil.rmtree(cluster.work / "3")
+        before, began = cluster.carried_mib(), time.monotonic()
+        cluster.start(3)
+        # The console has no depth to print before the server has joined.
+        time.sleep(3)
+        while cluster.depth(3) < 150 * 50:
+            time.sleep(0.1)
+        seconds = time.monotonic() - began
+        time.sleep(3)
+        if "lost the connection" in (cluster.work / "3.log").read_text():
+            raise RuntimeError("a connection was lost, and its traffic with it")
+        print(f"{protocol}: filling 150 MB carried {cluster.carried_mib() - before:.0f} MiB, within {seconds:.0f} s")
+
+
+def restored_store(cluster: Cluster, protocol: str, logs: list[Path]) -> set[str]:
+    """Restores logs into a cluster of one server, and returns the lines of its store."""
+    server, file, out = cluster.programs / "server", cluster.work / "single", cluster.work / "restored"
+    file.write_text(f"cluster restored\nserver 1 127.0.0.1:{cluster.ports[0]}\n")
+    subprocess.run([server, "restore", *logs, "--cluster", file, "--out", out], capture_output=True, check=True)
+    command = [str(server), "1", "--cluster", str(file), "--protocol", protocol, "--data", str(out / "server-1")]
+    store = subprocess.run(command, input="printKVStore\n", text=True, capture_output=True, check=True).stdout
+    shutil.rmtree(out)
+    return set(store.splitlines())
+
+
+def backups(protocol: str, options: argparse.Namespace) -> None:
+    with cluster_of(options.new, protocol, options.data) as cluster:
+        with cluster.begin_load("--duration", f"{CATCH_UP_LIMIT_SECONDS}s", clients=4) as load:
+            try:
+                for number in range(options.backups):
+                    cluster.put(f"put mark{number} 1\n")
+                    for server in SERVERS:
+                        if protocol == "gossip" or server != SERVERS[number % len(SERVERS)]:
+                            with (cluster.work / f"backup-{number}-{server}").open("wb") as copy:
+                                subprocess.run(["cat", cluster.work / f"{server}/log"], stdout=copy, check=True)
+                if load.poll() is not None:
+                    raise RuntimeError("the load has ended early")
+            finally:
+                load.terminate()
+        blocks = cluster.depth(1)
+        for server in SERVERS:
+            cluster.kill(server)
+        for number in range(options.backups):
+            store = restored_store(cluster, protocol, list(cluster.work.glob(f"backup-{number}-*")))
+            if missing := {f"mark{earlier}:1" for earlier in range(number + 1)} - store:
+                raise RuntimeError(f"backup {number} lacks {missing}")
+        print(f"{protocol}: {options.backups} backups during {blocks:,} puts are complete")
+
+
 def main() -> None:
-    parts = {"growth": growth, "catch-up": catch_up, "puts": puts}
+    parts = {"growth": growth, "catch-up": catch_up, "puts": puts, "traffic": traffic, "backups": backups}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("old", type=Path, help="directory with `server` and `client` of an earlier release")
     parser.add_argument("new", type=Path, help="directory with those to be measured")
@@ -167,6 +244,7 @@ def main() -> None:
     parser.add_argument("--protocols", nargs="+", choices=PROTOCOLS, default=PROTOCOLS)
     parser.add_argument("--puts", nargs="+", type=int, default=[1_000_000, 10_000_000], help="ascending totals")
     parser.add_argument("--clients", nargs="+", type=int, default=[1, CLIENTS], help="for the part `puts`")
+    parser.add_argument("--backups", type=int, default=100)
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seconds", type=int, default=3)
     parser.add_argument("--data", type=Path, default=Path("target"), help="directory on a disk, with 12 GB free")
