@@ -6,32 +6,45 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::CommandFactory as _;
-use clap::error::ErrorKind;
+use clap::error::{ContextKind, ErrorKind};
 use mimalloc::MiMalloc;
 use splitbrain_console::colour::{exit_with, parse_arguments};
 use splitbrain_core::base::{NodeName, Verdict};
 use splitbrain_core::wire::control::{PreVoteMode, ProtocolOptions, ReadMode};
 use splitbrain_protocols::{PROTOCOLS, Protocol, node};
-use splitbrain_standalone::arguments::{ServerArguments, default_data};
+use splitbrain_standalone::arguments::{ServerArguments, ServerSubcommand, default_data};
 use splitbrain_standalone::node::engine::FatalError;
 use splitbrain_standalone::node::folder::{ServerFolder, ServerFolderError};
 use splitbrain_standalone::node::founding::Quorum;
 use splitbrain_standalone::node::options::StandaloneOptions;
 use splitbrain_standalone::node::server::ServerOptions;
-use splitbrain_standalone::{console, resizing};
+use splitbrain_standalone::{console, resizing, restore};
 
 // Evicting old blocks fragments the heap of glibc's allocator, which makes all later allocations slower.
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 
+/// Prints what is wrong with the command line, and exits. clap takes any extra word for a misplaced subcommand.
+fn refuse_arguments(error: &clap::Error) -> ! {
+    let (ErrorKind::ArgumentConflict, Some(typed)) = (error.kind(), error.get(ContextKind::InvalidSubcommand)) else {
+        exit_with(error)
+    };
+    let text = format!("unexpected argument `{typed}`; give one server ID, or begin with `server restore`");
+    ServerArguments::command().error(ErrorKind::ArgumentConflict, text).exit()
+}
+
 fn main() -> ExitCode {
     let arguments =
-        parse_arguments::<ServerArguments>(env!("SPLITBRAIN_VERSION")).unwrap_or_else(|error| exit_with(&error));
+        parse_arguments::<ServerArguments>(env!("SPLITBRAIN_VERSION")).unwrap_or_else(|error| refuse_arguments(&error));
+    if let Some(ServerSubcommand::Restore(arguments)) = &arguments.command {
+        return restore::run(arguments);
+    }
     match arguments.id {
         Some(id) => {
             let result = serve(id, &arguments);
             let advice = result.as_ref().err().and_then(|error| resizing::advice(id, &arguments, error));
-            console::exit_with_advice(result, advice.as_deref())
+            let about_damage = result.as_ref().err().and_then(FatalError::advice_about_damage);
+            console::exit_with_advice(result, advice.as_deref().or(about_damage))
         }
         None if std::io::stdin().is_terminal() => ServerArguments::command()
             .error(ErrorKind::MissingRequiredArgument, "missing server ID; try `server 1`")
@@ -41,8 +54,19 @@ fn main() -> ExitCode {
 }
 
 fn serve(id: u32, arguments: &ServerArguments) -> Result<Verdict, FatalError> {
-    let ServerArguments { id: _, cluster, listen, data, checkpoint_every, reads, prevote, found, debug, record } =
-        arguments;
+    let ServerArguments {
+        command: _,
+        id: _,
+        cluster,
+        listen,
+        data,
+        checkpoint_every,
+        reads,
+        prevote,
+        found,
+        debug,
+        record,
+    } = arguments;
     let node = NodeName::server(id);
     let options =
         StandaloneOptions { shown_messages: debug.shown, recording: record.clone(), ..cluster.options(node)? };

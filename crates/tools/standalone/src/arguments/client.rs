@@ -65,5 +65,5 @@ Exit codes:
   2    invalid command line, or an invalid command in piped input
   3    the servers rejected the client, or another client took its ID
   4    terminal or file error
-  5    an operation got no response within --timeout
+  5    an operation got no response within --timeout, or a piped one got none
   130  interrupted";

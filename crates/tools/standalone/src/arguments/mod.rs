@@ -6,4 +6,4 @@ mod server;
 
 pub use bench::{BenchArguments, BenchFormat, refuse_foreign};
 pub use client::{ClientArguments, ClientSubcommand};
-pub use server::{ServerArguments, default_data};
+pub use server::{RestoreArguments, ServerArguments, ServerSubcommand, default_data};

@@ -2,8 +2,9 @@
 
 use std::path::PathBuf;
 
-use clap::Parser;
+use clap::{Args, Parser, Subcommand};
 use splitbrain_commands::HELP_WIDTH;
+use splitbrain_core::base::limits;
 use splitbrain_core::base::whole_number;
 use splitbrain_core::wire::control::{PreVoteMode, ReadMode};
 
@@ -23,7 +24,11 @@ const MAX_CHECKPOINT_KIB: u64 = 1024 * 1024;
 #[derive(Parser)]
 #[command(name = "server", version, term_width = HELP_WIDTH, after_help = EXAMPLES)]
 #[command(mut_arg("secret_file", |argument| argument.requires("id")))]
+#[command(args_conflicts_with_subcommands = true)]
 pub struct ServerArguments {
+    /// What to do instead of running a server.
+    #[command(subcommand)]
+    pub command: Option<ServerSubcommand>,
     /// Number that identifies this server in the cluster
     #[arg(value_name = "ID", value_parser = console::server_number)]
     pub id: Option<u32>,
@@ -61,6 +66,51 @@ pub struct ServerArguments {
     pub record: Option<PathBuf>,
 }
 
+/// A subcommand of `server`.
+#[derive(Subcommand)]
+pub enum ServerSubcommand {
+    /// Verify a backup, or create the data directories of a new cluster from it
+    ///
+    /// The sources are only read. The new cluster has a new identity, so servers of the old one cannot join it. See
+    /// `master help manual backups`.
+    #[command(after_help = RESTORE_EXAMPLES)]
+    Restore(RestoreArguments),
+}
+
+/// The command line of `server restore`.
+#[derive(Args)]
+pub struct RestoreArguments {
+    /// Data directory of a server, or a copy of its file `log`. To get every acknowledged write, name those of a majority
+    /// of the servers (not counting learners), or of all servers under gossip
+    #[arg(value_name = "SOURCE", required = true)]
+    pub sources: Vec<PathBuf>,
+    /// Create DIR, with a data directory `server-ID` for each server of the new cluster
+    #[arg(long, value_name = "DIR", required_unless_present = "check")]
+    pub out: Option<PathBuf>,
+    /// Only verify the sources
+    #[arg(long, conflicts_with_all = ["out", "servers", "cluster"])]
+    pub check: bool,
+    /// Number of servers of the new cluster, if it runs entirely on one machine
+    #[arg(long, value_name = "N", default_value_t = 3, allow_negative_numbers = true, conflicts_with = "cluster", value_parser = whole_number::<u32>(1..=limits::CLUSTER_SERVERS.into()))]
+    pub servers: u32,
+    /// File that lists the servers of the new cluster. Under gossip, it must give the cluster a new name
+    #[arg(long, value_name = "FILE")]
+    pub cluster: Option<PathBuf>,
+    /// Use a damaged log up to its first damage, and leave out its later writes
+    #[arg(long)]
+    pub salvage: bool,
+}
+
+const RESTORE_EXAMPLES: &str = "\
+Examples:
+  server restore backup/*.log --check
+  server restore backup/*.log --out restored --cluster lab.txt
+
+Exit codes:
+  0    the sources are intact, or were salvaged
+  2    invalid command line
+  4    a source is damaged or contradicts another, or DIR cannot be written";
+
 /// Returns the data directory of a server without `--data`.
 #[must_use]
 pub fn default_data(id: u32) -> PathBuf {
@@ -77,5 +127,6 @@ Examples:
 Exit codes:
   0    normal exit
   2    invalid command line, or an invalid command in piped input
-  4    error while using the disk, the network port or the terminal
+  4    error while using the disk, the network port or the terminal; or the
+       history has forked
   130  interrupted";

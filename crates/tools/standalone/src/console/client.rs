@@ -4,6 +4,8 @@
 //! prints a remark, the console reads the next line without the answer. Answers are printed in the order of the
 //! operations.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self as blocking, RecvTimeoutError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
@@ -25,22 +27,28 @@ use crate::console::{Console, ConsoleCommand, ConsoleInput, ConsoleNode, PastLin
 /// # Errors
 /// The terminal cannot be used.
 pub fn run_client(options: StandaloneOptions) -> Result<Verdict, FatalError> {
+    options.prepare_process();
     let (console, terminal) = Console::open(&options)?;
     let printer = console.printer.clone();
     let patience = Duration::from_micros(bounds::remark_after(options.delay).0);
+    let has_timed_out = Arc::new(AtomicBool::new(false));
+    let timeout_flag = Arc::clone(&has_timed_out);
     let result = client::run(options, printer.remarks(), move |handle| {
-        let node = ClientConsole::begin(handle, console.printer.clone(), patience)?;
+        let node = ClientConsole::begin(handle, console.printer.clone(), patience, timeout_flag)?;
         console.attend(node)
     });
     // From now on remarks are written at once. One that waits for the next prompt would be lost.
     terminal.restore();
     let ClientExit { result, unanswered } =
         result.unwrap_or_else(|error| ClientExit { result: Err(error), unanswered: Vec::new() });
+    // A person has seen what became of each operation. A script may see only the exit code.
+    let lacks_answers = !unanswered.is_empty() || has_timed_out.load(Ordering::SeqCst);
+    let least = if lacks_answers && !printer.is_interactive() { Verdict::Undecided } else { Verdict::Passed };
     for (operation, was_sent) in unanswered {
         let fate = if was_sent { "got no response: it may or may not take effect" } else { "was never sent" };
         printer.remark(&format!("`{}` {fate}", printed::typed(&operation)));
     }
-    Ok(result.unwrap_or_else(|error| {
+    Ok(result.map(|verdict| verdict.max(least)).unwrap_or_else(|error| {
         printer.remark(&format!("error: {error}"));
         error.verdict()
     }))
@@ -64,10 +72,15 @@ struct PendingAnswer {
 }
 
 impl ClientConsole {
-    fn begin(handle: ClientHandle, printer: Printer, patience: Duration) -> Result<Self, SystemError> {
+    fn begin(
+        handle: ClientHandle,
+        printer: Printer,
+        patience: Duration,
+        has_timed_out: Arc<AtomicBool>,
+    ) -> Result<Self, SystemError> {
         let (answers, pending) = blocking::channel();
         let (outlet, client) = (printer.clone(), handle.clone());
-        let print = move || print_answers(pending, &outlet, &client);
+        let print = move || print_answers(pending, &outlet, &client, &has_timed_out);
         let thread = thread::Builder::new().name("answers".to_owned()).spawn(print);
         let thread =
             thread.map_err(SystemError::while_trying(|| "start the thread that prints responses".to_owned()))?;
@@ -141,7 +154,11 @@ impl ConsoleNode for ClientConsole {
                     // An error stands for a panic, which was printed.
                     let _ = thread.join();
                 }
-                past.verdict
+                if matches!(end, ConsoleInput::Failed(_)) {
+                    past.verdict.max(Verdict::Environment)
+                } else {
+                    past.verdict
+                }
             }
         };
         self.leave(verdict);
@@ -153,11 +170,19 @@ fn not_connected(server: NodeName) -> String {
 }
 
 /// Prints answers in the order in which the operations were typed.
-fn print_answers(pending: blocking::Receiver<PendingAnswer>, printer: &Printer, client: &ClientHandle) {
+fn print_answers(
+    pending: blocking::Receiver<PendingAnswer>,
+    printer: &Printer,
+    client: &ClientHandle,
+    has_timed_out: &AtomicBool,
+) {
     let mut written = WrittenValues::default();
     for PendingAnswer { operation, completion, printed } in pending {
         // The client has left. `run_client` prints the operations without an answer.
         let Ok(completion) = completion.blocking_recv() else { continue };
+        if matches!(&completion, Completion::Error(error) if !error.code.is_definite()) {
+            has_timed_out.store(true, Ordering::SeqCst);
+        }
         let why = match &completion {
             Completion::Error(error) if printed::needs_explanation(error.code) => Some(error.text.clone()),
             Completion::Error(error) => printed::explain_look_alike(&operation, error.code, &written),

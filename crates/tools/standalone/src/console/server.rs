@@ -24,6 +24,7 @@ const LISTED_CLIENTS: usize = 10;
 /// # Errors
 /// The terminal cannot be used, or the server cannot start or continue.
 pub fn run_server(options: StandaloneOptions, server: ServerOptions) -> Result<Verdict, FatalError> {
+    options.prepare_process();
     let (console, terminal) = Console::open(&options)?;
     let (node, printer) = (options.node, console.printer.clone());
     let result = server::serve(options, server, printer.remarks(), move |server| {

@@ -14,7 +14,7 @@ use splitbrain_protocols::node::log::LogRecovery;
 use splitbrain_protocols::node::{NodeOutput, Shell, ShellError};
 
 use crate::node::bounds;
-use crate::node::cluster::AddressError;
+use crate::node::cluster::{AddressError, servers_in_words};
 use crate::node::folder::ServerFolderError;
 use crate::node::peers::Peers;
 use crate::node::secret::SecretError;
@@ -36,6 +36,14 @@ pub enum FatalError {
     /// The machine refuses an input of its own node, or the log cannot be written.
     #[error(transparent)]
     Machine(#[from] ShellError),
+    /// So many servers have committed other blocks that this one can never be part of a majority.
+    #[error(
+        "this server stops, because its history has forked from that of {}. Its data directory is intact, and may have the \
+         only copy of acknowledged writes, so keep it. `server restore` starts a new cluster from either history; see \
+         `master help manual backups`",
+        servers_in_words(.0)
+    )]
+    Forked(Vec<NodeName>),
     /// A server refuses this client, and a new connection would not change that.
     #[error("{} rejected this client: {why}", .server.in_words())]
     SentAway {
@@ -53,15 +61,34 @@ pub enum FatalError {
 }
 
 impl FatalError {
+    /// Returns what to consider before giving up damaged data.
+    #[must_use]
+    pub fn advice_about_damage(&self) -> Option<&'static str> {
+        let is_damage = match self {
+            Self::Machine(ShellError::Log(error)) | Self::Folder(ServerFolderError::Log(error)) => {
+                error.problem.is_damage()
+            }
+            Self::Machine(ShellError::Records { .. })
+            | Self::Folder(ServerFolderError::Unreadable { .. } | ServerFolderError::Missing { .. }) => true,
+            _ => false,
+        };
+        is_damage.then_some(
+            "Keep this directory. If you cannot repair it, `server restore` starts a new cluster from the intact logs.\n\
+             An empty directory is the last resort: under consensus, its server never votes again, and a cluster without a \
+             voting majority stops for good. See `master help manual backups`.",
+        )
+    }
+
     /// Returns the verdict with which the process ends.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
         match self {
             Self::Cluster(_) | Self::Secret(_) => Verdict::Mistake,
             Self::Machine(ShellError::Input(_)) | Self::SentAway { .. } | Self::Rejected(_) => Verdict::NodeFault,
-            Self::Machine(ShellError::Log(_) | ShellError::Records { .. }) | Self::Folder(_) | Self::System(_) => {
-                Verdict::Environment
-            }
+            Self::Machine(ShellError::Log(_) | ShellError::Records { .. })
+            | Self::Folder(_)
+            | Self::Forked(_)
+            | Self::System(_) => Verdict::Environment,
         }
     }
 }
@@ -124,6 +151,15 @@ impl Engine {
         self.timers.next()
     }
 
+    /// Brings the head up to date that precedes the messages of a server under consensus.
+    pub fn update_head(&mut self, peers: &mut Peers) {
+        if let (Some(head), Some(machine)) = (&mut peers.head, self.shell.machine.as_standalone()) {
+            head.decided = machine.decided();
+            head.hash = machine.chain().hash_at(head.decided);
+            head.accepted = machine.chain().length();
+        }
+    }
+
     /// Gives all due timers to the machine, and executes its outputs since the last flush. Returns the operations
     /// that have ended.
     ///
@@ -136,6 +172,7 @@ impl Engine {
             self.shell.take(now, AnyInput::Timer { id: &id })?;
         }
         self.shell.flush(&mut self.effects)?;
+        self.update_head(peers);
         let mut completions = Vec::new();
         let now = self.clock.now();
         for effect in self.effects.drain(..) {

@@ -208,6 +208,28 @@ impl ServerFolder {
         Ok(folder)
     }
 
+    /// Makes a directory with a restored log that of a member of a new cluster, whose disks are in `founding`.
+    ///
+    /// # Errors
+    /// A file cannot be written.
+    pub fn adopt(
+        folder: Rc<LockedFolder>,
+        owner: LogOwner,
+        consistency: Consistency,
+        founding: &Founding,
+    ) -> Result<(), ServerFolderError> {
+        let LogOwner { cluster, protocol, node, .. } = owner;
+        let disk = founding.disks[&node];
+        // As if the server had run before, so that it notices if the log does not arrive with this file.
+        let file = FoundingFile { format: FORMAT, cluster, protocol, node, disk, founding: None, lives: 1 };
+        let unsaved_members = Some(founding.disks.keys().copied().collect());
+        let mut folder = Self { folder, file, unsaved_members, consistency, number: 0 };
+        match consistency {
+            Consistency::Consensus => folder.save_founding(founding),
+            Consistency::Eventual => Ok(folder.write()?),
+        }
+    }
+
     /// Returns whether a directory belongs to a standalone server.
     #[must_use]
     pub fn exists_at(path: &Path) -> bool {
@@ -361,7 +383,7 @@ impl ServerFolder {
 
 /// Creates a directory and its missing parents, and syncs the directories that contain them, so that they survive a
 /// loss of power.
-fn create_durably(folder: &Path) -> Result<(), FolderError> {
+pub(crate) fn create_durably(folder: &Path) -> Result<(), FolderError> {
     if folder.exists() {
         return Ok(());
     }

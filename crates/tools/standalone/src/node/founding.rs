@@ -84,6 +84,12 @@ impl Founders {
         founding.is_some_and(|founding| founding.disks.get(&self.name) == Some(&self.standing.disk))
     }
 
+    /// Returns whether a majority has founded the cluster without this server.
+    #[must_use]
+    pub fn was_absent(&self) -> bool {
+        self.standing.founding.as_ref().is_some_and(|founding| !founding.disks.contains_key(&self.name))
+    }
+
     /// Handles what another server tells about its disk. Returns the founding record if it has changed; the caller has
     /// to save it and to send it to the other servers.
     ///

@@ -16,11 +16,13 @@ use crate::node::cipher::{Cipher, DecryptionError};
 use crate::node::founding::Founding;
 use crate::node::handshake::{Handshake, HandshakeError, ProtocolVersion};
 use splitbrain_core::base::NodeName;
+use splitbrain_core::ledger::Hash;
 use splitbrain_core::machine;
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::wire::request::{CompareAndSet, CompareAndSetOk, Read, ReadOk, Request, Response, Write, WriteOk};
 use splitbrain_core::wire::state::Digest;
 use splitbrain_core::wire::{ErrorBody, ErrorCode, ServerRole, Stamp};
+use splitbrain_protocols::gossip::reconciliation::{RangeAnswer, RangeQuery};
 
 /// One frame.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
@@ -45,11 +47,46 @@ pub enum Frame<'a> {
     /// Tells the other end that the link between both was cut or mended at the console of the sender. If the link is
     /// cut, this also follows the introduction. Only servers send it.
     Link(PeerLink),
-    /// Carries a digest of the sender's store to another server. Of two servers with different digests, the one with
-    /// the lesser number begins an exchange. Under every protocol this is also a keepalive.
+    /// Carries a digest of the sender's store to another server. Under every protocol this is also a keepalive.
     Digest(Digest),
-    /// Begins an exchange of stores. The number identifies its round.
+    /// Begins an exchange of whole stores. The number identifies its round.
     Exchange(u64),
+    /// Tells another server how far the sender's chain reaches. This and the following frames need [`EXTENDED`].
+    Head(ChainHead),
+    /// Says that the chains of both servers have forked.
+    Fork(ForkSearch),
+    /// Asks for the writes that the sender lacks. The answer repeats the number.
+    Pull(u64, Vec<RangeQuery>),
+    /// Follows the message with those writes.
+    PullAnswer(u64, Vec<RangeAnswer>),
+}
+
+/// The digest by which a server says that it knows the frames after [`Frame::Exchange`]. Earlier releases take it for
+/// that of a store, whereas a new frame or version would keep a cluster from being upgraded server by server.
+pub const EXTENDED: Digest = Digest(u128::from_be_bytes(*b"extended frames1"));
+
+/// The end of a server's chain under consensus.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ChainHead {
+    /// The number of committed blocks.
+    pub decided: u64,
+    /// The hash of the last of them.
+    pub hash: Option<Hash>,
+    /// The number of all blocks.
+    pub accepted: u64,
+    /// The server's role at the end of its last turn.
+    pub role: Option<ServerRole>,
+}
+
+/// A step of the binary search for the first block in which two chains differ.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ForkSearch {
+    /// A height up to which they are equal.
+    pub equal: u64,
+    /// A height at which they differ.
+    pub differing: u64,
+    /// The sender's hash at the midpoint of both.
+    pub hash: Option<Hash>,
 }
 
 /// The state of a link between a server and another node.
@@ -172,6 +209,10 @@ impl Frame<'_> {
             Self::Link(_) => "a link status",
             Self::Digest(_) => "a store digest",
             Self::Exchange(_) => "a request to start a gossip exchange",
+            Self::Head(_) => "the head of a chain",
+            Self::Fork(_) => "a report of a fork",
+            Self::Pull(..) => "a request for missing writes",
+            Self::PullAnswer(..) => "an answer about missing writes",
         }
     }
 

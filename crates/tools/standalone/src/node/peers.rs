@@ -2,8 +2,8 @@
 //!
 //! Both ends of a new connection introduce themselves. A node that does not belong to the cluster is refused, with the
 //! reason. When the connection to a server is lost that this node has dialed, it is dialed again.
-//!
-//! A message leaves at once, or after a delay (`--delay`). If the link is cut, the message is lost.
+
+mod sending;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
@@ -17,7 +17,7 @@ use tokio::task::JoinSet;
 
 use crate::node::cluster::{ClusterAddresses, ServerAddress};
 use crate::node::connection::{Connection, ConnectionActivity, ConnectionId, Inbox, InboxEvent, Opener};
-use crate::node::frame::{self, AnswerFrame, ClientFrame, Frame, PeerLink};
+use crate::node::frame::{self, ChainHead, Frame, PeerLink};
 use crate::node::handshake::{Handshake, HandshakeError};
 use crate::node::key_exchange::KeyExchangeError;
 use crate::node::message_log::MessageLog;
@@ -28,7 +28,7 @@ use crate::node::system::RealClock;
 use crate::node::timer_queue::TimerQueue;
 use crate::node::{bounds, dialing, system};
 use splitbrain_core::base::{NodeName, Span, Time};
-use splitbrain_core::machine::{Message, Payload};
+use splitbrain_core::machine::Message;
 
 /// The connections of a node.
 pub struct Peers {
@@ -38,6 +38,10 @@ pub struct Peers {
     pub inbox: Rc<Inbox>,
     /// The time that each message waits before it leaves.
     pub delay: Span,
+    /// The head of this node's chain, if it is a running server under consensus.
+    pub head: Option<ChainHead>,
+    /// The servers that know the extended frames, each with the head that it was last told.
+    extended: BTreeMap<NodeName, Option<ChainHead>>,
     connections: BTreeMap<ConnectionId, (Connection, RemoteEnd)>,
     /// The number of connections that were opened so far, from which new ones are numbered.
     opened: u64,
@@ -106,6 +110,8 @@ impl Peers {
             inbox: Rc::default(),
             delay: options.delay,
             connections: BTreeMap::new(),
+            head: None,
+            extended: BTreeMap::new(),
             opened: 0,
             admitted: BTreeMap::new(),
             dialers: BTreeMap::new(),
@@ -275,6 +281,7 @@ impl Peers {
         let Some((connection, end)) = self.connections.get_mut(&id) else { return };
         connection.identify(node);
         *end = RemoteEnd::Admitted(node);
+        self.extended.remove(&node);
         if let Some(earlier) = self.admitted.insert(node, id) {
             self.connections.remove(&earlier);
         }
@@ -398,98 +405,6 @@ impl Peers {
             is_kept
         });
         self.cuts.insert(node)
-    }
-
-    /// Sends a frame that is not a message of the protocol. Neither a cut nor a delay affects it.
-    pub fn tell(&mut self, node: NodeName, frame: &Frame<'_>) {
-        self.add_for(node, &frame.to_bytes());
-    }
-
-    /// Sends a message. It is lost if the link is cut.
-    pub fn send(&mut self, now: Time, to: NodeName, payload: &Payload) {
-        if self.is_cut(to) {
-            return;
-        }
-        self.messages.show(now, self.own.node, to, payload);
-        if self.delay == Span(0) && self.connection(to).is_none_or(Connection::is_overfull) {
-            // Encoding takes time and memory, and a client that does not read its answers may have asked for gigabytes.
-            return;
-        }
-        let frame = self.encode(payload);
-        if self.delay == Span(0) {
-            self.add_for(to, &frame);
-        } else if self.delayed_bytes + frame.len() <= bounds::OUTBOUND_BYTES {
-            self.delayed_bytes += frame.len();
-            self.delayed.add(now + self.delay, (to, frame));
-        }
-    }
-
-    /// Returns the connection with an admitted node.
-    fn connection(&self, node: NodeName) -> Option<&Connection> {
-        self.connections.get(self.admitted.get(&node)?).map(|(connection, _)| connection)
-    }
-
-    /// Returns whether a received message may be handled, which is not the case if the link is cut.
-    #[must_use]
-    pub fn receive(&mut self, now: Time, from: NodeName, payload: &Payload) -> bool {
-        let gets_through = !self.is_cut(from);
-        if gets_through {
-            self.messages.show(now, from, self.own.node, payload);
-        }
-        gets_through
-    }
-
-    /// Returns the time at which the next delayed message leaves.
-    #[must_use]
-    pub fn next_departure(&self) -> Option<Time> {
-        self.delayed.next()
-    }
-
-    /// Sends all messages that are due, as far as the kernel accepts them now.
-    pub fn push(&mut self, now: Time) {
-        while let Some((to, frame)) = self.delayed.take_due(now) {
-            self.delayed_bytes -= frame.len();
-            self.add_for(to, &frame);
-        }
-        // The recipients of one broadcast are all served within one turn, so the frame is not needed any more.
-        self.encoded = None;
-        for id in std::mem::take(&mut self.unpushed) {
-            if let Some((connection, _)) = self.connections.get(&id) {
-                connection.push();
-            }
-        }
-    }
-
-    fn add_for(&mut self, node: NodeName, frame: &[u8]) {
-        if let Some(id) = self.admitted.get(&node) {
-            self.add(*id, frame);
-        }
-    }
-
-    fn add(&mut self, id: ConnectionId, frame: &[u8]) {
-        if let Some((connection, _)) = self.connections.get(&id) {
-            connection.send(frame);
-            self.unpushed.insert(id);
-        }
-    }
-
-    /// Encodes a message as a frame. A broadcast reuses the frame of its first recipient.
-    fn encode(&mut self, payload: &Payload) -> Rc<[u8]> {
-        match payload {
-            Payload::Request(request) => Frame::Request(ClientFrame::from(&**request)).to_bytes().into(),
-            Payload::Response(answer) => Frame::Response(AnswerFrame::from(&**answer)).to_bytes().into(),
-            Payload::Peer(message) => match &self.encoded {
-                Some((last, frame)) if Rc::ptr_eq(last, message) => Rc::clone(frame),
-                Some(_) | None => {
-                    let mut bytes = Vec::new();
-                    message.encode_binary(&mut bytes);
-                    let frame: Rc<[u8]> = Frame::Peer(&bytes).to_bytes().into();
-                    self.encoded = Some((Rc::clone(message), Rc::clone(&frame)));
-                    frame
-                }
-            },
-            Payload::Text(_) | Payload::Packet(_) => unreachable!("machines in this process return neither"),
-        }
     }
 }
 

@@ -141,6 +141,10 @@ impl AnyMachine for RecordedMachine {
         self.machine.inspect(question)
     }
 
+    fn as_any(&self) -> Option<&dyn std::any::Any> {
+        self.machine.as_any()
+    }
+
     fn as_standalone(&mut self) -> Option<&mut dyn StandaloneMachine> {
         self.machine.as_standalone()
     }

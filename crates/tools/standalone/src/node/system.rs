@@ -7,6 +7,8 @@ use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use nix::sys::signal::SigSet;
+use nix::sys::stat::{Mode, umask};
 use splitbrain_core::base::{Span, SystemError, Time};
 use splitbrain_os::open_files;
 use splitbrain_os::signals::{ending_signals, note_signal};
@@ -150,6 +152,17 @@ pub fn run<T: 'static>(main: impl Future<Output = T> + 'static) -> Result<T, Sys
     // As a task, `main` runs after the readers that were woken together with it, and finds everything that they have
     // read.
     Ok(runtime.block_on(async { spawn_local(main).await.expect("nothing aborts this task") }))
+}
+
+/// Makes a write past `ulimit -f` fail with an error, which can be reported. Later threads inherit that.
+pub fn survive_file_size_limit() {
+    // Blocking a valid signal cannot fail.
+    let _ = SigSet::from(nix::sys::signal::SIGXFSZ).thread_block();
+}
+
+/// Lets only the owner access the files that this process creates.
+pub fn make_new_files_private() {
+    umask(Mode::S_IRWXG | Mode::S_IRWXO);
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use crate::node::cluster::servers_in_words;
 use crate::node::connection::ConnectionId;
 use crate::node::engine::FatalError;
 use crate::node::founding::{Founding, Quorum};
-use crate::node::frame::{Frame, PeerLink};
+use crate::node::frame::{EXTENDED, Frame, PeerLink};
 use crate::node::handshake::{Handshake, HandshakeError};
 use crate::node::server::RunningServer;
 use splitbrain_core::base::NodeName;
@@ -93,6 +93,8 @@ impl RunningServer {
 
     /// Sends to a newly admitted server what it may have missed.
     fn greet_server(&mut self, other: &Handshake) {
+        self.forget_connection(other.node);
+        self.peers.tell(other.node, &Frame::Digest(EXTENDED));
         // The founding record may have changed after the introductions were sent.
         let own = self.founders.as_ref().and_then(|founders| founders.standing.founding.clone());
         let theirs = other.standing.as_ref().and_then(|standing| standing.founding.as_ref());
@@ -146,6 +148,7 @@ impl RunningServer {
 
     /// Handles a cut or mended link at the other end.
     pub(super) fn handle_link(&mut self, node: NodeName, link: PeerLink) {
+        self.pulls.abort(node);
         if self.peers.set_link(node, link) {
             let what = if link == PeerLink::Cut { "cut" } else { "restored" };
             (self.remarks)(&format!("{node} has {what} the link {node} {}", self.options.node));

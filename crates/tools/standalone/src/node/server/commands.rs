@@ -124,6 +124,7 @@ impl RunningServer {
             // A client forgets the status of a server that cuts the link, and needs it to use that server again.
             self.peers.tell(other, &Frame::Status(self.status()));
         }
+        self.pulls.abort(other);
         self.peers.set_link(other, link)
     }
 

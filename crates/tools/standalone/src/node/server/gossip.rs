@@ -1,5 +1,6 @@
 //! Makes the stores of servers under gossip equal. At an interval each server sends a digest of its store to the
-//! others. Of two servers with different digests, the one with the lesser number begins an exchange.
+//! others, and [pulls](super::pulls) from those whose digests differ. With a server of an earlier release it exchanges
+//! whole stores instead, which the one with the lesser number begins.
 //!
 //! In the simulator the command `stabilize` begins exchanges.
 
@@ -20,7 +21,7 @@ pub(super) struct Exchanges {
     pub(super) others: BTreeMap<NodeName, Digest>,
     /// The time of the next exchange. `None` under consensus, which needs no exchanges.
     pub(super) next: Option<Time>,
-    pause: Span,
+    pub(super) pause: Span,
     /// The time at which each other server last began an exchange with this one.
     joined: BTreeMap<NodeName, Time>,
     /// The number of the last exchange that this server began.
@@ -42,7 +43,7 @@ impl Exchanges {
 }
 
 impl RunningServer {
-    /// Sends a digest to all reachable servers, and begins an exchange with one of those whose stores differ.
+    /// Sends a digest to all reachable servers, and turns to those whose stores differ.
     pub(super) fn exchange_if_due(&mut self) -> Result<(), FatalError> {
         let now = self.clock.now();
         if self.engine.is_none() || self.exchanges.next.is_none_or(|next| now < next) {
@@ -53,11 +54,12 @@ impl RunningServer {
         for server in &servers {
             self.peers.tell(*server, &Frame::Digest(own));
         }
-        let Exchanges { others, round, .. } = &mut self.exchanges;
-        let differs = |server: &&NodeName| {
-            **server > self.options.node && others.get(server).is_some_and(|digest| *digest != own)
-        };
-        let differing: Vec<_> = servers.iter().filter(differs).collect();
+        let differs = |server: &NodeName| self.exchanges.others.get(server).is_some_and(|digest| *digest != own);
+        let (extended, earlier): (Vec<_>, Vec<_>) =
+            servers.into_iter().filter(differs).partition(|server| self.peers.is_extended(*server));
+        self.begin_pulls(extended);
+        let differing: Vec<_> = earlier.iter().filter(|server| **server > self.options.node).collect();
+        let round = &mut self.exchanges.round;
         // The round number grows with each exchange, so the differing servers take turns.
         let Some(&&other) = differing.get(*round as usize % differing.len().max(1)) else { return Ok(()) };
         *round += 1;

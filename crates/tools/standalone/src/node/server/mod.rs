@@ -9,6 +9,9 @@
 mod admission;
 mod commands;
 mod gossip;
+mod histories;
+mod peer_history;
+mod pulls;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -29,11 +32,13 @@ use crate::node::cluster::ServerAddress;
 use crate::node::engine::{Engine, FatalError};
 use crate::node::folder::ServerFolder;
 use crate::node::founding::{Founders, Quorum};
-use crate::node::frame::{self, Frame, ServerStatus};
+use crate::node::frame::{self, ChainHead, Frame, ServerStatus};
 use crate::node::options::{RemarkPrinter, StandaloneOptions};
 use crate::node::peers::{PeerEvent, Peers};
 use crate::node::recording::Recorder;
 use crate::node::server::gossip::Exchanges;
+use crate::node::server::peer_history::Histories;
+use crate::node::server::pulls::Pulls;
 use crate::node::system::{self, RealClock, Signals};
 
 pub use crate::node::frame::PeerLink;
@@ -122,6 +127,8 @@ pub struct RunningServer {
     /// The machine. It starts when the cluster is founded.
     engine: Option<Engine>,
     exchanges: Exchanges,
+    pulls: Pulls,
+    histories: Histories,
     /// The sessions of the connected clients.
     sessions: BTreeMap<NodeName, u64>,
     /// The state of the machine, as far as it has reported it. The store is left out.
@@ -172,6 +179,8 @@ impl RunningServer {
             founders,
             engine: None,
             exchanges: Exchanges::begin(options.protocol.consistency, options.delay)?,
+            pulls: Pulls::default(),
+            histories: Histories::default(),
             sessions: BTreeMap::new(),
             state: StateChange::default(),
             told: ServerStatus::default(),
@@ -236,6 +245,7 @@ impl RunningServer {
         }
         self.exchange_if_due()?;
         self.note_changes();
+        self.check_histories_if_due()?;
         for node in self.peers.look_at_connections(self.clock.now()) {
             self.give_sign_of_life(node);
         }
@@ -263,10 +273,16 @@ impl RunningServer {
                     founders.lose(node);
                 }
                 self.sessions.remove(&node);
-                self.exchanges.others.remove(&node);
+                self.forget_connection(node);
                 Ok(())
             }
         }
+    }
+
+    fn forget_connection(&mut self, node: NodeName) {
+        self.exchanges.others.remove(&node);
+        self.pulls.abort(node);
+        self.histories.forget(node);
     }
 
     fn take_frame(&mut self, from: NodeName, bytes: &[u8]) -> Result<(), FatalError> {
@@ -274,7 +290,8 @@ impl RunningServer {
             (Ok(Frame::Peer(message)), true) => {
                 let Some(engine) = &self.engine else { return Ok(()) };
                 match engine.shell.machine.decode_peer(message) {
-                    Ok(payload) => self.take_message(from, &payload),
+                    Ok(payload) if self.trusts(from, &payload) => self.take_message(from, &payload),
+                    Ok(_) => {}
                     Err(error) => self.peers.disconnect(from, &error.to_string()),
                 }
             }
@@ -286,6 +303,14 @@ impl RunningServer {
             (Ok(Frame::Nominate), _) => self.is_nominated = true,
             (Ok(Frame::Founding(founding)), true) => self.handle_founding(from, founding)?,
             (Ok(Frame::Link(link)), true) => self.handle_link(from, link),
+            (Ok(Frame::Digest(frame::EXTENDED)), true) => {
+                self.peers.note_extended(from);
+                self.peers.announce_head(from);
+            }
+            (Ok(Frame::Head(head)), true) if self.founders.is_some() => self.handle_head(from, head)?,
+            (Ok(Frame::Fork(search)), true) if self.founders.is_some() => self.handle_fork(from, search)?,
+            (Ok(Frame::Pull(request, queries)), true) => self.handle_pull(from, request, &queries),
+            (Ok(Frame::PullAnswer(request, answers)), true) => self.handle_pull_answer(from, request, &answers),
             (Ok(Frame::Digest(digest)), true) => {
                 self.exchanges.others.insert(from, digest);
                 self.peers.expect_signs(from);
@@ -344,7 +369,12 @@ impl RunningServer {
             timeouts: Timeouts::for_delay(*delay),
             protocol_options: self.protocol_options,
         };
-        self.engine = Some(Engine::start(self.clock, &program, Some((log, checkpoints)), setup)?);
+        let engine = self.engine.insert(Engine::start(self.clock, &program, Some((log, checkpoints)), setup)?);
+        self.peers.head = self.founders.is_some().then(ChainHead::default);
+        engine.update_head(&mut self.peers);
+        if let Some(replica) = pulls::replica_of(Some(engine)) {
+            replica.prepare_pulls();
+        }
         // Messages of the new incarnation leave with the next flush, so its number is on the disk before other nodes
         // know of it.
         self.folder.begin_life(incarnation)?;
@@ -366,6 +396,9 @@ impl RunningServer {
             store: Vec::new(),
         };
         self.remark_role(before.role);
+        if let Some(head) = &mut self.peers.head {
+            head.role = self.state.role;
+        }
         let status = self.status();
         if status != self.told {
             self.told = status;
@@ -382,11 +415,20 @@ impl RunningServer {
             (before, now) if before == now => return,
             (_, Some(ServerRole::Leader)) => "is now the leader".to_owned(),
             (Some(ServerRole::Leader), _) => "is no longer the leader".to_owned(),
+            (Some(_), Some(ServerRole::Learner)) => {
+                "stops voting until its next start, because other servers contradict its \
+                 committed blocks: the history has forked. Keep its data directory; see `master help manual backups`"
+                    .to_owned()
+            }
+            (None, Some(ServerRole::Learner)) if self.founders.as_ref().is_some_and(Founders::was_absent) => {
+                "is a non-voting learner because the cluster was bootstrapped without it".to_owned()
+            }
             // The path is absolute, because a relative path may name another directory than in the server's earlier
             // incarnation.
-            (_, Some(ServerRole::Learner)) => format!(
+            (None, Some(ServerRole::Learner)) => format!(
                 "is a non-voting learner because {} is not its original data directory. If the original still exists, \
-                 restart the server from its previous working directory, or with --data",
+                 restart the server from its previous working directory, or with --data. Otherwise see \
+                 `master help manual backups`",
                 self.folder.absolute_path().display()
             ),
             (_, Some(ServerRole::Candidate | ServerRole::Follower) | None) => return,
@@ -400,11 +442,12 @@ impl RunningServer {
     }
 
     fn status(&self) -> ServerStatus {
+        let usable = self.peers.reachable_servers().filter(|server| !self.histories.has_forked(*server));
         ServerStatus {
             is_founded: self.engine.is_some(),
             role: self.state.role,
             term: self.state.term.unwrap_or(0),
-            connected: u32::try_from(self.peers.reachable_servers().count() + 1).unwrap_or(u32::MAX),
+            connected: u32::try_from(usable.count() + 1).unwrap_or(u32::MAX),
         }
     }
 }

@@ -1,0 +1,173 @@
+//! `server restore`: verifies [backups](splitbrain_protocols::node::backup), and starts a new cluster from them.
+
+mod new_cluster;
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::{self, Write as _};
+use std::path::Path;
+use std::process::ExitCode;
+
+use splitbrain_console::colour::standard_error;
+use splitbrain_core::base::{Verdict, counted};
+use splitbrain_core::wire::disk::FileName;
+use splitbrain_core::wire::printed;
+use splitbrain_protocols::Consistency;
+use splitbrain_protocols::node::backup::{self, BackupError, RecordSink, VerifiedLog};
+use splitbrain_protocols::node::log::{CopyProblem, LogCopy};
+
+use crate::arguments::RestoreArguments;
+use crate::node::cluster::{AddressError, ClusterAddresses, servers_in_words};
+use crate::node::folder::{ServerFolder, ServerFolderError};
+use crate::node::system;
+use crate::restore::new_cluster::NewCluster;
+
+#[derive(Debug, thiserror::Error)]
+enum RestoreError {
+    #[error("{0}")]
+    Usage(String),
+    #[error(transparent)]
+    Cluster(#[from] AddressError),
+    #[error(
+        "{0}: {1}. Copy it again, or use the logs of other servers, or another backup. As a last resort, --salvage \
+         keeps its intact part"
+    )]
+    Damaged(String, CopyProblem),
+    #[error(transparent)]
+    Backup(#[from] BackupError),
+    #[error(transparent)]
+    Folder(#[from] ServerFolderError),
+}
+
+/// Runs the command, and reports on standard error.
+#[must_use]
+pub fn run(arguments: &RestoreArguments) -> ExitCode {
+    system::survive_file_size_limit();
+    // Whether the cluster has a secret is not known here.
+    system::make_new_files_private();
+    let Err(error) = restore(arguments) else { return ExitCode::SUCCESS };
+    tell(&format!("error: {error}"));
+    let is_mistake = matches!(error, RestoreError::Usage(_) | RestoreError::Cluster(_));
+    ExitCode::from(if is_mistake { Verdict::Mistake } else { Verdict::Environment }.exit_code())
+}
+
+fn tell(text: &str) {
+    for line in text.lines() {
+        // An error means that nobody reads standard error.
+        let _ = writeln!(standard_error(), "{}", printed::on_one_line(line));
+    }
+}
+
+fn restore(arguments: &RestoreArguments) -> Result<(), RestoreError> {
+    let cluster = match &arguments.cluster {
+        Some(file) => ClusterAddresses::in_file(file)?,
+        // Data directories do not depend on ports.
+        None => ClusterAddresses::on_this_machine(arguments.servers, 0)?,
+    };
+    if let Some(target) = &arguments.out {
+        check_target(target, arguments)?;
+    }
+    let mut logs = read_logs(arguments)?;
+    let protocol = logs[0].protocol;
+    let Some(target) = &arguments.out else {
+        let blocks = seed(&mut logs, &mut |_| Ok(()))?;
+        tell(&format!("ok: {} can be restored", counted(blocks, "block")));
+        return Ok(());
+    };
+    if protocol.consistency == Consistency::Eventual && cluster.name == logs[0].owner().cluster {
+        return Err(RestoreError::Usage(format!(
+            "a gossip cluster is identified only by its name, so old servers could join another one called {:?}; pass a \
+             --cluster file whose line `cluster NAME` has a new name",
+            cluster.name
+        )));
+    }
+    let mut new = NewCluster::create(target, &cluster, protocol)?;
+    let blocks = seed(&mut logs, &mut |records| new.add(records))?;
+    new.finish()?;
+    tell(&format!(
+        "restored {} for {}; start each with --protocol {} and --data {}",
+        counted(blocks, "block"),
+        servers_in_words(&Vec::from_iter(cluster.servers())),
+        protocol.name,
+        target.join("server-ID").display()
+    ));
+    Ok(())
+}
+
+fn seed(logs: &mut [VerifiedLog], sink: &mut RecordSink<'_>) -> Result<u64, BackupError> {
+    let blocks = backup::seed(logs, sink)?;
+    for log in logs.iter().filter(|log| log.is_overruled) {
+        tell(&format!(
+            "warning: the last blocks of {} are left out, because another log contradicts them. They were never \
+             acknowledged, unless the history has forked",
+            log.place
+        ));
+    }
+    Ok(blocks)
+}
+
+fn check_target(target: &Path, arguments: &RestoreArguments) -> Result<(), RestoreError> {
+    let refuse = |why: &str| Err(RestoreError::Usage(format!("--out {}: {why}", target.display())));
+    if target.symlink_metadata().is_ok() || target.file_name().is_none() {
+        return refuse("it exists already, and nothing is overwritten; name a new directory");
+    }
+    let existing =
+        Path::new(".").join(target).ancestors().find_map(|path| path.canonicalize().ok()).unwrap_or_default();
+    if arguments.sources.iter().flat_map(|source| source.canonicalize()).any(|source| existing.starts_with(source)) {
+        return refuse("it is inside a source, which must not change; name a directory elsewhere");
+    }
+    Ok(())
+}
+
+/// Returns at least one log. All are of one cluster.
+fn read_logs(arguments: &RestoreArguments) -> Result<Vec<VerifiedLog>, RestoreError> {
+    let mut logs: Vec<VerifiedLog> = Vec::new();
+    for source in &arguments.sources {
+        let mut log = read_log(source)?;
+        if let Some(damage) = log.damage.take_if(|_| !arguments.salvage) {
+            return Err(RestoreError::Damaged(log.place, damage));
+        }
+        if let Some(damage) = &log.damage {
+            tell(&format!("warning: {}: {damage}; only its intact part is used", log.place));
+        }
+        tell(&format!("{}: {} of {}", log.place, counted(log.blocks, "block"), log.owner()));
+        if let Some(first) = logs.first()
+            && (first.protocol.name != log.protocol.name || first.owner().cluster != log.owner().cluster)
+        {
+            return Err(RestoreError::Usage(format!("{} and {} belong to different clusters", first.place, log.place)));
+        }
+        logs.push(log);
+    }
+    note_missing_logs(&logs, arguments);
+    Ok(logs)
+}
+
+fn read_log(source: &Path) -> Result<VerifiedLog, BackupError> {
+    let path = if source.is_dir() { source.join(FileName::log().as_str()) } else { source.to_owned() };
+    let place = path.display().to_string();
+    let open = || match path.metadata() {
+        Ok(file) if file.is_file() => LogCopy::open(File::open(&path)?),
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error.into()),
+        Ok(_) | Err(_) => Err(io::Error::other(
+            "there is no such regular file; name each server's data directory, or a copy of its `log`",
+        )
+        .into()),
+    };
+    let copy = open().map_err(|problem| BackupError::Unreadable(place.clone(), problem))?;
+    VerifiedLog::read(place, copy)
+}
+
+/// Says which logs are needed for all acknowledged writes, unless these are known to be enough.
+fn note_missing_logs(logs: &[VerifiedLog], arguments: &RestoreArguments) {
+    let servers: BTreeSet<_> = logs.iter().filter(|log| log.counts()).map(|log| log.owner().node).collect();
+    let members = arguments.sources.iter().find_map(|source| ServerFolder::members_at(source));
+    if members.is_some_and(|members| servers.len() * 2 > members.len()) {
+        return;
+    }
+    let (kind, needed) = match logs[0].protocol.consistency {
+        Consistency::Consensus => ("voting server", "a majority of the old cluster"),
+        Consistency::Eventual => ("server", "the whole old cluster"),
+    };
+    let found = counted(servers.len() as u64, kind);
+    tell(&format!("note: found intact logs of {found}; unless that is {needed}, the latest writes may be missing"));
+}

@@ -1,0 +1,153 @@
+//! Tests `server restore`. `benches/stores.py` also restores a hundred backups that were taken under load.
+
+use std::fs;
+use std::process::Command;
+
+use test_needs::needs;
+
+use super::harness::{Cluster, Plan, ended, under_both};
+use crate::support::binary::stdout_of;
+use crate::support::project::Project;
+
+/// Runs the command in a cluster's directory, and returns what it prints. The file `single` lists one server.
+#[track_caller]
+pub fn restore(cluster: &Cluster, arguments: &str, code: i32) -> String {
+    fs::write(cluster.path("single"), "cluster lab\nserver 1 127.0.0.1:1\n").unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_server"));
+    command.current_dir(cluster.path("")).arg("restore").args(arguments.split(' '));
+    let output = ended(command, "");
+    assert_eq!(output.status.code(), Some(code), "{output:?}");
+    String::from_utf8(output.stderr).unwrap()
+}
+
+/// Returns a stopped cluster of one server, with this many blocks.
+fn single(puts: usize) -> Cluster {
+    let mut cluster = Cluster::running(&Plan { servers: 1, ..Plan::of("raft") });
+    cluster.answers(1, &"put a 1\n".repeat(puts));
+    cluster.leave(1);
+    cluster
+}
+
+#[test]
+fn a_majority_of_logs_has_every_write_and_old_servers_cannot_join() {
+    under_both(|protocol| {
+        let mut cluster = Cluster::of_three(protocol);
+        cluster.equal_depth();
+        cluster.kill(1);
+        cluster.answers(1, "put 1 number\nput '1' text\n");
+        restore(&cluster, "data/server-2 data/server-1/log --out new", 0);
+        cluster.kill(2);
+        for id in 1..=2 {
+            cluster.start_with(id, &["--data", &format!("new/server-{id}")]);
+        }
+        cluster.server(3).wait_for_remark("separately bootstrapped");
+        cluster.kill(3);
+        assert_eq!(cluster.answers(1, "get 1\nget '1'\nput b 2\n"), ["number", "text", "success"]);
+        cluster.kill(1);
+        cluster.start_with(3, &["--data", "new/server-3"]);
+        assert_eq!(cluster.answers(1, "get b\nget first\n"), ["2", "1"]);
+    });
+}
+
+#[test]
+fn the_log_of_a_learner_starts_a_cluster_of_another_size() {
+    under_both(|protocol| {
+        let mut old = Cluster::of_three(protocol);
+        old.equal_depth();
+        fs::copy(old.data(1).join("log"), old.path("stale")).unwrap();
+        old.kill(3);
+        old.answers(1, "put first 2\n");
+        old.wipe(3);
+        old.start(3);
+        old.wait_for_role(3, "learner");
+        old.equal_depth();
+        assert!(
+            restore(&old, "data/server-3 stale --out new --cluster single", 0)
+                .contains("the latest writes may be missing")
+        );
+        let mut new = Cluster::planned(Plan { servers: 1, ..Plan::of(protocol) });
+        fs::rename(old.path("new"), new.path("data")).unwrap();
+        new.start(1);
+        assert_eq!(new.answers(1, "get first\n"), ["2"]);
+    });
+}
+
+#[test]
+fn gossip_logs_are_merged_under_a_new_name() {
+    let mut old = Cluster::planned(Plan::by_port("gossip"));
+    for (id, puts) in [(1, "put a 1\nput both newer\n"), (2, "put both older\nput b 2\n")] {
+        old.start(id);
+        old.answers(id, puts);
+        old.kill(id);
+    }
+    assert!(restore(&old, "data/server-1 --out new", 2).contains("has a new name"));
+    restore(&old, "data/server-1 data/server-2 --out new --cluster single", 0);
+    let mut new = Cluster::planned(Plan { servers: 1, ..Plan::of("gossip") });
+    fs::rename(old.path("new"), new.path("data")).unwrap();
+    new.start(1);
+    assert_eq!(new.answers(1, "put b 3\n"), ["success"]);
+    assert_eq!(new.store(1), ["a:1", "b:3", "both:newer"]);
+}
+
+#[test]
+fn damage_is_refused_unless_it_follows_the_synced_part() {
+    let cluster = single(5);
+    let log = fs::read(cluster.data(1).join("log")).unwrap();
+    let (front, last_frame) = log.split_at(log.len() - 512);
+    let mut flipped = log.clone();
+    flipped[front.len() + 30] ^= 1;
+    for damaged in [front, &flipped] {
+        fs::write(cluster.path("copy"), damaged).unwrap();
+        assert!(restore(&cluster, "copy --out new", 4).contains(&format!("at offset {}", front.len())));
+        assert!(restore(&cluster, "copy --check --salvage", 0).contains("ok: 4 blocks"));
+        assert_eq!(fs::read(cluster.path("copy")).unwrap(), damaged);
+        assert!(!cluster.path("new").exists());
+    }
+    fs::write(cluster.path("copy"), [&log, &[0; 512][..], last_frame].concat()).unwrap();
+    assert!(restore(&cluster, "copy --check", 0).contains("ok: 5 blocks"));
+    fs::write(cluster.path("headless"), [&[0][..], &log[1..]].concat()).unwrap();
+    for (arguments, code, message) in [
+        ("headless --check", 4, "header is damaged"),
+        ("headless --check --salvage", 0, "ok: 5 blocks"),
+        ("copy --out data", 2, "exists already"),
+        ("data/server-1 --out data/server-1/a/b", 2, "inside a source"),
+        ("data --check", 4, "name each server's data directory"),
+        ("data/server-1/founding.json --check", 4, "not the log"),
+    ] {
+        assert!(restore(&cluster, arguments, code).contains(message), "{arguments}");
+    }
+}
+
+#[test]
+fn logs_of_format_1_can_be_restored() {
+    under_both(|protocol| {
+        let mut cluster = Cluster::planned(Plan { servers: 1, ..Plan::of(protocol) });
+        let log = format!("{}/tests/standalone/folders_of_format_1/{protocol}/log", env!("CARGO_MANIFEST_DIR"));
+        fs::copy(log, cluster.path("copy")).unwrap();
+        restore(&cluster, "copy --out data --cluster single", 0);
+        cluster.start(1);
+        assert_eq!(cluster.store(1), ["a:1", "b:{'x': 2}"]);
+    });
+}
+
+#[needs(ptrace)]
+#[test]
+#[ignore = "slow: it runs the command once for each of its disk calls"]
+fn a_power_loss_leaves_the_whole_new_cluster_or_none() {
+    let check = r#"test -e /tmp/restored || test -e $1/new || exit 0
+        for id in 1 2; do
+          echo printDepth | ./server $id --servers 2 --protocol raft --data $1/new/server-$id | grep -x 3 || exit 1
+        done"#;
+    let script = r#"
+        run "sleep infinity" network=ip
+        cluster servers=1
+        exec s1 "sh -c './server restore copy --servers 2 --out {data}/new && touch /tmp/restored'"
+        crash s1
+        restart s1
+        exec s1 "sh check.sh {data}"
+    "#;
+    let project = Project::with_files(&[("check.sh", check), ("s.txt", script)]);
+    fs::copy(env!("CARGO_BIN_EXE_server"), project.join("server")).unwrap();
+    fs::copy(single(3).data(1).join("log"), project.join("copy")).unwrap();
+    println!("{}", stdout_of(&project.master(&["crashes", "s.txt"]).output().unwrap()));
+}
