@@ -2,7 +2,8 @@
 
 use test_needs::needs;
 
-use super::{GRADE, MASTER, Outcome, master_under, open_project};
+use super::{GRADE, MASTER, Outcome, open_project};
+use crate::support::hosts::master_on;
 
 const SCRIPT: &str = "run \"sleep 60\" network=ip\ncluster servers=1\nexpect exec s1 \"echo a\" == a";
 
@@ -40,9 +41,10 @@ fn a_build_is_not_blamed_for_a_tmpdir_that_fills_up() {
     assert_no_advice(&with_small_tmpdir(0, &[&GRADE[..], &build].concat()));
 }
 
-#[needs(root, setpriv)]
+#[needs(cc, ptrace)]
 #[test]
 fn a_refused_sandbox_still_brings_the_advice() {
-    let outcome = master_under(&open_project(&[("hw/a.txt", SCRIPT)]), "--bounding-set -sys_admin", &GRADE);
+    let project = open_project(&[("hw/a.txt", SCRIPT)]);
+    let outcome = Outcome::of(master_on("docker,no-landlock", project.path()).args(GRADE));
     assert!(outcome.code == Some(4) && outcome.text.contains("--privileged`. With --box off"), "{outcome:?}");
 }
