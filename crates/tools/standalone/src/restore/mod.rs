@@ -47,8 +47,8 @@ pub fn run(arguments: &RestoreArguments) -> ExitCode {
     system::make_new_files_private();
     let Err(error) = restore(arguments) else { return ExitCode::SUCCESS };
     tell(&format!("error: {error}"));
-    let is_mistake = matches!(error, RestoreError::Usage(_) | RestoreError::Cluster(_));
-    ExitCode::from(if is_mistake { Verdict::Mistake } else { Verdict::Environment }.exit_code())
+    let is_usage_error = matches!(error, RestoreError::Usage(_) | RestoreError::Cluster(_));
+    ExitCode::from(if is_usage_error { Verdict::Mistake } else { Verdict::Environment }.exit_code())
 }
 
 fn tell(text: &str) {
