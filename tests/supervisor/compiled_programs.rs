@@ -48,11 +48,23 @@ fn every_way_to_wait_takes_virtual_time() {
 #[needs(cc, ptrace)]
 #[test]
 fn a_program_finds_what_it_finds_on_linux() {
+    let source = fs::read_to_string("tests/maelstrom/linux.c").unwrap();
+    let cases = source.lines().filter_map(|line| line.trim().strip_prefix("CASE(\"")?.split('"').next());
+    assert_cases_match_linux(&cases.filter(|case| *case != SWITCH_OF_USER).collect::<Vec<_>>());
+}
+
+const SWITCH_OF_USER: &str = "seteuid in all threads";
+
+/// In a default container, the supervisor refuses this for root, who lacks `CAP_SYS_PTRACE` there.
+#[needs(cc, ptrace, no_seccomp)]
+#[test]
+fn a_program_finds_its_new_user_in_all_threads() {
+    assert_cases_match_linux(&[SWITCH_OF_USER]);
+}
+
+fn assert_cases_match_linux(cases: &[&str]) {
     let path = compiled("cc -pthread tests/maelstrom/linux.c");
     let program = quoted(&path);
-    let source = fs::read_to_string("tests/maelstrom/linux.c").unwrap();
-    let cases: Vec<_> =
-        source.lines().filter_map(|line| line.trim().strip_prefix("CASE(\"")?.split('"').next()).collect();
     let line =
         |case| format!("{{\"src\":\"c1\",\"dest\":\"n0\",\"body\":{{\"type\":\"look\",\"what\":\"{case}\"}}}}\n");
     let lines: String = cases.iter().map(line).collect();

@@ -38,9 +38,7 @@ static void holes(void) {
     ftruncate(fd, 64 << 20);
     CHECK(status("sparse").st_blocks < 8);
     pwrite(fd, "x", 1, 32 << 20);
-    // Some file systems, such as fuse-overlayfs, do not tell where holes are. The file then counts in full.
-    long limit = lseek(fd, 0, SEEK_HOLE) == 0 ? 8192 : (64 << 20) / 512;
-    CHECK(status("sparse").st_blocks > 0 && status("sparse").st_blocks <= limit);
+    CHECK(status("sparse").st_blocks > 0 && status("sparse").st_blocks < 8192);
     posix_fallocate(new_file("allocated"), 0, 1 << 20);
     CHECK(status("allocated").st_blocks >= 2048);
 }
@@ -174,4 +172,7 @@ static void proc(void) {
     CHECK(strtoul(field, NULL, 10) - (unsigned long)link < 4096);
 }
 
-int main(void) { holes(), mappings(), locks(), sockets(), ipc(), proc(); }
+int main(int count, char **arguments) {
+    if (count > 1 && !strcmp(arguments[1], "holes")) holes();
+    else mappings(), locks(), sockets(), ipc(), proc();
+}

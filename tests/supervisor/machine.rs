@@ -62,10 +62,21 @@ exec s1 "./program age shared"
 #[needs(cc, ptrace, fixed_addresses)]
 #[test]
 fn files_locks_sockets_and_proc_behave_as_on_linux() {
+    assert_like_linux("others");
+}
+
+#[needs(cc, ptrace, fixed_addresses, holes)]
+#[test]
+fn holes_take_no_space_as_on_linux() {
+    assert_like_linux("holes");
+}
+
+fn assert_like_linux(checks: &str) {
     let directory = Project::with_program("program", "cc tests/supervisor/like_linux.c");
-    let native = stdout_of(&Command::new(directory.join("program")).current_dir(&directory).output().unwrap());
+    let native =
+        stdout_of(&Command::new(directory.join("program")).arg(checks).current_dir(&directory).output().unwrap());
     assert!(native.ends_with(": ok\n") && !native.contains("FAILED"), "{native}");
-    let supervised = output_of(directory.path(), &format!("{IDLE_SERVER}exec s1 \"./program\"\n"));
+    let supervised = output_of(directory.path(), &format!("{IDLE_SERVER}exec s1 \"./program {checks}\"\n"));
     assert!(supervised == native, "{supervised}");
 }
 

@@ -103,14 +103,17 @@ impl Seen {
             for thread in threads.flatten() {
                 let status = fs::read_to_string(thread.path().join("status")).unwrap_or_default();
                 let scheduling = status.lines().filter(|line| line.starts_with("State:") || line.contains("switches:"));
-                lines.push(scheduling.collect::<String>());
+                let waits_in = fs::read_to_string(thread.path().join("wchan")).unwrap_or_default();
+                lines.push(scheduling.collect::<String>() + &waits_in);
             }
             lines
         };
+        // A thread that waits for a FUSE file system, such as a container's root, also counts as sleeping.
+        let is_idle = |status: &String| status.contains("(sleeping)") && !status.contains("request_wait_answer");
         // Equal counts of context switches show that no thread woke another while they were read.
         wait_until("the process is idle", || {
             let before = statuses();
-            before.iter().all(|status| status.contains("(sleeping)")) && before == statuses()
+            before.iter().all(is_idle) && before == statuses()
         });
     }
 

@@ -11,7 +11,8 @@ use super::{master_under, open_project};
 const PROGRAM: &str = include_str!("set_clock.py");
 const WITHOUT_CLOCK: &str = "--bounding-set -sys_time --inh-caps -sys_time";
 
-#[needs(root, setpriv, "/usr/bin/python3", ptrace)]
+/// A container's filter refuses these syscalls before the supervisor can see them.
+#[needs(root, setpriv, "/usr/bin/python3", ptrace, no_seccomp)]
 #[test]
 fn syscalls_set_the_date_of_one_node_until_it_restarts() {
     let script = r#"run "sleep 1000" network=ip
