@@ -18,6 +18,7 @@ pub fn sample<T>(step: usize, cases: impl IntoIterator<Item = T>) -> impl Iterat
 }
 
 /// Returns the command for `master` in virtual time. `launch` is shell code that ends with `exec` or a wrapper.
+#[cfg_attr(not(has_supervisor), allow(dead_code))]
 pub fn master_after(launch: &str, directory: &Path) -> Command {
     let mut command = launcher_in("sh", directory);
     command.args(["-c", &format!("{launch} \"$@\""), "sh", env!("CARGO_BIN_EXE_master"), "--time", "virtual"]);

@@ -93,7 +93,8 @@ fn copy_directories(node: &Path, tmp: Option<&File>, copy: &Path) -> io::Result<
 }
 
 fn copy_sparse_file(from: &Path, to: &Path) -> io::Result<()> {
-    let (source, copy) = (File::open(from)?, File::create_new(to)?);
+    let source = File::open(from)?;
+    let copy = File::create_new(to)?;
     copy_content(&source, &copy)?;
     copy.set_permissions(source.metadata()?.permissions())
 }

@@ -243,7 +243,9 @@ impl Boxes {
         others.extend(self.rules.shared.iter().map(|shared| (shared.clone(), shared.clone())));
         others.push((folder.join("tmp"), "/tmp".into()));
         // Without namespaces, the mount point of the root is free to serve as `/run`.
-        let (tmp, shm, run) = (folder.join("tmp"), folder.join("tmp"), folder.join("root"));
+        let run = folder.join("root");
+        let tmp = folder.join("tmp");
+        let shm = tmp.clone();
         EmulatedMounts::of_sandbox(&[tmp, shm, run], &others)
     }
 }

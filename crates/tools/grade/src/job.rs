@@ -158,10 +158,10 @@ impl Job {
             }
             Task::Run { script, seed, is_built, results, evidence } => {
                 let mut boxes = Boxes::new(rules, submission, folder, self.worker);
-                boxes.built_in = self
-                    .fixed_build_folder(&self.submission)
-                    .filter(|_| *is_built)
-                    .map(|folder| folder.join(BUILD).join(COPY));
+                if *is_built {
+                    boxes.built_in =
+                        self.fixed_build_folder(&self.submission).map(|folder| folder.join(BUILD).join(COPY));
+                }
                 let boxes = Rc::new(boxes);
                 let Some(run) = GradedRun::execute(script, *seed, Revision::Latest, boxes, &self.scratch)? else {
                     return Ok(None);

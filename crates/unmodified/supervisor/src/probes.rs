@@ -34,7 +34,7 @@ fn start_tracee() -> io::Result<Tid> {
     let (mut supervisor, [input, output]) = Supervisor::new(name, 0, Draw::of(0), LIMIT_MS)
         .map_err(|error| io::Error::other(format!("could not set up a supervisor: {error}")))?;
     supervisor.start_program(&["true".to_owned()], [input, output])?;
-    // The tracee never gets this far, and a real one would seem to have failed by itself.
+    // The stopped tracee never makes this call. In a run, a refusal would be reported as an error of the program.
     set_inherited_traps()
         .map_err(|error| io::Error::other(format!("the kernel refused to trap reads of the CPU's counter: {error}")))?;
     Ok(Tid::leader_of(supervisor.program.pid.expect("the program has been started")))

@@ -36,7 +36,7 @@ impl Processes {
         let data = self.data_of(name);
         create_directory(&data)?;
         self.renames_nodes = true;
-        let spec = program.image.as_ref().filter(|_| name.is_server());
+        let spec = if name.is_server() { program.image.as_ref() } else { None };
         let image = spec.map(|spec| self.prepare_image(name, spec, &program.words)).transpose()?;
         self.before_command(program.words_of(name.kind));
         let commands = self.create_output_directory(launcher)?;

@@ -108,7 +108,8 @@ impl StorePull {
 }
 
 fn split(range: &HashRange) -> impl Iterator<Item = HashRange> {
-    let (first, last) = (*range.start(), *range.end());
+    let first = *range.start();
+    let last = *range.end();
     let width = (last - first) / PARTS + 1;
     let starts = (0..PARTS).filter_map(move |part| first.checked_add(part * width));
     starts.filter(move |start| *start <= last).map(move |start| start..=last.min(start.saturating_add(width - 1)))
@@ -191,7 +192,9 @@ mod tests {
 
     /// Returns the number of queries, and of writes that were sent.
     fn pull(puller: &mut Replica, source: &Replica) -> (usize, usize) {
-        let (mut state, mut asked, mut sent) = (StorePull::default(), 0, 0);
+        let mut state = StorePull::default();
+        let mut asked = 0;
+        let mut sent = 0;
         loop {
             let queries = state.next_queries(puller);
             if queries.is_empty() {
@@ -211,7 +214,8 @@ mod tests {
     #[test]
     fn a_pull_sends_exactly_the_newer_writes() {
         const KEYS: i64 = 4000;
-        let (mut one, mut other) = (Replica::default(), Replica::default());
+        let mut one = Replica::default();
+        let mut other = Replica::default();
         for key in 0..KEYS {
             put(&mut one, key, 1);
         }

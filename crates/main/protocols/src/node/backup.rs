@@ -189,6 +189,10 @@ pub fn seed(logs: &mut [VerifiedLog], sink: &mut RecordSink<'_>) -> Result<u64, 
 
 /// Returns the index of the consensus log to restore.
 fn choose_latest(logs: &mut [VerifiedLog]) -> Result<usize, BackupError> {
+    if logs.len() == 1 {
+        // The comparison would read the whole log again.
+        return Ok(0);
+    }
     let heights = logs.iter().flat_map(|log| [log.standing.committed, log.blocks]).collect();
     let hashes = logs.iter_mut().map(|log| log.hashes_at(&heights)).collect::<Result<Vec<_>, _>>()?;
     let agree_at = |one: usize, other: usize, height| hashes[one].get(&height) == hashes[other].get(&height);

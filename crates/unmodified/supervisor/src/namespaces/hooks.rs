@@ -114,7 +114,8 @@ impl Supervisor {
 
     /// Returns the uid with which programs start, if the kernel knows them by another.
     pub fn emulated_id(&self) -> Option<u32> {
-        self.initial_uid().filter(|_| self.namespaces.is_some() || self.credentials.is_some())
+        let is_emulated = self.namespaces.is_some() || self.credentials.is_some();
+        if is_emulated { self.initial_uid() } else { None }
     }
 
     /// Returns the uids and the gids of a process, if the kernel knows it by others.

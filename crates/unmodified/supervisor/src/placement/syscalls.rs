@@ -44,7 +44,10 @@ impl Supervisor {
     /// Returns the registers with which a syscall leaves the kernel no choice of an address.
     pub fn with_fixed_address(&mut self, tid: Tid, syscall: &Registers) -> Registers {
         let process = self.tasks.process_of(tid);
-        let Some(placement) = self.placement.as_mut().filter(|_| process.has_execed()) else { return *syscall };
+        let Some(placement) = &mut self.placement else { return *syscall };
+        if !process.has_execed() {
+            return *syscall;
+        }
         if needs_exact_ranges(syscall) {
             placement.invalidate();
         }
@@ -61,7 +64,10 @@ impl Supervisor {
     /// Notes the result of such a syscall.
     pub fn note_mapping_change(&mut self, tid: Tid, syscall: &Registers, result: i64) {
         let process = self.tasks.process_of(tid);
-        let Some(placement) = self.placement.as_mut().filter(|_| process.has_execed()) else { return };
+        let Some(placement) = &mut self.placement else { return };
+        if !process.has_execed() {
+            return;
+        }
         let free = placement.free_ranges(process.virtual_pid, tid);
         let [address, length, ..] = syscall.args();
         match (syscall.number(), Address::try_from(result)) {

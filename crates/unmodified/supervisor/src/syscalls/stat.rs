@@ -363,7 +363,7 @@ fn status_at(supervisor: &mut Supervisor, tid: Tid, path: &HostPath, file: &Meta
     let sparse_bytes = sparse_bytes(&path.for_supervisor, file);
     let status = status_of(supervisor, file, || path.file_name());
     let is_virtual = supervisor.substitutes.find(file).is_some();
-    let owner = supervisor.emulated_owner(tid).filter(|_| !is_virtual).unwrap_or(status.owner);
+    let owner = if is_virtual { status.owner } else { supervisor.emulated_owner(tid).unwrap_or(status.owner) };
     FileStatus { owner, sparse_bytes, ..status }
 }
 

@@ -143,7 +143,10 @@ impl RunningServer {
     /// Makes the comparisons that no message has caused.
     pub(super) fn check_histories_if_due(&mut self) -> Result<(), FatalError> {
         let now = self.clock.now();
-        let Some(head) = self.peers.head.filter(|_| now >= self.histories.next_check) else { return Ok(()) };
+        if now < self.histories.next_check {
+            return Ok(());
+        }
+        let Some(head) = self.peers.head else { return Ok(()) };
         self.histories.next_check = now + bounds::CONNECTION_CHECK_INTERVAL;
         for server in Vec::from_iter(self.peers.servers().filter(|server| self.peers.is_extended(*server))) {
             self.peers.tell(server, &Frame::Head(head));
