@@ -110,6 +110,7 @@ fn microseconds_an_echo(words: &[&str], pause: Duration) -> f64 {
             may_patch: true,
             stress_interval_us: None,
             debug_link: None,
+            wiped_after_incarnation: None,
             stacks: None,
             syscall_log: None,
             emulated_mounts: None,

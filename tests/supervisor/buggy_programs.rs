@@ -70,6 +70,7 @@ fn a_loop_is_ended_by_cpu_time_and_its_line_is_named() {
         may_patch: true,
         stress_interval_us: None,
         debug_link: None,
+        wiped_after_incarnation: None,
         backups: None,
         stacks: None,
         emulated_mounts: None,

@@ -93,3 +93,5 @@ mod syscall_loops;
 mod variables;
 #[cfg(has_supervisor)]
 mod waits;
+#[cfg(has_supervisor)]
+mod wipes;

@@ -241,6 +241,7 @@ impl Launcher {
             date,
             seed,
             incarnation: incarnation.0.into(),
+            wiped_after_incarnation: self.beginning.wiped_after.map(|last| last.0.into()),
             // The supervisor ends a program that computes forever before the master does, because it can say where.
             step_limit_ms: self.context.step_limit.mul_f32(0.8).as_millis().try_into().unwrap_or(u64::MAX),
             may_patch: std::env::var_os(NO_PATCHING).is_none_or(|value| value.is_empty() || value == "0"),

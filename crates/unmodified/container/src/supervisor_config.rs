@@ -36,6 +36,8 @@ pub struct SupervisorConfig {
     pub seed: u64,
     /// How often the node has been restarted.
     pub incarnation: u64,
+    /// The last incarnation before the latest wipe of its data directory.
+    pub wiped_after_incarnation: Option<u64>,
     /// How long the program may compute without a ptrace stop, in real time.
     pub step_limit_ms: u64,
     /// The spin loops that earlier attempts at this run have found.

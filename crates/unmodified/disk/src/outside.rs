@@ -117,7 +117,7 @@ impl OutsideFiles {
             return;
         }
         self.forget(inode);
-        if path.iter().any(|name| CACHES.iter().any(|cache| name == *cache)) {
+        if is_cache(path) {
             return;
         }
         let path = path.to_owned();
@@ -323,11 +323,21 @@ impl OutsideFiles {
     }
 }
 
-fn is_lock(path: &Path) -> bool {
+/// Returns whether a file is in the cache of a runtime.
+#[must_use]
+pub fn is_cache(path: &Path) -> bool {
+    path.iter().any(|name| CACHES.iter().any(|cache| name == *cache))
+}
+
+/// Returns whether a file is named like a pid file or a lock.
+#[must_use]
+pub fn is_lock(path: &Path) -> bool {
     words_of_name(path).last().is_some_and(|word| LOCK_NAMES.contains(&word.as_str()))
 }
 
-fn is_log(path: &Path) -> bool {
+/// Returns whether a file is named like a log.
+#[must_use]
+pub fn is_log(path: &Path) -> bool {
     words_of_name(path).iter().any(|word| LOG_NAMES.contains(&word.as_str()))
 }
 

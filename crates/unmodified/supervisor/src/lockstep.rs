@@ -19,7 +19,7 @@ use splitbrain_core::wire::ports::PORTS;
 use splitbrain_core::wire::supervisor::{BACKLOG, BATCH_MARK, Observation, PAUSED, SupervisorEvent};
 use splitbrain_os::diagnostic_log;
 
-use crate::disk::Disk;
+use crate::disk::{Disk, Wipe};
 use crate::machine::credentials::Credentials;
 use crate::master_pipe;
 use crate::network::Network;
@@ -127,7 +127,7 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         let stalls = supervisor.stalls.iter_mut().flat_map(Stalls::take_observations);
         let gaps = supervisor.disk.iter_mut().flat_map(Disk::take_gaps).map(Observation::Gap);
         let gaps = gaps.chain(supervisor.sanitizers.unreported.drain(..).map(Observation::Gap));
-        let gaps = gaps.chain(supervisor.host_entries.unreported_gaps.drain(..).map(Observation::Gap));
+        let gaps = gaps.chain(supervisor.unreported_gaps.drain(..).map(Observation::Gap));
         let observations = loops.chain(stalls).chain(gaps).chain(supervisor.assertions.take_observations());
         output.events(observations.map(SupervisorEvent::Observed));
         output.bytes.append(&mut partial_line);
@@ -244,6 +244,12 @@ fn start(config: &SupervisorConfig, argv: &[String], rng_seed: Draw) -> io::Resu
     }
     if let Some(log) = &config.syscall_log {
         supervisor.syscall_log = Some(SyscallLog::create(log)?);
+    }
+    // A node in an image gets a new root after a wipe, so nothing is left over.
+    if let Some(after_incarnation) = config.wiped_after_incarnation
+        && config.image.is_none()
+    {
+        supervisor.last_wipe = Some(Wipe { node_name: shown_name.clone(), after_incarnation });
     }
     if let Some(disk) = &config.disk {
         let data =

@@ -91,6 +91,8 @@ impl Supervisor {
             console: ConsoleProgress::default(),
             network: None,
             disk: None,
+            last_wipe: None,
+            unreported_gaps: Vec::new(),
             namespaces: None,
             credentials: None,
             is_in_image: false,

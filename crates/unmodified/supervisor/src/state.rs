@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use splitbrain_core::gap::Gap;
 use splitbrain_core::node_options::NodeOptions;
 use splitbrain_sys::arch::TraceeMode;
 
@@ -17,7 +18,7 @@ use crate::captured_output::state::CapturedOutput;
 use crate::clock::Clock;
 use crate::console::ConsoleProgress;
 use crate::debugger::state::Debugger;
-use crate::disk::Disk;
+use crate::disk::{Disk, Wipe};
 use crate::ids::{Pid, Tid, VirtualPid};
 use crate::machine::credentials::Credentials;
 use crate::machine::host_entries::state::HostEntries;
@@ -85,11 +86,14 @@ pub struct Supervisor {
     pub network: Option<Network>,
     /// `None` unless the script can crash the node, or give its disk a fault.
     pub disk: Option<Disk>,
+    /// `None` if there was no wipe, or once a warning about it has been reported.
+    pub last_wipe: Option<Wipe>,
+    pub unreported_gaps: Vec<Gap>,
     /// `None` if the node has real namespaces, or needs none.
     pub namespaces: Option<EmulatedNamespaces>,
     /// The ids with which the program and commands start, if they are emulated and can change.
     pub credentials: Option<Credentials>,
-    /// Whether its root directory is a container image, which has none of the user's files.
+    /// Whether its root directory is a container image. The host's files are then not visible.
     pub is_in_image: bool,
     /// `None` if the kernel chooses the addresses of mappings.
     pub placement: Option<MappingPlacement>,

@@ -187,6 +187,8 @@ pub struct Beginning {
     pub seed: u64,
     /// How often the node was started before.
     pub incarnation: Incarnation,
+    /// The last incarnation before the latest wipe of its data directory.
+    pub wiped_after: Option<Incarnation>,
     /// Whether the run simulates the disks of supervised programs.
     pub may_have_disk: bool,
 }

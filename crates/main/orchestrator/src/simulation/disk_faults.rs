@@ -26,8 +26,10 @@ impl SimulatedCluster {
     ) -> Result<Vec<UnusedFault>, RunError> {
         self.spawner.save_user_files(name);
         if matches!(fault, DiskFault::Wipe) {
+            let node = self.node(name);
+            node.wiped_after = Some(node.incarnation);
             // A later crash must not restore wiped files from the supervisor's undo log.
-            self.node(name).disk.program.has_saved_log = false;
+            node.disk.program.has_saved_log = false;
             self.report_file_change(name, &DiskOrder::Forget)?;
         }
         let node = self.node(name);

@@ -204,7 +204,7 @@ impl SimulatedCluster {
         let lines = if self.trace.wants(Interest::Lines) { LineCapture::Wanted } else { LineCapture::Unwanted };
         let now = node.clock.reading(self.now);
         let date = node.clock.date();
-        let beginning = Beginning { now, date, ..self.beginning(node.incarnation) };
+        let beginning = Beginning { now, date, wiped_after: node.wiped_after, ..self.beginning(node.incarnation) };
         let model = match program.spec() {
             Some(spec) if name.is_server() && self.may_have_disks => Some(spec.disk),
             Some(_) | None => None,
@@ -248,6 +248,7 @@ impl SimulatedCluster {
             date: self.initial_date(),
             seed: self.seed,
             incarnation,
+            wiped_after: None,
             may_have_disk: self.may_have_disks,
         }
     }

@@ -29,6 +29,8 @@ use crate::runtime::{Capabilities, Runtime};
 #[derive(Default)]
 pub(super) struct SimulatedNode {
     pub incarnation: Incarnation,
+    /// The last incarnation before the latest wipe of its data directory.
+    pub wiped_after: Option<Incarnation>,
     /// `None` while the node is dead.
     pub host: Option<Box<dyn Host>>,
     /// The program of the last start.

@@ -64,3 +64,13 @@ pub fn of_outside_file(node: &str, usage: OutsideUse, path: &Path, is_in_image: 
         format!("{node} {cause}, but a crash affects only {{data}}; {remedy}, and keep scratch files in /run");
     Gap::new(GapKind::DataOutsideDisk, impact, message)
 }
+
+/// This is only a warning, because a server may be meant to restore its data from an archive of its own.
+pub fn of_file_older_than_wipe(node: &str, path: &Path) -> Gap {
+    let message = format!(
+        "{node} read {}, which it had opened for writing before the wipe, but `wipe` empties only {{data}}; \
+         pass {{data}} to the program as its data directory, and keep scratch files in /run",
+        path.to_string_lossy().escape_debug()
+    );
+    Gap::warning(GapKind::DataOutsideDisk, message)
+}

@@ -1,6 +1,6 @@
 //! Connects the disk to the supervisor: lends it what it needs, and applies its decisions.
 //!
-//! On a node without a disk, the hooks change nothing, and every sync succeeds at once.
+//! On a node without a disk, the hooks only inform `wipes.rs`, and every sync succeeds at once.
 
 use std::fs::{self, Metadata};
 use std::io;
@@ -131,6 +131,7 @@ impl Supervisor {
 
     /// Notes a read, and fails if a fault covers reads of the file.
     pub fn check_disk_read(&mut self, tid: Tid, file: &Descriptor) -> Result<(), Errno> {
+        self.check_read_after_wipe(tid, file);
         let Some(disk) = &mut self.disk else { return Ok(()) };
         let result = disk.check_read(&self.tasks, tid, file);
         if result.is_err() {
@@ -147,6 +148,9 @@ impl Supervisor {
         metadata: &Metadata,
         length: Option<u64>,
     ) -> Result<DiskChange, Errno> {
+        if length == Some(0) {
+            self.note_emptied(HostInode::of(metadata));
+        }
         let Some((disk, context)) = self.disk_with_context() else { return Ok(DiskChange::default()) };
         disk.begin_truncate(context, file, metadata, length)
     }

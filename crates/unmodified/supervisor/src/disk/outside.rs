@@ -22,21 +22,25 @@ use crate::tasks::Tasks;
 const STDERR: Fd = Fd(libc::STDERR_FILENO);
 
 /// Returns a path as UTF-8, and relative to the working directory if it is below that.
-fn shown(real: &Path, namespaces: Option<&EmulatedNamespaces>) -> PathBuf {
+pub(super) fn shown(real: &Path, namespaces: Option<&EmulatedNamespaces>) -> PathBuf {
     let real = &namespaces.map_or_else(|| real.to_owned(), |it| it.paths.in_node(real));
     // Without a working directory, the path stays absolute.
     let directory = std::env::current_dir().unwrap_or_default();
-    let relative = real.strip_prefix(&directory).ok().filter(|_| directory.parent().is_some());
-    relative.unwrap_or(real).to_string_lossy().into_owned().into()
+    let relative = if directory.parent().is_some() { real.strip_prefix(&directory).unwrap_or(real) } else { real };
+    relative.to_string_lossy().into_owned().into()
 }
 
 /// Returns on whose behalf a thread runs.
-fn actor_of(tasks: &Tasks, tid: Tid) -> Actor {
+pub(super) fn actor_of(tasks: &Tasks, tid: Tid) -> Actor {
     match tasks.process_of(tid).command {
         Some(command) if is_script_command(command) => Actor::Script,
         Some(_) => Actor::Request,
         None => Actor::Server,
     }
+}
+
+pub(super) fn can_read_old_data(flags: OFlags) -> bool {
+    !flags.intersects(OFlags::WRONLY | OFlags::TRUNC | OFlags::EXCL)
 }
 
 impl Disk {
@@ -141,8 +145,7 @@ impl Disk {
         flags: OFlags,
     ) {
         let is_for_logging = flags.contains(OFlags::APPEND) && self.notes.outside.may_be_log(inode);
-        let can_read_old_data = !flags.intersects(OFlags::WRONLY | OFlags::TRUNC | OFlags::EXCL);
-        if can_read_old_data && !is_for_logging {
+        if can_read_old_data(flags) && !is_for_logging {
             self.note_outside_path(context, path, inode);
             self.note_outside_read(context.tasks, tid, inode, path);
         }

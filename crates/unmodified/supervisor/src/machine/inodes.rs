@@ -48,11 +48,14 @@ pub(super) struct Record {
     pub needs_real_date: bool,
     /// Its mount, if that is emulated and so has no device of its own.
     pub mount: Option<&'static Mount>,
+    /// The incarnation in which this node's server first wrote the file's current content.
+    pub first_server_write: Option<u64>,
 }
 
 /// All files that a node has looked at or changed.
 pub struct Inodes {
     pub node: NodeName,
+    incarnation: u64,
     pub mounts: Mounts,
     records: BTreeMap<HostInode, Record>,
     /// How many files have got their number from each name, by the hash of that.
@@ -72,6 +75,7 @@ impl Inodes {
         let range = (node.kind as u64 * 1_000 + u64::from(node.number % 1_000)) * 1_024 + incarnation % 1_024;
         Self {
             node,
+            incarnation,
             mounts: Mounts::of_this_process(),
             records: BTreeMap::new(),
             namesakes: BTreeMap::new(),
@@ -123,6 +127,22 @@ impl Inodes {
         self.record(key).times.is_some()
     }
 
+    /// Returns the incarnation in which this node's server first wrote a file.
+    pub fn first_server_write(&mut self, key: HostInode) -> Option<u64> {
+        let record = self.record(key);
+        if record.is_deleted { None } else { record.first_server_write }
+    }
+
+    pub fn note_server_write(&mut self, key: HostInode) {
+        if self.record(key).first_server_write.is_none() {
+            self.changed_record(key).first_server_write = Some(self.incarnation);
+        }
+    }
+
+    pub fn forget_server_write(&mut self, key: HostInode) {
+        self.changed_record(key).first_server_write = None;
+    }
+
     /// Drops what is known about a deleted file whose inode now belongs to `file`.
     pub fn forget_predecessor(&mut self, file: &Metadata) {
         let record = self.record(HostInode::of(file));
@@ -161,11 +181,19 @@ impl Inodes {
         changed.retain(|key| self.mount_of(*key).is_persistent());
         let Some(journal) = &mut self.journal else { return };
         journal.append(changed.into_iter().filter_map(|key| {
-            let Record { number, times, is_deleted, .. } = self.records[&key];
+            let Record { number, times, is_deleted, first_server_write, .. } = self.records[&key];
             let FileTimes { access, modify, change, birth } = times?;
             let number = number.filter(|number| *number < FIRST_NAMED_NUMBER).unwrap_or(0);
             let times = [access, modify, change, birth];
-            Some(JournalEntry { device: key.device, inode: key.inode, number, is_deleted: is_deleted.into(), times })
+            Some(JournalEntry {
+                device: key.device,
+                inode: key.inode,
+                number,
+                is_deleted: is_deleted.into(),
+                times,
+                author: author_id(self.node),
+                first_server_write: first_server_write.map_or(0, |incarnation| incarnation + 1),
+            })
         }));
     }
 
@@ -177,6 +205,12 @@ impl Inodes {
                 record.times = Some(FileTimes { access, modify, change, birth });
                 if record.is_deleted && entry.is_deleted == 0 {
                     record.mount = None;
+                }
+                let is_new_file = entry.number != 0 && record.number != Some(entry.number);
+                if entry.author == author_id(self.node) {
+                    record.first_server_write = entry.first_server_write.checked_sub(1);
+                } else if is_new_file {
+                    record.first_server_write = None;
                 }
                 record.is_deleted = entry.is_deleted != 0;
                 record.number = (entry.number != 0).then_some(entry.number).or(record.number);
@@ -208,4 +242,8 @@ impl Inodes {
 /// Returns the inode number of the first file with a name, or of a virtual file with this path.
 pub fn number_of_name(name: &str) -> u64 {
     FIRST_NAMED_NUMBER + Draw::of(0).named(name).below(FIRST_NAMED_NUMBER)
+}
+
+fn author_id(node: NodeName) -> u64 {
+    ((node.kind as u64) << u32::BITS) | u64::from(node.number)
 }

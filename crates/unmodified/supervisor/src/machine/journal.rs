@@ -23,6 +23,10 @@ plain_structs! {
         pub is_deleted: u64,
         /// Access, modification, change and birth.
         pub times: [i64; 4],
+        /// Identifies the node that has appended the entry.
+        pub author: u64,
+        /// One more than the incarnation in which the author's server first wrote the file, or 0 if it has not.
+        pub first_server_write: u64,
     }
 }
 

@@ -124,7 +124,7 @@ fn open_host_file(
         return None;
     }
     let Ok(file) = path.metadata() else {
-        return flags.contains(OFlags::CREATE).then(|| create_file(supervisor, open, path, flags));
+        return flags.contains(OFlags::CREATE).then(|| create_file(supervisor, tid, open, path, flags));
     };
     if file.file_type().is_fifo() && !supervisor.inodes.mounts.is_pipe_device(file.dev()) {
         return Some(open_fifo(supervisor, tid, open, &path, flags));
@@ -144,6 +144,7 @@ fn open_host_file(
     if !is_for_writing(flags) && is_cache() {
         return Some(Err(Errno::NOENT));
     }
+    supervisor.warn_if_older_than_wipe(tid, &path.for_supervisor, &file, flags);
     supervisor.note_outside_open(tid, &path.for_supervisor, &file, flags);
     (file.is_file() && (is_for_writing(flags) || flags.contains(OFlags::TRUNC))).then(|| {
         let length = (flags.contains(OFlags::TRUNC) && !flags.contains(OFlags::CREATE | OFlags::EXCL)).then_some(0);
@@ -155,6 +156,7 @@ fn open_host_file(
             // A path such as `/dev/stdout` leads to a file that is open already.
             if !path.is_of_kernel() {
                 supervisor.follow_if_outside(&path.for_supervisor, flags);
+                supervisor.note_writer(tid, HostInode::of(&file), flags);
             }
             if flags.contains(OFlags::TRUNC) {
                 supervisor.note_modified(HostInode::of(&file));
@@ -164,7 +166,7 @@ fn open_host_file(
     })
 }
 
-fn create_file(supervisor: &mut Supervisor, open: Registers, mut path: HostPath, flags: OFlags) -> Handled {
+fn create_file(supervisor: &mut Supervisor, tid: Tid, open: Registers, mut path: HostPath, flags: OFlags) -> Handled {
     let opened = path.for_supervisor.clone();
     if path.last_link == LastLink::Follow {
         path.for_supervisor = end_of_links(path.for_supervisor);
@@ -174,6 +176,9 @@ fn create_file(supervisor: &mut Supervisor, open: Registers, mut path: HostPath,
     on_success(open, move |supervisor, fd| {
         supervisor.finish_change(change);
         note_new_entry(supervisor, &path);
+        if let Ok(file) = path.metadata() {
+            supervisor.note_writer(tid, HostInode::of(&file), flags);
+        }
         supervisor.follow_if_outside(&opened, flags);
         supervisor.note_outside_name(&path.for_supervisor);
         Ok(fd)
@@ -256,6 +261,7 @@ fn note_anonymous_file(create: Registers, tid: Tid, directory: Option<Metadata>)
             supervisor.note_unnamed_file(&file);
             if create.number() != libc::SYS_memfd_create {
                 supervisor.follow_if_outside(fd_link(tid, Fd(fd as i32)).as_ref(), OFlags::empty());
+                supervisor.note_writer(tid, HostInode::of(&file), OFlags::empty());
             }
         }
         Ok(fd)

@@ -101,7 +101,7 @@ impl Supervisor {
                      could not be saved first: {error}; remove it yourself, or set TMPDIR to another directory",
                     path.file_name().unwrap_or_default().display()
                 );
-                self.host_entries.unreported_gaps.push(Gap::warning(GapKind::Other, message));
+                self.unreported_gaps.push(Gap::warning(GapKind::Other, message));
             }
             Err(Errno::PERM)
         })

@@ -5,7 +5,6 @@ use std::fs::Metadata;
 use std::path::{Path, PathBuf};
 
 use nix::libc;
-use splitbrain_core::gap::Gap;
 use splitbrain_disk::HostInode;
 
 use crate::arch;
@@ -27,7 +26,6 @@ pub struct HostEntries {
     pub(super) replacements: BTreeSet<HostInode>,
     /// Whether the user has been told that new files in an unfolded directory stay private.
     pub(super) has_warned: bool,
-    pub unreported_gaps: Vec<Gap>,
 }
 
 struct Inspection {
