@@ -426,16 +426,18 @@ fn locate_for_change(
 }
 
 /// Notes that the kernel has created the file at a path.
-pub fn note_new_entry(supervisor: &mut Supervisor, path: &HostPath) {
+/// Returns its inode, unless it is gone already.
+pub fn note_new_entry(supervisor: &mut Supervisor, path: &HostPath) -> Option<HostInode> {
     let parent = path.parent_metadata();
     if let Some(parent) = &parent {
         supervisor.warn_if_unfolded(parent);
     }
     note_directories_changed(supervisor, std::slice::from_ref(&parent));
-    if let Ok(file) = &path.metadata() {
-        supervisor.note_created(HostInode::of(file));
-        supervisor.inodes.inherit_mount(file, parent.as_ref());
-    }
+    let file = path.metadata().ok()?;
+    let inode = HostInode::of(&file);
+    supervisor.note_created(inode);
+    supervisor.inodes.inherit_mount(&file, parent.as_ref());
+    Some(inode)
 }
 
 fn note_directories_changed(supervisor: &mut Supervisor, directories: &[Option<Metadata>]) {

@@ -175,9 +175,8 @@ fn create_file(supervisor: &mut Supervisor, tid: Tid, open: Registers, mut path:
     let change = supervisor.begin_name_change(FileChange::Create(&path.for_supervisor))?;
     on_success(open, move |supervisor, fd| {
         supervisor.finish_change(change);
-        note_new_entry(supervisor, &path);
-        if let Ok(file) = path.metadata() {
-            supervisor.note_writer(tid, HostInode::of(&file), flags);
+        if let Some(file) = note_new_entry(supervisor, &path) {
+            supervisor.note_writer(tid, file, flags);
         }
         supervisor.follow_if_outside(&opened, flags);
         supervisor.note_outside_name(&path.for_supervisor);
