@@ -1,11 +1,14 @@
 //! Starts `master` in virtual time, also behind wrappers, and samples tables of runs.
 
 use std::path::Path;
+#[cfg(has_supervisor)]
 use std::process::Command;
 
 use test_series::one_of;
 
-use crate::support::binary::{Run, launcher_in, stdout_of};
+#[cfg(has_supervisor)]
+use crate::support::binary::launcher_in;
+use crate::support::binary::{Run, stdout_of};
 
 /// The start of a script whose server only runs what `exec` gives it.
 pub const IDLE_SERVER: &str = "run \"sleep infinity\" network=ip\ncluster servers=1\n";
@@ -18,7 +21,7 @@ pub fn sample<T>(step: usize, cases: impl IntoIterator<Item = T>) -> impl Iterat
 }
 
 /// Returns the command for `master` in virtual time. `launch` is shell code that ends with `exec` or a wrapper.
-#[cfg_attr(not(has_supervisor), allow(dead_code))]
+#[cfg(has_supervisor)]
 pub fn master_after(launch: &str, directory: &Path) -> Command {
     let mut command = launcher_in("sh", directory);
     command.args(["-c", &format!("{launch} \"$@\""), "sh", env!("CARGO_BIN_EXE_master"), "--time", "virtual"]);
