@@ -537,3 +537,34 @@ fn a_snapshot_after_a_crash_finds_a_missing_sync() {
     let options = ["--snapshots", "snapshots", "--program", "python3 -S node.py {id}"];
     assert_marks(&project, &options, &[("syncs", "1 of 1", ""), ("never-syncs", "0 of 1", "found `s2: empty output`")]);
 }
+
+/// Grades a server that executes shell commands before and after a wipe.
+fn grade_with_wipe(network: &str, commands: &str) -> String {
+    let project = Project::new();
+    let script = format!(
+        "run \"sh server.sh {{data}}\" network={network} ready=started\ncluster servers=1\n\
+         kill s1\ndisk s1 wipe\nrestart s1\nexpect alive s1\n"
+    );
+    project.write("scripts/wipe.txt", script);
+    project.write("store/server.sh", format!("echo 1 > $1/version; {commands}; echo started; {STAYS_ALIVE}"));
+    project.write("store/input", "1\n");
+    golden(&grade(&project, &["--deny-warnings", "store"]))
+}
+
+#[needs(python3, namespaces, ptrace)]
+#[test]
+fn a_file_that_survives_a_wipe_causes_a_warning() {
+    for file in ["/tmp/rows", "/submission/rows", "/submission/input"] {
+        let output = grade_with_wipe("ip", &format!("echo 2 > {file}"));
+        assert!(output.starts_with("exit code: 1") && output.contains(&format!("s1 still has {file:?}")), "{output}");
+    }
+    let output = grade_with_wipe("ip", "cp input $1");
+    assert!(output.starts_with("exit code: 0") && output.contains("1 of 1 run passed"), "{output}");
+}
+
+#[needs(python3, namespaces, ptrace)]
+#[test]
+fn a_wiped_copy_of_the_submission_is_replaced() {
+    let output = grade_with_wipe("localhost", "test -e rows && exit 1; echo row > rows");
+    assert!(output.starts_with("exit code: 0") && output.contains("1 of 1 run passed"), "{output}");
+}

@@ -10,11 +10,11 @@ const WIPE: &str = "kill s1\ndisk s1 wipe\nrestart s1\n";
 const STORE: &str = "cat /tmp/rows; echo row >> /tmp/rows";
 
 /// Runs two servers that execute shell commands whenever they start.
-fn output_of(commands: &str, faults: &str) -> String {
+fn output_of(time: &str, commands: &str, faults: &str) -> String {
     let project = Project::new();
-    project.write("server.sh", format!("echo 1 > $1/version; {commands}; exec sleep 1000\n"));
-    let script = format!("run \"sh server.sh {{data}}\" network=ip\ncluster servers=2\nwait 1s\n{faults}wait 1s\n");
-    golden(&Run::start_in(project.path(), &["--time", "virtual", "--deny-warnings"], script).end())
+    project.write("server.sh", format!("echo 1 > $1/version; {commands}; echo started; exec sleep 1000\n"));
+    let script = format!("run \"sh server.sh {{data}}\" network=ip ready=started\ncluster servers=2\n{faults}");
+    golden(&Run::start_in(project.path(), &["--time", time, "--deny-warnings"], script).end())
 }
 
 #[needs(perl, ptrace)]
@@ -31,7 +31,7 @@ fn a_server_that_reads_its_old_data_gets_a_warning() {
         ("cat shared; echo row >> shared", WIPE, "shared"),
     ];
     for (commands, faults, file) in sample(3, cases) {
-        let output = output_of(commands, faults);
+        let output = output_of("virtual", commands, faults);
         let warning = format!("s1 read {file}, which it had opened for writing before the wipe");
         assert!(output.starts_with("exit code: 1") && output.contains(&warning), "{commands}\n{faults}{output}");
     }
@@ -53,7 +53,17 @@ fn other_files_cause_no_warning() {
         ("echo row >> $1/rows; cat $1/rows", WIPE),
     ];
     for (commands, faults) in sample(3, cases) {
-        let output = output_of(commands, faults);
+        let output = output_of("virtual", commands, faults);
         assert!(output.starts_with("exit code: 0"), "{commands}\n{faults}{output}");
     }
+}
+
+#[needs(namespaces, tun)]
+#[test]
+fn in_real_time_a_file_that_survives_causes_a_warning() {
+    let output = output_of("wall", "mkdir -p /tmp/db; echo row >> /tmp/db/wal.log", WIPE);
+    assert!(output.starts_with("exit code: 1") && output.contains(r#"s1 still has "/tmp/db/wal.log""#), "{output}");
+    let no_data = "cd /tmp; mkdir -p .cache hsperfdata_a; touch empty; echo 1 | tee db.pid .cache/a hsperfdata_a/1";
+    let output = output_of("wall", no_data, WIPE);
+    assert!(output.starts_with("exit code: 0"), "{output}");
 }

@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use splitbrain_container::EmulatedMounts;
 use splitbrain_core::base::{NodeName, SystemError};
@@ -18,10 +18,14 @@ pub trait Confinement {
     fn prepare(&self, node: NodeName) -> Result<(), SystemError>;
 
     /// Moves a node's copy of the program's directory into its data directory, where a simulated disk covers it.
+    /// After a wipe, the node gets a new copy.
     ///
     /// # Errors
     /// The files cannot be moved.
     fn move_copy(&self, node: NodeName, data: &Path) -> io::Result<()>;
+
+    /// Returns the directories that a node can write to, other than its data directory.
+    fn scratch_directories(&self, node: NodeName) -> Vec<ScratchDirectory>;
 
     /// Removes the files of all nodes, for another attempt at the run.
     ///
@@ -48,4 +52,14 @@ pub struct SandboxEmulation {
     pub mounts: EmulatedMounts,
     /// Its user.
     pub user_ids: UserIds,
+}
+
+/// A private directory of a node that outlives both a restart and a wipe.
+pub struct ScratchDirectory {
+    /// Its path for the master.
+    pub on_host: PathBuf,
+    /// Its path for the node.
+    pub in_node: &'static str,
+    /// The directory from which it was copied, with the modification times.
+    pub original: Option<PathBuf>,
 }

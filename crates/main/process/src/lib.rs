@@ -63,7 +63,7 @@ mod timer_thread;
 mod wall_limit;
 mod watchdog;
 
-pub use confinement::{Confinement, SandboxEmulation};
+pub use confinement::{Confinement, SandboxEmulation, ScratchDirectory};
 pub use context::TimeMode;
 pub use cpus::keep_to_processor;
 pub use debugging::DebugHook;

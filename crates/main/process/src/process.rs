@@ -3,7 +3,8 @@
 //! This file has the state and the settings. `spawner.rs` is the interface to the orchestrator. It starts nodes that
 //! read and write lines with `launching.rs`. For TCP and UDP programs, `sockets.rs` chooses between virtual time
 //! (`supervised.rs`) and real time (`with_device.rs`). `directories.rs` has the paths of a node, and `next_run.rs`
-//! cleans up between runs. `images.rs` prepares the servers that run in container images.
+//! cleans up between runs. `images.rs` prepares the servers that run in container images. `wipes.rs` finds the files
+//! that a wipe misses.
 
 mod directories;
 mod images;
@@ -12,10 +13,11 @@ mod next_run;
 mod sockets;
 mod spawner;
 mod supervised;
+mod wipes;
 mod with_device;
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
@@ -60,6 +62,8 @@ pub struct Processes {
     prepared: BTreeMap<NodeName, (Runtime, NodePipes)>,
     /// The nodes with a network of their own that `Spawner::prepare` has started, until they are spawned.
     prepared_with_device: BTreeMap<NodeName, StartedNode>,
+    /// The nodes that have run with a network in real time.
+    nodes_with_device: BTreeSet<NodeName>,
     /// The directories of each node with a network.
     directories: BTreeMap<NodeName, NodeDirectories>,
     /// The data directory of each server that runs a user's program without a network.

@@ -7,6 +7,7 @@ pub mod capture;
 pub mod children;
 pub mod diagnostic_log;
 pub mod features;
+pub mod file_names;
 pub mod fixed_modes;
 pub mod open_files;
 pub mod platform;

@@ -21,7 +21,7 @@ use splitbrain_core::run_directory::remove_tree;
 use splitbrain_orchestrator::Runtime;
 use splitbrain_os::features::HostFeature;
 use splitbrain_os::fixed_modes;
-use splitbrain_process::{Confinement, SandboxEmulation, UNDO_LOG_DIRECTORY};
+use splitbrain_process::{Confinement, SandboxEmulation, ScratchDirectory, UNDO_LOG_DIRECTORY};
 use splitbrain_protocols::node::DATA_FOLDER;
 
 use crate::files::{FileList, give_to_program, make_folder_for_program};
@@ -264,12 +264,26 @@ impl Confinement for Boxes {
 
     fn move_copy(&self, node: NodeName, data: &Path) -> io::Result<()> {
         let copy = self.folder.join(node.to_string()).join(COPY);
-        // After a restart the files are there already. The link keeps them at their usual path in the sandbox, too.
-        if fs::read_dir(data)?.next().is_none() && !copy.is_symlink() {
-            fs::rename(&copy, data)?;
-            symlink(data, copy)?;
+        // After a restart the files are there already.
+        if fs::read_dir(data)?.next().is_some() {
+            return Ok(());
         }
-        Ok(())
+        // A wipe has removed the moved copy.
+        if copy.is_symlink() {
+            return self.submission.copy_to(data, self.user);
+        }
+        fs::rename(&copy, data)?;
+        // The link keeps the files at their usual path in the sandbox, too.
+        symlink(data, copy)
+    }
+
+    fn scratch_directories(&self, node: NodeName) -> Vec<ScratchDirectory> {
+        let folder = self.folder.join(node.to_string());
+        let tmp = ScratchDirectory { on_host: folder.join("tmp"), in_node: "/tmp", original: None };
+        let original = Some(self.submission.folder.clone());
+        let copy = ScratchDirectory { on_host: folder.join(COPY), in_node: SUBMISSION, original };
+        let is_data_directory = copy.on_host.is_symlink();
+        if is_data_directory { vec![tmp] } else { vec![copy, tmp] }
     }
 
     fn reset(&self) -> io::Result<()> {

@@ -22,7 +22,7 @@ const PAGE_BYTES: u64 = 4_096;
 /// The files, links and directories of a submission, each directory before its content.
 #[derive(Clone)]
 pub(super) struct FileList {
-    folder: PathBuf,
+    pub folder: PathBuf,
     entries: Vec<(PathBuf, Metadata)>,
     /// The room that a copy takes.
     pub bytes: u64,

@@ -12,6 +12,7 @@ use std::time::SystemTime;
 
 use serde::{Deserialize, Serialize};
 use splitbrain_core::wire::program_disk::{DiskCall, DiskModel, DiskOperation};
+use splitbrain_os::file_names::{is_cache, is_lock, is_log};
 use splitbrain_os::platform::platform;
 
 use crate::log::SyncTarget;
@@ -20,11 +21,6 @@ use crate::tree::HostInode;
 /// How many files are followed.
 pub const MAX_OUTSIDE_FILES: usize = 100_000;
 const MAX_PID_FILE_BYTES: u64 = 16;
-/// The names or extensions of files that concern only a running process.
-const LOCK_NAMES: [&str; 5] = ["pid", "pidfile", "lock", "lockfile", "lck"];
-const LOG_NAMES: [&str; 6] = ["log", "logfile", "out", "err", "stdout", "stderr"];
-/// The directories in which runtimes keep what they can compute again.
-const CACHES: [&str; 4] = [".cache", "__pycache__", "go-build", "node-compile-cache"];
 
 /// On whose behalf a process runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -321,26 +317,4 @@ impl OutsideFiles {
         fs::metadata(path).is_ok_and(|file| file.is_file() && file.len() <= MAX_PID_FILE_BYTES)
             && fs::read_to_string(path).is_ok_and(is_pid)
     }
-}
-
-/// Returns whether a file is in the cache of a runtime.
-#[must_use]
-pub fn is_cache(path: &Path) -> bool {
-    path.iter().any(|name| CACHES.iter().any(|cache| name == *cache))
-}
-
-/// Returns whether a file is named like a pid file or a lock.
-#[must_use]
-pub fn is_lock(path: &Path) -> bool {
-    words_of_name(path).last().is_some_and(|word| LOCK_NAMES.contains(&word.as_str()))
-}
-
-/// Returns whether a file is named like a log.
-#[must_use]
-pub fn is_log(path: &Path) -> bool {
-    words_of_name(path).iter().any(|word| LOG_NAMES.contains(&word.as_str()))
-}
-
-fn words_of_name(path: &Path) -> Vec<String> {
-    path.file_name().unwrap_or_default().to_string_lossy().split(['.', '-', '_']).map(str::to_lowercase).collect()
 }

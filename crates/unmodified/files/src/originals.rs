@@ -153,7 +153,7 @@ impl UserFiles {
 
 /// Returns the regular files among the first `max_entries` entries at or below `root`, on its own file system.
 /// Unreadable entries are skipped, because the user's directories may contain those of other users.
-pub(super) fn files_below(root: &Path, max_entries: usize) -> impl Iterator<Item = (PathBuf, Metadata)> + use<> {
+pub fn files_below(root: &Path, max_entries: usize) -> impl Iterator<Item = (PathBuf, Metadata)> + use<> {
     let entries_of =
         |directory: &Path| fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
     let device = fs::metadata(root).map(|root| root.dev()).ok();

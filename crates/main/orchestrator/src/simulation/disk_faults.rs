@@ -31,6 +31,7 @@ impl SimulatedCluster {
             // A later crash must not restore wiped files from the supervisor's undo log.
             node.disk.program.has_saved_log = false;
             self.report_file_change(name, &DiskOrder::Forget)?;
+            self.report_file_surviving_wipe(name);
         }
         let node = self.node(name);
         let room_before = node.disk.room();
@@ -77,6 +78,16 @@ impl SimulatedCluster {
             self.report_file_change(name, &DiskOrder::Flipped { file, offset })?;
         }
         Ok(unused.into_iter().map(|unused| unused.of(name)).collect())
+    }
+
+    /// Warns if a server could recover from a wipe with a file outside its data directory.
+    fn report_file_surviving_wipe(&mut self, name: NodeName) {
+        let Some(file) = self.spawner.file_surviving_wipe(name) else { return };
+        let message = self.services.render(format_args!(
+            "{name} still has {file:?} and may recover from it, because `wipe` empties only the data directory; \
+             keep the server's files in {{data}} or $SPLITBRAIN_DATA"
+        ));
+        self.unreported_gaps.push(Gap::warning(GapKind::DataOutsideDisk, message));
     }
 
     /// Warns if the last `flip` had to replace a file with a copy.

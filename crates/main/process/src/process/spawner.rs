@@ -17,6 +17,7 @@ use crate::launcher::unusable_option;
 use crate::listener::listener_below;
 use crate::node_process::NodeProcess;
 use crate::process::Processes;
+use crate::process::wipes::first_data_file;
 use crate::reruns;
 use crate::stacks::StackCollector;
 use crate::starting;
@@ -82,6 +83,10 @@ impl Spawner for Processes {
         if let Some(directories) = self.plain_directories.get(&name) {
             directories.save_data();
         }
+    }
+
+    fn file_surviving_wipe(&self, name: NodeName) -> Option<PathBuf> {
+        self.unwatched_directories(name).iter().find_map(first_data_file)
     }
 
     fn save_all_user_files(&self) -> BTreeSet<NodeName> {

@@ -33,6 +33,7 @@ impl Processes {
         let log_pipe = started.log_pipe.clone();
         let (child, network, directories) = started.await_network(name)?;
         self.keep_directories(name, directories);
+        self.nodes_with_device.insert(name);
         let log = self.directory_of(name).join("log");
         let watchdog = self.watchdog()?;
         let interruption = self.context.interruption.clone();

@@ -6,7 +6,8 @@ use std::fs::{self, Metadata};
 use std::path::Path;
 
 use rustix::fs::OFlags;
-use splitbrain_disk::{Actor, HostInode, is_cache, is_lock, is_log};
+use splitbrain_disk::{Actor, HostInode};
+use splitbrain_os::file_names::{is_cache, is_lock, is_log};
 
 use crate::descriptors::{Descriptor, fd_link};
 use crate::disk::outside::{actor_of, can_read_old_data, shown};

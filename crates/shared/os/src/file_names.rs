@@ -1,0 +1,31 @@
+//! Recognizes locks, logs and caches by their names. Such files are usually not the data of a server.
+
+use std::path::Path;
+
+/// The names or extensions of files that concern only a running process.
+const LOCK_NAMES: [&str; 5] = ["pid", "pidfile", "lock", "lockfile", "lck"];
+const LOG_NAMES: [&str; 6] = ["log", "logfile", "out", "err", "stdout", "stderr"];
+/// The directories in which runtimes keep what they can compute again.
+const CACHES: [&str; 4] = [".cache", "__pycache__", "go-build", "node-compile-cache"];
+
+/// Returns whether a file is in the cache of a runtime.
+#[must_use]
+pub fn is_cache(path: &Path) -> bool {
+    path.iter().any(|name| CACHES.iter().any(|cache| name == *cache))
+}
+
+/// Returns whether a file is named like a pid file or a lock.
+#[must_use]
+pub fn is_lock(path: &Path) -> bool {
+    words_of_name(path).last().is_some_and(|word| LOCK_NAMES.contains(&word.as_str()))
+}
+
+/// Returns whether a file is named like a log.
+#[must_use]
+pub fn is_log(path: &Path) -> bool {
+    words_of_name(path).iter().any(|word| LOG_NAMES.contains(&word.as_str()))
+}
+
+fn words_of_name(path: &Path) -> Vec<String> {
+    path.file_name().unwrap_or_default().to_string_lossy().split(['.', '-', '_']).map(str::to_lowercase).collect()
+}
