@@ -556,9 +556,9 @@ fn grade_with_wipe(network: &str, commands: &str) -> String {
 fn a_file_that_survives_a_wipe_causes_a_warning() {
     for file in ["/tmp/rows", "/submission/rows", "/submission/input"] {
         let output = grade_with_wipe("ip", &format!("echo 2 > {file}"));
-        assert!(output.starts_with("exit code: 1") && output.contains(&format!("s1 still has {file:?}")), "{output}");
+        assert!(output.starts_with("exit code: 1") && output.contains(&format!("such as {file:?}")), "{output}");
     }
-    let output = grade_with_wipe("ip", "cp input $1");
+    let output = grade_with_wipe("ip", "cp input $1; mkdir -p $GOCACHE; cp input $GOCACHE");
     assert!(output.starts_with("exit code: 0") && output.contains("1 of 1 run passed"), "{output}");
 }
 

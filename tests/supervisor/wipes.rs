@@ -62,7 +62,7 @@ fn other_files_cause_no_warning() {
 #[test]
 fn in_real_time_a_file_that_survives_causes_a_warning() {
     let output = output_of("wall", "mkdir -p /tmp/db; echo row >> /tmp/db/wal.log", WIPE);
-    assert!(output.starts_with("exit code: 1") && output.contains(r#"s1 still has "/tmp/db/wal.log""#), "{output}");
+    assert!(output.starts_with("exit code: 1") && output.contains(r#"such as "/tmp/db/wal.log""#), "{output}");
     let no_data = "cd /tmp; mkdir -p .cache hsperfdata_a; touch empty; echo 1 | tee db.pid .cache/a hsperfdata_a/1";
     let output = output_of("wall", no_data, WIPE);
     assert!(output.starts_with("exit code: 0"), "{output}");

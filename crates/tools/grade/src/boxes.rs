@@ -192,7 +192,9 @@ impl Boxes {
         let home = if has_fixed_paths { "/tmp".to_owned() } else { folder.join("tmp").display().to_string() };
         let mut variables = vec![("TMPDIR", home.clone())];
         if self.rules.kind != SandboxKind::Off {
-            variables.extend(["HOME", "XDG_CACHE_HOME", "GOCACHE"].map(|name| (name, home.clone())));
+            variables.extend(["HOME", "XDG_CACHE_HOME"].map(|name| (name, home.clone())));
+            // By this name, a wipe tells the cache from the server's data.
+            variables.push(("GOCACHE", format!("{home}/go-build")));
         }
         if has_fixed_paths && has_plain_data(folder) {
             variables.push((DATA_FOLDER, DATA.to_owned()));

@@ -84,10 +84,10 @@ pub trait Spawner {
     /// Saves the user's files that a node has moved to its disk, before a fault changes what is there.
     fn save_user_files(&self, _name: NodeName) {}
 
-    /// Returns a file that a dead server keeps through a wipe, and could read again without a supervisor noticing.
-    /// The path is the one that the server sees.
-    fn file_surviving_wipe(&self, _name: NodeName) -> Option<PathBuf> {
-        None
+    /// Returns the files that a dead server keeps through a wipe, and could read again without a supervisor noticing.
+    /// The paths are for messages, and do not depend on the host.
+    fn files_surviving_wipe(&self, _name: NodeName) -> BTreeSet<PathBuf> {
+        BTreeSet::new()
     }
 
     /// Saves the user's files in all directories of the nodes, which have ended. Returns the nodes that have moved any.

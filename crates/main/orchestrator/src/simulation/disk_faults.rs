@@ -1,6 +1,6 @@
 //! Sets the faults of disks, and answers questions about them and about scheduled crashes.
 
-use splitbrain_core::base::NodeName;
+use splitbrain_core::base::{NodeName, counted};
 use splitbrain_core::fault::{DiskFault, UnusedFault};
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::{Event, NodeEvent};
@@ -31,7 +31,7 @@ impl SimulatedCluster {
             // A later crash must not restore wiped files from the supervisor's undo log.
             node.disk.program.has_saved_log = false;
             self.report_file_change(name, &DiskOrder::Forget)?;
-            self.report_file_surviving_wipe(name);
+            self.report_files_surviving_wipe(name);
         }
         let node = self.node(name);
         let room_before = node.disk.room();
@@ -81,11 +81,13 @@ impl SimulatedCluster {
     }
 
     /// Warns if a server could recover from a wipe with a file outside its data directory.
-    fn report_file_surviving_wipe(&mut self, name: NodeName) {
-        let Some(file) = self.spawner.file_surviving_wipe(name) else { return };
+    fn report_files_surviving_wipe(&mut self, name: NodeName) {
+        let files = self.spawner.files_surviving_wipe(name);
+        let Some(example) = files.first() else { return };
+        let count = counted(files.len() as u64, "file");
         let message = self.services.render(format_args!(
-            "{name} still has {file:?} and may recover from it, because `wipe` empties only the data directory; \
-             keep the server's files in {{data}} or $SPLITBRAIN_DATA"
+            "{name} still has {count} that it could recover from, such as {example:?}, because `wipe` empties only \
+             the data directory; keep the server's files in {{data}} or $SPLITBRAIN_DATA"
         ));
         self.unreported_gaps.push(Gap::warning(GapKind::DataOutsideDisk, message));
     }

@@ -17,7 +17,7 @@ use crate::launcher::unusable_option;
 use crate::listener::listener_below;
 use crate::node_process::NodeProcess;
 use crate::process::Processes;
-use crate::process::wipes::first_data_file;
+use crate::process::wipes::data_files;
 use crate::reruns;
 use crate::stacks::StackCollector;
 use crate::starting;
@@ -85,8 +85,8 @@ impl Spawner for Processes {
         }
     }
 
-    fn file_surviving_wipe(&self, name: NodeName) -> Option<PathBuf> {
-        self.unwatched_directories(name).iter().find_map(first_data_file)
+    fn files_surviving_wipe(&self, name: NodeName) -> BTreeSet<PathBuf> {
+        self.unwatched_directories(name).iter().flat_map(data_files).collect()
     }
 
     fn save_all_user_files(&self) -> BTreeSet<NodeName> {
