@@ -68,11 +68,14 @@ const SHARED_NAMES: &[&str] = &[
 /// The identifiers that bring in wall-clock time or randomness, each with the only files and directories that may use it.
 const NONDETERMINISM: &[(&str, &[&str])] = &[
     // The output of standalone nodes is never compared. File times only tell a file from another one with its inode,
-    // and a user's file from one that a node has created.
+    // a user's file from one that a node has created, and whether a file is older than a wipe.
     (
         "SystemTime",
         &[
+            "crates/main/process/src/first_starts.rs",
             "crates/unmodified/container/src/linux/host_links.rs",
+            "crates/unmodified/container/src/linux/wipe_monitor.rs",
+            "crates/unmodified/container/src/wipe_watch.rs",
             "crates/unmodified/disk/src/outside.rs",
             "crates/unmodified/files",
             "crates/shared/os/src/platform",
@@ -91,7 +94,7 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
             "src/bin/master/shared/search_progress.rs",
         ],
     ),
-    // The golden test runner waits for another runner that writes the same files.
+    // The golden test runner waits for another runner that writes the same files. A wipe waits for the next file time.
     (
         "thread::sleep",
         &[
@@ -99,6 +102,7 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
             "crates/shared/os/src/platform/posix",
             "crates/main/process/src/listener.rs",
             "crates/main/process/src/pipes/ending.rs",
+            "crates/main/process/src/first_starts.rs",
             "crates/main/process/src/signals.rs",
             "crates/main/process/src/stacks/collector.rs",
             "crates/main/orchestrator/src/hosts/waits.rs",

@@ -1,9 +1,12 @@
 //! Tests the warning about a server that recovers from `disk wipe` with files outside its data directory.
 
+use std::process::Command;
+
 use test_needs::needs;
 
 use super::setup::sample;
-use crate::support::binary::{Run, golden};
+use crate::support::binary::{Run, golden, master_in};
+use crate::support::hosts::master_on;
 use crate::support::project::Project;
 
 const WIPE: &str = "kill s1\ndisk s1 wipe\nrestart s1\n";
@@ -58,12 +61,108 @@ fn other_files_cause_no_warning() {
     }
 }
 
+/// The kinds of nodes without a supervisor: the value of `--time`, the options of `run`, and what the server ends with.
+type Unsupervised = [&'static str; 3];
+/// The node protocol allows no unreported files in the data directory.
+const LOCKSTEP: Unsupervised =
+    ["virtual", "", concat!("rm -f $D/version $D/link $D/rows; exec '", env!("CARGO_BIN_EXE_server"), "'")];
+const SHIM: Unsupervised = ["shims", "", "exec python3 idle.py errors"];
+const PIPED_IN_REAL_TIME: Unsupervised = ["wall", "", "exec python3 idle.py errors"];
+const SOCKETS_IN_REAL_TIME: Unsupervised = ["wall", "network=ip ready=started", "echo started; exec sleep 1000"];
+
+const SHARED_STORE: &str = "cat rows; echo row >> rows";
+/// Shell commands, faults, and the file that the warning names. `$OTHER` is a directory in the host's `/tmp`.
+const WITHOUT_SUPERVISOR: [(&str, &str, Option<&str>); 15] = [
+    (SHARED_STORE, WIPE, Some("s1 read rows")),
+    ("cat $OTHER/rows; echo row >> $OTHER/rows", WIPE, Some("/rows")),
+    ("echo row >> input; cat input", WIPE, Some("s1 read input")),
+    ("mv rows old; cat old; echo row > rows", WIPE, Some("s1 read old")),
+    ("ln -s $PWD/rows $D/link; cat $D/link; echo row >> $D/link", WIPE, Some("s1 read rows")),
+    ("cat $D/../rows; echo row >> $D/../rows", WIPE, Some("/s1/rows")),
+    ("echo row 1<> wal.log", WIPE, Some("s1 read wal.log")),
+    (SHARED_STORE, "kill s1\nrestart s1\n", None),
+    ("cat input /etc/hosts /etc/resolv.conf /proc/self/status", WIPE, None),
+    ("echo line >> server.log", WIPE, None),
+    ("echo row > rows; cat rows", WIPE, None),
+    ("rm -f rows; echo row >> rows; cat rows", WIPE, None),
+    ("truncate -s0 rows; echo row >> rows; cat rows", WIPE, None),
+    ("cat db.pid; echo $$ > db.pid", WIPE, None),
+    ("echo row >> $D/rows; cat $D/rows", WIPE, None),
+];
+
+fn unsupervised_output(master: fn(&Project) -> Command, node: Unsupervised, commands: &str, faults: &str) -> String {
+    let [time, options, server] = node;
+    let project = Project::new();
+    let other = tempfile::tempdir_in("/tmp").unwrap();
+    project.write("input", "from before the run\n");
+    project.write("idle.py", include_str!("../trust/programs/idle.py"));
+    let start = format!("OTHER={}; D=$SPLITBRAIN_DATA; echo 1 > $D/version", other.path().display());
+    project.write("server.sh", format!("{start}; ({commands}) > /dev/null 2>&1; {server}\n"));
+    let script = format!("run \"sh server.sh\" {options}\ncluster servers=1\n{faults}");
+    golden(&Run::begin(master(&project).args(["--time", time, "--deny-warnings"]), script).end())
+}
+
+fn plain_master(project: &Project) -> Command {
+    master_in(project.path())
+}
+
+fn assert_warns_only_of_old_data(node: Unsupervised) {
+    for (commands, faults, file) in sample(4, WITHOUT_SUPERVISOR) {
+        let output = unsupervised_output(plain_master, node, commands, faults);
+        let is_right = match file {
+            Some(file) => output.starts_with("exit code: 1") && output.contains(&format!("{file}, which was written")),
+            None => output.starts_with("exit code: 0"),
+        };
+        assert!(is_right, "{node:?}: {commands}\n{faults}{output}");
+    }
+}
+
+#[needs(namespaces)]
+#[test]
+fn a_lockstep_server_that_reads_its_old_data_gets_a_warning() {
+    assert_warns_only_of_old_data(LOCKSTEP);
+}
+
+#[needs(namespaces, python3)]
+#[test]
+#[ignore = "slow"]
+fn an_unsupervised_maelstrom_server_that_reads_its_old_data_gets_a_warning() {
+    assert_warns_only_of_old_data(SHIM);
+    assert_warns_only_of_old_data(PIPED_IN_REAL_TIME);
+}
+
 #[needs(namespaces, tun)]
 #[test]
-fn in_real_time_a_file_that_survives_causes_a_warning() {
-    let output = output_of("wall", "mkdir -p /tmp/db; echo row >> /tmp/db/wal.log", WIPE);
-    assert!(output.starts_with("exit code: 1") && output.contains(r#"such as "/tmp/db/wal.log""#), "{output}");
-    let no_data = "cd /tmp; mkdir -p .cache hsperfdata_a; touch empty; echo 1 | tee db.pid .cache/a hsperfdata_a/1";
-    let output = output_of("wall", no_data, WIPE);
+fn a_socket_server_in_real_time_that_reads_its_old_data_gets_a_warning() {
+    assert_warns_only_of_old_data(SOCKETS_IN_REAL_TIME);
+}
+
+#[needs(namespaces, tun)]
+#[test]
+fn in_real_time_commands_and_the_private_tmp_are_watched() {
+    let output_after = |command: &str| {
+        let faults = format!("{WIPE}exec s1 \"{command}\"\n");
+        unsupervised_output(plain_master, SOCKETS_IN_REAL_TIME, "echo row >> /tmp/rows", &faults)
+    };
+    let output = output_after("cat /tmp/rows");
+    assert!(output.starts_with("exit code: 1") && output.contains("s1 read /tmp/rows"), "{output}");
+    let output = output_after("cat input");
     assert!(output.starts_with("exit code: 0"), "{output}");
+}
+
+#[needs(cc, ptrace, namespaces, tun)]
+#[test]
+fn a_host_that_cannot_watch_a_wiped_server_says_so() {
+    let without_listener = |project: &Project| master_on("no-listener", project.path());
+    let outputs = [
+        unsupervised_output(without_listener, LOCKSTEP, SHARED_STORE, WIPE),
+        unsupervised_output(without_listener, SOCKETS_IN_REAL_TIME, SHARED_STORE, WIPE),
+        unsupervised_output(|project| master_on("posix", project.path()), LOCKSTEP, SHARED_STORE, WIPE),
+    ];
+    for output in outputs {
+        assert!(
+            output.starts_with("exit code: 1") && output.contains("does not show which files s1 opens"),
+            "{output}"
+        );
+    }
 }

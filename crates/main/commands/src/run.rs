@@ -141,6 +141,7 @@ impl Runner {
         }
         let Experiment { evidence, settings, cluster, .. } = experiment;
         cluster.may_have_disks = settings.wants_disks;
+        cluster.has_wipe_command = settings.has_wipe_command;
         if settings.follows_calls {
             cluster.calls.tracker.get_or_insert_default();
         }

@@ -27,6 +27,9 @@ pub trait Confinement {
     /// Returns the directories that a node can write to, other than its data directory.
     fn scratch_directories(&self, node: NodeName) -> Vec<ScratchDirectory>;
 
+    /// Returns whether nodes can also write to the directories of the host.
+    fn shares_host_files(&self) -> bool;
+
     /// Removes the files of all nodes, for another attempt at the run.
     ///
     /// # Errors

@@ -13,6 +13,7 @@ use splitbrain_os::features::{HostFeature, allows_random_addresses};
 
 use crate::debugging::DebugHook;
 use crate::file_times::FileTimesJournal;
+use crate::first_starts::FirstStarts;
 use crate::idle::IdleNodes;
 use crate::log_tail::LogTail;
 use crate::resident_nodes::ResidentNodes;
@@ -41,6 +42,7 @@ pub(super) struct LaunchContext {
     pub loops: RunLoops,
     pub shims: Rc<ShimFiles>,
     pub file_times: Rc<FileTimesJournal>,
+    pub first_starts: Rc<FirstStarts>,
     /// The runtime of each program that has started, by its command line in the script.
     pub runtimes: Rc<RefCell<BTreeMap<Vec<String>, Runtime>>>,
     /// The images by their files. A file that is replaced during a search changes none of its runs.

@@ -13,7 +13,7 @@ use std::rc::{Rc, Weak};
 use nix::unistd::Pid;
 use splitbrain_container::{
     BackupConfig, DiskConfig, GuardConfig, Guarded, NO_PATCHING, NetworkConfig, NodeNamespaces, NodeUser, RawPath,
-    SMALL_ALLOCATOR, STRESS_INTERVAL, SUPERVISOR_COMMAND, StackFiles, SupervisorConfig, SyscallLogConfig,
+    SMALL_ALLOCATOR, STRESS_INTERVAL, SUPERVISOR_COMMAND, StackFiles, SupervisorConfig, SyscallLogConfig, WipeWatch,
     encode_config, node_command, receive_descriptors, send_configs, send_descriptors,
 };
 use splitbrain_core::base::log_target::PROCESSES;
@@ -57,6 +57,8 @@ pub(super) struct Launcher {
     pub beginning: Beginning,
     /// The simulated disk that a supervisor gives the program, and the file for its undo log.
     pub disk: Option<(DiskSetup, PathBuf)>,
+    /// What the guard watches if the program runs without a supervisor.
+    pub wipe: Option<WipeWatch>,
     pub confinement: Option<Rc<dyn Confinement>>,
 }
 
@@ -265,8 +267,8 @@ impl Launcher {
 
     /// Returns the slot in which the process may wait for the next run.
     pub fn idle_slot(&self) -> Option<IdleSlot> {
-        // A supervisor gets its options only when it starts.
-        if self.supervisor_option().is_some() {
+        // A supervisor gets its options only when it starts, and so does a guard.
+        if self.supervisor_option().is_some() || self.wipe.is_some() {
             return None;
         }
         let idle = self.context.idle.as_ref()?;
@@ -331,7 +333,9 @@ impl Launcher {
         // Without a supervisor, only a pipe keeps the program from truncating its log.
         let (log_pipe, stderr) = output_pipe(open_log(&self.log)?).map_err(self.start_error())?;
         command.stderr(stderr);
-        let mut pipes = self.spawn(command, NodeProcess::Guard, &encode_config(&GuardConfig::new(guarded)))?;
+        self.context.first_starts.note(self.name, self.beginning.may_be_wiped);
+        let guard = GuardConfig { wipe: self.wipe.clone(), ..GuardConfig::new(guarded) };
+        let mut pipes = self.spawn(command, NodeProcess::Guard, &encode_config(&guard))?;
         pipes.log.pipe = Some(log_pipe);
         Ok(pipes)
     }
@@ -416,8 +420,8 @@ fn backup_config() -> BackupConfig {
 }
 
 /// Returns the encoded configuration of a guard that creates namespaces.
-pub(super) fn guard_config(namespaces: &NodeNamespaces) -> String {
-    encode_config(&GuardConfig { namespaces: Some(namespaces.clone()), ..GuardConfig::new(Guarded::Helper) })
+pub(super) fn guard_config(namespaces: &NodeNamespaces, wipe: Option<WipeWatch>) -> String {
+    encode_config(&GuardConfig { namespaces: Some(namespaces.clone()), wipe, ..GuardConfig::new(Guarded::Helper) })
 }
 
 /// Starts a guard with a socket as its standard input, over which it gets its configuration, the kept `/tmp`, and the
@@ -425,7 +429,7 @@ pub(super) fn guard_config(namespaces: &NodeNamespaces) -> String {
 fn spawn_with_socket(mut command: Command, private: &NodeMounts<'_>) -> io::Result<(Child, UnixStream)> {
     let (socket, guard_socket) = UnixStream::pair()?;
     let (guard_input, input) = io::pipe()?;
-    (&socket).write_all(guard_config(&private.mounts).as_bytes())?;
+    (&socket).write_all(guard_config(&private.mounts, None).as_bytes())?;
     let mut files = Vec::new();
     if let Some(tmp) = private.kept {
         files.push(tmp.as_fd());

@@ -22,7 +22,7 @@
 //! - `watchdog.rs` stops a step that takes too long, `wall_limit.rs` a run that does, and `signals.rs` a run that gets
 //!   a signal. To explain a silent program, `activity.rs` detects whether it uses the CPU, `listener.rs` whether it
 //!   listens on a socket, and `stalled.rs` whether it can continue without input.
-//! - `reruns.rs` resets the files of a run that starts again.
+//! - `reruns.rs` resets the files of a run that starts again. `first_starts.rs` dates the files that survive a wipe.
 //! - `stacks/` saves the stacks of supervised programs when a run fails.
 //! - `removal.rs` removes the temporary directory even if the master is killed. `project_copy.rs` gives a node
 //!   its own copy of the working directory. splitbrain-files looks after the user's own files.
@@ -34,6 +34,7 @@ mod context;
 mod cpus;
 mod debugging;
 mod file_times;
+mod first_starts;
 mod hash_seed;
 mod hosts_file;
 mod idle;

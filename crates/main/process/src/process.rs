@@ -17,7 +17,7 @@ mod wipes;
 mod with_device;
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
@@ -38,6 +38,7 @@ use crate::hosts_file::HostsFile;
 use crate::log_tail::LogTail;
 use crate::pipes::NodePipes;
 use crate::private_directories::{EmulatedDirectories, ImageRoots};
+use crate::process::wipes::LastWipe;
 use crate::real_time_hosts::StartedNode;
 use crate::resident_nodes::ResidentNodes;
 use crate::shims::ShimFiles;
@@ -47,6 +48,8 @@ use crate::watchdog::Watchdog;
 
 /// The directory, in that of a node, in which its supervisors keep the undo log of its disk between incarnations.
 pub const UNDO_LOG_DIRECTORY: &str = "unsynced";
+/// The directory of the shims, in that of all nodes.
+const SHIM_DIRECTORY: &str = "shims";
 
 /// Starts nodes as processes.
 #[derive(Default)]
@@ -62,8 +65,7 @@ pub struct Processes {
     prepared: BTreeMap<NodeName, (Runtime, NodePipes)>,
     /// The nodes with a network of their own that `Spawner::prepare` has started, until they are spawned.
     prepared_with_device: BTreeMap<NodeName, StartedNode>,
-    /// The nodes that have run with a network in real time.
-    nodes_with_device: BTreeSet<NodeName>,
+    wipes: BTreeMap<NodeName, LastWipe>,
     /// The directories of each node with a network.
     directories: BTreeMap<NodeName, NodeDirectories>,
     /// The data directory of each server that runs a user's program without a network.
@@ -92,7 +94,7 @@ impl Processes {
         interruption: Interruption,
     ) -> Self {
         pin_to_current_cpu();
-        let shims = Rc::new(ShimFiles::new(absolute(&nodes).join("shims")));
+        let shims = Rc::new(ShimFiles::new(absolute(&nodes).join(SHIM_DIRECTORY)));
         let file_times = Rc::new(FileTimesJournal::new(absolute(&nodes).join("file-times")));
         Self::new(
             LaunchContext { executable, step_limit, interruption, shims, file_times, ..Default::default() },

@@ -288,6 +288,10 @@ impl Confinement for Boxes {
         if is_data_directory { vec![tmp] } else { vec![copy, tmp] }
     }
 
+    fn shares_host_files(&self) -> bool {
+        self.rules.kind == SandboxKind::Off
+    }
+
     fn reset(&self) -> io::Result<()> {
         // The directory itself may be a mount point. The next file system covers the empty one.
         for folder in self.prepared.take() {

@@ -29,6 +29,7 @@ use crate::command::program_command;
 use crate::config::RawPath;
 use crate::node_namespaces::NodeNamespaces;
 use crate::process_tree::{exit_status, follow, has_ended};
+use crate::wipe_watch::{WipeFinding, WipeWatch};
 
 /// The signal that ends a guard and all processes below it. It comes from the master, or when the
 /// guard's parent ends. A guard that has not installed its handlers yet dies of this signal, and has started nothing by
@@ -58,6 +59,8 @@ pub struct GuardConfig {
     pub namespaces: Option<NodeNamespaces>,
     /// The list of the IPC objects that it removes at the end, if the supervisor emulates the namespaces.
     pub ipc_keys: Option<RawPath>,
+    /// Set if the node was wiped, and has no supervisor.
+    pub wipe: Option<WipeWatch>,
 }
 
 impl GuardConfig {
@@ -70,6 +73,7 @@ impl GuardConfig {
             guarded,
             namespaces: None,
             ipc_keys: None,
+            wipe: None,
         }
     }
 }
@@ -100,6 +104,9 @@ enum WatchEnd {
 /// # Errors
 /// The kernel refuses, or the master is already gone. In both cases nothing was started.
 pub fn guard(master: i32, config: &GuardConfig, words: &[String]) -> io::Result<ExitCode> {
+    if let Some(wipe) = &config.wipe {
+        wipe.report(&WipeFinding::Unwatched)?;
+    }
     let start = || {
         let (mut command, null) = (program_command(words)?, open_null()?);
         config.mark.apply_to(&mut command);

@@ -16,7 +16,7 @@ use crate::private_folders::{MACHINE, MACHINE_ALIAS};
 /// Why the user's files are not protected from a node.
 #[derive(Clone, Copy)]
 pub enum MissingProtection {
-    /// The kernel allows a process only one seccomp listener, and the host has taken it.
+    /// The kernel allows a process only one seccomp listener, and the host has taken it. Or the kernel is too old.
     NoListener,
     /// The paths of a syscall could not be read.
     UnreadableMemory,
@@ -53,7 +53,7 @@ impl MissingProtection {
 impl Display for MissingProtection {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let cause = match self {
-            Self::NoListener => "this host uses seccomp notifications itself",
+            Self::NoListener => "this host uses seccomp notifications itself, or is older than Linux 5.7",
             Self::UnreadableMemory => "`master` may not read the memory of one of its programs",
         };
         write!(

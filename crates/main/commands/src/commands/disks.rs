@@ -118,6 +118,7 @@ impl Command for Disk {
 
     fn prepare(&self, settings: &mut Settings) {
         settings.wants_disks |= self.fault != DiskFault::Wipe;
+        settings.has_wipe_command |= self.fault == DiskFault::Wipe;
         settings.may_fail_reads |= self.fault == DiskFault::Fail(DiskAccess::Reads);
         if self.lookahead.is_none() && settings.timeout.is_none() {
             self.note_delay(settings);

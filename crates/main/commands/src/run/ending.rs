@@ -49,7 +49,8 @@ impl Runner {
         self.shut_down()?;
         let moved_files = moved_file_gaps(&self.experiment);
         self.experiment.report_gaps(moved_files)?;
-        // Programs may have written more while they exited.
+        // Programs may have read or written more while they exited.
+        self.experiment.report_gaps(self.experiment.cluster.spawner.gaps_after_wipes())?;
         self.experiment.report_sanitizer_gaps()
     }
 

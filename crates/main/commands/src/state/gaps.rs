@@ -140,6 +140,7 @@ impl Experiment {
     pub fn report_last_gaps(&mut self) -> Result<(), RunError> {
         // Some fallbacks matter only because of what a node has done since its start.
         self.report_gaps(self.cluster.spawner.fallbacks())?;
+        self.report_gaps(self.cluster.spawner.gaps_after_wipes())?;
         self.report_sanitizer_gaps()?;
         self.report_cluster_gaps()?;
         self.report_checked_gaps()?;

@@ -55,6 +55,8 @@ pub struct Settings {
     pub largest_disk_delay: Span,
     /// Whether a command can crash a server or give its disk a fault, so that supervisors must log unsynced changes.
     pub wants_disks: bool,
+    /// Whether the script wipes a disk.
+    pub has_wipe_command: bool,
     /// Whether a command needs the calls between programs, so that connections must be followed from their beginning.
     pub follows_calls: bool,
     /// Whether a command can make reads fail, so that supervisors must intercept them.

@@ -84,7 +84,15 @@ pub trait Spawner {
     /// Saves the user's files that a node has moved to its disk, before a fault changes what is there.
     fn save_user_files(&self, _name: NodeName) {}
 
-    /// Returns the files that a dead server keeps through a wipe, and could read again without a supervisor noticing.
+    /// Notes that the disk of a dead server is wiped.
+    fn note_wipe(&mut self, _name: NodeName) {}
+
+    /// Returns the warnings about wiped servers without a supervisor that may have read their old data.
+    fn gaps_after_wipes(&self) -> Vec<Gap> {
+        Vec::new()
+    }
+
+    /// Returns the files that a dead server keeps through a wipe, and could read again unnoticed.
     /// The paths are for messages, and do not depend on the host.
     fn files_surviving_wipe(&self, _name: NodeName) -> BTreeSet<PathBuf> {
         BTreeSet::new()
@@ -197,6 +205,8 @@ pub struct Beginning {
     pub wiped_after: Option<Incarnation>,
     /// Whether the run simulates the disks of supervised programs.
     pub may_have_disk: bool,
+    /// Whether a later command may wipe the disk of a server.
+    pub may_be_wiped: bool,
 }
 
 /// Whether an observer of the run reads the lines of steps as text.

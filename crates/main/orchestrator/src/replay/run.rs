@@ -147,7 +147,15 @@ fn program_of(protocol: Option<String>, run: Option<Vec<String>>, spawner: &dyn 
 fn beginning_in(line: &str) -> serde_json::Result<Beginning> {
     let LineToNode { now, date, body, .. } = serde_json::from_str(line)?;
     let Init { seed, incarnation, .. } = serde_json::from_str(body)?;
-    Ok(Beginning { now: now.unwrap_or(Time(0)), date, seed, incarnation, wiped_after: None, may_have_disk: false })
+    Ok(Beginning {
+        now: now.unwrap_or(Time(0)),
+        date,
+        seed,
+        incarnation,
+        wiped_after: None,
+        may_have_disk: false,
+        may_be_wiped: false,
+    })
 }
 
 /// Returns the first recorded line that differs from the replayed one, and that one. A missing line is empty.

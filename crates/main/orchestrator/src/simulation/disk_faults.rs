@@ -31,6 +31,7 @@ impl SimulatedCluster {
             // A later crash must not restore wiped files from the supervisor's undo log.
             node.disk.program.has_saved_log = false;
             self.report_file_change(name, &DiskOrder::Forget)?;
+            self.spawner.note_wipe(name);
             self.report_files_surviving_wipe(name);
         }
         let node = self.node(name);

@@ -250,6 +250,8 @@ impl SimulatedCluster {
             incarnation,
             wiped_after: None,
             may_have_disk: self.may_have_disks,
+            // Runs that do not know their later commands simulate disks.
+            may_be_wiped: self.has_wipe_command || self.may_have_disks,
         }
     }
 

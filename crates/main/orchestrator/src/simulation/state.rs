@@ -48,6 +48,8 @@ pub struct SimulatedCluster {
     pub depends_on_revision: bool,
     /// Whether the run simulates the disks of supervised programs.
     pub may_have_disks: bool,
+    /// Whether the script wipes a disk.
+    pub has_wipe_command: bool,
     /// Whether a check must know where the start-up output of programs ends.
     pub follows_startup_output: bool,
     /// Whether a check reads the state of nodes after every event, so that no node may get an input early.

@@ -66,6 +66,7 @@ impl Processes {
             watchdog,
             beginning,
             disk,
+            wipe: self.last_wipe(name),
             confinement: self.confinement.clone(),
         })
     }

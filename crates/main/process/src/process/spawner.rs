@@ -86,7 +86,18 @@ impl Spawner for Processes {
     }
 
     fn files_surviving_wipe(&self, name: NodeName) -> BTreeSet<PathBuf> {
-        self.unwatched_directories(name).iter().flat_map(data_files).collect()
+        let Some(confinement) = &self.confinement else { return BTreeSet::new() };
+        confinement.scratch_directories(name).iter().flat_map(data_files).collect()
+    }
+
+    fn note_wipe(&mut self, name: NodeName) {
+        if self.confinement.as_ref().is_none_or(|confinement| confinement.shares_host_files()) {
+            self.watch_for_old_files(name);
+        }
+    }
+
+    fn gaps_after_wipes(&self) -> Vec<Gap> {
+        self.wipes.keys().filter_map(|name| self.wipe_gap(*name)).collect()
     }
 
     fn save_all_user_files(&self) -> BTreeSet<NodeName> {

@@ -1,38 +1,80 @@
-//! Finds the files outside `{data}` from which a server could recover after a wipe.
+//! Finds the files outside `{data}` from which a server could recover after a wipe, where no supervisor does.
 //!
-//! A supervisor warns only once its server reads such a file. But real time has no supervisor, and a supervisor in a
-//! sandbox does not know what earlier incarnations wrote. In these cases, it is enough that the file exists.
+//! Without a supervisor, the guard of a wiped node watches which files it opens. In a sandbox, a node can write only
+//! to a few directories of its own, and it is enough that a file exists there.
 
-use std::fs::Metadata;
-use std::os::fd::AsRawFd as _;
+use std::fs::{self, Metadata};
 use std::path::{Path, PathBuf};
 
+use splitbrain_container::{WipeFinding, WipeWatch, path_outside_node};
 use splitbrain_core::base::NodeName;
+use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::run_directory::OwnerAccess;
 use splitbrain_files::files_below;
-use splitbrain_os::file_names::{is_cache, is_lock};
+use splitbrain_os::file_names::may_hold_data;
 
 use crate::confinement::ScratchDirectory;
-use crate::process::Processes;
+use crate::first_starts::await_file_time;
+use crate::process::{Processes, SHIM_DIRECTORY, absolute};
 
-/// The prefixes of what the JVM and `go run` leave behind when they are killed.
-const RUNTIME_LEFTOVERS: [&str; 2] = ["/tmp/hsperfdata_", "/tmp/go-build"];
+/// The last wipe of a server that has run without a supervisor.
+pub(super) struct LastWipe(WipeWatch);
+
+impl Drop for LastWipe {
+    fn drop(&mut self) {
+        // It has paths of the host, so it must not stay in the run directory. Mostly it does not exist.
+        let _ = fs::remove_file(&self.0.findings);
+    }
+}
 
 impl Processes {
-    /// Returns the directories of a node in which no supervisor notices that old files are read.
-    pub(super) fn unwatched_directories(&self, name: NodeName) -> Vec<ScratchDirectory> {
-        match &self.confinement {
-            Some(confinement) => confinement.scratch_directories(name),
-            None if self.nodes_with_device.contains(&name) => Vec::from_iter(self.private_tmp(name)),
-            None => Vec::new(),
-        }
+    pub(super) fn last_wipe(&self, name: NodeName) -> Option<WipeWatch> {
+        self.wipes.get(&name).map(|LastWipe(wipe)| wipe.clone())
     }
 
-    fn private_tmp(&self, name: NodeName) -> Option<ScratchDirectory> {
-        let tmp = self.directories.get(&name)?.tmp()?;
-        // Without the dot, the path would be a link, which `OwnerAccess` does not follow.
-        let on_host = PathBuf::from(format!("/proc/self/fd/{}/.", tmp.as_raw_fd()));
-        Some(ScratchDirectory { on_host, in_node: "/tmp", original: None })
+    /// Makes the guards of a node's later incarnations watch for the files that it may have written so far.
+    pub(super) fn watch_for_old_files(&mut self, name: NodeName) {
+        let Some(first_start) = self.context.first_starts.of(name) else { return };
+        let period = first_start..await_file_time();
+        if let Some(LastWipe(wipe)) = self.wipes.get_mut(&name) {
+            wipe.period = period;
+            return;
+        }
+        let directory = absolute(&self.directory_of(name));
+        let shims = absolute(&self.nodes).join(SHIM_DIRECTORY);
+        let ignored = [self.data_of(name), directory.join("data"), directory.join("log"), shims];
+        // A node with a private `/tmp` finds its directory only under the real path.
+        let findings = directory.canonicalize().unwrap_or(directory).join("wipe-findings");
+        // It exists only if an earlier master was killed.
+        let _ = fs::remove_file(&findings);
+        let wipe = WipeWatch { period, ignored: ignored.map(Into::into).into(), findings: findings.into() };
+        self.wipes.insert(name, LastWipe(wipe));
+    }
+
+    pub(super) fn wipe_gap(&self, node: NodeName) -> Option<Gap> {
+        let finding = self.last_wipe(node)?.first_finding()?;
+        let name = self.hosts.services.name_of(node);
+        Some(match finding {
+            WipeFinding::OldFile(path) => {
+                let project = std::env::current_dir().unwrap_or_default();
+                let path = path_outside_node(&path, &self.nodes, &project);
+                let path = path.strip_prefix(project).unwrap_or(&path);
+                let message = format!(
+                    "{name} read {}, which was written between its first start and the wipe, but `wipe` empties only \
+                     the data directory; keep the server's files in {{data}} or $SPLITBRAIN_DATA, and create \
+                     its inputs before it starts",
+                    path.to_string_lossy().escape_debug()
+                );
+                Gap::warning(GapKind::DataOutsideDisk, message)
+            }
+            WipeFinding::Unwatched => {
+                let message = format!(
+                    "this host does not show which files {name} opens, so it may have recovered from the wipe with \
+                     files outside its data directory; see \"After a wipe\" in `master help manual disks`"
+                );
+                Gap::warning(GapKind::HostFallback, message)
+            }
+        })
     }
 }
 
@@ -50,10 +92,4 @@ pub(super) fn data_files(directory: &ScratchDirectory) -> Vec<PathBuf> {
 fn is_unchanged_copy(copy: &Metadata, original: &Path) -> bool {
     let Ok(original) = original.symlink_metadata() else { return false };
     original.len() == copy.len() && original.modified().ok() == copy.modified().ok()
-}
-
-/// Logs count, because a name does not tell a write-ahead log from the file of a logger.
-fn may_hold_data(path: &Path) -> bool {
-    let is_leftover = RUNTIME_LEFTOVERS.iter().any(|prefix| path.to_string_lossy().starts_with(prefix));
-    !is_leftover && !is_lock(path) && !is_cache(path)
 }

@@ -33,7 +33,6 @@ impl Processes {
         let log_pipe = started.log_pipe.clone();
         let (child, network, directories) = started.await_network(name)?;
         self.keep_directories(name, directories);
-        self.nodes_with_device.insert(name);
         let log = self.directory_of(name).join("log");
         let watchdog = self.watchdog()?;
         let interruption = self.context.interruption.clone();
@@ -53,6 +52,8 @@ impl Processes {
         self.before_command(&words);
         // Programs that run in real time work at the same time.
         unpin();
+        self.context.first_starts.note(name, name.is_server());
+        let wipe = self.last_wipe(name);
         let data = self.data_of(name);
         create_directory(&data)?;
         let log = open_log(&self.directory_of(name).join("log"))?;
@@ -74,6 +75,12 @@ impl Processes {
             command.args(program.words.iter().map(fill_in));
             command.envs(program.environment.iter().map(|(name, value)| (escape_variable(name), fill_in(value))));
         }
-        StartedNode::start(&namespaces, &mut command, log, self.directories.get(&name).and_then(NodeDirectories::tmp))
+        StartedNode::start(
+            &namespaces,
+            wipe,
+            &mut command,
+            log,
+            self.directories.get(&name).and_then(NodeDirectories::tmp),
+        )
     }
 }

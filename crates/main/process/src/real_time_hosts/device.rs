@@ -8,7 +8,7 @@ use std::os::unix::process::CommandExt as _;
 use std::process::{Child, ChildStdout, Command, Stdio};
 
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
-use splitbrain_container::{NodeNamespaces, REFUSED, receive_descriptors, send_configs, send_descriptors};
+use splitbrain_container::{NodeNamespaces, REFUSED, WipeWatch, receive_descriptors, send_configs, send_descriptors};
 use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_orchestrator::OutputPipe;
 use splitbrain_os::features::HostFeature;
@@ -35,6 +35,7 @@ impl StartedNode {
     /// Starts a guard that makes a network. `private_tmp` is the `/tmp` of the node's last incarnation.
     pub fn start(
         namespaces: &NodeNamespaces,
+        wipe: Option<WipeWatch>,
         command: &mut Command,
         log: File,
         private_tmp: Option<&OwnedFd>,
@@ -47,7 +48,7 @@ impl StartedNode {
         let private_tmp: Vec<_> = private_tmp.iter().map(|directory| directory.as_fd()).collect();
         send_descriptors(&socket, &private_tmp, b"-").map_err(SystemError::while_trying(attempt))?;
         let mut child = command.spawn().map_err(SystemError::while_trying(attempt))?;
-        send_configs(&mut child, &guard_config(namespaces));
+        send_configs(&mut child, &guard_config(namespaces, wipe));
         Ok(Self { child, log_start, log_pipe, socket })
     }
 

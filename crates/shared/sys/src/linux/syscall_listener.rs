@@ -50,7 +50,8 @@ impl SyscallListener {
         let listens = libc::SECCOMP_FILTER_FLAG_NEW_LISTENER;
         // Since Linux 5.19, this flag keeps a signal from interrupting a syscall that the listener is executing.
         let fd = match install(listens | libc::SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV) {
-            Err(Errno::EINVAL) => install(listens)?,
+            // This flag does nothing here, but kernels before 5.7 refuse it. Most of them lack `SyscallReply::Execute`.
+            Err(Errno::EINVAL) => install(listens | libc::SECCOMP_FILTER_FLAG_TSYNC_ESRCH)?,
             result => result?,
         };
         // SAFETY: The kernel has just opened this fd, so nothing else owns it.

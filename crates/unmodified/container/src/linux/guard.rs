@@ -3,6 +3,7 @@
 use std::convert::Infallible;
 use std::fs::File;
 use std::io;
+use std::os::unix::net::UnixStream;
 use std::process::{ExitCode, exit};
 
 use nix::sys::personality::{self, Persona};
@@ -18,6 +19,7 @@ use crate::linux::capabilities::{SERVER_CAPABILITIES, drop_namespace_capabilitie
 use crate::linux::executable::Executable;
 use crate::linux::ipc_keys::remove_listed_objects;
 use crate::linux::namespaces::{enter_private_folders, start_with_device};
+use crate::linux::syscall_service::{forward_to_guard, serve_program};
 use crate::node_namespaces::NodeNamespaces;
 use crate::process_tree::follow_parent;
 
@@ -44,7 +46,9 @@ pub fn isolating_guard(
     // The directory of the list may be removed before this process ends.
     let ipc_keys = config.ipc_keys.as_ref().map(File::open).transpose()?;
     let status = run_guarded(master, config, || match &config.namespaces {
-        Some(namespaces @ NodeNamespaces { device: Some(device), .. }) => start_with_device(namespaces, device, words),
+        Some(namespaces @ NodeNamespaces { device: Some(device), .. }) => {
+            start_with_device(namespaces, device, config.wipe.as_ref(), words)
+        }
         _ => start(config, words, node_main),
     });
     if let Some(list) = ipc_keys {
@@ -57,14 +61,18 @@ pub fn isolating_guard(
 fn start(config: &GuardConfig, words: &[String], node_main: NodeMain) -> io::Result<Pid> {
     let null = open_null()?;
     let guard = i32::try_from(std::process::id()).expect("a process id");
+    let (to_program, to_guard) = config.wipe.is_some().then(UnixStream::pair).transpose()?.unzip();
     let ForkResult::Parent { child: process } = fork()? else {
-        let Err(error) = become_program(guard, config, words, &null, node_main);
+        let Err(error) = become_program(guard, config, words, &null, to_guard, node_main);
         eprintln!("{error}");
         exit(1)
     };
     // Parent and child both set the group, because it must exist before the child calls `exec` and before the parent
     // sends signals to it. The slower one of them may fail.
     let _ = setpgid(process, process);
+    if let Some((program, wipe)) = to_program.zip(config.wipe.as_ref()) {
+        serve_program(program, wipe)?;
+    }
     close_stdin_and_stdout(&null)?;
     Ok(process)
 }
@@ -75,6 +83,7 @@ fn become_program(
     config: &GuardConfig,
     words: &[String],
     null: &File,
+    to_guard: Option<UnixStream>,
     node_main: NodeMain,
 ) -> io::Result<Infallible> {
     follow_parent(guard)?;
@@ -94,6 +103,9 @@ fn become_program(
         let code = node_main(&words[2..]);
         // An `ExitCode` does not reveal its number.
         exit((0..=u8::MAX).find(|number| ExitCode::from(*number) == code).map_or(1, i32::from));
+    }
+    if let Some((socket, wipe)) = to_guard.zip(config.wipe.as_ref()) {
+        forward_to_guard(&socket, wipe)?;
     }
     Err(Executable::find(words).exec(|command| command))
 }

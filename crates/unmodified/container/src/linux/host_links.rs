@@ -4,44 +4,27 @@
 //! - Renaming such a link fails with `EXDEV`, so `mv` copies it.
 //! - Removing a file behind such a link fails with `EPERM`, if the file is older than the node.
 //!
-//! No supervisor sees the syscalls of such a node. So a seccomp filter stops these calls, and threads of the node's first
-//! process decide each. The program and each command have their own filter, and send its listener to that process.
-//! `io_uring` cannot bypass the filter, because `socket_filter.rs` refuses it.
+//! No supervisor sees the syscalls of such a node, so `syscall_service.rs` stops these calls. `io_uring` cannot bypass
+//! that, because `socket_filter.rs` refuses it.
 //!
 //! Deliberately missing: protection in the cases of [`MissingProtection`], of which the master warns.
 
-use std::ffi::OsString;
-use std::fs::{self, File};
-use std::io::Write as _;
-use std::os::fd::AsFd as _;
-use std::os::linux::net::SocketAddrExt as _;
-use std::os::unix::ffi::OsStringExt as _;
-use std::os::unix::fs::{FileExt as _, MetadataExt as _, lchown};
-use std::os::unix::net::{SocketAddr, UnixListener, UnixStream};
+use std::fs;
+use std::io::{self, Write as _};
+use std::os::unix::fs::{MetadataExt as _, lchown};
 use std::path::{Component, Path, PathBuf};
 use std::time::SystemTime;
-use std::{io, thread};
 
 use nix::libc;
-use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-use nix::sys::signal::{SigSet, SigmaskHow};
-use rustix::thread::CapabilitySet;
-use seccompiler::BpfProgram;
 use splitbrain_os::platform::platform;
 use splitbrain_os::tree_copy::copy_tree;
-use splitbrain_sys::arch;
-use splitbrain_sys::{StoppedSyscall, SyscallListener, SyscallReply};
+use splitbrain_sys::{SyscallReply, arch};
 
-use crate::descriptors::{receive_descriptors, send_descriptors};
-use crate::linux::bpf::{ABI, ARM, I386, NUMBER, allow, if_equal, instruction, load};
-use crate::linux::capabilities::{SERVER_CAPABILITIES, keep_capabilities};
+use crate::linux::stopped_syscalls::{Caller, SyscallNumbers};
 use crate::missing_protection::MissingProtection;
 use crate::private_folders::{MACHINE_ALIAS, host_directory_of};
 
-/// The abstract Unix socket of the first process, in the node's network namespace.
-const SOCKET_NAME: &str = "splitbrain-links";
-
-const STOPPED_SYSCALLS: [SyscallNumbers; 8] = [
+pub(super) const NAME_CHANGES: [SyscallNumbers; 8] = [
     SyscallNumbers { native: arch::SYS_symlink, i386: 83, arm: 83 },
     SyscallNumbers { native: libc::SYS_symlinkat, i386: 304, arm: 331 },
     SyscallNumbers { native: arch::SYS_unlink, i386: 10, arm: 10 },
@@ -52,88 +35,10 @@ const STOPPED_SYSCALLS: [SyscallNumbers; 8] = [
     SyscallNumbers { native: libc::SYS_renameat2, i386: 353, arm: 382 },
 ];
 
-/// The numbers of one syscall for 64-bit and 32-bit programs. Its arguments are the same for all.
-struct SyscallNumbers {
-    native: i64,
-    i386: i64,
-    arm: i64,
-}
-
-/// Starts the thread that accepts listeners. The caller must not have a filter yet, because the thread would inherit it.
-pub(super) fn serve_name_changes() -> io::Result<()> {
-    let socket = UnixListener::bind_addr(&SocketAddr::from_abstract_name(SOCKET_NAME)?)?;
-    // The main thread waits for SIGCHLD, so no other may take it.
-    let mask = SigSet::all().thread_swap_mask(SigmaskHow::SIG_SETMASK)?;
-    let started = thread::Builder::new().spawn(move || accept_listeners(&socket));
-    mask.thread_set_mask()?;
-    started.map(drop)
-}
-
-/// Lets the node's first process decide the [`STOPPED_SYSCALLS`] of this thread, and of all programs that it starts.
-pub(super) fn forward_name_changes() -> io::Result<()> {
-    let socket = UnixStream::connect_addr(&SocketAddr::from_abstract_name(SOCKET_NAME)?)?;
-    match SyscallListener::install(&filter()) {
-        Ok(listener) => send_descriptors(&socket, &[listener.as_fd()], b"-"),
-        Err(error) if error.raw_os_error() == Some(libc::EBUSY) => MissingProtection::NoListener.record(),
-        Err(error) => Err(error),
-    }
-}
-
-fn filter() -> Vec<libc::sock_filter> {
-    let program = [
-        load(ABI),
-        if_equal(I386, &filter_of_abi(|it| it.i386)),
-        if_equal(ARM, &filter_of_abi(|it| it.arm)),
-        filter_of_abi(|it| it.native),
-    ];
-    program.iter().flatten().map(|it| libc::sock_filter { code: it.code, jt: it.jt, jf: it.jf, k: it.k }).collect()
-}
-
-fn filter_of_abi(number: fn(&SyscallNumbers) -> i64) -> BpfProgram {
-    let stop = [instruction(libc::BPF_RET, libc::SECCOMP_RET_USER_NOTIF)];
-    let stops = STOPPED_SYSCALLS.map(|syscall| if_equal(number(&syscall) as u32, &stop));
-    [load(NUMBER), stops.concat(), allow()].concat()
-}
-
-fn accept_listeners(socket: &UnixListener) -> io::Result<()> {
-    // Commands are no descendants of this process, so Yama would not let it read their memory.
-    keep_capabilities(SERVER_CAPABILITIES | CapabilitySet::SYS_PTRACE)?;
-    // One failed `accept` must not end the service for all other processes.
-    for connection in socket.incoming().flatten() {
-        // Without a thread the listener is closed, and a stopped syscall fails instead of waiting.
-        let _ = thread::Builder::new().spawn(move || serve(&connection));
-    }
-    Ok(())
-}
-
-/// Decides the syscalls of one filter, until no process has that filter any more.
-fn serve(connection: &UnixStream) -> io::Result<()> {
-    let (_, mut files) = receive_descriptors(connection, &mut [0])?;
-    let Some(listener) = files.pop().map(SyscallListener::from) else { return Ok(()) };
-    loop {
-        let mut polled = [PollFd::new(listener.as_fd(), PollFlags::POLLIN)];
-        match poll(&mut polled, PollTimeout::NONE) {
-            Err(nix::Error::EINTR) => continue,
-            result => result?,
-        };
-        if polled[0].revents().is_some_and(|events| events.contains(PollFlags::POLLHUP)) {
-            return Ok(());
-        }
-        // Both calls fail only if the syscall has been interrupted, and then nobody waits for its result.
-        if let Ok(syscall) = listener.receive() {
-            let _ = listener.reply(&syscall, reply_to(&listener, &syscall));
-        }
-    }
-}
-
-fn reply_to(listener: &SyscallListener, syscall: &StoppedSyscall) -> SyscallReply {
-    let process = PathBuf::from(format!("/proc/{}", syscall.tid));
-    if let Ok(memory) = File::open(process.join("mem")) {
-        return decide(&Caller { syscall, process, memory }).unwrap_or(SyscallReply::Execute);
-    }
-    // A caller that was killed has no memory either. It never sees the reply, and needs no warning.
-    if !listener.is_waiting(syscall) {
-        return SyscallReply::Fail(libc::EPERM);
+/// Decides one of the [`NAME_CHANGES`]. There is no `caller` if its memory is unreadable.
+pub(super) fn reply_to_name_change(number: i64, caller: Option<&Caller<'_>>) -> SyscallReply {
+    if let Some(caller) = caller {
+        return decide(number, caller).unwrap_or(SyscallReply::Execute);
     }
     // The program must still be able to remove its own files, provided that the user can be told of the risk.
     match MissingProtection::UnreadableMemory.record() {
@@ -143,8 +48,7 @@ fn reply_to(listener: &SyscallListener, syscall: &StoppedSyscall) -> SyscallRepl
 }
 
 /// Returns `None` if the syscall does not concern the host's entries, or has an invalid path, which the kernel reports.
-fn decide(caller: &Caller<'_>) -> Option<SyscallReply> {
-    let number = caller.native_number()?;
+fn decide(number: i64, caller: &Caller<'_>) -> Option<SyscallReply> {
     let is_exchange = number == libc::SYS_renameat2 && caller.argument(4) as u32 & libc::RENAME_EXCHANGE != 0;
     match number {
         arch::SYS_symlink => decide_link(caller, &caller.path(None, 1)?),
@@ -210,50 +114,5 @@ fn first_start() -> io::Result<SystemTime> {
     match platform().birth_time(tmp, &tmp.metadata()?) {
         Some(birth) if host_directory_of(tmp).exists() => Ok(birth),
         _ => fs::symlink_metadata(MACHINE_ALIAS)?.modified(),
-    }
-}
-
-/// The thread that waits in a syscall.
-struct Caller<'a> {
-    syscall: &'a StoppedSyscall,
-    /// Its directory in `/proc`.
-    process: PathBuf,
-    memory: File,
-}
-
-impl Caller<'_> {
-    fn native_number(&self) -> Option<i64> {
-        let number = |it: &SyscallNumbers| match self.syscall.abi {
-            I386 => it.i386,
-            ARM => it.arm,
-            _ => it.native,
-        };
-        STOPPED_SYSCALLS.iter().find(|it| number(it) == self.syscall.number).map(|it| it.native)
-    }
-
-    fn argument(&self, index: usize) -> u64 {
-        let register = self.syscall.args[index];
-        // A 32-bit syscall ignores the upper half of a register.
-        if matches!(self.syscall.abi, I386 | ARM) { u64::from(register as u32) } else { register }
-    }
-
-    /// Returns this process's path for the arguments at these positions.
-    fn path(&self, dirfd: Option<usize>, path: usize) -> Option<PathBuf> {
-        let directory = dirfd.map_or(libc::AT_FDCWD, |index| self.argument(index) as i32);
-        let path = self.text(path)?;
-        Some(match path.strip_prefix("/") {
-            Ok(relative) => self.process.join("root").join(relative),
-            Err(_) if directory == libc::AT_FDCWD => self.process.join("cwd").join(path),
-            Err(_) => self.process.join(format!("fd/{directory}")).join(path),
-        })
-    }
-
-    fn text(&self, index: usize) -> Option<PathBuf> {
-        let mut bytes = vec![0; libc::PATH_MAX as usize];
-        // The read is short if the mapping ends.
-        let count = self.memory.read_at(&mut bytes, self.argument(index)).ok()?;
-        let length = bytes[..count].iter().position(|byte| *byte == 0)?;
-        bytes.truncate(length);
-        Some(OsString::from_vec(bytes).into())
     }
 }

@@ -5,7 +5,8 @@
 //!   connections out of that namespace. `ipc_keys.rs` cleans up after a node that has no namespaces.
 //! - `capabilities.rs` drops capabilities and `socket_filter.rs` blocks socket families that would let a program reach
 //!   the host. `host_errors.rs` explains why the host could not isolate it, and `probes.rs` tries whether it can.
-//! - `host_links.rs` protects the user's files from a node in real time.
+//! - `host_links.rs` protects the user's files from a node in real time, and `wipe_monitor.rs` watches what a wiped
+//!   node opens. `syscall_service.rs` passes them the syscalls that `stopped_syscalls.rs` stops.
 //! - `image_root.rs` makes an image the root directory of a node, and `host_loader.rs` starts `master` from within that.
 //! - `bpf.rs` has the parts of filters.
 //! - `sandbox` runs an untrusted program, for `master grade`.
@@ -25,6 +26,9 @@ mod probes;
 mod relay;
 mod sandbox;
 mod socket_filter;
+mod stopped_syscalls;
+mod syscall_service;
+mod wipe_monitor;
 
 pub use capabilities::{SERVER_CAPABILITIES, keep_capabilities};
 pub use executable::{Executable, is_foreign_program, program_paths};

@@ -36,19 +36,21 @@ use splitbrain_core::wire::supervisor::crash_signal;
 use tun_rs::{DeviceBuilder, SyncDevice};
 
 use crate::command::{own_command, program_command};
+use crate::config::{encode_config, receive_config};
 use crate::descriptors::{receive_descriptors, send_descriptors};
 use crate::guard::not_started;
 use crate::linux::capabilities::{SERVER_CAPABILITIES, keep_capabilities, limit_bounding_set};
 use crate::linux::host_errors::{is_refusal, refusal, while_trying};
-use crate::linux::host_links::{forward_name_changes, serve_name_changes};
 use crate::linux::image_root::enter_image;
 use crate::linux::mounts::mount_private_folders;
 use crate::linux::relay::{open_routes, start_relay};
 use crate::linux::socket_filter::restrict_socket_families;
+use crate::linux::syscall_service::{forward_to_first_process, serve_node};
 use crate::node_namespaces::{DeviceConfig, NodeNamespaces, REFUSED};
 use crate::node_user::NodeUser;
 use crate::private_folders::LinkStyle;
 use crate::program_variables::unescape_variables;
+use crate::wipe_watch::WipeWatch;
 
 /// The name of the network device in each node's network namespace.
 const DEVICE: &str = "eth0";
@@ -91,7 +93,12 @@ impl NodeNamespaces {
 ///
 /// # Errors
 /// The kernel refuses something. The master gets the text of the error in place of the answer.
-pub(super) fn start_with_device(node: &NodeNamespaces, config: &DeviceConfig, words: &[String]) -> io::Result<Pid> {
+pub(super) fn start_with_device(
+    node: &NodeNamespaces,
+    config: &DeviceConfig,
+    wipe: Option<&WipeWatch>,
+    words: &[String],
+) -> io::Result<Pid> {
     let mut master = UnixStream::from(io::stdout().as_fd().try_clone_to_owned()?);
     // The relay starts before the namespaces are made, so it stays in the network of the host.
     let relay = if config.outside.is_empty() { None } else { Some(start_relay(&config.outside)?) };
@@ -101,7 +108,7 @@ pub(super) fn start_with_device(node: &NodeNamespaces, config: &DeviceConfig, wo
         if let Some(relay) = &relay {
             open_routes(relay, &config.outside).map_err(while_trying("set up forwarding to `outside` services"))?;
         }
-        let (first, to_first) = start_first_process(words)?;
+        let (first, to_first) = start_first_process(wipe, words)?;
         Ok((device, directories, first, to_first))
     });
     match started {
@@ -278,9 +285,10 @@ pub(super) fn start_loopback() -> io::Result<()> {
 
 /// Starts the first process of the new PID namespace, and waits until it has mounted `/proc`. Returns it with a socket
 /// to it.
-fn start_first_process(words: &[String]) -> io::Result<(Child, UnixStream)> {
+fn start_first_process(wipe: Option<&WipeWatch>, words: &[String]) -> io::Result<(Child, UnixStream)> {
     let (first, mut ours) =
         spawn_first_process(words).map_err(while_trying("start a process in the new namespaces"))?;
+    ours.write_all(encode_config(&wipe).as_bytes())?;
     let mut answer = [0];
     ours.read_exact(&mut answer)?;
     if answer == MOUNTED {
@@ -335,13 +343,14 @@ pub fn run_first_process(words: &[String]) -> io::Result<ExitCode> {
     let mut guard = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
     guard.write_all(&[0])?;
     guard.read_exact(&mut [0])?;
+    let wipe: Option<WipeWatch> = receive_config()?;
     if let Err(error) = mount_proc() {
         guard.write_all(format!(" {error}").as_bytes())?;
         return Err(error);
     }
-    serve_name_changes()?;
+    serve_node(wipe.clone())?;
     guard.write_all(&MOUNTED)?;
-    confine_to_node()?;
+    confine_to_node(wipe.as_ref())?;
     let Some((program, arguments)) = words.split_first() else {
         return reap_orphans();
     };
@@ -413,10 +422,10 @@ pub const WENT_INTO_BACKGROUND: &str =
 
 /// Confines this process, and all programs that it starts, to the node. Raw sockets are harmless in its network
 /// namespace.
-fn confine_to_node() -> io::Result<()> {
+fn confine_to_node(wipe: Option<&WipeWatch>) -> io::Result<()> {
     keep_capabilities(SERVER_CAPABILITIES | CapabilitySet::NET_RAW)?;
     restrict_socket_families().map_err(while_trying("install the syscall filter"))?;
-    forward_name_changes().map_err(while_trying("install the filter for symbolic links"))
+    forward_to_first_process(wipe).map_err(while_trying("install the filter for file syscalls"))
 }
 
 /// Runs a command in the namespaces of the node whose first process is `first`, and in the directory `folder`. Returns
@@ -438,7 +447,7 @@ pub fn run_in_namespaces(first: i32, folder: &Path, words: &[String]) -> io::Res
     }
     move_into_thread_name_spaces(first.as_fd(), kinds)?;
     env::set_current_dir(folder)?;
-    confine_to_node()?;
+    confine_to_node(None)?;
     // A process does not enter a PID namespace itself; only its children do. So the command is a child, and this
     // process waits for it.
     let status = program_command(words)?.stdin(Stdio::null()).status();

@@ -10,6 +10,7 @@ use nix::libc;
 use rustix::fs::{Mode, OFlags};
 use rustix::io::Errno;
 use splitbrain_disk::{FileChange, HostInode};
+use splitbrain_os::file_names::JVM_PERF_DATA;
 
 use crate::abi::Address;
 use crate::action::SyscallAction::{Block, PassThrough, Throttle};
@@ -31,9 +32,6 @@ use crate::syscalls::directories::{BYTECODE_CACHE, hides_cache};
 use crate::syscalls::file_changes::note_new_entry;
 use crate::terminal::CONTROLLING_TERMINAL;
 use crate::wait::{Channel, EventWait, Wait, WaitReason};
-
-/// The JVM names a file here after its pid, which JVMs of concurrent runs would share.
-const JVM_PERF_DATA: &[u8] = b"/tmp/hsperfdata_";
 
 pub fn open(supervisor: &mut Supervisor, call: &Syscall, _path: Address, flags: u32) -> Handled {
     open_path(supervisor, call, PathArg::FIRST, flags)
@@ -66,7 +64,8 @@ fn open_path(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg, flags: u
             open_substitute(supervisor, tid, call, file, flags.bits().cast_signed())
         }
         PathTarget::Host(path) if path.given.is_empty() => Ok(PassThrough),
-        PathTarget::Host(path) if path.given.starts_with(JVM_PERF_DATA) => Err(Errno::ACCESS),
+        // The JVMs of concurrent runs have the same pids, and would share these files.
+        PathTarget::Host(path) if path.given.starts_with(JVM_PERF_DATA.as_bytes()) => Err(Errno::ACCESS),
         PathTarget::Host(path) => {
             if path.given == OWN_ENVIRONMENT.as_bytes()
                 && let Some(file) = supervisor.sanitizers.environment_without_leak_check(tid, call)
