@@ -568,3 +568,20 @@ fn a_wiped_copy_of_the_submission_is_replaced() {
     let output = grade_with_wipe("localhost", "test -e rows && exit 1; echo row > rows");
     assert!(output.starts_with("exit code: 0") && output.contains("1 of 1 run passed"), "{output}");
 }
+
+#[needs(python3, namespaces)]
+#[test]
+fn without_a_sandbox_a_store_on_the_host_causes_a_warning() {
+    let output_of = |commands: &str| {
+        let project = Project::new();
+        let script = "run \"sh server.sh\"\ncluster servers=1\nkill s1\ndisk s1 wipe\nrestart s1\nexpect alive s1\n";
+        project.write("scripts/wipe.txt", script);
+        let server = env!("CARGO_BIN_EXE_server");
+        project.write("store/server.sh", format!("cd '{}'; {commands}; exec '{server}'", project.path().display()));
+        golden(&grade(&project, &["--box", "off", "--deny-warnings", "store"]))
+    };
+    let output = output_of("cat rows >&2; echo row >> rows");
+    assert!(output.starts_with("exit code: 1") && output.contains("rows, which was written"), "{output}");
+    let output = output_of("true");
+    assert!(output.starts_with("exit code: 0"), "{output}");
+}

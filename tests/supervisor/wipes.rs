@@ -150,6 +150,14 @@ fn in_real_time_commands_and_the_private_tmp_are_watched() {
     assert!(output.starts_with("exit code: 0"), "{output}");
 }
 
+#[needs(namespaces, tun)]
+#[test]
+fn an_archive_can_be_restored_on_a_stopped_node_after_each_wipe() {
+    let faults = "stop s1\ndisk s1 wipe\nexec s1 \"cp /tmp/archive {data}\"\nrestart s1\n".repeat(2);
+    let output = unsupervised_output(plain_master, SOCKETS_IN_REAL_TIME, "echo row >> /tmp/archive", &faults);
+    assert!(output.starts_with("exit code: 0"), "{output}");
+}
+
 #[needs(cc, ptrace, namespaces, tun)]
 #[test]
 fn a_host_that_cannot_watch_a_wiped_server_says_so() {

@@ -37,9 +37,10 @@ impl WipeWatch {
         fixed_modes::append(&self.findings)?.write_all(line.as_bytes())
     }
 
-    /// Returns the first finding of any incarnation of the node.
+    /// Returns the first finding of any incarnation of the node. An old file takes precedence.
     #[must_use]
     pub fn first_finding(&self) -> Option<WipeFinding> {
-        fs::read_to_string(&self.findings).ok()?.lines().flat_map(serde_json::from_str).next()
+        let text = fs::read_to_string(&self.findings).ok()?;
+        text.lines().flat_map(serde_json::from_str).min_by_key(|finding| matches!(finding, WipeFinding::Unwatched))
     }
 }

@@ -15,6 +15,7 @@ use std::os::unix::net::UnixStream;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::Path;
 use std::process::{Child, Command, ExitCode, Stdio};
+use std::sync::Arc;
 use std::{env, fs};
 
 use nix::errno::Errno;
@@ -46,6 +47,7 @@ use crate::linux::mounts::mount_private_folders;
 use crate::linux::relay::{open_routes, start_relay};
 use crate::linux::socket_filter::restrict_socket_families;
 use crate::linux::syscall_service::{forward_to_first_process, serve_node};
+use crate::linux::wipe_monitor::WipeMonitor;
 use crate::node_namespaces::{DeviceConfig, NodeNamespaces, REFUSED};
 use crate::node_user::NodeUser;
 use crate::private_folders::LinkStyle;
@@ -348,7 +350,8 @@ pub fn run_first_process(words: &[String]) -> io::Result<ExitCode> {
         guard.write_all(format!(" {error}").as_bytes())?;
         return Err(error);
     }
-    serve_node(wipe.clone())?;
+    let monitor = wipe.clone().map(WipeMonitor::new).map(Arc::new);
+    serve_node(monitor.clone())?;
     guard.write_all(&MOUNTED)?;
     confine_to_node(wipe.as_ref())?;
     let Some((program, arguments)) = words.split_first() else {
@@ -374,6 +377,9 @@ pub fn run_first_process(words: &[String]) -> io::Result<ExitCode> {
             _ => {}
         }
     };
+    if let Some(monitor) = monitor {
+        monitor.note_end_of_program();
+    }
     let (_, master) = receive_descriptors(&guard, &mut [0])?;
     if let Some(mut master) = master.into_iter().next().map(UnixStream::from) {
         writeln!(master, "{status}")?;

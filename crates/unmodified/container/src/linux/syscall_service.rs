@@ -29,20 +29,19 @@ use crate::wipe_watch::{WipeFinding, WipeWatch};
 const SOCKET_NAME: &str = "splitbrain-syscalls";
 
 /// Starts the thread that accepts listeners. The caller must not have a filter yet, because the thread would inherit it.
-pub(super) fn serve_node(wipe: Option<WipeWatch>) -> io::Result<()> {
+pub(super) fn serve_node(monitor: Option<Arc<WipeMonitor>>) -> io::Result<()> {
     let socket = UnixListener::bind_addr(&SocketAddr::from_abstract_name(SOCKET_NAME)?)?;
-    let monitor = wipe.map(WipeMonitor::new).map(Arc::new);
     spawn_without_signals(move || accept_listeners(&socket, monitor.as_ref()))
 }
 
 /// Lets the node's first process serve this thread, and all programs that it starts. A command has no `wipe`, so the
-/// first process says whether there was one.
+/// first process says whether it is watched.
 pub(super) fn forward_to_first_process(wipe: Option<&WipeWatch>) -> io::Result<()> {
     let mut socket = UnixStream::connect_addr(&SocketAddr::from_abstract_name(SOCKET_NAME)?)?;
-    let mut is_wiped = [0];
-    socket.read_exact(&mut is_wiped)?;
+    let mut is_watched = [0];
+    socket.read_exact(&mut is_watched)?;
     let mut syscalls = Vec::from(NAME_CHANGES);
-    if is_wiped != [0] {
+    if is_watched != [0] {
         syscalls.extend(OPENS);
     }
     match stop_syscalls(&syscalls) {
@@ -85,7 +84,7 @@ fn accept_listeners(socket: &UnixListener, monitor: Option<&Arc<WipeMonitor>>) -
     keep_capabilities(SERVER_CAPABILITIES | CapabilitySet::SYS_PTRACE)?;
     // One failed `accept` must not end the service for all other processes.
     for mut connection in socket.incoming().flatten() {
-        let monitor = monitor.cloned();
+        let monitor = monitor.filter(|monitor| monitor.watches_new_commands()).cloned();
         // Without a thread the connection is closed, and the other process fails instead of waiting.
         let _ = thread::Builder::new().spawn(move || {
             connection.write_all(&[u8::from(monitor.is_some())])?;

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, Once};
 use std::time::SystemTime;
 
@@ -41,12 +42,29 @@ pub(super) struct WipeMonitor {
     wipe: WipeWatch,
     /// Whether each file from before the wipe still has its data. Once the node writes to it, its times no longer tell.
     has_old_data: Mutex<BTreeMap<FileIdentity, bool>>,
-    reported: Once,
+    reported_old_file: Once,
+    reported_unwatched: Once,
+    has_program_ended: AtomicBool,
 }
 
 impl WipeMonitor {
     pub fn new(wipe: WipeWatch) -> Self {
-        Self { wipe, has_old_data: Mutex::default(), reported: Once::new() }
+        Self {
+            wipe,
+            has_old_data: Mutex::default(),
+            reported_old_file: Once::new(),
+            reported_unwatched: Once::new(),
+            has_program_ended: AtomicBool::new(false),
+        }
+    }
+
+    pub fn note_end_of_program(&self) {
+        self.has_program_ended.store(true, Ordering::SeqCst);
+    }
+
+    /// Commands on a stopped node are not watched, so that they can restore an archive after the next wipe.
+    pub fn watches_new_commands(&self) -> bool {
+        !self.has_program_ended.load(Ordering::SeqCst)
     }
 
     /// Examines one of the [`OPENS`]. There is no `caller` if its memory is unreadable.
@@ -57,7 +75,11 @@ impl WipeMonitor {
         };
         let mut result = Ok(());
         if let Some(finding) = finding {
-            self.reported.call_once(|| result = self.wipe.report(&finding));
+            let reported = match finding {
+                WipeFinding::OldFile(_) => &self.reported_old_file,
+                WipeFinding::Unwatched => &self.reported_unwatched,
+            };
+            reported.call_once(|| result = self.wipe.report(&finding));
         }
         // The node may have the file only if the user can be told of it.
         if result.is_ok() { SyscallReply::Execute } else { SyscallReply::Fail(libc::EIO) }

@@ -193,7 +193,10 @@ fn be_first_process(sandbox: &Sandbox, words: &[String], report: &File, null: &F
         set_thread_res_uid(None, Uid::from_raw(options.user), None)?;
         set_pdeathsig(Signal::SIGKILL)?;
     }
-    set_dumpable(false)?;
+    // Without isolation this would protect nothing, and after a wipe the guard must see what this process opens.
+    if !matches!(sandbox.isolation, SandboxIsolation::None) {
+        set_dumpable(false)?;
+    }
     close_stdin_and_stdout(null)?;
     let is_full = || match &sandbox.isolation {
         // The directory is on a file system of the host, which others may have filled.
