@@ -415,8 +415,19 @@ static void call_listen(int slot) {
     if (finish(listen(slots[slot].fd, 64))) slots[slot].listens = true;
 }
 
+static bool has_peer(int slot) { return getpeername(slots[slot].fd, &(struct sockaddr){0}, &(socklen_t){0}) == 0; }
+
+// After it refuses to connect a connected UDP socket to a broadcast address, Linux 6.18 loses datagrams to the old peer.
+static bool is_refused_reconnect(int slot, const Name *name) {
+    int may_broadcast = 0;
+    if (run->type != SOCK_DGRAM || name->v4.sin_addr.s_addr != inet_addr("127.255.255.255")) return false;
+    getsockopt(slots[slot].fd, SOL_SOCKET, SO_BROADCAST, &may_broadcast, &(socklen_t){sizeof may_broadcast});
+    return !may_broadcast && has_peer(slot);
+}
+
 static void call_connect(int slot) {
     Address address = destination(slot);
+    if (is_refused_reconnect(slot, &address.name)) return;
     if (!may_take_role(slot, CLIENT)) return;
     // A second call reports the outcome of a nonblocking one.
     for (int calls = percent(25) ? 2 : 1; calls; calls--) {
@@ -494,8 +505,6 @@ static void call_getname(int slot) {
 }
 
 // Data
-
-static bool has_peer(int slot) { return getpeername(slots[slot].fd, &(struct sockaddr){0}, &(socklen_t){0}) == 0; }
 
 static int send_length(void) {
     // One datagram around the size limits of IPv4 and IPv6 fits in a receive buffer.
