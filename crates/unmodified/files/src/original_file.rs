@@ -60,6 +60,15 @@ impl Fingerprint {
         // A time that the file system does not keep gives no fingerprint.
         [inode, modified.ok(), file.accessed().map(Self::Accessed).ok()].into_iter().flatten()
     }
+
+    /// Returns whether a file may have got this from the clock, at or after `birth`. The clock is coarse, so all files
+    /// that are used in the same tick share such a time.
+    pub(super) fn is_time_since(self, birth: SystemTime) -> bool {
+        match self {
+            Self::Inode(..) => false,
+            Self::Modified(_, time) | Self::Accessed(time) => (birth..=SystemTime::now()).contains(&time),
+        }
+    }
 }
 
 impl OriginalFile {

@@ -121,9 +121,10 @@ impl UserFiles {
         }
         // A file that is older than the run was renamed into it. The directory shows the file system's own clock.
         let start = directory.map(|time| time.min(self.started));
-        let mut was_moved =
-            file.nlink() == 1 && platform().birth_time(path, file).is_some_and(|born| Some(born) < start);
-        for clue in Fingerprint::all_of(path, file).map(Clue::Fingerprint).chain(clues_of_copy(path, file.len())) {
+        let birth = platform().birth_time(path, file);
+        let mut was_moved = file.nlink() == 1 && birth.is_some() && birth < start;
+        let inherited = Fingerprint::all_of(path, file).filter(|it| !it.is_time_since(birth.unwrap_or(self.started)));
+        for clue in inherited.map(Clue::Fingerprint).chain(clues_of_copy(path, file.len())) {
             let is_match = |original: &&Rc<OriginalFile>| match clue {
                 Clue::Fingerprint(_) => original.has_disappeared(),
                 Clue::Length(_) | Clue::Name(_) => {
@@ -167,4 +168,39 @@ pub fn files_below(root: &Path, max_entries: usize) -> impl Iterator<Item = (Pat
         Some(metadata.filter(Metadata::is_file).map(|metadata| (path, metadata)))
     });
     entries.take(max_entries).flatten()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs::{File, FileTimes};
+    use std::time::Duration;
+
+    use test_needs::needs;
+
+    use super::*;
+
+    /// Returns whether a new file counts as moved, if a file with the same size and times disappears.
+    fn counts_as_moved(time_from_birth: fn(SystemTime) -> SystemTime) -> bool {
+        let root = tempfile::tempdir().unwrap();
+        let [original, of_node] = ["original", "of-node"].map(|name| root.path().join(name));
+        fs::write(&original, "one").unwrap();
+        let mut user_files = UserFiles::default();
+        fs::write(&of_node, "two").unwrap();
+        let time = time_from_birth(platform().birth_time(&of_node, &of_node.metadata().unwrap()).unwrap());
+        for path in [&original, &of_node] {
+            File::open(path).unwrap().set_times(FileTimes::new().set_accessed(time).set_modified(time)).unwrap();
+        }
+        user_files.list(&[original.display().to_string()]);
+        fs::remove_file(original).unwrap();
+        user_files.was_moved(&of_node, &of_node.metadata().unwrap(), None)
+    }
+
+    #[needs(birth_times)]
+    #[test]
+    fn only_times_that_a_file_has_inherited_show_a_move() {
+        const DAY: Duration = Duration::from_secs(86_400);
+        assert!(!counts_as_moved(|birth| birth));
+        assert!(counts_as_moved(|birth| birth - DAY));
+        assert!(counts_as_moved(|birth| birth + DAY));
+    }
 }
