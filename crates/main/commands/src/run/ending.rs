@@ -50,8 +50,7 @@ impl Runner {
         let moved_files = moved_file_gaps(&self.experiment);
         self.experiment.report_gaps(moved_files)?;
         // Programs may have read or written more while they exited.
-        self.experiment.report_gaps(self.experiment.cluster.spawner.gaps_after_wipes())?;
-        self.experiment.report_sanitizer_gaps()
+        self.experiment.report_gaps_of_programs()
     }
 
     /// Ends all nodes and the trace, without waiting for anything.

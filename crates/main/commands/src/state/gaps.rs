@@ -127,6 +127,12 @@ impl Experiment {
         self.report_gaps(gaps)
     }
 
+    /// Reports the gaps that programs can cause until they have exited.
+    pub fn report_gaps_of_programs(&mut self) -> Result<(), RunError> {
+        self.report_gaps(self.cluster.spawner.gaps_after_wipes())?;
+        self.report_sanitizer_gaps()
+    }
+
     /// Reports the pending gaps that a check has followed, at the end of a command.
     pub fn report_checked_gaps(&mut self) -> Result<(), RunError> {
         // Printed output counts as a check, because golden files are compared with it.
@@ -140,8 +146,7 @@ impl Experiment {
     pub fn report_last_gaps(&mut self) -> Result<(), RunError> {
         // Some fallbacks matter only because of what a node has done since its start.
         self.report_gaps(self.cluster.spawner.fallbacks())?;
-        self.report_gaps(self.cluster.spawner.gaps_after_wipes())?;
-        self.report_sanitizer_gaps()?;
+        self.report_gaps_of_programs()?;
         self.report_cluster_gaps()?;
         self.report_checked_gaps()?;
         // The assertions of programs are checks too, and run all the time.

@@ -149,7 +149,7 @@ impl Spawner for Processes {
                 return Ok(());
             }
             for name in names {
-                let started = self.start_with_device(*name, program)?;
+                let started = self.start_with_device(*name, program, beginning)?;
                 self.prepared_with_device.insert(*name, started);
             }
             return Ok(());
@@ -189,7 +189,7 @@ impl Spawner for Processes {
                 let launcher = self.launcher(name, program, beginning, disk)?;
                 return self.spawn_supervised(&launcher, networked, lines);
             }
-            return self.spawn_with_device(name, networked);
+            return self.spawn_with_device(name, networked, beginning);
         }
         if let Some(option) =
             program.spec_of(name).and_then(|spec| spec.option_requiring(OptionRequirement::Supervisor))

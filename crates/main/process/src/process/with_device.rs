@@ -6,7 +6,7 @@ use splitbrain_container::{DeviceConfig, NodeNamespaces, RawPath, escape_variabl
 use splitbrain_core::addresses::address_of;
 use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_files::NodeDirectories;
-use splitbrain_orchestrator::{Host, NodeSpec, ReadinessSigns, Spawner as _};
+use splitbrain_orchestrator::{Beginning, Host, NodeSpec, ReadinessSigns, Spawner as _};
 use splitbrain_protocols::node::DATA_FOLDER;
 
 use crate::cpus::unpin;
@@ -21,12 +21,13 @@ impl Processes {
         &mut self,
         name: NodeName,
         program: &NodeSpec,
+        beginning: Beginning,
     ) -> Result<Box<dyn Host>, SystemError> {
         let started = match self.prepared_with_device.remove(&name) {
             Some(started) => started,
             None => {
                 self.add_to_hosts(&[name], program)?;
-                self.start_with_device(name, program)?
+                self.start_with_device(name, program, beginning)?
             }
         };
         let log_start = started.log_start;
@@ -44,7 +45,12 @@ impl Processes {
     }
 
     /// Starts a server, or a client in which commands can run.
-    pub(super) fn start_with_device(&self, name: NodeName, program: &NodeSpec) -> Result<StartedNode, SystemError> {
+    pub(super) fn start_with_device(
+        &self,
+        name: NodeName,
+        program: &NodeSpec,
+        beginning: Beginning,
+    ) -> Result<StartedNode, SystemError> {
         assert!(self.confinement.is_none(), "confined programs run in virtual time");
         // No supervisor reports what this program removes, so every path of its `run` line counts.
         let mut words = program.words.clone();
@@ -52,7 +58,7 @@ impl Processes {
         self.before_command(&words);
         // Programs that run in real time work at the same time.
         unpin();
-        self.context.first_starts.note(name, name.is_server());
+        self.context.first_starts.note(name, name.is_server() && beginning.may_be_wiped);
         let wipe = self.last_wipe(name);
         let data = self.data_of(name);
         create_directory(&data)?;
