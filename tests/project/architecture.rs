@@ -74,8 +74,8 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
         &[
             "crates/main/process/src/first_starts.rs",
             "crates/unmodified/container/src/linux/host_links.rs",
-            "crates/unmodified/container/src/linux/wipe_monitor.rs",
-            "crates/unmodified/container/src/wipe_watch.rs",
+            "crates/unmodified/container/src/linux/old_files.rs",
+            "crates/unmodified/container/src/wipe_findings.rs",
             "crates/unmodified/disk/src/outside.rs",
             "crates/unmodified/files",
             "crates/shared/os/src/platform",

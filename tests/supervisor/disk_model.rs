@@ -125,6 +125,8 @@ fn only_data_that_a_server_reads_back_leaves_checks_undecided() {
         ("ln -s /tmp/db $1/db; sync; echo 1 > $1/db", "cat $1/db", Undecided),
         ("echo 1 > new; sync new; mv new db; sync .", "cat db", Warning),
         ("echo 1 | dd of=db oflag=dsync", "cat db", Warning),
+        ("mkdir db; touch db/key", "ls db", Warning),
+        ("mkdir db; touch db/LOCK db/server.log", "ls db . /tmp", Clean),
         ("echo 1 >> events", "echo 2 >> events", Clean),
         ("echo 1 >> events 2>&1", "cat events", Clean),
         ("echo 1 > settings", "echo 2 > settings; cat settings", Clean),

@@ -61,6 +61,59 @@ fn other_files_cause_no_warning() {
     }
 }
 
+/// Stores whose files the server never reads, each with the start of the name that it finds. These hold with and
+/// without the supervisor.
+const NAME_STORES: [(&str, Option<&str>); 16] = [
+    ("mkdir -p db; ls db; mktemp -p db", Some("db/tmp.")),
+    ("mkdir -p db; echo db/*; echo 1 > db/key", Some("db/key")),
+    ("echo db/*; mkdir -p db/key", Some("db/key")),
+    ("echo term-*; touch term-1", Some("term-1")),
+    ("test -e voted; touch voted", Some("voted")),
+    ("test -r voted; touch voted", Some("voted")),
+    ("cat voted; touch voted", Some("voted")),
+    ("dd if=/dev/null of=voted conv=excl", Some("voted")),
+    ("readlink term || ln -s 1 term", Some("term")),
+    ("touch ready", None),
+    ("mkdir -p src/logs; echo pass >> src/server.py; ls src", None),
+    (": > ready; test -e ready", None),
+    ("test -e db.lock; touch db.lock", None),
+    ("mkdir -p scratch; echo 1 >> events; ls . scratch", None),
+    ("mkdir -p output; ls output; touch output/server.log.1", None),
+    ("ln -sfn $SPLITBRAIN_DATA/missing link; readlink link", None),
+];
+
+fn assert_warns_of_old_names(output_of: impl Fn(&str) -> String) {
+    for (commands, name) in sample(5, NAME_STORES) {
+        let output = output_of(commands);
+        let is_right = match name {
+            Some(name) => output.starts_with("exit code: 1") && output.contains(&format!("s1 found {name}")),
+            None => output.starts_with("exit code: 0"),
+        };
+        assert!(is_right, "{commands}\n{output}");
+    }
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_server_that_finds_its_old_names_gets_a_warning() {
+    assert_warns_of_old_names(|commands| output_of("virtual", commands, WIPE));
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_server_that_moves_old_files_into_its_data_directory_gets_a_warning() {
+    let cases = [
+        ("ln rows $1/rows; echo row >> rows", "rows"),
+        ("mv rows-$(hostname) $1/rows; echo row >> rows-$(hostname)", "rows-s1"),
+        ("mv $(hostname) $1/db; mkdir $(hostname); echo row > $(hostname)/rows", "s1"),
+    ];
+    for (commands, file) in sample(2, cases) {
+        let output = output_of("virtual", commands, WIPE);
+        let warning = format!("s1 moved or linked {file} into {{data}}");
+        assert!(output.starts_with("exit code: 1") && output.contains(&warning), "{commands}\n{output}");
+    }
+}
+
 /// The kinds of nodes without a supervisor: the value of `--time`, the options of `run`, and what the server ends with.
 type Unsupervised = [&'static str; 3];
 /// The node protocol allows no unreported files in the data directory.
@@ -72,7 +125,7 @@ const SOCKETS_IN_REAL_TIME: Unsupervised = ["wall", "network=ip ready=started", 
 
 const SHARED_STORE: &str = "cat rows; echo row >> rows";
 /// Shell commands, faults, and the file that the warning names. `$OTHER` is a directory in the host's `/tmp`.
-const WITHOUT_SUPERVISOR: [(&str, &str, Option<&str>); 15] = [
+const WITHOUT_SUPERVISOR: [(&str, &str, Option<&str>); 18] = [
     (SHARED_STORE, WIPE, Some("s1 read rows")),
     ("cat $OTHER/rows; echo row >> $OTHER/rows", WIPE, Some("/rows")),
     ("echo row >> input; cat input", WIPE, Some("s1 read input")),
@@ -80,6 +133,9 @@ const WITHOUT_SUPERVISOR: [(&str, &str, Option<&str>); 15] = [
     ("ln -s $PWD/rows $D/link; cat $D/link; echo row >> $D/link", WIPE, Some("s1 read rows")),
     ("cat $D/../rows; echo row >> $D/../rows", WIPE, Some("/s1/rows")),
     ("echo row 1<> wal.log", WIPE, Some("s1 read wal.log")),
+    ("mv rows $D/rows; cat $D/rows; echo row >> rows", WIPE, Some("rows")),
+    ("echo row >> rows; ln rows $D/rows || cp rows $D/rows; cat $D/rows", WIPE, Some("rows")),
+    ("ln input $D/rows; cat $D/rows", WIPE, None),
     (SHARED_STORE, "kill s1\nrestart s1\n", None),
     ("cat input /etc/hosts /etc/resolv.conf /proc/self/status", WIPE, None),
     ("echo line >> server.log", WIPE, None),
@@ -115,6 +171,7 @@ fn assert_warns_only_of_old_data(node: Unsupervised) {
         };
         assert!(is_right, "{node:?}: {commands}\n{faults}{output}");
     }
+    assert_warns_of_old_names(|commands| unsupervised_output(plain_master, node, commands, WIPE));
 }
 
 #[needs(namespaces)]
@@ -173,4 +230,23 @@ fn a_host_that_cannot_watch_a_wiped_server_says_so() {
             "{output}"
         );
     }
+}
+
+#[needs(namespaces, tun)]
+#[test]
+fn a_change_after_the_wipe_does_not_hide_an_earlier_one() {
+    let faults = "stop s1\ndisk s1 wipe\nexec s1 \"sh -c 'echo later >> input'\"\nrestart s1\n";
+    let output = unsupervised_output(plain_master, SOCKETS_IN_REAL_TIME, "cat input; echo row >> input", faults);
+    assert!(output.starts_with("exit code: 1") && output.contains("s1 read input"), "{output}");
+}
+
+#[needs(namespaces, no_seccomp, perl)]
+#[test]
+fn io_uring_causes_a_warning_unless_nodejs_asks_for_it() {
+    let setup = "-e 'syscall 425, 1, $parameters = pack q(x120)'";
+    let output = unsupervised_output(plain_master, LOCKSTEP, &format!("perl {setup}"), WIPE);
+    assert!(output.starts_with("exit code: 1") && output.contains("`io_uring` hides which files s1"), "{output}");
+    let as_nodejs = format!("cp $(command -v perl) $D/node; $D/node {setup}; rm $D/node");
+    let output = unsupervised_output(plain_master, LOCKSTEP, &as_nodejs, WIPE);
+    assert!(output.starts_with("exit code: 0"), "{output}");
 }

@@ -13,8 +13,8 @@ use std::rc::{Rc, Weak};
 use nix::unistd::Pid;
 use splitbrain_container::{
     BackupConfig, DiskConfig, GuardConfig, Guarded, NO_PATCHING, NetworkConfig, NodeNamespaces, NodeUser, RawPath,
-    SMALL_ALLOCATOR, STRESS_INTERVAL, SUPERVISOR_COMMAND, StackFiles, SupervisorConfig, SyscallLogConfig, WipeWatch,
-    encode_config, node_command, receive_descriptors, send_configs, send_descriptors,
+    SMALL_ALLOCATOR, STRESS_INTERVAL, SUPERVISOR_COMMAND, StackFiles, SupervisorConfig, SyscallLogConfig,
+    WipeMonitorConfig, encode_config, node_command, receive_descriptors, send_configs, send_descriptors,
 };
 use splitbrain_core::base::log_target::PROCESSES;
 use splitbrain_core::base::placeholders::fill_in_with_sums;
@@ -58,7 +58,7 @@ pub(super) struct Launcher {
     /// The simulated disk that a supervisor gives the program, and the file for its undo log.
     pub disk: Option<(DiskSetup, PathBuf)>,
     /// What the guard watches if the program runs without a supervisor.
-    pub wipe: Option<WipeWatch>,
+    pub wipe: Option<WipeMonitorConfig>,
     pub confinement: Option<Rc<dyn Confinement>>,
 }
 
@@ -420,7 +420,7 @@ fn backup_config() -> BackupConfig {
 }
 
 /// Returns the encoded configuration of a guard that creates namespaces.
-pub(super) fn guard_config(namespaces: &NodeNamespaces, wipe: Option<WipeWatch>) -> String {
+pub(super) fn guard_config(namespaces: &NodeNamespaces, wipe: Option<WipeMonitorConfig>) -> String {
     encode_config(&GuardConfig { namespaces: Some(namespaces.clone()), wipe, ..GuardConfig::new(Guarded::Helper) })
 }
 

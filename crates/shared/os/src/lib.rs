@@ -9,6 +9,7 @@ pub mod diagnostic_log;
 pub mod features;
 pub mod file_names;
 pub mod fixed_modes;
+pub mod marker_files;
 pub mod open_files;
 pub mod platform;
 pub mod progress_line;

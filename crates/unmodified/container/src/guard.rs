@@ -29,7 +29,7 @@ use crate::command::program_command;
 use crate::config::RawPath;
 use crate::node_namespaces::NodeNamespaces;
 use crate::process_tree::{exit_status, follow, has_ended};
-use crate::wipe_watch::{WipeFinding, WipeWatch};
+use crate::wipe_findings::{WipeFinding, WipeMonitorConfig};
 
 /// The signal that ends a guard and all processes below it. It comes from the master, or when the
 /// guard's parent ends. A guard that has not installed its handlers yet dies of this signal, and has started nothing by
@@ -60,7 +60,7 @@ pub struct GuardConfig {
     /// The list of the IPC objects that it removes at the end, if the supervisor emulates the namespaces.
     pub ipc_keys: Option<RawPath>,
     /// Set if the node was wiped, and has no supervisor.
-    pub wipe: Option<WipeWatch>,
+    pub wipe: Option<WipeMonitorConfig>,
 }
 
 impl GuardConfig {

@@ -9,7 +9,7 @@
 //! - `program_variables.rs` keeps the variables of `env=` from acting on helper processes.
 //! - `linux` has the namespaces and the sandbox. `node_namespaces.rs` and `private_folders.rs` describe those of a node.
 //! - `missing_protection.rs` tells the master when a node in real time could have harmed the user's files.
-//!   `wipe_watch.rs` tells it when a node without a supervisor could have kept its data through a wipe.
+//!   `wipe_findings.rs` tells it when a node without a supervisor could have kept its data through a wipe.
 //! - Where the host refuses namespaces, `emulated_mounts.rs` lets the supervisor stand in for them.
 //! - `node_user.rs` runs a program as the same user on every host.
 //! - `name_server.rs` answers DNS queries for the addresses of nodes.
@@ -35,7 +35,7 @@ mod removal;
 mod stack_files;
 mod supervisor_config;
 mod syscall_log;
-mod wipe_watch;
+mod wipe_findings;
 
 pub use command::{
     SANDBOX_COMMAND, SMALL_ALLOCATOR, SUPERVISOR_COMMAND, TURN_SECONDS, node_command, own_command, program_command,
@@ -63,4 +63,4 @@ pub use supervisor_config::{
     SupervisorConfig,
 };
 pub use syscall_log::{MAX_SYSCALL_LOG_BYTES, SyscallLogConfig, SyscallLogOptions, SyscallRecord, SyscallRecordKind};
-pub use wipe_watch::{WipeFinding, WipeWatch};
+pub use wipe_findings::{WipeFinding, WipeMonitorConfig};

@@ -3,7 +3,7 @@
 //! Most such files are harmless: logs, pid files, caches, and the script's own records of acknowledgements. What tells
 //! data from them is that the tested system reads it back after the crash. `docs/reference/disks.md` has the rules as a table.
 //!
-//! Deliberately missing: data that consists only of names, and files that one node writes and another reads.
+//! Deliberately missing: tests whether a file exists, and files that one node writes and another reads.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, Metadata};
@@ -13,6 +13,7 @@ use std::time::SystemTime;
 use serde::{Deserialize, Serialize};
 use splitbrain_core::wire::program_disk::{DiskCall, DiskModel, DiskOperation};
 use splitbrain_os::file_names::{is_cache, is_lock, is_log};
+use splitbrain_os::marker_files::may_be_data_name;
 use splitbrain_os::platform::platform;
 
 use crate::log::SyncTarget;
@@ -46,6 +47,8 @@ pub enum OutsideUse {
     PossibleData,
     /// A command of the script has read what another has written, and nothing in the data directory to compare it with.
     OnlySource,
+    /// The server lists a directory with an empty file from before the crash, whose name may be data.
+    ListedName,
     /// It is the first file beyond [`MAX_OUTSIDE_FILES`].
     NotFollowed,
 }
@@ -57,6 +60,8 @@ pub struct OutsideFiles {
     unsynced_data: BTreeSet<HostInode>,
     /// The directory of each file whose name is not durable.
     unsynced_names: BTreeMap<HostInode, HostInode>,
+    /// The files that had never been written at the last crash.
+    surviving_markers: BTreeSet<HostInode>,
     first_not_followed: Option<PathBuf>,
     disk_use: DiskUse,
     /// Whether the server accepts connections. The script's commands are then its clients, and not the store.
@@ -141,6 +146,7 @@ impl OutsideFiles {
         self.files.remove(&file);
         self.unsynced_data.remove(&file);
         self.unsynced_names.remove(&file);
+        self.surviving_markers.remove(&file);
     }
 
     /// Notes that a file has a new name.
@@ -179,6 +185,7 @@ impl OutsideFiles {
     /// Notes that a file was truncated to zero.
     pub fn note_emptied(&mut self, inode: HostInode) {
         self.files.entry(inode).and_modify(|file| (file.writer, file.survival) = (None, None));
+        self.surviving_markers.remove(&inode);
     }
 
     /// Notes a sync, as if the files were on a disk of this model.
@@ -226,6 +233,9 @@ impl OutsideFiles {
                 || self.unsynced_names.contains_key(inode)
                 || file.survival.is_some_and(|earlier| earlier.was_unsynced);
             file.survival = file.writer.map(|writer| Survival { writer, was_unsynced, had_data_on_disk });
+            if file.writer.is_none() && may_be_data_name(&file.path) {
+                self.surviving_markers.insert(*inode);
+            }
         }
         self.is_disk_unread = self.files.values().any(|file| file.writer == Some(Actor::Script));
         self.unmatched_record = None;
@@ -245,6 +255,19 @@ impl OutsideFiles {
     #[must_use]
     pub fn may_be_log(&self, file: HostInode) -> bool {
         self.files.get(&file).is_some_and(|file| is_log(&file.path))
+    }
+
+    /// Returns whether [`Self::surviving_marker`] can find anything.
+    #[must_use]
+    pub fn has_surviving_markers(&self) -> bool {
+        !self.surviving_markers.is_empty()
+    }
+
+    /// Returns the path for messages of an empty file from before a crash. This process reaches it at `access`.
+    #[must_use]
+    pub fn surviving_marker(&self, file: &Metadata, access: &Path) -> Option<PathBuf> {
+        let known = self.files.get(self.surviving_markers.get(&HostInode::of(file))?)?;
+        (file.len() == 0 && platform().birth_time(access, file) == known.created).then(|| known.path.clone())
     }
 
     /// Returns whether [`Self::note_disk_lookup`] would change anything.

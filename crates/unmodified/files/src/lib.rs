@@ -28,7 +28,7 @@ mod undo;
 pub use backups::{Backup, BackupWriter, backup_cutoff, inherit_backup_cutoff};
 pub use journal::{NODE_ENTRIES, remove_journal};
 pub use moved_files::{NodeDirectories, SAVED_FILES};
-pub use originals::{UserFiles, files_below};
+pub use originals::{UserFiles, entries_below, files_below};
 pub use recorder::{ChangeRecorder, PendingChange};
 pub use removals::RemovalRecorder;
 pub use undo::{OutsideChanges, UndoObstacle};

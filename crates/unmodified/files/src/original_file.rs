@@ -37,6 +37,8 @@ pub struct OriginalFile {
     pub born: Option<SystemTime>,
     /// What a move preserves.
     pub fingerprints: Vec<Fingerprint>,
+    /// Whether a supervisor has seen its node remove the file. Otherwise any process of the host may have.
+    pub was_removed_by_node: bool,
     /// A hash of the first bytes, by which a copy with new times is recognized.
     sample: Option<u64>,
 }
@@ -63,7 +65,7 @@ impl Fingerprint {
 
     /// Returns whether a file may have got this from the clock, at or after `birth`. The clock is coarse, so all files
     /// that are used in the same tick share such a time.
-    pub(super) fn is_time_since(self, birth: SystemTime) -> bool {
+    pub(super) fn may_be_from_clock(self, birth: SystemTime) -> bool {
         match self {
             Self::Inode(..) => false,
             Self::Modified(_, time) | Self::Accessed(time) => (birth..=SystemTime::now()).contains(&time),
@@ -77,7 +79,7 @@ impl OriginalFile {
     pub fn new(path: PathBuf, file: &Metadata) -> Self {
         let born = platform().birth_time(&path, file).or(file.modified().ok());
         let fingerprints = Fingerprint::all_of(&path, file).collect();
-        Self { path: path.into(), length: file.len(), born, fingerprints, sample: None }
+        Self { path: path.into(), length: file.len(), born, fingerprints, was_removed_by_node: false, sample: None }
     }
 
     /// Describes a file with a sample of its content, if that can be read without changing its access time.

@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::SystemTime;
 
+use splitbrain_os::marker_files::STICKY;
 use splitbrain_os::platform::platform;
 
 use crate::original_file::{Fingerprint, OriginalFile, REMOVED_FILES};
@@ -22,8 +23,6 @@ use crate::original_file::{Fingerprint, OriginalFile, REMOVED_FILES};
 const MAX_LISTED: usize = 10_000;
 /// How many of them get a sample of their content.
 const MAX_SAMPLED: usize = 200;
-/// The mode bit of directories that all users share, such as `/tmp`.
-const STICKY: u32 = 0o1000;
 
 /// A reason to compare a file with an original.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -123,10 +122,12 @@ impl UserFiles {
         let start = directory.map(|time| time.min(self.started));
         let birth = platform().birth_time(path, file);
         let mut was_moved = file.nlink() == 1 && birth.is_some() && birth < start;
-        let inherited = Fingerprint::all_of(path, file).filter(|it| !it.is_time_since(birth.unwrap_or(self.started)));
-        for clue in inherited.map(Clue::Fingerprint).chain(clues_of_copy(path, file.len())) {
+        for clue in Fingerprint::all_of(path, file).map(Clue::Fingerprint).chain(clues_of_copy(path, file.len())) {
             let is_match = |original: &&Rc<OriginalFile>| match clue {
-                Clue::Fingerprint(_) => original.has_disappeared(),
+                Clue::Fingerprint(print) => {
+                    let is_inherited = !print.may_be_from_clock(birth.unwrap_or(self.started));
+                    (is_inherited || original.was_removed_by_node) && original.has_disappeared()
+                }
                 Clue::Length(_) | Clue::Name(_) => {
                     original.has_disappeared()
                         && original.matches_sample(path)
@@ -152,9 +153,14 @@ impl UserFiles {
     }
 }
 
-/// Returns the regular files among the first `max_entries` entries at or below `root`, on its own file system.
-/// Unreadable entries are skipped, because the user's directories may contain those of other users.
+/// Returns the regular files among the [`entries_below`] a path.
 pub fn files_below(root: &Path, max_entries: usize) -> impl Iterator<Item = (PathBuf, Metadata)> + use<> {
+    entries_below(root, max_entries).filter(|(_, entry)| entry.is_file())
+}
+
+/// Returns the first `max_entries` entries below `root`, on its own file system, or `root` if it is no directory.
+/// Unreadable entries are skipped, because the user's directories may contain those of other users.
+pub fn entries_below(root: &Path, max_entries: usize) -> impl Iterator<Item = (PathBuf, Metadata)> + use<> {
     let entries_of =
         |directory: &Path| fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
     let device = fs::metadata(root).map(|root| root.dev()).ok();
@@ -165,7 +171,7 @@ pub fn files_below(root: &Path, max_entries: usize) -> impl Iterator<Item = (Pat
         if metadata.as_ref().is_some_and(Metadata::is_dir) && unread.len() < max_entries {
             unread.extend(entries_of(&path));
         }
-        Some(metadata.filter(Metadata::is_file).map(|metadata| (path, metadata)))
+        Some(metadata.map(|metadata| (path, metadata)))
     });
     entries.take(max_entries).flatten()
 }
@@ -180,7 +186,7 @@ mod tests {
     use super::*;
 
     /// Returns whether a new file counts as moved, if a file with the same size and times disappears.
-    fn counts_as_moved(time_from_birth: fn(SystemTime) -> SystemTime) -> bool {
+    fn counts_as_moved(time_from_birth: fn(SystemTime) -> SystemTime, was_removed_by_node: bool) -> bool {
         let root = tempfile::tempdir().unwrap();
         let [original, of_node] = ["original", "of-node"].map(|name| root.path().join(name));
         fs::write(&original, "one").unwrap();
@@ -191,6 +197,7 @@ mod tests {
             File::open(path).unwrap().set_times(FileTimes::new().set_accessed(time).set_modified(time)).unwrap();
         }
         user_files.list(&[original.display().to_string()]);
+        user_files.unindexed.last_mut().unwrap().was_removed_by_node = was_removed_by_node;
         fs::remove_file(original).unwrap();
         user_files.was_moved(&of_node, &of_node.metadata().unwrap(), None)
     }
@@ -199,8 +206,14 @@ mod tests {
     #[test]
     fn only_times_that_a_file_has_inherited_show_a_move() {
         const DAY: Duration = Duration::from_secs(86_400);
-        assert!(!counts_as_moved(|birth| birth));
-        assert!(counts_as_moved(|birth| birth - DAY));
-        assert!(counts_as_moved(|birth| birth + DAY));
+        assert!(!counts_as_moved(|birth| birth, false));
+        assert!(counts_as_moved(|birth| birth - DAY, false));
+        assert!(counts_as_moved(|birth| birth + DAY, false));
+    }
+
+    #[needs(birth_times)]
+    #[test]
+    fn a_file_that_is_written_and_moved_within_one_tick_is_found() {
+        assert!(counts_as_moved(|birth| birth, true));
     }
 }

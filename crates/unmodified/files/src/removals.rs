@@ -78,6 +78,7 @@ impl RemovalRecorder {
 
 fn append_description(nodes: &Path, path: PathBuf, file: &Metadata) -> io::Result<OriginalFile> {
     let mut original = OriginalFile::with_sample(path, file);
+    original.was_removed_by_node = true;
     // The program has just read the file, so its access time may be that of any new file.
     original.fingerprints.retain(|print| !matches!(print, Fingerprint::Accessed(_)));
     let line = serde_json::to_string(&original)? + "\n";

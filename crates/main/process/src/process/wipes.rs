@@ -6,19 +6,20 @@
 use std::fs::{self, Metadata};
 use std::path::{Path, PathBuf};
 
-use splitbrain_container::{WipeFinding, WipeWatch, path_outside_node};
+use splitbrain_container::{WipeFinding, WipeMonitorConfig, path_outside_node};
 use splitbrain_core::base::NodeName;
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::run_directory::OwnerAccess;
-use splitbrain_files::files_below;
+use splitbrain_files::entries_below;
 use splitbrain_os::file_names::may_hold_data;
+use splitbrain_os::marker_files::{is_marker, may_be_data_name};
 
 use crate::confinement::ScratchDirectory;
 use crate::first_starts::await_file_time;
 use crate::process::{Processes, SHIM_DIRECTORY, absolute};
 
 /// The last wipe of a server that has run without a supervisor.
-pub(super) struct LastWipe(WipeWatch);
+pub(super) struct LastWipe(WipeMonitorConfig);
 
 impl Drop for LastWipe {
     fn drop(&mut self) {
@@ -28,7 +29,7 @@ impl Drop for LastWipe {
 }
 
 impl Processes {
-    pub(super) fn last_wipe(&self, name: NodeName) -> Option<WipeWatch> {
+    pub(super) fn last_wipe(&self, name: NodeName) -> Option<WipeMonitorConfig> {
         self.wipes.get(&name).map(|LastWipe(wipe)| wipe.clone())
     }
 
@@ -42,54 +43,77 @@ impl Processes {
         }
         let directory = absolute(&self.directory_of(name));
         let shims = absolute(&self.nodes).join(SHIM_DIRECTORY);
-        let ignored = [self.data_of(name), directory.join("data"), directory.join("log"), shims];
+        let data = vec![self.data_of(name).into(), directory.join("data").into()];
+        let ignored = vec![directory.join("log").into(), shims.into()];
         // A node with a private `/tmp` finds its directory only under the real path.
         let findings = directory.canonicalize().unwrap_or(directory).join("wipe-findings");
         // It exists only if an earlier master was killed.
         let _ = fs::remove_file(&findings);
-        let wipe = WipeWatch { period, ignored: ignored.map(Into::into).into(), findings: findings.into() };
+        let wipe = WipeMonitorConfig { period, data, ignored, findings: findings.into() };
         self.wipes.insert(name, LastWipe(wipe));
     }
 
     pub(super) fn wipe_gap(&self, node: NodeName) -> Option<Gap> {
-        let finding = self.last_wipe(node)?.first_finding()?;
+        let finding = self.last_wipe(node)?.most_serious_finding()?;
         let name = self.hosts.services.name_of(node);
         Some(match finding {
-            WipeFinding::OldFile(path) => {
-                let project = std::env::current_dir().unwrap_or_default();
-                let path = path_outside_node(&path, &self.nodes, &project);
-                let path = path.strip_prefix(project).unwrap_or(&path);
-                let message = format!(
-                    "{name} read {}, which was written between its first start and the wipe, but `wipe` empties only \
-                     the data directory; keep the server's files in {{data}} or $SPLITBRAIN_DATA, and create \
-                     its inputs before it starts",
-                    path.to_string_lossy().escape_debug()
-                );
-                Gap::warning(GapKind::DataOutsideDisk, message)
+            WipeFinding::OldFile(path) => old_data_gap(&name, "read", &self.path_for_user(&path)),
+            WipeFinding::OldName(path) => old_data_gap(&name, "found", &self.path_for_user(&path)),
+            WipeFinding::MovedIntoData(path) => {
+                old_data_gap(&name, "used the moved or linked file", &Path::new("{data}").join(path))
             }
-            WipeFinding::Unwatched => {
-                let message = format!(
-                    "this host does not show which files {name} opens, so it may have recovered from the wipe with \
-                     files outside its data directory; see \"After a wipe\" in `master help manual disks`"
-                );
-                Gap::warning(GapKind::HostFallback, message)
-            }
+            WipeFinding::IoUring => unwatched_gap(&format!("`io_uring` hides which files {name} opens")),
+            WipeFinding::Unwatched => unwatched_gap(&format!("this host does not show which files {name} opens")),
         })
     }
+
+    fn path_for_user(&self, in_node: &Path) -> PathBuf {
+        let project = std::env::current_dir().unwrap_or_default();
+        let path = path_outside_node(in_node, &self.nodes, &project);
+        path.strip_prefix(project).unwrap_or(&path).to_owned()
+    }
+}
+
+fn old_data_gap(node: &str, action: &str, path: &Path) -> Gap {
+    let message = format!(
+        "{node} {action} {}, which was written after its first start and has survived the wipe, because `wipe` empties \
+         only the data directory; keep the server's files in {{data}} or $SPLITBRAIN_DATA, and create its inputs \
+         before it starts, or as new files after the wipe",
+        path.to_string_lossy().escape_debug()
+    );
+    Gap::warning(GapKind::DataOutsideDisk, message)
+}
+
+fn unwatched_gap(cause: &str) -> Gap {
+    let message = format!(
+        "{cause}, so it may have recovered from the wipe with files outside its data directory; see \"After a wipe\" \
+         in `master help manual disks`"
+    );
+    Gap::warning(GapKind::HostFallback, message)
 }
 
 /// Returns the files that a node has written and that may hold data.
 pub(super) fn data_files(directory: &ScratchDirectory) -> Vec<PathBuf> {
     let _access = OwnerAccess::to_directories(&directory.on_host);
-    let written = files_below(&directory.on_host, usize::MAX).filter_map(|(path, file)| {
+    let written = entries_below(&directory.on_host, usize::MAX).filter_map(|(path, file)| {
         let relative = path.strip_prefix(&directory.on_host).expect("it was found there");
-        let is_input = directory.original.as_ref().is_some_and(|root| is_unchanged_copy(&file, &root.join(relative)));
-        (file.len() > 0 && !is_input).then(|| Path::new(directory.in_node).join(relative))
+        let in_node = Path::new(directory.in_node).join(relative);
+        let may_be_data = if is_marker(&path, &file) {
+            may_be_data_name(&in_node)
+        } else {
+            file.is_file() && may_hold_data(&in_node)
+        };
+        let is_input =
+            directory.original.as_ref().is_some_and(|root| is_unchanged_copy(&path, &file, &root.join(relative)));
+        (may_be_data && !is_input).then_some(in_node)
     });
-    written.filter(|path| may_hold_data(path)).collect()
+    written.collect()
 }
 
-fn is_unchanged_copy(copy: &Metadata, original: &Path) -> bool {
+fn is_unchanged_copy(path: &Path, copy: &Metadata, original: &Path) -> bool {
+    if copy.is_symlink() {
+        return path.read_link().ok() == original.read_link().ok();
+    }
     let Ok(original) = original.symlink_metadata() else { return false };
     original.len() == copy.len() && original.modified().ok() == copy.modified().ok()
 }

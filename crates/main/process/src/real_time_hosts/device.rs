@@ -8,7 +8,9 @@ use std::os::unix::process::CommandExt as _;
 use std::process::{Child, ChildStdout, Command, Stdio};
 
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
-use splitbrain_container::{NodeNamespaces, REFUSED, WipeWatch, receive_descriptors, send_configs, send_descriptors};
+use splitbrain_container::{
+    NodeNamespaces, REFUSED, WipeMonitorConfig, receive_descriptors, send_configs, send_descriptors,
+};
 use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_orchestrator::OutputPipe;
 use splitbrain_os::features::HostFeature;
@@ -35,7 +37,7 @@ impl StartedNode {
     /// Starts a guard that makes a network. `private_tmp` is the `/tmp` of the node's last incarnation.
     pub fn start(
         namespaces: &NodeNamespaces,
-        wipe: Option<WipeWatch>,
+        wipe: Option<WipeMonitorConfig>,
         command: &mut Command,
         log: File,
         private_tmp: Option<&OwnedFd>,

@@ -6,7 +6,8 @@
 //! - `capabilities.rs` drops capabilities and `socket_filter.rs` blocks socket families that would let a program reach
 //!   the host. `host_errors.rs` explains why the host could not isolate it, and `probes.rs` tries whether it can.
 //! - `host_links.rs` protects the user's files from a node in real time, and `wipe_monitor.rs` watches what a wiped
-//!   node opens. `syscall_service.rs` passes them the syscalls that `stopped_syscalls.rs` stops.
+//!   node uses. `syscall_service.rs` passes them the syscalls that `stopped_syscalls.rs` stops. `old_files.rs` decides
+//!   which files are older than the wipe.
 //! - `image_root.rs` makes an image the root directory of a node, and `host_loader.rs` starts `master` from within that.
 //! - `bpf.rs` has the parts of filters.
 //! - `sandbox` runs an untrusted program, for `master grade`.
@@ -22,6 +23,7 @@ mod image_root;
 mod ipc_keys;
 mod mounts;
 mod namespaces;
+mod old_files;
 mod probes;
 mod relay;
 mod sandbox;

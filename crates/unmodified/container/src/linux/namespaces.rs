@@ -52,7 +52,7 @@ use crate::node_namespaces::{DeviceConfig, NodeNamespaces, REFUSED};
 use crate::node_user::NodeUser;
 use crate::private_folders::LinkStyle;
 use crate::program_variables::unescape_variables;
-use crate::wipe_watch::WipeWatch;
+use crate::wipe_findings::WipeMonitorConfig;
 
 /// The name of the network device in each node's network namespace.
 const DEVICE: &str = "eth0";
@@ -98,7 +98,7 @@ impl NodeNamespaces {
 pub(super) fn start_with_device(
     node: &NodeNamespaces,
     config: &DeviceConfig,
-    wipe: Option<&WipeWatch>,
+    wipe: Option<&WipeMonitorConfig>,
     words: &[String],
 ) -> io::Result<Pid> {
     let mut master = UnixStream::from(io::stdout().as_fd().try_clone_to_owned()?);
@@ -287,7 +287,7 @@ pub(super) fn start_loopback() -> io::Result<()> {
 
 /// Starts the first process of the new PID namespace, and waits until it has mounted `/proc`. Returns it with a socket
 /// to it.
-fn start_first_process(wipe: Option<&WipeWatch>, words: &[String]) -> io::Result<(Child, UnixStream)> {
+fn start_first_process(wipe: Option<&WipeMonitorConfig>, words: &[String]) -> io::Result<(Child, UnixStream)> {
     let (first, mut ours) =
         spawn_first_process(words).map_err(while_trying("start a process in the new namespaces"))?;
     ours.write_all(encode_config(&wipe).as_bytes())?;
@@ -345,7 +345,7 @@ pub fn run_first_process(words: &[String]) -> io::Result<ExitCode> {
     let mut guard = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
     guard.write_all(&[0])?;
     guard.read_exact(&mut [0])?;
-    let wipe: Option<WipeWatch> = receive_config()?;
+    let wipe: Option<WipeMonitorConfig> = receive_config()?;
     if let Err(error) = mount_proc() {
         guard.write_all(format!(" {error}").as_bytes())?;
         return Err(error);
@@ -428,7 +428,7 @@ pub const WENT_INTO_BACKGROUND: &str =
 
 /// Confines this process, and all programs that it starts, to the node. Raw sockets are harmless in its network
 /// namespace.
-fn confine_to_node(wipe: Option<&WipeWatch>) -> io::Result<()> {
+fn confine_to_node(wipe: Option<&WipeMonitorConfig>) -> io::Result<()> {
     keep_capabilities(SERVER_CAPABILITIES | CapabilitySet::NET_RAW)?;
     restrict_socket_families().map_err(while_trying("install the syscall filter"))?;
     forward_to_first_process(wipe).map_err(while_trying("install the filter for file syscalls"))

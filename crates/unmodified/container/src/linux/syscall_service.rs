@@ -21,9 +21,9 @@ use crate::descriptors::{receive_descriptors, send_descriptors};
 use crate::linux::capabilities::{SERVER_CAPABILITIES, keep_capabilities};
 use crate::linux::host_links::{NAME_CHANGES, reply_to_name_change};
 use crate::linux::stopped_syscalls::{Caller, native_number, stop_syscalls};
-use crate::linux::wipe_monitor::{OPENS, WipeMonitor};
+use crate::linux::wipe_monitor::{FILE_USES, WipeMonitor};
 use crate::missing_protection::MissingProtection;
-use crate::wipe_watch::{WipeFinding, WipeWatch};
+use crate::wipe_findings::{WipeFinding, WipeMonitorConfig};
 
 /// The abstract Unix socket of the first process, in the node's network namespace.
 const SOCKET_NAME: &str = "splitbrain-syscalls";
@@ -36,13 +36,13 @@ pub(super) fn serve_node(monitor: Option<Arc<WipeMonitor>>) -> io::Result<()> {
 
 /// Lets the node's first process serve this thread, and all programs that it starts. A command has no `wipe`, so the
 /// first process says whether it is watched.
-pub(super) fn forward_to_first_process(wipe: Option<&WipeWatch>) -> io::Result<()> {
+pub(super) fn forward_to_first_process(wipe: Option<&WipeMonitorConfig>) -> io::Result<()> {
     let mut socket = UnixStream::connect_addr(&SocketAddr::from_abstract_name(SOCKET_NAME)?)?;
     let mut is_watched = [0];
     socket.read_exact(&mut is_watched)?;
     let mut syscalls = Vec::from(NAME_CHANGES);
     if is_watched != [0] {
-        syscalls.extend(OPENS);
+        syscalls.extend(FILE_USES);
     }
     match stop_syscalls(&syscalls) {
         Ok(listener) => send_descriptors(&socket, &[listener.as_fd()], b"-"),
@@ -57,15 +57,15 @@ pub(super) fn forward_to_first_process(wipe: Option<&WipeWatch>) -> io::Result<(
 }
 
 /// Starts the thread that serves the program of a guard.
-pub(super) fn serve_program(program: UnixStream, wipe: &WipeWatch) -> io::Result<()> {
+pub(super) fn serve_program(program: UnixStream, wipe: &WipeMonitorConfig) -> io::Result<()> {
     let monitor = WipeMonitor::new(wipe.clone());
     spawn_without_signals(move || serve(&program, Some(&monitor)))
 }
 
 /// Lets the guard see the files that this thread opens, and those of all programs that it starts.
-pub(super) fn forward_to_guard(guard: &UnixStream, wipe: &WipeWatch) -> io::Result<()> {
+pub(super) fn forward_to_guard(guard: &UnixStream, wipe: &WipeMonitorConfig) -> io::Result<()> {
     set_no_new_privs()?;
-    match stop_syscalls(&OPENS) {
+    match stop_syscalls(&FILE_USES) {
         Ok(listener) => send_descriptors(guard, &[listener.as_fd()], b"-"),
         Err(_) => wipe.report(&WipeFinding::Unwatched),
     }
@@ -127,8 +127,8 @@ fn reply_to(listener: &SyscallListener, syscall: &StoppedSyscall, monitor: Optio
     if let Some(number) = native_number(syscall, &NAME_CHANGES) {
         return reply_to_name_change(number, caller.as_ref());
     }
-    match monitor.zip(native_number(syscall, &OPENS)) {
-        Some((monitor, number)) => monitor.reply_to_open(number, caller.as_ref()),
+    match monitor.zip(native_number(syscall, &FILE_USES)) {
+        Some((monitor, number)) => monitor.reply_to_file_use(number, caller.as_ref()),
         None => SyscallReply::Execute,
     }
 }

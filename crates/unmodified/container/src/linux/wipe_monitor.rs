@@ -1,59 +1,52 @@
-//! Notices that a wiped node without a supervisor opens a file from before the wipe.
-//!
-//! Only the times of a file tell its age, so a node needs no filter until it is wiped.
-//!
-//! Deliberately missing: who has written the file, and files that are opened through `io_uring`.
+//! Watches the syscalls by which a wiped node without a supervisor could get at its old data. `old_files.rs` judges
+//! the files that they name.
 
-use std::collections::BTreeMap;
-use std::os::unix::fs::MetadataExt as _;
-use std::path::{Path, PathBuf};
+use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, Once};
-use std::time::SystemTime;
+use std::sync::{Mutex, MutexGuard};
 
 use nix::libc;
-use splitbrain_os::file_names::{is_cache, may_hold_data};
-use splitbrain_os::platform::platform;
 use splitbrain_sys::{SyscallReply, arch};
 
+use crate::linux::old_files::OldFiles;
 use crate::linux::stopped_syscalls::{Caller, SyscallNumbers};
-use crate::wipe_watch::{WipeFinding, WipeWatch};
+use crate::wipe_findings::{WipeFinding, WipeMonitorConfig};
 
-pub(super) const OPENS: [SyscallNumbers; 4] = [
+/// The 32-bit numbers of the `stat` family are those of `stat64`, `lstat64` and `fstatat64`.
+pub(super) const FILE_USES: [SyscallNumbers; 15] = [
     SyscallNumbers { native: arch::SYS_open, i386: 5, arm: 5 },
     SyscallNumbers { native: arch::SYS_creat, i386: 8, arm: 8 },
     SyscallNumbers { native: libc::SYS_openat, i386: 295, arm: 322 },
     SyscallNumbers { native: libc::SYS_openat2, i386: 437, arm: 437 },
+    SyscallNumbers { native: arch::SYS_stat, i386: 195, arm: 195 },
+    SyscallNumbers { native: arch::SYS_lstat, i386: 196, arm: 196 },
+    SyscallNumbers { native: libc::SYS_newfstatat, i386: 300, arm: 327 },
+    SyscallNumbers { native: libc::SYS_statx, i386: 383, arm: 397 },
+    SyscallNumbers { native: arch::SYS_access, i386: 33, arm: 33 },
+    SyscallNumbers { native: libc::SYS_faccessat, i386: 307, arm: 334 },
+    SyscallNumbers { native: libc::SYS_faccessat2, i386: 439, arm: 439 },
+    SyscallNumbers { native: arch::SYS_readlink, i386: 85, arm: 85 },
+    SyscallNumbers { native: libc::SYS_readlinkat, i386: 305, arm: 332 },
+    SyscallNumbers { native: libc::SYS_getdents64, i386: 220, arm: 217 },
+    SyscallNumbers { native: libc::SYS_io_uring_setup, i386: 425, arm: 425 },
 ];
 
-/// The kernel, the host or the master change files here during a run.
-const SYSTEM_DIRECTORIES: [&str; 3] = ["/proc", "/sys", "/etc"];
-
-/// A new file may get the inode number of a removed one, but not its birth time.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct FileIdentity {
-    device: u64,
-    inode: u64,
-    birth: Option<SystemTime>,
-}
-
-/// Sees each file just before a process of the node opens it.
+/// Sees each file just before a process of the node uses it.
 pub(super) struct WipeMonitor {
-    wipe: WipeWatch,
-    /// Whether each file from before the wipe still has its data. Once the node writes to it, its times no longer tell.
-    has_old_data: Mutex<BTreeMap<FileIdentity, bool>>,
-    reported_old_file: Once,
-    reported_unwatched: Once,
+    config: WipeMonitorConfig,
+    old_files: Mutex<OldFiles>,
+    /// One finding of each rank is enough, and a store may have thousands of files.
+    reported_ranks: Mutex<BTreeSet<u8>>,
     has_program_ended: AtomicBool,
 }
 
 impl WipeMonitor {
-    pub fn new(wipe: WipeWatch) -> Self {
+    pub fn new(config: WipeMonitorConfig) -> Self {
         Self {
-            wipe,
-            has_old_data: Mutex::default(),
-            reported_old_file: Once::new(),
-            reported_unwatched: Once::new(),
+            old_files: Mutex::new(OldFiles::new(config.clone())),
+            config,
+            reported_ranks: Mutex::default(),
             has_program_ended: AtomicBool::new(false),
         }
     }
@@ -67,62 +60,60 @@ impl WipeMonitor {
         !self.has_program_ended.load(Ordering::SeqCst)
     }
 
-    /// Examines one of the [`OPENS`]. There is no `caller` if its memory is unreadable.
-    pub fn reply_to_open(&self, number: i64, caller: Option<&Caller<'_>>) -> SyscallReply {
+    /// Examines one of the [`FILE_USES`]. There is no `caller` if its memory is unreadable.
+    pub fn reply_to_file_use(&self, number: i64, caller: Option<&Caller<'_>>) -> SyscallReply {
         let finding = match caller {
-            Some(caller) => self.old_file_read_by(number, caller).map(|path| WipeFinding::OldFile(path.into())),
+            // Node.js asks for a ring at every start, and works without one.
+            Some(caller) if number == libc::SYS_io_uring_setup && is_nodejs(caller) => {
+                return SyscallReply::Fail(libc::ENOSYS);
+            }
+            Some(caller) => self.finding_of(number, caller),
             None => Some(WipeFinding::Unwatched),
         };
-        let mut result = Ok(());
-        if let Some(finding) = finding {
-            let reported = match finding {
-                WipeFinding::OldFile(_) => &self.reported_old_file,
-                WipeFinding::Unwatched => &self.reported_unwatched,
-            };
-            reported.call_once(|| result = self.wipe.report(&finding));
+        let Some(finding) = finding else { return SyscallReply::Execute };
+        let mut reported_ranks = lock(&self.reported_ranks);
+        if !reported_ranks.contains(&finding.rank()) && self.config.report(&finding).is_err() {
+            // The node may have the file only if the user can be told of it.
+            return SyscallReply::Fail(libc::EIO);
         }
-        // The node may have the file only if the user can be told of it.
-        if result.is_ok() { SyscallReply::Execute } else { SyscallReply::Fail(libc::EIO) }
+        reported_ranks.insert(finding.rank());
+        SyscallReply::Execute
     }
 
-    fn old_file_read_by(&self, number: i64, caller: &Caller<'_>) -> Option<PathBuf> {
-        let (path, flags) = match number {
-            arch::SYS_open => (caller.path(None, 0)?, caller.argument(1) as i32),
-            arch::SYS_creat => (caller.path(None, 0)?, libc::O_WRONLY | libc::O_TRUNC),
-            libc::SYS_openat => (caller.path(Some(0), 1)?, caller.argument(2) as i32),
+    fn finding_of(&self, number: i64, caller: &Caller<'_>) -> Option<WipeFinding> {
+        let mut files = lock(&self.old_files);
+        match number {
+            arch::SYS_open => files.check_open(&caller.path(None, 0)?, caller.argument(1) as i32),
+            arch::SYS_creat => files.check_open(&caller.path(None, 0)?, libc::O_CREAT | libc::O_WRONLY | libc::O_TRUNC),
+            libc::SYS_openat => files.check_open(&path_at(caller)?, caller.argument(2) as i32),
             // `struct open_how` begins with the flags.
-            _ => (caller.path(Some(0), 1)?, caller.u64_at(2)? as i32),
-        };
-        let has_old_data = self.note_open(&path, flags)?;
-        let must_create = flags & libc::O_CREAT != 0 && flags & libc::O_EXCL != 0;
-        let may_read = flags & (libc::O_WRONLY | libc::O_PATH) == 0 && !must_create;
-        if !has_old_data || !may_read {
-            return None;
+            libc::SYS_openat2 => files.check_open(&path_at(caller)?, caller.u64_at(2)? as i32),
+            arch::SYS_stat | arch::SYS_lstat | arch::SYS_access | arch::SYS_readlink => {
+                files.check_lookup(&caller.path(None, 0)?)
+            }
+            libc::SYS_newfstatat
+            | libc::SYS_statx
+            | libc::SYS_faccessat
+            | libc::SYS_faccessat2
+            | libc::SYS_readlinkat => files.check_lookup(&path_at(caller)?),
+            libc::SYS_getdents64 => {
+                files.check_listing(&caller.process.join(format!("fd/{}", caller.argument(0) as i32)))
+            }
+            libc::SYS_io_uring_setup => Some(WipeFinding::IoUring),
+            _ => unreachable!("syscall {number} is not in the table"),
         }
-        path.canonicalize().ok().filter(|path| !self.is_ignored(path))
     }
+}
 
-    /// Returns whether a file from before the wipe keeps its data when it is opened, and `None` for other files.
-    fn note_open(&self, path: &Path, flags: i32) -> Option<bool> {
-        let file = path.metadata().ok().filter(std::fs::Metadata::is_file)?;
-        let birth = platform().birth_time(path, &file);
-        let identity = FileIdentity { device: file.dev(), inode: file.ino(), birth };
-        let is_old = [birth, file.modified().ok()].iter().flatten().any(|time| self.wipe.period.contains(time));
-        let mut files = self.has_old_data.lock().expect("no thread panics");
-        let has_old_data = if is_old { files.entry(identity).or_insert(true) } else { files.get_mut(&identity)? };
-        if file.len() == 0 || flags & libc::O_TRUNC != 0 {
-            *has_old_data = false;
-        }
-        Some(*has_old_data)
-    }
+/// Returns the path of a syscall that begins with a directory fd. An empty one names a file that is open already.
+fn path_at(caller: &Caller<'_>) -> Option<PathBuf> {
+    if caller.text(1)?.as_os_str().is_empty() { None } else { caller.path(Some(0), 1) }
+}
 
-    fn is_ignored(&self, path: &Path) -> bool {
-        let of_system = SYSTEM_DIRECTORIES.map(PathBuf::from);
-        // A node's `/etc/resolv.conf` may be a link into `/run`.
-        let of_run = self.wipe.ignored.iter().map(AsRef::as_ref).chain([Path::new("/etc/resolv.conf")]);
-        let mut ignored = of_run.flat_map(Path::canonicalize).chain(of_system);
-        // The whole project may be in a directory with the name of a cache.
-        let project = std::env::current_dir().ok().filter(|directory| is_cache(directory)).unwrap_or_default();
-        !may_hold_data(path.strip_prefix(project).unwrap_or(path)) || ignored.any(|it| path.starts_with(it))
-    }
+fn is_nodejs(caller: &Caller<'_>) -> bool {
+    caller.process.join("exe").read_link().is_ok_and(|program| program.ends_with("node") || program.ends_with("nodejs"))
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().expect("no thread panics")
 }

@@ -50,6 +50,9 @@ pub fn of_outside_file(node: &str, usage: OutsideUse, path: &Path, is_in_image: 
         OutsideUse::OnlySource => {
             (Impact::Warning, format!("ran a command after its crash that read {file} and nothing in {{data}}"))
         }
+        OutsideUse::ListedName => {
+            (Impact::Warning, format!("listed the empty file {file}, which it had created before its crash"))
+        }
         OutsideUse::NotFollowed => {
             let count = grouped(MAX_OUTSIDE_FILES as u64);
             (Impact::LaterChecks, format!("wrote {file} and at least {count} other files outside {{data}}"))
@@ -65,12 +68,26 @@ pub fn of_outside_file(node: &str, usage: OutsideUse, path: &Path, is_in_image: 
     Gap::new(GapKind::DataOutsideDisk, impact, message)
 }
 
+/// What a wiped server has done with a file from before the wipe.
+#[derive(Clone, Copy)]
+pub enum OldFileUse {
+    Read,
+    /// It has seen the file's name.
+    Found,
+    MovedIntoData,
+}
+
 /// This is only a warning, because a server may be meant to restore its data from an archive of its own.
-pub fn of_file_older_than_wipe(node: &str, path: &Path) -> Gap {
+pub fn of_file_older_than_wipe(node: &str, usage: OldFileUse, path: &Path) -> Gap {
+    let file = path.to_string_lossy().escape_debug().to_string();
+    let cause = match usage {
+        OldFileUse::Read => format!("read {file}, which it had opened for writing"),
+        OldFileUse::Found => format!("found {file}, which it had created or written"),
+        OldFileUse::MovedIntoData => format!("moved or linked {file} into {{data}}, and had written it"),
+    };
     let message = format!(
-        "{node} read {}, which it had opened for writing before the wipe, but `wipe` empties only {{data}}; \
-         pass {{data}} to the program as its data directory, and keep scratch files in /run",
-        path.to_string_lossy().escape_debug()
+        "{node} {cause} before the wipe, but `wipe` empties only {{data}}; \
+         pass {{data}} to the program as its data directory, and keep scratch files in /run"
     );
     Gap::warning(GapKind::DataOutsideDisk, message)
 }

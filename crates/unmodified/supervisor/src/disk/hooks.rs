@@ -299,6 +299,13 @@ impl Supervisor {
         }
     }
 
+    pub fn note_listing(&mut self, tid: Tid, directory: &Path) {
+        self.check_listing_after_wipe(tid, directory);
+        if let Some(disk) = &mut self.disk {
+            disk.note_outside_listing(&self.tasks, &mut self.inodes, tid, directory);
+        }
+    }
+
     pub fn follow_if_outside(&mut self, path: &Path, flags: OFlags) {
         if let Some((disk, context)) = self.disk_with_context() {
             disk.follow_if_outside(context, path, flags);

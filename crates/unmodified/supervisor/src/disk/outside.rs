@@ -10,11 +10,13 @@ use std::path::{Path, PathBuf};
 use nix::libc;
 use rustix::fs::OFlags;
 use splitbrain_disk::{Actor, HostInode, LogLimit, OutsideUse, SyncTarget};
+use splitbrain_os::marker_files::{entries_that_may_be_data, is_listed_by_runtimes};
 
 use crate::descriptors::fd_link;
 use crate::disk::writes::RequestedWrite;
 use crate::disk::{Disk, DiskContext, gaps, real_path};
 use crate::ids::{Fd, Tid};
+use crate::machine::inodes::Inodes;
 use crate::namespaces::state::EmulatedNamespaces;
 use crate::network::is_script_command;
 use crate::tasks::Tasks;
@@ -41,6 +43,10 @@ pub(super) fn actor_of(tasks: &Tasks, tid: Tid) -> Actor {
 
 pub(super) fn can_read_old_data(flags: OFlags) -> bool {
     !flags.intersects(OFlags::WRONLY | OFlags::TRUNC | OFlags::EXCL)
+}
+
+fn is_stderr(tid: Tid, file: HostInode) -> bool {
+    fs::metadata(fd_link(tid, STDERR)).is_ok_and(|stderr| HostInode::of(&stderr) == file)
 }
 
 impl Disk {
@@ -111,8 +117,7 @@ impl Disk {
         if request.offset.is_some() {
             outside.note_random_access(inode);
         }
-        let is_stderr = || fs::metadata(fd_link(tid, STDERR)).is_ok_and(|stderr| HostInode::of(&stderr) == inode);
-        if !outside.has_unsynced_data(inode) && is_stderr() {
+        if !outside.has_unsynced_data(inode) && is_stderr(tid, inode) {
             // This is a log, whatever its name is and whoever reads it.
             outside.forget(inode);
             return;
@@ -155,6 +160,24 @@ impl Disk {
     pub(super) fn note_outside_read(&mut self, tasks: &Tasks, tid: Tid, file: HostInode, access: &Path) {
         if let Some((usage, path)) = self.notes.outside.note_read(actor_of(tasks, tid), file, access) {
             self.report_outside_file(usage, &path);
+        }
+    }
+
+    /// Notes that a thread lists a directory, which may be a store of empty files from before a crash.
+    pub(super) fn note_outside_listing(&mut self, tasks: &Tasks, inodes: &mut Inodes, tid: Tid, directory: &Path) {
+        if !self.notes.outside.has_surviving_markers() || actor_of(tasks, tid) == Actor::Script {
+            return;
+        }
+        // Servers keep a marker there to tell a restart from their first start.
+        if is_listed_by_runtimes(directory) {
+            return;
+        }
+        let of_server = entries_that_may_be_data(directory)
+            .filter(|(_, file)| !is_stderr(tid, HostInode::of(file)))
+            .filter(|(_, file)| inodes.first_server_write(HostInode::of(file)).is_some());
+        if let Some(path) = of_server.filter_map(|(path, file)| self.notes.outside.surviving_marker(&file, &path)).min()
+        {
+            self.report_outside_file(OutsideUse::ListedName, &path);
         }
     }
 

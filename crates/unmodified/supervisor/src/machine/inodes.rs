@@ -36,6 +36,14 @@ impl FileTimes {
     }
 }
 
+/// The first write of this node's server to the current content of a file.
+#[derive(Clone, Copy)]
+pub struct ServerWrite {
+    pub incarnation: u64,
+    /// The file's real birth time in nanoseconds. No node sees a wipe free inodes, which the host then reuses.
+    pub host_birth: u64,
+}
+
 #[derive(Default)]
 pub(super) struct Record {
     pub number: Option<u64>,
@@ -48,8 +56,7 @@ pub(super) struct Record {
     pub needs_real_date: bool,
     /// Its mount, if that is emulated and so has no device of its own.
     pub mount: Option<&'static Mount>,
-    /// The incarnation in which this node's server first wrote the file's current content.
-    pub first_server_write: Option<u64>,
+    pub first_server_write: Option<ServerWrite>,
 }
 
 /// All files that a node has looked at or changed.
@@ -127,15 +134,15 @@ impl Inodes {
         self.record(key).times.is_some()
     }
 
-    /// Returns the incarnation in which this node's server first wrote a file.
-    pub fn first_server_write(&mut self, key: HostInode) -> Option<u64> {
+    pub fn first_server_write(&mut self, key: HostInode) -> Option<ServerWrite> {
         let record = self.record(key);
         if record.is_deleted { None } else { record.first_server_write }
     }
 
-    pub fn note_server_write(&mut self, key: HostInode) {
-        if self.record(key).first_server_write.is_none() {
-            self.changed_record(key).first_server_write = Some(self.incarnation);
+    pub fn note_server_write(&mut self, key: HostInode, host_birth: u64) {
+        if self.record(key).first_server_write.is_none_or(|write| write.host_birth != host_birth) {
+            self.changed_record(key).first_server_write =
+                Some(ServerWrite { incarnation: self.incarnation, host_birth });
         }
     }
 
@@ -192,7 +199,8 @@ impl Inodes {
                 is_deleted: is_deleted.into(),
                 times,
                 author: author_id(self.node),
-                first_server_write: first_server_write.map_or(0, |incarnation| incarnation + 1),
+                first_server_write: first_server_write.map_or(0, |write| write.incarnation + 1),
+                host_birth: first_server_write.map_or(0, |write| write.host_birth),
             })
         }));
     }
@@ -208,7 +216,8 @@ impl Inodes {
                 }
                 let is_new_file = entry.number != 0 && record.number != Some(entry.number);
                 if entry.author == author_id(self.node) {
-                    record.first_server_write = entry.first_server_write.checked_sub(1);
+                    let write = |incarnation| ServerWrite { incarnation, host_birth: entry.host_birth };
+                    record.first_server_write = entry.first_server_write.checked_sub(1).map(write);
                 } else if is_new_file {
                     record.first_server_write = None;
                 }

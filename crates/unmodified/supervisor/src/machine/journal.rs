@@ -27,6 +27,8 @@ plain_structs! {
         pub author: u64,
         /// One more than the incarnation in which the author's server first wrote the file, or 0 if it has not.
         pub first_server_write: u64,
+        /// The real birth time of the file that it wrote.
+        pub host_birth: u64,
     }
 }
 

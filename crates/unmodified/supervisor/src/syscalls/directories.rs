@@ -136,7 +136,9 @@ pub fn number_working_directories(supervisor: &mut Supervisor) {
 fn list(supervisor: &mut Supervisor, tid: Tid, file: &Descriptor) -> Option<Listing> {
     match &file.kind {
         FileKind::Directory => {
-            let mut entries = list_host_directory(supervisor, Path::new(&fd_link(tid, file.fd)))?;
+            let directory = PathBuf::from(fd_link(tid, file.fd));
+            supervisor.note_listing(tid, &directory);
+            let mut entries = list_host_directory(supervisor, &directory)?;
             show_virtual_types(supervisor, tid, file.fd, &mut entries);
             Some(entries.into())
         }

@@ -5,7 +5,7 @@ use std::fs::Metadata;
 use std::path::Path;
 
 use nix::libc;
-use rustix::fs::{AtFlags, CWD};
+use rustix::fs::{AtFlags, CWD, OFlags};
 use rustix::io::Errno;
 use splitbrain_disk::{FileChange, HostInode};
 
@@ -81,9 +81,11 @@ fn create(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg) -> Handled 
     };
     supervisor.before_change(&path.for_supervisor, LastLink::Entry);
     let change = supervisor.begin_name_change(FileChange::Create(&path.for_supervisor))?;
-    on_success(supervisor.with_host_path(call.tid, call, arg, &path)?, move |supervisor, result| {
+    let tid = call.tid;
+    on_success(supervisor.with_host_path(tid, call, arg, &path)?, move |supervisor, result| {
         supervisor.finish_change(change);
         note_new_entry(supervisor, &path);
+        supervisor.note_writer(tid, &path, OFlags::empty());
         Ok(result)
     })
 }
@@ -176,6 +178,10 @@ fn link_or_rename(
     let parents = [if is_link { None } else { old.parent_metadata() }, new.parent_metadata()];
     let from = &old.for_supervisor;
     let to = &new.for_supervisor;
+    supervisor.check_move_after_wipe(call.tid, from, to);
+    if is_exchange {
+        supervisor.check_move_after_wipe(call.tid, to, from);
+    }
     let change = supervisor.begin_name_change(match naming {
         Naming::Link(_) => FileChange::Link(to),
         Naming::Exchange => FileChange::Exchange(from, to),
@@ -426,18 +432,15 @@ fn locate_for_change(
 }
 
 /// Notes that the kernel has created the file at a path.
-/// Returns its inode, unless it is gone already.
-pub fn note_new_entry(supervisor: &mut Supervisor, path: &HostPath) -> Option<HostInode> {
+pub fn note_new_entry(supervisor: &mut Supervisor, path: &HostPath) {
     let parent = path.parent_metadata();
     if let Some(parent) = &parent {
         supervisor.warn_if_unfolded(parent);
     }
     note_directories_changed(supervisor, std::slice::from_ref(&parent));
-    let file = path.metadata().ok()?;
-    let inode = HostInode::of(&file);
-    supervisor.note_created(inode);
+    let Ok(file) = path.metadata() else { return };
+    supervisor.note_created(HostInode::of(&file));
     supervisor.inodes.inherit_mount(&file, parent.as_ref());
-    Some(inode)
 }
 
 fn note_directories_changed(supervisor: &mut Supervisor, directories: &[Option<Metadata>]) {

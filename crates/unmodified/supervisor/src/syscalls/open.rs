@@ -11,6 +11,7 @@ use rustix::fs::{Mode, OFlags};
 use rustix::io::Errno;
 use splitbrain_disk::{FileChange, HostInode};
 use splitbrain_os::file_names::JVM_PERF_DATA;
+use splitbrain_os::marker_files::tests_existence;
 
 use crate::abi::Address;
 use crate::action::SyscallAction::{Block, PassThrough, Throttle};
@@ -58,6 +59,9 @@ fn open_path(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg, flags: u
     } else {
         supervisor.locate(tid, call, arg, last_link)?
     };
+    if tests_existence(flags.bits().cast_signed()) {
+        supervisor.check_lookup_after_wipe(tid, &target);
+    }
     match target {
         PathTarget::Virtual(file) => {
             check_virtual_open(&file, flags)?;
@@ -143,7 +147,7 @@ fn open_host_file(
     if !is_for_writing(flags) && is_cache() {
         return Some(Err(Errno::NOENT));
     }
-    supervisor.warn_if_older_than_wipe(tid, &path.for_supervisor, &file, flags);
+    supervisor.check_open_after_wipe(tid, &path.for_supervisor, &file, flags);
     supervisor.note_outside_open(tid, &path.for_supervisor, &file, flags);
     (file.is_file() && (is_for_writing(flags) || flags.contains(OFlags::TRUNC))).then(|| {
         let length = (flags.contains(OFlags::TRUNC) && !flags.contains(OFlags::CREATE | OFlags::EXCL)).then_some(0);
@@ -155,7 +159,7 @@ fn open_host_file(
             // A path such as `/dev/stdout` leads to a file that is open already.
             if !path.is_of_kernel() {
                 supervisor.follow_if_outside(&path.for_supervisor, flags);
-                supervisor.note_writer(tid, HostInode::of(&file), flags);
+                supervisor.note_writer(tid, &path, flags);
             }
             if flags.contains(OFlags::TRUNC) {
                 supervisor.note_modified(HostInode::of(&file));
@@ -174,9 +178,8 @@ fn create_file(supervisor: &mut Supervisor, tid: Tid, open: Registers, mut path:
     let change = supervisor.begin_name_change(FileChange::Create(&path.for_supervisor))?;
     on_success(open, move |supervisor, fd| {
         supervisor.finish_change(change);
-        if let Some(file) = note_new_entry(supervisor, &path) {
-            supervisor.note_writer(tid, file, flags);
-        }
+        note_new_entry(supervisor, &path);
+        supervisor.note_writer(tid, &path, flags);
         supervisor.follow_if_outside(&opened, flags);
         supervisor.note_outside_name(&path.for_supervisor);
         Ok(fd)
@@ -259,7 +262,7 @@ fn note_anonymous_file(create: Registers, tid: Tid, directory: Option<Metadata>)
             supervisor.note_unnamed_file(&file);
             if create.number() != libc::SYS_memfd_create {
                 supervisor.follow_if_outside(fd_link(tid, Fd(fd as i32)).as_ref(), OFlags::empty());
-                supervisor.note_writer(tid, HostInode::of(&file), OFlags::empty());
+                supervisor.note_writer(tid, &HostPath::of_fd(tid, Fd(fd as i32)), OFlags::empty());
             }
         }
         Ok(fd)

@@ -147,6 +147,7 @@ fn report_status(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg, flag
         _ if flags & !KNOWN_FLAGS != 0 => return Err(Errno::INVAL),
         _ => supervisor.locate(tid, call, arg, LastLink::of_at_flags(flags as u64))?,
     };
+    supervisor.check_lookup_after_wipe(tid, &target);
     let report = move |supervisor: &Supervisor, status: FileStatus| match number {
         libc::SYS_statx => supervisor.memory(tid).write(result, &status.to_statx()).map(|()| 0),
         _ => supervisor.memory(tid).write(result, &status.to_stat()).map(|()| 0),
@@ -246,7 +247,9 @@ pub fn faccessat2(
 /// `access`, `faccessat` and `faccessat2`.
 fn check_access(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg, mode: i32, flags: u64) -> Handled {
     let asks_to_write = mode & libc::W_OK != 0;
-    match supervisor.locate(call.tid, call, arg, LastLink::of_at_flags(flags))? {
+    let target = supervisor.locate(call.tid, call, arg, LastLink::of_at_flags(flags))?;
+    supervisor.check_lookup_after_wipe(call.tid, &target);
+    match target {
         PathTarget::Virtual(file) => {
             let missing = mode.cast_unsigned() & !status_of_virtual(supervisor, &file).mode & 0o7;
             if missing == 0 { Ok(Return(0)) } else { Err(Errno::ACCESS) }
@@ -275,7 +278,9 @@ pub fn readlinkat(
 /// `readlink` and `readlinkat`.
 fn report_link(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg, buffer: Address, room: i32) -> Handled {
     let room = usize::try_from(room).ok().filter(|room| *room > 0).ok_or(Errno::INVAL)?;
-    let target = match supervisor.locate(call.tid, call, arg, LastLink::Keep)? {
+    let link = supervisor.locate(call.tid, call, arg, LastLink::Keep)?;
+    supervisor.check_lookup_after_wipe(call.tid, &link);
+    let target = match link {
         PathTarget::Virtual(VirtualFile { content: Content::Link(target), .. }) => target.into_bytes(),
         PathTarget::Virtual(_) => return Err(Errno::INVAL),
         PathTarget::Host(path) if path.is_of_kernel() => read_proc_link(supervisor, &path.for_supervisor)?,

@@ -13,9 +13,11 @@ use crate::config::RawPath;
 
 /// The request to watch whether a node recovers from a wipe with files outside its data directory.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct WipeWatch {
+pub struct WipeMonitorConfig {
     /// From the node's first start to its last wipe. A file that was written then may hold the node's data.
     pub period: Range<SystemTime>,
+    /// The paths of the data directory.
+    pub data: Vec<RawPath>,
     /// The files and directories that do not count.
     pub ignored: Vec<RawPath>,
     /// The file that gets a line of JSON for each finding. It exists only if there is one.
@@ -27,20 +29,37 @@ pub struct WipeWatch {
 pub enum WipeFinding {
     /// The node has opened this file from before the wipe for reading.
     OldFile(RawPath),
+    /// The node has found this name from before the wipe.
+    OldName(RawPath),
+    /// The node has used a file from before the wipe under this name in its data directory.
+    MovedIntoData(RawPath),
+    /// The node can open files through an `io_uring`, which no filter sees.
+    IoUring,
     /// The host does not show which files the node opens.
     Unwatched,
 }
 
-impl WipeWatch {
+impl WipeFinding {
+    /// Returns a lower number for a finding that tells the user more.
+    pub(super) fn rank(&self) -> u8 {
+        match self {
+            Self::OldFile(_) | Self::MovedIntoData(_) => 0,
+            Self::OldName(_) => 1,
+            Self::IoUring | Self::Unwatched => 2,
+        }
+    }
+}
+
+impl WipeMonitorConfig {
     pub(super) fn report(&self, finding: &WipeFinding) -> io::Result<()> {
         let line = serde_json::to_string(finding)? + "\n";
         fixed_modes::append(&self.findings)?.write_all(line.as_bytes())
     }
 
-    /// Returns the first finding of any incarnation of the node. An old file takes precedence.
+    /// Returns the most serious finding of all incarnations of the node.
     #[must_use]
-    pub fn first_finding(&self) -> Option<WipeFinding> {
+    pub fn most_serious_finding(&self) -> Option<WipeFinding> {
         let text = fs::read_to_string(&self.findings).ok()?;
-        text.lines().flat_map(serde_json::from_str).min_by_key(|finding| matches!(finding, WipeFinding::Unwatched))
+        text.lines().flat_map(serde_json::from_str).min_by_key(WipeFinding::rank)
     }
 }

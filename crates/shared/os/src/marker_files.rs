@@ -1,0 +1,71 @@
+//! Decides when the name of a file may be the data of a server, although the server never reads that file.
+
+use std::fs::{self, DirEntry, Metadata};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use nix::libc;
+
+use crate::file_names::{is_log, may_hold_data};
+use crate::platform::platform;
+
+/// The mode bit of directories that all users share, such as `/tmp`.
+pub const STICKY: u32 = 0o1000;
+
+/// Returns whether an entry is a marker: an empty file, or a symbolic link whose target is a value instead of a path.
+#[must_use]
+pub fn is_marker(path: &Path, entry: &Metadata) -> bool {
+    if entry.is_symlink() {
+        return !path.exists() && fs::read_link(path).is_ok_and(|target| target.iter().count() == 1);
+    }
+    entry.is_file() && entry.len() == 0
+}
+
+/// Returns whether a name may be data. Those of logs are not, because loggers look for their old files.
+#[must_use]
+pub fn may_be_data_name(path: &Path) -> bool {
+    may_hold_data(path) && !is_log(path)
+}
+
+/// Returns whether the result of an `open` with these flags shows that the file existed.
+#[must_use]
+pub fn tests_existence(flags: i32) -> bool {
+    flags & libc::O_CREAT == 0 || flags & libc::O_EXCL != 0
+}
+
+/// Returns whether a directory is the working directory, is shared like `/tmp`, or has Python modules. Runtimes list
+/// these to find modules and leftovers, so a listing says little about a server.
+#[must_use]
+pub fn is_listed_by_runtimes(path: &Path) -> bool {
+    let Ok(directory) = path.metadata() else { return false };
+    let is_same = |other: Metadata| (other.dev(), other.ino()) == (directory.dev(), directory.ino());
+    let is_module = |entry: DirEntry| entry.path().extension().is_some_and(|extension| extension == "py");
+    directory.mode() & STICKY != 0 || fs::metadata(".").is_ok_and(is_same) || entries_of(path).any(is_module)
+}
+
+/// Ignores errors: what this process cannot list, the server cannot list either.
+fn entries_of(directory: &Path) -> impl Iterator<Item = DirEntry> {
+    fs::read_dir(directory).into_iter().flatten().flatten()
+}
+
+/// Returns the entries whose names may be data to a server that lists their directory, sorted by name.
+pub fn entries_that_may_be_data(directory: &Path) -> impl Iterator<Item = (PathBuf, Metadata)> + use<> {
+    let wants_only_markers = is_listed_by_runtimes(directory);
+    let mut entries: Vec<_> = entries_of(directory).collect();
+    entries.sort_by_cached_key(DirEntry::file_name);
+    entries.into_iter().filter_map(move |entry| {
+        let path = entry.path();
+        let file = entry.metadata().ok()?;
+        let is_stored = file.is_file() || file.is_dir();
+        (is_stored && !wants_only_markers || is_marker(&path, &file)).then_some((path, file))
+    })
+}
+
+/// Returns the path of an entry without symbolic links, other than the entry itself.
+#[must_use]
+pub fn real_path_of_entry(path: &Path, entry: &Metadata) -> Option<PathBuf> {
+    if entry.is_symlink() {
+        return Some(platform().real_path(path.parent()?).ok()?.join(path.file_name()?));
+    }
+    platform().real_path(path).ok()
+}
