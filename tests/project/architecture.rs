@@ -115,6 +115,7 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
         "time::Duration",
         &[
             "crates/unmodified/files/src/backups.rs",
+            "crates/unmodified/files/src/originals.rs",
             "crates/unmodified/container",
             "crates/tools/debug",
             "crates/shared/os/src/platform",

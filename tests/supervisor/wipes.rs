@@ -73,7 +73,7 @@ const NAME_STORES: [(&str, Option<&str>); 16] = [
     ("cat voted; touch voted", Some("voted")),
     ("dd if=/dev/null of=voted conv=excl", Some("voted")),
     ("readlink term || ln -s 1 term", Some("term")),
-    ("touch ready", None),
+    ("mkdir -p flags; touch flags/ready", None),
     ("mkdir -p src/logs; echo pass >> src/server.py; ls src", None),
     (": > ready; test -e ready", None),
     ("test -e db.lock; touch db.lock", None),
