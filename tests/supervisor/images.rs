@@ -98,6 +98,39 @@ fn a_crash_takes_unsynced_data_from_volumes_and_no_run_changes_the_image() {
 
 #[needs(busybox, namespaces, ptrace)]
 #[test]
+fn a_wipe_resets_the_root_whatever_volumes_exist() {
+    let cases = [
+        ("", "kill s1\ndisk s1 wipe"),
+        ("", "stop s1\ndisk s1 wipe"),
+        ("volumes=/added", "stop s1\ndisk s1 wipe\nexec s1 \"mkdir {data}/added\""),
+    ];
+    for (volumes, wipe) in cases {
+        let append = "exec s1 \"sh -c 'echo $(cat /db/seed); echo row >>/db/seed; echo 1 >{data}/version'\"";
+        let script = format!(
+            "run \"sleep 999\" image=root {volumes}\ncluster servers=1\n{append}\n{wipe}\nrestart s1\n{append}\n\
+             kill s1\nrestart s1\n{append}\n"
+        );
+        let output = stdout_of(&run(&project_with_root(), &["--deny-warnings", "s.txt"], &script));
+        assert_eq!(output, "seed\nseed\nseed row\n", "{script}");
+    }
+}
+
+#[needs(busybox, namespaces, ptrace)]
+#[test]
+fn a_store_beside_the_data_directory_causes_a_warning_after_a_wipe() {
+    let script = r#"
+        run "sh -c 'cd {data}; echo 1 >version; cat ../rows; echo row >>../rows; echo up; sleep 99'" image=root ready=up
+        cluster servers=1
+        kill s1
+        disk s1 wipe
+        restart s1
+    "#;
+    let output = golden(&run(&project_with_root(), &["--deny-warnings", "s.txt"], script));
+    assert_in_order(&output, &["exit code: 1", "/rows, which it had opened for writing before the wipe"]);
+}
+
+#[needs(busybox, namespaces, ptrace)]
+#[test]
 fn a_crash_does_not_pass_if_the_data_is_in_no_volume() {
     let script = r#"
         run "sh -c 'cat /db/state || echo 1 >/db/state; sleep 99'" image=root

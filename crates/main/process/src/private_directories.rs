@@ -121,11 +121,18 @@ pub(super) struct ImageRoots {
     /// The earlier ones stay, so that no other root gets their device numbers during the run.
     mounted: Vec<(ImageMounts, OwnedFd)>,
     scratch: TemporaryDirectory,
+    /// Whether the server has been wiped since its last start.
+    was_wiped: bool,
 }
 
 impl ImageRoots {
     pub fn new(scratch: PathBuf) -> Self {
-        Self { mounted: Vec::new(), scratch: TemporaryDirectory::adopt(scratch) }
+        Self { mounted: Vec::new(), scratch: TemporaryDirectory::adopt(scratch), was_wiped: false }
+    }
+
+    /// Gives the next start a new root, so that the server cannot recover with files outside its volumes.
+    pub fn note_wipe(&mut self) {
+        self.was_wiped = true;
     }
 
     /// Returns the root of the server's last start, if that had the same mounts.
@@ -136,6 +143,7 @@ impl ImageRoots {
     pub fn keep(&mut self, mounts: ImageMounts, root: OwnedFd) {
         self.mounted.pop_if(|(last, _)| *last == mounts);
         self.mounted.push((mounts, root));
+        self.was_wiped = false;
     }
 
     /// Returns the path of a new copy that a volume from an earlier start would cover.
@@ -151,9 +159,7 @@ impl ImageRoots {
     pub fn with_own_scratch(&self, mounts: ImageMounts) -> ImageMounts {
         let numbered = |number: usize| self.scratch.path().join(format!("image-{number}")).into();
         let as_before = ImageMounts { scratch: numbered(self.mounted.len()), ..mounts };
-        // A server must not recover from a wipe with what it has stored outside its volumes.
-        let was_wiped = as_before.volumes.iter().any(|volume| !as_before.storage_of(volume).exists());
-        if self.kept_for(&as_before).is_some() && !was_wiped {
+        if self.kept_for(&as_before).is_some() && !self.was_wiped {
             return as_before;
         }
         ImageMounts { scratch: numbered(self.mounted.len() + 1), ..as_before }

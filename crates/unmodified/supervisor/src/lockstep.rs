@@ -245,10 +245,7 @@ fn start(config: &SupervisorConfig, argv: &[String], rng_seed: Draw) -> io::Resu
     if let Some(log) = &config.syscall_log {
         supervisor.syscall_log = Some(SyscallLog::create(log)?);
     }
-    // A node in an image gets a new root after a wipe, so nothing is left over.
-    if let Some(after_incarnation) = config.wiped_after_incarnation
-        && config.image.is_none()
-    {
+    if let Some(after_incarnation) = config.wiped_after_incarnation {
         supervisor.last_wipe = Some(Wipe { node_name: shown_name.clone(), after_incarnation });
     }
     if let Some(disk) = &config.disk {

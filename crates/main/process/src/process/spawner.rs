@@ -91,6 +91,9 @@ impl Spawner for Processes {
     }
 
     fn note_wipe(&mut self, name: NodeName) {
+        if let Some(roots) = self.image_roots.get_mut(&name) {
+            roots.note_wipe();
+        }
         if self.confinement.as_ref().is_none_or(|confinement| confinement.shares_host_files()) {
             self.watch_for_old_files(name);
         }

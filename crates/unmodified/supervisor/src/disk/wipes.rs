@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
 use rustix::fs::OFlags;
+use splitbrain_container::FOLDER_OF_NODES;
 use splitbrain_disk::{Actor, HostInode};
 use splitbrain_files::entries_below;
 use splitbrain_os::file_names::{is_cache, is_lock, is_log};
@@ -139,6 +140,10 @@ impl Supervisor {
             return None;
         }
         let real = real_path_of_entry(path, file)?;
+        // An image has a new root after a wipe, and its volumes are in the data directory.
+        if self.is_in_image && !real.starts_with(FOLDER_OF_NODES) {
+            return None;
+        }
         let name = shown(&real, self.namespaces.as_ref());
         // A command of the script may have moved an archive into the data directory.
         (!self.is_in_data_directory(&real) && !is_lock(&name) && !is_cache(&name)).then_some(name)
