@@ -99,7 +99,7 @@ fn seed(logs: &mut [VerifiedLog], sink: &mut RecordSink<'_>) -> Result<u64, Back
     for log in logs.iter().filter(|log| log.is_overruled) {
         tell(&format!(
             "warning: the last blocks of {} are left out, because another log contradicts them. They were never \
-             acknowledged, unless the history has forked",
+             acknowledged, unless the history has forked, or these logs are from before and after an earlier restore",
             log.place
         ));
     }
