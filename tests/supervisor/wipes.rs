@@ -250,3 +250,13 @@ fn io_uring_causes_a_warning_unless_nodejs_asks_for_it() {
     let output = unsupervised_output(plain_master, LOCKSTEP, &as_nodejs, WIPE);
     assert!(output.starts_with("exit code: 0"), "{output}");
 }
+
+#[needs(namespaces, tun)]
+#[test]
+fn background_jobs_do_not_hide_files_from_a_watched_shell() {
+    let checks = "for j in 1 2 3 4 5; do test -f inpu? || echo missing >> $D/errors; done";
+    let commands = format!("for i in $(seq 100); do sleep 0.002 & {checks}; done; wait");
+    let faults = format!("{WIPE}exec s1 \"test ! -e {{data}}/errors\"\n");
+    let output = unsupervised_output(plain_master, SOCKETS_IN_REAL_TIME, &commands, &faults);
+    assert!(output.starts_with("exit code: 0"), "{output}");
+}

@@ -11,7 +11,7 @@ use nix::libc;
 use seccompiler::BpfProgram;
 use splitbrain_sys::{StoppedSyscall, SyscallListener};
 
-use crate::linux::bpf::{ABI, ARM, I386, NUMBER, allow, if_equal, instruction, load};
+use crate::linux::bpf::{ABI, ARM, FIRST_ARGUMENT, I386, NUMBER, allow, if_equal, instruction, load};
 
 /// The numbers of one syscall for 64-bit and 32-bit programs. Its arguments are the same for all.
 pub(super) struct SyscallNumbers {
@@ -20,7 +20,7 @@ pub(super) struct SyscallNumbers {
     pub arm: i64,
 }
 
-/// Stops these syscalls in this thread, and in all programs that it starts.
+/// Stops these syscalls in this thread, and in all programs that it starts. `rt_sigaction` stops only for SIGCHLD.
 pub(super) fn stop_syscalls(syscalls: &[SyscallNumbers]) -> io::Result<SyscallListener> {
     let program = [
         load(ABI),
@@ -34,7 +34,11 @@ pub(super) fn stop_syscalls(syscalls: &[SyscallNumbers]) -> io::Result<SyscallLi
 
 fn filter_of_abi(syscalls: &[SyscallNumbers], number: fn(&SyscallNumbers) -> i64) -> BpfProgram {
     let stop = [instruction(libc::BPF_RET, libc::SECCOMP_RET_USER_NOTIF)];
-    let stops = syscalls.iter().flat_map(|syscall| if_equal(number(syscall) as u32, &stop));
+    let stop_for_sigchld = [load(FIRST_ARGUMENT), if_equal(libc::SIGCHLD as u32, &stop), allow()].concat();
+    let stops = syscalls.iter().flat_map(|syscall| {
+        let action = if syscall.native == libc::SYS_rt_sigaction { &stop_for_sigchld[..] } else { &stop };
+        if_equal(number(syscall) as u32, action)
+    });
     [load(NUMBER), stops.collect(), allow()].concat()
 }
 
@@ -69,6 +73,21 @@ impl<'a> Caller<'a> {
         let mut bytes = [0; 8];
         self.memory.read_exact_at(&mut bytes, self.argument(index)).ok()?;
         Some(u64::from_ne_bytes(bytes))
+    }
+
+    /// Adds a flag to the new action of `rt_sigaction`, which is the C library's temporary copy.
+    pub fn add_sigaction_flag(&self, flag: i32) -> io::Result<()> {
+        let handler_bytes = if matches!(self.syscall.abi, I386 | ARM) { 4 } else { 8 };
+        let address = self.argument(1).saturating_add(handler_bytes);
+        let mut flags = [0; 4];
+        self.memory.read_exact_at(&mut flags, address)?;
+        let memory = File::options().write(true).open(self.process.join("mem"))?;
+        memory.write_all_at(&(i32::from_le_bytes(flags) | flag).to_le_bytes(), address)
+    }
+
+    /// Returns whether the thread's executable has one of these names.
+    pub fn runs_one_of(&self, names: &[&str]) -> bool {
+        self.process.join("exe").read_link().is_ok_and(|program| names.iter().any(|name| program.ends_with(name)))
     }
 
     pub fn argument(&self, index: usize) -> u64 {

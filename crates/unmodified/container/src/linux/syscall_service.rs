@@ -21,7 +21,7 @@ use crate::descriptors::{receive_descriptors, send_descriptors};
 use crate::linux::capabilities::{SERVER_CAPABILITIES, keep_capabilities};
 use crate::linux::host_links::{NAME_CHANGES, reply_to_name_change};
 use crate::linux::stopped_syscalls::{Caller, native_number, stop_syscalls};
-use crate::linux::wipe_monitor::{FILE_USES, WipeMonitor};
+use crate::linux::wipe_monitor::{WATCHED_SYSCALLS, WipeMonitor};
 use crate::missing_protection::MissingProtection;
 use crate::wipe_findings::{WipeFinding, WipeMonitorConfig};
 
@@ -42,7 +42,7 @@ pub(super) fn forward_to_first_process(wipe: Option<&WipeMonitorConfig>) -> io::
     socket.read_exact(&mut is_watched)?;
     let mut syscalls = Vec::from(NAME_CHANGES);
     if is_watched != [0] {
-        syscalls.extend(FILE_USES);
+        syscalls.extend(WATCHED_SYSCALLS);
     }
     match stop_syscalls(&syscalls) {
         Ok(listener) => send_descriptors(&socket, &[listener.as_fd()], b"-"),
@@ -65,7 +65,7 @@ pub(super) fn serve_program(program: UnixStream, wipe: &WipeMonitorConfig) -> io
 /// Lets the guard see the files that this thread opens, and those of all programs that it starts.
 pub(super) fn forward_to_guard(guard: &UnixStream, wipe: &WipeMonitorConfig) -> io::Result<()> {
     set_no_new_privs()?;
-    match stop_syscalls(&FILE_USES) {
+    match stop_syscalls(&WATCHED_SYSCALLS) {
         Ok(listener) => send_descriptors(guard, &[listener.as_fd()], b"-"),
         Err(_) => wipe.report(&WipeFinding::Unwatched),
     }
@@ -127,8 +127,8 @@ fn reply_to(listener: &SyscallListener, syscall: &StoppedSyscall, monitor: Optio
     if let Some(number) = native_number(syscall, &NAME_CHANGES) {
         return reply_to_name_change(number, caller.as_ref());
     }
-    match monitor.zip(native_number(syscall, &FILE_USES)) {
-        Some((monitor, number)) => monitor.reply_to_file_use(number, caller.as_ref()),
+    match monitor.zip(native_number(syscall, &WATCHED_SYSCALLS)) {
+        Some((monitor, number)) => monitor.reply_to(number, caller.as_ref()),
         None => SyscallReply::Execute,
     }
 }

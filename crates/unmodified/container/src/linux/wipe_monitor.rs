@@ -14,7 +14,7 @@ use crate::linux::stopped_syscalls::{Caller, SyscallNumbers};
 use crate::wipe_findings::{WipeFinding, WipeMonitorConfig};
 
 /// The 32-bit numbers of the `stat` family are those of `stat64`, `lstat64` and `fstatat64`.
-pub(super) const FILE_USES: [SyscallNumbers; 15] = [
+pub(super) const WATCHED_SYSCALLS: [SyscallNumbers; 16] = [
     SyscallNumbers { native: arch::SYS_open, i386: 5, arm: 5 },
     SyscallNumbers { native: arch::SYS_creat, i386: 8, arm: 8 },
     SyscallNumbers { native: libc::SYS_openat, i386: 295, arm: 322 },
@@ -30,7 +30,12 @@ pub(super) const FILE_USES: [SyscallNumbers; 15] = [
     SyscallNumbers { native: libc::SYS_readlinkat, i386: 305, arm: 332 },
     SyscallNumbers { native: libc::SYS_getdents64, i386: 220, arm: 217 },
     SyscallNumbers { native: libc::SYS_io_uring_setup, i386: 425, arm: 425 },
+    SyscallNumbers { native: libc::SYS_rt_sigaction, i386: 174, arm: 174 },
 ];
+
+/// Unlike Bash, these shells handle SIGCHLD without `SA_RESTART`. The end of a background job would interrupt a stopped
+/// syscall, and `test` or a glob would take `EINTR` for a missing file.
+const SHELLS_WITHOUT_RESTART: [&str; 4] = ["ash", "busybox", "dash", "sh"];
 
 /// Sees each file just before a process of the node uses it.
 pub(super) struct WipeMonitor {
@@ -60,11 +65,18 @@ impl WipeMonitor {
         !self.has_program_ended.load(Ordering::SeqCst)
     }
 
-    /// Examines one of the [`FILE_USES`]. There is no `caller` if its memory is unreadable.
-    pub fn reply_to_file_use(&self, number: i64, caller: Option<&Caller<'_>>) -> SyscallReply {
+    /// Examines one of the [`WATCHED_SYSCALLS`]. There is no `caller` if its memory is unreadable.
+    pub fn reply_to(&self, number: i64, caller: Option<&Caller<'_>>) -> SyscallReply {
+        if number == libc::SYS_rt_sigaction {
+            if let Some(shell) = caller.filter(|caller| caller.runs_one_of(&SHELLS_WITHOUT_RESTART)) {
+                // This fails if the call only asks for the old action.
+                let _ = shell.add_sigaction_flag(libc::SA_RESTART);
+            }
+            return SyscallReply::Execute;
+        }
         let finding = match caller {
             // Node.js asks for a ring at every start, and works without one.
-            Some(caller) if number == libc::SYS_io_uring_setup && is_nodejs(caller) => {
+            Some(caller) if number == libc::SYS_io_uring_setup && caller.runs_one_of(&["node", "nodejs"]) => {
                 return SyscallReply::Fail(libc::ENOSYS);
             }
             Some(caller) => self.finding_of(number, caller),
@@ -108,10 +120,6 @@ impl WipeMonitor {
 /// Returns the path of a syscall that begins with a directory fd. An empty one names a file that is open already.
 fn path_at(caller: &Caller<'_>) -> Option<PathBuf> {
     if caller.text(1)?.as_os_str().is_empty() { None } else { caller.path(Some(0), 1) }
-}
-
-fn is_nodejs(caller: &Caller<'_>) -> bool {
-    caller.process.join("exe").read_link().is_ok_and(|program| program.ends_with("node") || program.ends_with("nodejs"))
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
