@@ -126,6 +126,8 @@ fn only_data_that_a_server_reads_back_leaves_checks_undecided() {
         ("echo 1 > new; sync new; mv new db; sync .", "cat db", Warning),
         ("echo 1 | dd of=db oflag=dsync", "cat db", Warning),
         ("mkdir db; touch db/key", "ls db", Warning),
+        ("mkdir db; touch $1/new; mv $1/new db/key", "ls db", Warning),
+        ("mkdir scratch; touch scratch/a", "rm -r scratch", Clean),
         ("mkdir db; touch db/LOCK db/server.log", "ls db . /tmp", Clean),
         ("echo 1 >> events", "echo 2 >> events", Clean),
         ("echo 1 >> events 2>&1", "cat events", Clean),

@@ -63,7 +63,7 @@ fn other_files_cause_no_warning() {
 
 /// Stores whose files the server never reads, each with the start of the name that it finds. These hold with and
 /// without the supervisor.
-const NAME_STORES: [(&str, Option<&str>); 16] = [
+const NAME_STORES: [(&str, Option<&str>); 22] = [
     ("mkdir -p db; ls db; mktemp -p db", Some("db/tmp.")),
     ("mkdir -p db; echo db/*; echo 1 > db/key", Some("db/key")),
     ("echo db/*; mkdir -p db/key", Some("db/key")),
@@ -75,6 +75,12 @@ const NAME_STORES: [(&str, Option<&str>); 16] = [
     ("readlink term || ln -s 1 term", Some("term")),
     ("mkdir -p flags; touch flags/ready", None),
     ("mkdir -p src/logs; echo pass >> src/server.py; ls src", None),
+    ("readlink leader || ln -s s2/7 leader", Some("leader")),
+    ("mkdir -p db; ls db; echo 1 >> db/0001.log", Some("db/0001.log")),
+    ("mkdir -p db; echo 1 >> db/key; ls db; truncate -s0 db/key", Some("db/key")),
+    ("rm -rf scratch; mkdir scratch; touch scratch/a", None),
+    (": > new; mv new ready; ln -sf missing current", None),
+    ("mkdir -p var/logs; touch errors.txt var/logs/s1.txt; ls . var var/logs", None),
     (": > ready; test -e ready", None),
     ("test -e db.lock; touch db.lock", None),
     ("mkdir -p scratch; echo 1 >> events; ls . scratch", None),

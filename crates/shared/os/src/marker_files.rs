@@ -12,11 +12,11 @@ use crate::platform::platform;
 /// The mode bit of directories that all users share, such as `/tmp`.
 pub const STICKY: u32 = 0o1000;
 
-/// Returns whether an entry is a marker: an empty file, or a symbolic link whose target is a value instead of a path.
+/// Returns whether an entry is a marker: an empty file, or a dangling, relative link, whose target may be a value.
 #[must_use]
 pub fn is_marker(path: &Path, entry: &Metadata) -> bool {
     if entry.is_symlink() {
-        return !path.exists() && fs::read_link(path).is_ok_and(|target| target.iter().count() == 1);
+        return !path.exists() && fs::read_link(path).is_ok_and(|target| target.is_relative());
     }
     entry.is_file() && entry.len() == 0
 }
@@ -24,7 +24,17 @@ pub fn is_marker(path: &Path, entry: &Metadata) -> bool {
 /// Returns whether a name may be data. Those of logs are not, because loggers look for their old files.
 #[must_use]
 pub fn may_be_data_name(path: &Path) -> bool {
-    may_hold_data(path) && !is_log(path)
+    let stem = path.file_stem().unwrap_or_default();
+    let is_numbered_segment = stem.as_encoded_bytes().iter().all(u8::is_ascii_digit);
+    let is_in_log_directory = path.iter().rev().take(2).any(|name| name == "logs");
+    let is_of_logger = is_log(path) || is_in_log_directory || stem == "error" || stem == "errors";
+    may_hold_data(path) && (is_numbered_segment || !is_of_logger)
+}
+
+/// Returns whether the process with this directory in `/proc` looks for files only to remove or replace them.
+#[must_use]
+pub fn only_replaces_files(process: &Path) -> bool {
+    fs::read_to_string(process.join("comm")).is_ok_and(|name| ["ln", "mv", "rm"].contains(&name.trim_end()))
 }
 
 /// Returns whether the result of an `open` with these flags shows that the file existed.

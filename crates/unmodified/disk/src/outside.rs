@@ -60,8 +60,8 @@ pub struct OutsideFiles {
     unsynced_data: BTreeSet<HostInode>,
     /// The directory of each file whose name is not durable.
     unsynced_names: BTreeMap<HostInode, HostInode>,
-    /// The files that had never been written at the last crash.
-    surviving_markers: BTreeSet<HostInode>,
+    /// The files from before a crash whose names may be data.
+    surviving_names: BTreeSet<HostInode>,
     first_not_followed: Option<PathBuf>,
     disk_use: DiskUse,
     /// Whether the server accepts connections. The script's commands are then its clients, and not the store.
@@ -146,7 +146,7 @@ impl OutsideFiles {
         self.files.remove(&file);
         self.unsynced_data.remove(&file);
         self.unsynced_names.remove(&file);
-        self.surviving_markers.remove(&file);
+        self.surviving_names.remove(&file);
     }
 
     /// Notes that a file has a new name.
@@ -185,7 +185,7 @@ impl OutsideFiles {
     /// Notes that a file was truncated to zero.
     pub fn note_emptied(&mut self, inode: HostInode) {
         self.files.entry(inode).and_modify(|file| (file.writer, file.survival) = (None, None));
-        self.surviving_markers.remove(&inode);
+        self.surviving_names.remove(&inode);
     }
 
     /// Notes a sync, as if the files were on a disk of this model.
@@ -233,8 +233,8 @@ impl OutsideFiles {
                 || self.unsynced_names.contains_key(inode)
                 || file.survival.is_some_and(|earlier| earlier.was_unsynced);
             file.survival = file.writer.map(|writer| Survival { writer, was_unsynced, had_data_on_disk });
-            if file.writer.is_none() && may_be_data_name(&file.path) {
-                self.surviving_markers.insert(*inode);
+            if may_be_data_name(&file.path) {
+                self.surviving_names.insert(*inode);
             }
         }
         self.is_disk_unread = self.files.values().any(|file| file.writer == Some(Actor::Script));
@@ -259,14 +259,14 @@ impl OutsideFiles {
 
     /// Returns whether [`Self::surviving_marker`] can find anything.
     #[must_use]
-    pub fn has_surviving_markers(&self) -> bool {
-        !self.surviving_markers.is_empty()
+    pub fn has_surviving_names(&self) -> bool {
+        !self.surviving_names.is_empty()
     }
 
     /// Returns the path for messages of an empty file from before a crash. This process reaches it at `access`.
     #[must_use]
     pub fn surviving_marker(&self, file: &Metadata, access: &Path) -> Option<PathBuf> {
-        let known = self.files.get(self.surviving_markers.get(&HostInode::of(file))?)?;
+        let known = self.files.get(self.surviving_names.get(&HostInode::of(file))?)?;
         (file.len() == 0 && platform().birth_time(access, file) == known.created).then(|| known.path.clone())
     }
 

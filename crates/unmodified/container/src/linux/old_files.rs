@@ -59,10 +59,13 @@ impl OldFiles {
     }
 
     pub fn check_open(&mut self, path: &Path, flags: i32) -> Option<WipeFinding> {
+        if flags & libc::O_PATH != 0 || flags & libc::O_NOFOLLOW != 0 && path.is_symlink() {
+            return self.check_lookup(path);
+        }
         let file = path.metadata().ok().filter(Metadata::is_file)?;
         let must_create = flags & libc::O_CREAT != 0 && flags & libc::O_EXCL != 0;
         let truncates = flags & libc::O_TRUNC != 0 && !must_create;
-        let may_read = flags & (libc::O_WRONLY | libc::O_PATH) == 0 && !must_create && !truncates;
+        let may_read = flags & libc::O_WRONLY == 0 && !must_create && !truncates;
         let remnant = self.remnant_of(path, &file)?;
         let before = *remnant;
         if truncates {
@@ -70,7 +73,7 @@ impl OldFiles {
         }
         let is_used = match before {
             Remnant::Nothing => false,
-            Remnant::Name => tests_existence(flags),
+            Remnant::Name => file.len() == 0 && tests_existence(flags),
             Remnant::Content => may_read,
         };
         if is_used { self.finding(path, &file, before) } else { None }
@@ -111,8 +114,8 @@ impl OldFiles {
         let present = if file.is_file() && file.len() > 0 { Remnant::Content } else { Remnant::Name };
         let first = if was_changed || period.contains(&birth) { present } else { Remnant::Nothing };
         let remnant = self.remnants.entry(identity).or_insert(first);
-        if *remnant != present {
-            // The file has been emptied or filled since.
+        if *remnant == Remnant::Content && present == Remnant::Name {
+            // The file has been emptied since.
             *remnant = Remnant::Nothing;
         }
         Some(remnant)

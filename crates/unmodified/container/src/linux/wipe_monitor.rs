@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard};
 
 use nix::libc;
+use splitbrain_os::marker_files::only_replaces_files;
 use splitbrain_sys::{SyscallReply, arch};
 
 use crate::linux::old_files::OldFiles;
@@ -79,7 +80,10 @@ impl WipeMonitor {
             Some(caller) if number == libc::SYS_io_uring_setup && caller.runs_one_of(&["node", "nodejs"]) => {
                 return SyscallReply::Fail(libc::ENOSYS);
             }
-            Some(caller) => self.finding_of(number, caller),
+            Some(caller) => match self.finding_of(number, caller) {
+                Some(WipeFinding::OldName(_)) if only_replaces_files(&caller.process) => None,
+                finding => finding,
+            },
             None => Some(WipeFinding::Unwatched),
         };
         let Some(finding) = finding else { return SyscallReply::Execute };
@@ -108,6 +112,8 @@ impl WipeMonitor {
             | libc::SYS_faccessat
             | libc::SYS_faccessat2
             | libc::SYS_readlinkat => files.check_lookup(&path_at(caller)?),
+            // A directory is checked only once, so this listing must not count as that check.
+            libc::SYS_getdents64 if only_replaces_files(&caller.process) => None,
             libc::SYS_getdents64 => {
                 files.check_listing(&caller.process.join(format!("fd/{}", caller.argument(0) as i32)))
             }

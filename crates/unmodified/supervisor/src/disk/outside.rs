@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use nix::libc;
 use rustix::fs::OFlags;
 use splitbrain_disk::{Actor, HostInode, LogLimit, OutsideUse, SyncTarget};
-use splitbrain_os::marker_files::{entries_that_may_be_data, is_listed_by_runtimes};
+use splitbrain_os::marker_files::{entries_that_may_be_data, is_listed_by_runtimes, only_replaces_files};
 
 use crate::descriptors::fd_link;
 use crate::disk::writes::RequestedWrite;
@@ -43,6 +43,11 @@ pub(super) fn actor_of(tasks: &Tasks, tid: Tid) -> Actor {
 
 pub(super) fn can_read_old_data(flags: OFlags) -> bool {
     !flags.intersects(OFlags::WRONLY | OFlags::TRUNC | OFlags::EXCL)
+}
+
+/// Returns whether the names that a thread finds may be the server's data.
+pub(super) fn may_use_names(tasks: &Tasks, tid: Tid) -> bool {
+    actor_of(tasks, tid) != Actor::Script && !only_replaces_files(format!("/proc/{tid}").as_ref())
 }
 
 fn is_stderr(tid: Tid, file: HostInode) -> bool {
@@ -165,7 +170,7 @@ impl Disk {
 
     /// Notes that a thread lists a directory, which may be a store of empty files from before a crash.
     pub(super) fn note_outside_listing(&mut self, tasks: &Tasks, inodes: &mut Inodes, tid: Tid, directory: &Path) {
-        if !self.notes.outside.has_surviving_markers() || actor_of(tasks, tid) == Actor::Script {
+        if !self.notes.outside.has_surviving_names() || !may_use_names(tasks, tid) {
             return;
         }
         // Servers keep a marker there to tell a restart from their first start.

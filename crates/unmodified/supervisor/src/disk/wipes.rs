@@ -16,7 +16,7 @@ use splitbrain_os::platform::platform;
 
 use crate::descriptors::{Descriptor, fd_link};
 use crate::disk::gaps::OldFileUse;
-use crate::disk::outside::{actor_of, can_read_old_data, shown};
+use crate::disk::outside::{actor_of, can_read_old_data, may_use_names, shown};
 use crate::disk::{gaps, real_path, root_of};
 use crate::ids::Tid;
 use crate::machine::inodes::ServerWrite;
@@ -85,13 +85,14 @@ impl Supervisor {
             && !path.given.is_empty()
             && let Ok(file) = path.metadata()
             && is_marker(&path.for_supervisor, &file)
+            && may_use_names(&self.tasks, tid)
         {
             self.check_name_after_wipe(&path.for_supervisor, &file);
         }
     }
 
     pub(super) fn check_listing_after_wipe(&mut self, tid: Tid, directory: &Path) {
-        if self.needs_wipe_checks(tid) {
+        if self.needs_wipe_checks(tid) && may_use_names(&self.tasks, tid) {
             for (path, entry) in entries_that_may_be_data(directory) {
                 self.check_name_after_wipe(&path, &entry);
             }
