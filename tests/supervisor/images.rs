@@ -102,7 +102,7 @@ fn a_wipe_resets_the_root_whatever_volumes_exist() {
     let cases = [
         ("", "kill s1\ndisk s1 wipe"),
         ("", "stop s1\ndisk s1 wipe"),
-        ("volumes=/added", "stop s1\ndisk s1 wipe\nexec s1 \"mkdir {data}/added\""),
+        ("volumes=/added", "stop s1\ndisk s1 wipe\nexec s1 \"busybox mkdir {data}/added\""),
     ];
     for (volumes, wipe) in cases {
         let append = "exec s1 \"sh -c 'echo $(cat /db/seed); echo row >>/db/seed; echo 1 >{data}/version'\"";
