@@ -29,12 +29,10 @@ mod wipes;
 pub mod writes;
 
 use std::collections::{BTreeSet, VecDeque};
-use std::os::fd::AsRawFd as _;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::{fs, io};
 
-use rustix::fs::{Mode, OFlags};
 use rustix::io::Errno;
 use splitbrain_container::{DiskConfig, FOLDER_OF_NODES, RawPath};
 use splitbrain_core::base::Draw;
@@ -44,6 +42,7 @@ use splitbrain_core::wire::program_disk::{ActiveDiskFaults, CallFault, DiskCall,
 use splitbrain_disk::{
     CallLabel, FileNotes, HostInode, LogLimit, OutsideUse, PreparedChange, Space, StartedSync, UndoLog,
 };
+use splitbrain_os::platform::platform;
 
 use crate::descriptors::{Descriptor, FileKind, fd_link};
 use crate::ids::Tid;
@@ -118,8 +117,7 @@ fn call_on(operation: DiskOperation, file: &str) -> DiskCall {
 
 /// Returns the path that the kernel has for a file.
 fn real_path(path: &Path) -> Option<PathBuf> {
-    let file = rustix::fs::open(path, OFlags::PATH | OFlags::CLOEXEC, Mode::empty()).ok()?;
-    fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd())).ok()
+    platform().real_path(path).ok()
 }
 
 /// Returns the kernel's path of the data directory. If a node has replaced it by a link, the files behind that link

@@ -1,5 +1,6 @@
 //! Tests the decisions of the disk on a temporary directory, without a tracee.
 
+use rustix::fs::OFlags;
 use splitbrain_core::base::{NodeName, Span};
 use splitbrain_core::wire::program_disk::{DiskModel, DiskOrder, FailingCalls};
 use splitbrain_disk::{FileChange, SyncTarget};
