@@ -73,6 +73,34 @@ fn the_log_of_a_learner_starts_a_cluster_of_another_size() {
 }
 
 #[test]
+fn logs_that_a_restore_separates_cannot_overrule_each_other() {
+    under_both(|protocol| {
+        let mut cluster = Cluster::of_three(protocol);
+        cluster.equal_depth();
+        restore(&cluster, "data/server-1 --out one", 0);
+        restore(&cluster, "data/server-1 --out two", 0);
+        assert!(restore(&cluster, "data/server-1 one/server-2 --check", 0).contains("a restore separates these logs"));
+        (1..=3).for_each(|id| cluster.kill(id));
+        // Each cluster acknowledges another block, and is killed before it saves that this block is committed.
+        for name in ["data", "one", "two"] {
+            for id in 1..=2 {
+                cluster.start_with(id, &["--data", &format!("{name}/server-{id}")]);
+            }
+            assert_eq!(cluster.answers(1, &format!("put last {name}\n")), ["success"]);
+            (1..=2).for_each(|id| cluster.kill(id));
+            let report = restore(&cluster, &format!("{name}/server-1 {name}/server-2 --check"), 0);
+            assert!(!report.contains("separates"), "{report}");
+        }
+        for (first, second) in [("data", "one"), ("one", "data"), ("one", "two")] {
+            let report = restore(&cluster, &format!("{first}/server-1/log {second}/server-2/log --out mix"), 4);
+            // An election on a busy machine may have saved the commits.
+            assert!(report.contains("an earlier restore") || report.contains("different histories"), "{report}");
+            assert!(!cluster.path("mix").exists());
+        }
+    });
+}
+
+#[test]
 fn gossip_logs_are_merged_under_a_new_name() {
     let mut old = Cluster::planned(Plan::by_port("gossip"));
     for (id, puts) in [(1, "put a 1\nput both newer\n"), (2, "put both older\nput b 2\n")] {

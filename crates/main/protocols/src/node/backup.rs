@@ -30,6 +30,13 @@ pub enum BackupError {
     /// The logs have committed different blocks.
     #[error("these logs have different histories; name only those of the history that you want to keep")]
     Forked,
+    /// This log has blocks that the others contradict, and that another cluster may have acknowledged.
+    #[error(
+        "another log contradicts the last blocks of {0}, and these logs may be from before and after an earlier \
+         restore. Name only the logs of one cluster. If you have done so, those blocks were never acknowledged: leave \
+         that log out"
+    )]
+    MixedClusters(String),
     /// A new log cannot be written.
     #[error(transparent)]
     Unwritable(#[from] LogError),
@@ -113,6 +120,13 @@ impl VerifiedLog {
     #[must_use]
     pub fn counts(&self) -> bool {
         self.damage.is_none() && !self.standing.is_learner
+    }
+
+    /// Returns whether it is certain that no restore separates two consensus logs. A learner begins with an empty log,
+    /// which does not say whether its cluster was restored.
+    #[must_use]
+    pub fn has_origin_of(&self, other: &Self) -> bool {
+        self.copy.restore_id == other.copy.restore_id && !self.standing.is_learner && !other.standing.is_learner
     }
 
     /// Returns the server that has written the log.
@@ -205,6 +219,12 @@ fn choose_latest(logs: &mut [VerifiedLog]) -> Result<usize, BackupError> {
     let latest = extensions.max_by_key(|log| logs[*log].blocks).unwrap_or(elected);
     for (index, log) in logs.iter_mut().enumerate() {
         log.is_overruled = !agree_at(latest, index, log.blocks);
+    }
+    // Terms show that a block was never acknowledged only if they are those of one cluster.
+    if let Some(overruled) = logs.iter().find(|log| log.is_overruled)
+        && !logs.iter().all(|log| log.has_origin_of(overruled))
+    {
+        return Err(BackupError::MixedClusters(overruled.place.clone()));
     }
     Ok(latest)
 }

@@ -99,7 +99,7 @@ fn seed(logs: &mut [VerifiedLog], sink: &mut RecordSink<'_>) -> Result<u64, Back
     for log in logs.iter().filter(|log| log.is_overruled) {
         tell(&format!(
             "warning: the last blocks of {} are left out, because another log contradicts them. They were never \
-             acknowledged, unless the history has forked, or these logs are from before and after an earlier restore",
+             acknowledged, unless the history has forked",
             log.place
         ));
     }
@@ -159,12 +159,20 @@ fn read_log(source: &Path) -> Result<VerifiedLog, BackupError> {
 
 /// Says which logs are needed for all acknowledged writes, unless these are known to be enough.
 fn note_missing_logs(logs: &[VerifiedLog], arguments: &RestoreArguments) {
-    let servers: BTreeSet<_> = logs.iter().filter(|log| log.counts()).map(|log| log.owner().node).collect();
+    let consistency = logs[0].protocol.consistency;
+    let intact: Vec<_> = logs.iter().filter(|log| log.counts()).collect();
+    if consistency == Consistency::Consensus && !intact.iter().all(|log| log.has_origin_of(intact[0])) {
+        tell(
+            "note: a restore separates these logs; without a majority of the newer cluster, the latest writes may be missing",
+        );
+        return;
+    }
+    let servers: BTreeSet<_> = intact.iter().map(|log| log.owner().node).collect();
     let members = arguments.sources.iter().find_map(|source| ServerFolder::members_at(source));
     if members.is_some_and(|members| servers.len() * 2 > members.len()) {
         return;
     }
-    let (kind, needed) = match logs[0].protocol.consistency {
+    let (kind, needed) = match consistency {
         Consistency::Consensus => ("voting server", "a majority of the old cluster"),
         Consistency::Eventual => ("server", "the whole old cluster"),
     };

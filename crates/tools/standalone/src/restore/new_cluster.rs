@@ -38,6 +38,7 @@ impl NewCluster {
     ) -> Result<Self, ServerFolderError> {
         let partial =
             TemporaryDirectory::adopt(target.with_file_name(format!("incomplete-restore-{:x}", unique_number()?)));
+        let restore_id = unique_number()?;
         let mut members = Vec::new();
         for server in cluster.servers() {
             let path = partial.path().join(format!("server-{}", server.number));
@@ -45,7 +46,8 @@ impl NewCluster {
             let folder = Rc::new(LockedFolder::open(&path)?);
             let file = SyncedLogFile::open(Rc::clone(&folder), FileName::log().as_str())?;
             let owner = LogOwner::new(protocol.name, &cluster.name, server);
-            let log = Log::open(Box::new(file), target.display().to_string(), &owner)?.log;
+            let mut log = Log::open(Box::new(file), target.display().to_string(), &owner)?.log;
+            log.mark_as_restored(owner.clone(), restore_id);
             members.push(NewMember { owner, folder, log });
         }
         Ok(Self { members, protocol, pending_bytes: 0, partial, target: target.to_owned() })

@@ -6,7 +6,7 @@ use std::io;
 use std::rc::Rc;
 
 use crate::node::log::medium::read_range;
-use crate::node::log::owner::FORMAT;
+use crate::node::log::owner::{FORMAT, FirstRecord};
 use crate::node::log::synced::{PREAMBLE_BYTES, read_preamble};
 use crate::node::log::{FrameEnd, LogOwner, LogReader, Medium, Preamble};
 
@@ -34,6 +34,8 @@ pub enum CopyProblem {
 pub struct LogCopy {
     /// The server that has written it.
     pub owner: LogOwner,
+    /// Identifies the run of `server restore` that has created it.
+    pub restore_id: Option<u64>,
     reader: LogReader,
     preamble: Preamble,
     end: FrameEnd,
@@ -55,9 +57,9 @@ impl LogCopy {
     fn after(preamble: Preamble, file: File) -> Result<Self, CopyProblem> {
         let mut reader = LogReader::new(Rc::new(RefCell::new(Box::new(ReadOnlyFile { file, preamble }))));
         let records = reader.next_frame(&mut FrameEnd::default())?.unwrap_or_default();
-        let owner = records.first().and_then(|record| serde_json::from_slice::<LogOwner>(record).ok());
-        let owner = owner.filter(|owner| owner.format == FORMAT).ok_or(CopyProblem::Unknown)?;
-        Ok(Self { owner, reader, preamble, end: FrameEnd::default() })
+        let first = records.first().and_then(|record| serde_json::from_slice::<FirstRecord>(record).ok());
+        let first = first.filter(|first| first.owner.format == FORMAT).ok_or(CopyProblem::Unknown)?;
+        Ok(Self { owner: first.owner, restore_id: first.restore_id, reader, preamble, end: FrameEnd::default() })
     }
 
     /// Returns to the first frame.

@@ -36,7 +36,7 @@ use splitbrain_core::wire::disk::{DiskOutput, DiskSpace, FileName};
 
 use crate::node::log::frame::FrameHeader;
 use crate::node::log::medium::SharedMedium;
-use crate::node::log::owner::FORMAT;
+use crate::node::log::owner::{FORMAT, FirstRecord};
 
 /// An open log.
 pub struct Log {
@@ -78,6 +78,13 @@ impl Log {
         }
         let (log, cut) = recovery.finish()?;
         Ok(OpenedLog { log, records, cut })
+    }
+
+    /// Marks a new, empty log as the output of one run of `server restore`.
+    pub fn mark_as_restored(&mut self, owner: LogOwner, restore_id: u64) {
+        debug_assert!(self.owner_record.is_some(), "the first frame is written already");
+        let first = FirstRecord { owner, restore_id: Some(restore_id) };
+        self.owner_record = Some(serde_json::to_vec(&first).expect("an owner is representable in JSON"));
     }
 
     /// Returns the end of the last frame.

@@ -29,6 +29,14 @@ impl LogOwner {
     }
 }
 
+/// The first record of a log, as `server restore` writes and reads it. Servers read only the owner.
+#[derive(Serialize, Deserialize)]
+pub(super) struct FirstRecord {
+    #[serde(flatten)]
+    pub owner: LogOwner,
+    pub restore_id: Option<u64>,
+}
+
 /// Writes for instance `server 1 of the cluster "main", which runs gossip`.
 impl fmt::Display for LogOwner {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
