@@ -73,13 +73,13 @@ fn the_log_of_a_learner_starts_a_cluster_of_another_size() {
 }
 
 #[test]
-fn logs_that_a_restore_separates_cannot_overrule_each_other() {
+fn logs_from_before_and_after_a_restore_cannot_overrule_each_other() {
     under_both(|protocol| {
         let mut cluster = Cluster::of_three(protocol);
         cluster.equal_depth();
         restore(&cluster, "data/server-1 --out one", 0);
         restore(&cluster, "data/server-1 --out two", 0);
-        assert!(restore(&cluster, "data/server-1 one/server-2 --check", 0).contains("a restore separates these logs"));
+        assert!(restore(&cluster, "data/server-1 one/server-2 --check", 0).contains("restore IDs"));
         (1..=3).for_each(|id| cluster.kill(id));
         // Each cluster acknowledges another block, and is killed before it saves that this block is committed.
         for name in ["data", "one", "two"] {
@@ -89,14 +89,26 @@ fn logs_that_a_restore_separates_cannot_overrule_each_other() {
             assert_eq!(cluster.answers(1, &format!("put last {name}\n")), ["success"]);
             (1..=2).for_each(|id| cluster.kill(id));
             let report = restore(&cluster, &format!("{name}/server-1 {name}/server-2 --check"), 0);
-            assert!(!report.contains("separates"), "{report}");
+            assert!(!report.contains("restore IDs"), "{report}");
         }
         for (first, second) in [("data", "one"), ("one", "data"), ("one", "two")] {
             let report = restore(&cluster, &format!("{first}/server-1/log {second}/server-2/log --out mix"), 4);
             // An election on a busy machine may have saved the commits.
-            assert!(report.contains("an earlier restore") || report.contains("different histories"), "{report}");
+            assert!(report.contains("different clusters") || report.contains("different histories"), "{report}");
             assert!(!cluster.path("mix").exists());
         }
+        // Like the logs of the first cluster, that of a learner has no restore ID.
+        for id in 1..=2 {
+            cluster.start_with(id, &["--data", &format!("one/server-{id}")]);
+        }
+        cluster.start_with(3, &["--data", "learner"]);
+        cluster.wait_for_role(3, "learner");
+        cluster.answers(1, "put more 1\n");
+        cluster.equal_depth();
+        cluster.leave(3);
+        restore(&cluster, "one/server-1 learner --check", 0);
+        let report = restore(&cluster, "data/server-1 learner --check", 4);
+        assert!(report.contains("learner's log") || report.contains("different histories"), "{report}");
     });
 }
 

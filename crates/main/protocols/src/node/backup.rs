@@ -30,13 +30,18 @@ pub enum BackupError {
     /// The logs have committed different blocks.
     #[error("these logs have different histories; name only those of the history that you want to keep")]
     Forked,
-    /// This log has blocks that the others contradict, and that another cluster may have acknowledged.
+    /// Each of two clusters may have acknowledged its last blocks.
     #[error(
-        "another log contradicts the last blocks of {0}, and these logs may be from before and after an earlier \
-         restore. Name only the logs of one cluster. If you have done so, those blocks were never acknowledged: leave \
-         that log out"
+        "these logs are from different clusters, and contradict each other; name only those with one restore ID, or \
+         only those without one"
     )]
-    MixedClusters(String),
+    MixedClusters,
+    /// A learner begins with an empty log, which has no restore ID. So it may belong to another cluster.
+    #[error(
+        "another log contradicts the last blocks of {0}, and they may have been acknowledged. Check that no learner's \
+         log is from before or after an earlier restore. If all logs are from one cluster, run the command without {0}"
+    )]
+    UncertainEnd(String),
     /// A new log cannot be written.
     #[error(transparent)]
     Unwritable(#[from] LogError),
@@ -122,11 +127,10 @@ impl VerifiedLog {
         self.damage.is_none() && !self.standing.is_learner
     }
 
-    /// Returns whether it is certain that no restore separates two consensus logs. A learner begins with an empty log,
-    /// which does not say whether its cluster was restored.
+    /// Identifies the run of `server restore` that has created the log.
     #[must_use]
-    pub fn has_origin_of(&self, other: &Self) -> bool {
-        self.copy.restore_id == other.copy.restore_id && !self.standing.is_learner && !other.standing.is_learner
+    pub fn restore_id(&self) -> Option<u64> {
+        self.copy.restore_id
     }
 
     /// Returns the server that has written the log.
@@ -201,6 +205,13 @@ pub fn seed(logs: &mut [VerifiedLog], sink: &mut RecordSink<'_>) -> Result<u64, 
     }
 }
 
+/// Returns whether restore IDs show that consensus logs are from different clusters.
+#[must_use]
+pub fn are_mixed(logs: &[VerifiedLog]) -> bool {
+    let voters = logs.iter().filter(|log| !log.standing.is_learner);
+    voters.map(VerifiedLog::restore_id).collect::<BTreeSet<_>>().len() > 1
+}
+
 /// Returns the index of the consensus log to restore.
 fn choose_latest(logs: &mut [VerifiedLog]) -> Result<usize, BackupError> {
     if logs.len() == 1 {
@@ -220,13 +231,30 @@ fn choose_latest(logs: &mut [VerifiedLog]) -> Result<usize, BackupError> {
     for (index, log) in logs.iter_mut().enumerate() {
         log.is_overruled = !agree_at(latest, index, log.blocks);
     }
-    // Terms show that a block was never acknowledged only if they are those of one cluster.
-    if let Some(overruled) = logs.iter().find(|log| log.is_overruled)
-        && !logs.iter().all(|log| log.has_origin_of(overruled))
-    {
-        return Err(BackupError::MixedClusters(overruled.place.clone()));
-    }
+    check_overruled(logs, agree_at)?;
     Ok(latest)
+}
+
+/// Refuses to leave out blocks, unless a voter of the same cluster shows that they were never acknowledged.
+fn check_overruled(logs: &[VerifiedLog], agree_at: impl Fn(usize, usize, u64) -> bool) -> Result<(), BackupError> {
+    let (overruled, kept): (Vec<_>, Vec<_>) = (0..logs.len()).partition(|log| logs[*log].is_overruled);
+    if !overruled.is_empty() && are_mixed(logs) {
+        return Err(BackupError::MixedClusters);
+    }
+    if !logs.iter().any(|log| log.standing.is_learner) {
+        return Ok(());
+    }
+    let disproves = |witness: usize, loser: usize| {
+        let (winning, losing) = (logs[witness].standing, logs[loser].standing);
+        let height = if winning.last_term > losing.last_term { logs[witness].blocks } else { winning.committed };
+        !winning.is_learner && !losing.is_learner && !agree_at(witness, loser, height.min(logs[loser].blocks))
+    };
+    for loser in overruled {
+        if !kept.iter().any(|witness| disproves(*witness, loser)) {
+            return Err(BackupError::UncertainEnd(logs[loser].place.clone()));
+        }
+    }
+    Ok(())
 }
 
 /// Emits the blocks in memory up to a height. Even without any it emits a record, because an empty log is a lost disk.

@@ -99,7 +99,7 @@ fn seed(logs: &mut [VerifiedLog], sink: &mut RecordSink<'_>) -> Result<u64, Back
     for log in logs.iter().filter(|log| log.is_overruled) {
         tell(&format!(
             "warning: the last blocks of {} are left out, because another log contradicts them. They were never \
-             acknowledged, unless the history has forked",
+             acknowledged, unless the history has forked, or two clusters have the same name",
             log.place
         ));
     }
@@ -130,7 +130,8 @@ fn read_logs(arguments: &RestoreArguments) -> Result<Vec<VerifiedLog>, RestoreEr
         if let Some(damage) = &log.damage {
             tell(&format!("warning: {}: {damage}; only its intact part is used", log.place));
         }
-        tell(&format!("{}: {} of {}", log.place, counted(log.blocks, "block"), log.owner()));
+        let origin = log.restore_id().map(|id| format!(" (restore ID {id})")).unwrap_or_default();
+        tell(&format!("{}: {} of {}{origin}", log.place, counted(log.blocks, "block"), log.owner()));
         if let Some(first) = logs.first()
             && (first.protocol.name != log.protocol.name || first.owner().cluster != log.owner().cluster)
         {
@@ -160,14 +161,11 @@ fn read_log(source: &Path) -> Result<VerifiedLog, BackupError> {
 /// Says which logs are needed for all acknowledged writes, unless these are known to be enough.
 fn note_missing_logs(logs: &[VerifiedLog], arguments: &RestoreArguments) {
     let consistency = logs[0].protocol.consistency;
-    let intact: Vec<_> = logs.iter().filter(|log| log.counts()).collect();
-    if consistency == Consistency::Consensus && !intact.iter().all(|log| log.has_origin_of(intact[0])) {
-        tell(
-            "note: a restore separates these logs; without a majority of the newer cluster, the latest writes may be missing",
-        );
+    if consistency == Consistency::Consensus && backup::are_mixed(logs) {
+        tell("note: the restore IDs of these logs differ, so their number does not show that they have every write");
         return;
     }
-    let servers: BTreeSet<_> = intact.iter().map(|log| log.owner().node).collect();
+    let servers: BTreeSet<_> = logs.iter().filter(|log| log.counts()).map(|log| log.owner().node).collect();
     let members = arguments.sources.iter().find_map(|source| ServerFolder::members_at(source));
     if members.is_some_and(|members| servers.len() * 2 > members.len()) {
         return;
