@@ -80,14 +80,18 @@ fn logs_from_before_and_after_a_restore_cannot_overrule_each_other() {
         restore(&cluster, "data/server-1 --out one", 0);
         restore(&cluster, "data/server-1 --out two", 0);
         assert!(restore(&cluster, "data/server-1 one/server-2 --check", 0).contains("restore IDs"));
-        (1..=3).for_each(|id| cluster.kill(id));
+        for id in 1..=3 {
+            cluster.kill(id);
+        }
         // Each cluster acknowledges another block, and is killed before it saves that this block is committed.
         for name in ["data", "one", "two"] {
             for id in 1..=2 {
                 cluster.start_with(id, &["--data", &format!("{name}/server-{id}")]);
             }
             assert_eq!(cluster.answers(1, &format!("put last {name}\n")), ["success"]);
-            (1..=2).for_each(|id| cluster.kill(id));
+            for id in 1..=2 {
+                cluster.kill(id);
+            }
             let report = restore(&cluster, &format!("{name}/server-1 {name}/server-2 --check"), 0);
             assert!(!report.contains("restore IDs"), "{report}");
         }

@@ -237,7 +237,7 @@ fn choose_latest(logs: &mut [VerifiedLog]) -> Result<usize, BackupError> {
 
 /// Refuses to leave out blocks, unless a voter of the same cluster shows that they were never acknowledged.
 fn check_overruled(logs: &[VerifiedLog], agree_at: impl Fn(usize, usize, u64) -> bool) -> Result<(), BackupError> {
-    let (overruled, kept): (Vec<_>, Vec<_>) = (0..logs.len()).partition(|log| logs[*log].is_overruled);
+    let overruled: Vec<usize> = (0..logs.len()).filter(|log| logs[*log].is_overruled).collect();
     if !overruled.is_empty() && are_mixed(logs) {
         return Err(BackupError::MixedClusters);
     }
@@ -245,10 +245,15 @@ fn check_overruled(logs: &[VerifiedLog], agree_at: impl Fn(usize, usize, u64) ->
         return Ok(());
     }
     let disproves = |witness: usize, loser: usize| {
-        let (winning, losing) = (logs[witness].standing, logs[loser].standing);
+        let winning = logs[witness].standing;
+        let losing = logs[loser].standing;
+        if winning.is_learner || losing.is_learner {
+            return false;
+        }
         let height = if winning.last_term > losing.last_term { logs[witness].blocks } else { winning.committed };
-        !winning.is_learner && !losing.is_learner && !agree_at(witness, loser, height.min(logs[loser].blocks))
+        !agree_at(witness, loser, height.min(logs[loser].blocks))
     };
+    let kept: Vec<usize> = (0..logs.len()).filter(|log| !logs[*log].is_overruled).collect();
     for loser in overruled {
         if !kept.iter().any(|witness| disproves(*witness, loser)) {
             return Err(BackupError::UncertainEnd(logs[loser].place.clone()));
