@@ -20,6 +20,11 @@ pub fn restore(cluster: &Cluster, arguments: &str, code: i32) -> String {
     String::from_utf8(output.stderr).unwrap()
 }
 
+fn copy_directory(cluster: &Cluster, from: &str, to: &str) {
+    let status = Command::new("cp").args(["-R", from, to]).current_dir(cluster.path("")).status();
+    assert!(status.unwrap().success());
+}
+
 /// Returns a stopped cluster of one server, with this many blocks.
 fn single(puts: usize) -> Cluster {
     let mut cluster = Cluster::running(&Plan { servers: 1, ..Plan::of("raft") });
@@ -112,8 +117,85 @@ fn logs_from_before_and_after_a_restore_cannot_overrule_each_other() {
         cluster.leave(3);
         restore(&cluster, "one/server-1 learner --check", 0);
         let report = restore(&cluster, "data/server-1 learner --check", 4);
-        assert!(report.contains("learner's log") || report.contains("different histories"), "{report}");
+        assert!(report.contains("contradicts the last blocks") || report.contains("different histories"), "{report}");
     });
+}
+
+#[test]
+fn the_end_of_a_log_is_left_out_only_on_request() {
+    under_both(|protocol| {
+        let mut cluster = Cluster::of_three(protocol);
+        cluster.equal_depth();
+        for id in 1..=3 {
+            cluster.kill(id);
+        }
+        copy_directory(&cluster, "data", "copy");
+        // The logs then look like those of a deposed leader and its successor, but both blocks were acknowledged.
+        for name in ["data", "copy"] {
+            for id in 1..=2 {
+                cluster.start_with(id, &["--data", &format!("{name}/server-{id}")]);
+            }
+            assert_eq!(cluster.answers(1, &format!("put last {name}\n")), ["success"]);
+            for id in 1..=2 {
+                cluster.kill(id);
+            }
+        }
+        let report = restore(&cluster, "data/server-1 copy/server-2 data/server-3 --out new", 4);
+        assert!(report.contains("run the command without") || report.contains("different histories"), "{report}");
+        assert!(!cluster.path("new").exists());
+        restore(&cluster, "copy/server-2 data/server-3 --out new", 0);
+        for id in 1..=2 {
+            cluster.start_with(id, &["--data", &format!("new/server-{id}")]);
+        }
+        assert_eq!(cluster.answers(1, "get last\n"), ["copy"]);
+    });
+}
+
+#[test]
+fn two_clusters_with_one_name_cannot_overrule_each_other() {
+    under_both(|protocol| {
+        let mut cluster = Cluster::planned(Plan::of(protocol));
+        // Each cluster is killed before it saves that its only block is committed.
+        for name in ["one", "two"] {
+            for id in 1..=3 {
+                cluster.start_with(id, &["--data", &format!("{name}/server-{id}")]);
+            }
+            assert_eq!(cluster.answers(1, &format!("put a {name}\n")), ["success"]);
+            cluster.equal_depth();
+            for id in 1..=3 {
+                cluster.kill(id);
+            }
+        }
+        for sources in ["one/server-1 two/server-2", "two/server-1/log one/server-2/log one/server-3/log"] {
+            let report = restore(&cluster, &format!("{sources} --out mix"), 4);
+            assert!(report.contains("the latest writes may be missing"), "{report}");
+            assert!(
+                report.contains("contradicts the last blocks") || report.contains("different histories"),
+                "{report}"
+            );
+            assert!(!cluster.path("mix").exists());
+        }
+        let report = restore(&cluster, "one/server-1 one/server-2 --check", 0);
+        assert!(!report.contains("note:"), "{report}");
+    });
+}
+
+#[test]
+fn gossip_values_of_which_neither_is_newer_are_reported() {
+    let mut cluster = Cluster::planned(Plan { servers: 1, ..Plan::of("gossip") });
+    cluster.start(1);
+    cluster.answers(1, "put a 0\n");
+    cluster.kill(1);
+    for (name, puts) in [("one", "put a 1\n"), ("two", "put a 2\n"), ("newer", "put a 3\nput a 4\n")] {
+        copy_directory(&cluster, "data/server-1", name);
+        cluster.start_with(1, &["--data", name]);
+        cluster.answers(1, puts);
+        cluster.kill(1);
+    }
+    assert!(restore(&cluster, "one two --check", 0).contains("warning: `get 'a'` has different results"));
+    for sources in ["one one", "one two newer", "newer one two"] {
+        assert!(!restore(&cluster, &format!("{sources} --check"), 0).contains("warning"), "{sources}");
+    }
 }
 
 #[test]

@@ -3,12 +3,16 @@
 //! Under consensus, the most up-to-date log is taken, as in an election. Its uncommitted end is taken too, because a
 //! client may have been told that it is committed. Votes and ballots are left out, so any members can continue it.
 //! Under gossip, the logs are merged.
+//!
+//! Logs that contradict each other are refused. The end of a deposed leader's log was never acknowledged, but it looks
+//! exactly like that of a forked server, or of another cluster with the same name. Only the operator can tell.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{Incarnation, NodeName, Span, limits};
 use splitbrain_core::ledger::Hash;
 use splitbrain_core::machine::{AnyMachine, Setup, StandaloneMachine};
+use splitbrain_core::store::Value;
 use splitbrain_core::wire::control::{ProtocolOptions, Timeouts};
 
 use crate::gossip::{GossipRecord, Replica};
@@ -36,15 +40,31 @@ pub enum BackupError {
          only those without one"
     )]
     MixedClusters,
-    /// A learner begins with an empty log, which has no restore ID. So it may belong to another cluster.
+    /// A log ends with blocks that the most up-to-date one does not have.
     #[error(
-        "another log contradicts the last blocks of {0}, and they may have been acknowledged. Check that no learner's \
-         log is from before or after an earlier restore. If all logs are from one cluster, run the command without {0}"
+        "{latest} is the most up-to-date log, but it contradicts the last blocks of {places}. If all logs are from one \
+         cluster, and none has ever been replaced by an older copy, those blocks were never acknowledged: run the \
+         command without {places}. Otherwise each side may have acknowledged writes that the other lacks; see \"A forked \
+         history\" in `master help manual backups`",
+        places = .contradicted.join(", ")
     )]
-    UncertainEnd(String),
+    ContradictedEnds {
+        /// The log that would be restored.
+        latest: String,
+        /// The logs whose last blocks would be left out.
+        contradicted: Vec<String>,
+    },
     /// A new log cannot be written.
     #[error(transparent)]
     Unwritable(#[from] LogError),
+}
+
+/// What [`seed`] has produced.
+pub struct Seeded {
+    /// The number of blocks.
+    pub blocks: u64,
+    /// Under gossip, the keys that have two values of which neither is newer. The earlier log has won.
+    pub conflicts: BTreeSet<Value>,
 }
 
 /// A log whose checksums, records and hashes were verified, up to its end or its first damage.
@@ -57,8 +77,6 @@ pub struct VerifiedLog {
     pub damage: Option<CopyProblem>,
     /// The number of blocks in the intact part.
     pub blocks: u64,
-    /// Whether [`seed`] has preferred other blocks to its last ones.
-    pub is_overruled: bool,
     copy: LogCopy,
     /// The number of records in the intact part.
     records: usize,
@@ -118,7 +136,7 @@ impl VerifiedLog {
         let damage = recover_all().err();
         let blocks = machine.chain().length();
         let standing = restorable(&*server).map(RestorableServer::standing).unwrap_or_default();
-        Ok(Self { place, protocol, damage, blocks, is_overruled: false, copy, records, standing })
+        Ok(Self { place, protocol, damage, blocks, copy, records, standing })
     }
 
     /// Returns whether the log counts towards a majority that has every acknowledged write.
@@ -190,16 +208,16 @@ fn changed(place: &str) -> BackupError {
     BackupError::Unreadable(place.to_owned(), std::io::Error::other("it has changed since it was verified").into())
 }
 
-/// Produces the records of a new cluster from logs of one protocol. Returns the number of its blocks.
+/// Produces the records of a new cluster from logs of one protocol.
 ///
 /// # Errors
 /// The logs contradict each other, or the sink fails.
-pub fn seed(logs: &mut [VerifiedLog], sink: &mut RecordSink<'_>) -> Result<u64, BackupError> {
+pub fn seed(logs: &mut [VerifiedLog], sink: &mut RecordSink<'_>) -> Result<Seeded, BackupError> {
     match logs.first().map(|log| log.protocol.consistency) {
         Some(Consistency::Consensus) => {
             let latest = choose_latest(logs)?;
             logs[latest].walk(|server, end| emit_blocks(server, end, sink))?;
-            Ok(logs[latest].blocks)
+            Ok(Seeded { blocks: logs[latest].blocks, conflicts: BTreeSet::new() })
         }
         Some(Consistency::Eventual) | None => merge(logs, sink),
     }
@@ -212,7 +230,7 @@ pub fn are_mixed(logs: &[VerifiedLog]) -> bool {
     voters.map(VerifiedLog::restore_id).collect::<BTreeSet<_>>().len() > 1
 }
 
-/// Returns the index of the consensus log to restore.
+/// Returns the index of the consensus log that has the blocks of all others.
 fn choose_latest(logs: &mut [VerifiedLog]) -> Result<usize, BackupError> {
     if logs.len() == 1 {
         // The comparison would read the whole log again.
@@ -228,38 +246,15 @@ fn choose_latest(logs: &mut [VerifiedLog]) -> Result<usize, BackupError> {
     // A log with an earlier term may be the newer one, since a restore resets terms. Taking more blocks loses nothing.
     let extensions = all().filter(|log| agree_at(*log, elected, logs[elected].blocks));
     let latest = extensions.max_by_key(|log| logs[*log].blocks).unwrap_or(elected);
-    for (index, log) in logs.iter_mut().enumerate() {
-        log.is_overruled = !agree_at(latest, index, log.blocks);
+    let contradicted = all().filter(|log| !agree_at(latest, *log, logs[*log].blocks));
+    let contradicted: Vec<String> = contradicted.map(|log| logs[log].place.clone()).collect();
+    if contradicted.is_empty() {
+        Ok(latest)
+    } else if are_mixed(logs) {
+        Err(BackupError::MixedClusters)
+    } else {
+        Err(BackupError::ContradictedEnds { latest: logs[latest].place.clone(), contradicted })
     }
-    check_overruled(logs, agree_at)?;
-    Ok(latest)
-}
-
-/// Refuses to leave out blocks, unless a voter of the same cluster shows that they were never acknowledged.
-fn check_overruled(logs: &[VerifiedLog], agree_at: impl Fn(usize, usize, u64) -> bool) -> Result<(), BackupError> {
-    let overruled: Vec<usize> = (0..logs.len()).filter(|log| logs[*log].is_overruled).collect();
-    if !overruled.is_empty() && are_mixed(logs) {
-        return Err(BackupError::MixedClusters);
-    }
-    if !logs.iter().any(|log| log.standing.is_learner) {
-        return Ok(());
-    }
-    let disproves = |witness: usize, loser: usize| {
-        let winning = logs[witness].standing;
-        let losing = logs[loser].standing;
-        if winning.is_learner || losing.is_learner {
-            return false;
-        }
-        let height = if winning.last_term > losing.last_term { logs[witness].blocks } else { winning.committed };
-        !agree_at(witness, loser, height.min(logs[loser].blocks))
-    };
-    let kept: Vec<usize> = (0..logs.len()).filter(|log| !logs[*log].is_overruled).collect();
-    for loser in overruled {
-        if !kept.iter().any(|witness| disproves(*witness, loser)) {
-            return Err(BackupError::UncertainEnd(logs[loser].place.clone()));
-        }
-    }
-    Ok(())
 }
 
 /// Emits the blocks in memory up to a height. Even without any it emits a record, because an empty log is a lost disk.
@@ -276,16 +271,24 @@ fn emit_blocks(server: &mut dyn AnyMachine, end: u64, sink: &mut RecordSink<'_>)
     }
 }
 
-fn merge(logs: &mut [VerifiedLog], sink: &mut RecordSink<'_>) -> Result<u64, BackupError> {
+fn merge(logs: &mut [VerifiedLog], sink: &mut RecordSink<'_>) -> Result<Seeded, BackupError> {
     // New stamps cannot repeat restored ones, because their clocks are greater.
     sink(vec![GossipRecord::Life { incarnation: Incarnation(0) }.encode()])?;
     let mut replica = Replica::default();
+    // A newer write, in any log, settles a conflict.
+    let mut conflicts = BTreeSet::new();
     for log in logs {
         let place = log.place.clone();
         log.replay(|record| {
-            if let GossipRecord::Write { entry, .. } = GossipRecord::decode(record).map_err(|_| changed(&place))?
-                && let Some(hash) = replica.apply(&entry).map_err(|_| changed(&place))?
-            {
+            let GossipRecord::Write { entry, .. } = GossipRecord::decode(record).map_err(|_| changed(&place))? else {
+                return Ok(());
+            };
+            let present = replica.get(&entry.key);
+            if present.is_some_and(|present| present.stamp == entry.stamp && present.value != entry.value) {
+                conflicts.insert(entry.key.clone());
+            }
+            if let Some(hash) = replica.apply(&entry).map_err(|_| changed(&place))? {
+                conflicts.remove(&entry.key);
                 sink(vec![GossipRecord::Write { entry, hash }.encode()])?;
                 replica.omit_changed_values();
                 replica.chain.evict(replica.chain.length());
@@ -293,5 +296,5 @@ fn merge(logs: &mut [VerifiedLog], sink: &mut RecordSink<'_>) -> Result<u64, Bac
             Ok(())
         })?;
     }
-    Ok(replica.chain.length())
+    Ok(Seeded { blocks: replica.chain.length(), conflicts })
 }

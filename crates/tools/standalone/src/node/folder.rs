@@ -242,6 +242,13 @@ impl ServerFolder {
         serde_json::from_slice(&fs::read(path.join(MEMBERS_NAME)).ok()?).ok()
     }
 
+    /// Returns the founding record of a directory, without locking it. It is only a hint for messages.
+    #[must_use]
+    pub fn founding_at(path: &Path) -> Option<Founding> {
+        let file: FoundingFile = serde_json::from_slice(&fs::read(path.join(NAME)).ok()?).ok()?;
+        file.founding
+    }
+
     /// Compares the members that the options name with those that the directory records, if it records any.
     fn check_members(&mut self, options: &StandaloneOptions, quorum: Quorum) -> Result<(), ServerFolderError> {
         let saved = self.read_members()?;

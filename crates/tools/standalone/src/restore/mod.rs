@@ -5,15 +5,16 @@ mod new_cluster;
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Write as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use splitbrain_console::colour::standard_error;
 use splitbrain_core::base::{Verdict, counted};
+use splitbrain_core::store::Operation;
 use splitbrain_core::wire::disk::FileName;
 use splitbrain_core::wire::printed;
 use splitbrain_protocols::Consistency;
-use splitbrain_protocols::node::backup::{self, BackupError, RecordSink, VerifiedLog};
+use splitbrain_protocols::node::backup::{self, BackupError, RecordSink, Seeded, VerifiedLog};
 use splitbrain_protocols::node::log::{CopyProblem, LogCopy};
 
 use crate::arguments::RestoreArguments;
@@ -95,12 +96,12 @@ fn restore(arguments: &RestoreArguments) -> Result<(), RestoreError> {
 }
 
 fn seed(logs: &mut [VerifiedLog], sink: &mut RecordSink<'_>) -> Result<u64, BackupError> {
-    let blocks = backup::seed(logs, sink)?;
-    for log in logs.iter().filter(|log| log.is_overruled) {
+    let Seeded { blocks, conflicts } = backup::seed(logs, sink)?;
+    for key in conflicts {
         tell(&format!(
-            "warning: the last blocks of {} are left out, because another log contradicts them. They were never \
-             acknowledged, unless the history has forked, or two clusters have the same name",
-            log.place
+            "warning: `{}` has different results in these logs, and neither value is newer, because they are from \
+             different clusters, or a data directory was replaced by an old copy. Put the right value again",
+            printed::typed(&Operation::Get { key })
         ));
     }
     Ok(blocks)
@@ -166,8 +167,7 @@ fn note_missing_logs(logs: &[VerifiedLog], arguments: &RestoreArguments) {
         return;
     }
     let servers: BTreeSet<_> = logs.iter().filter(|log| log.counts()).map(|log| log.owner().node).collect();
-    let members = arguments.sources.iter().find_map(|source| ServerFolder::members_at(source));
-    if members.is_some_and(|members| servers.len() * 2 > members.len()) {
+    if cluster_size(&arguments.sources).is_some_and(|size| servers.len() * 2 > size) {
         return;
     }
     let (kind, needed) = match consistency {
@@ -176,4 +176,15 @@ fn note_missing_logs(logs: &[VerifiedLog], arguments: &RestoreArguments) {
     };
     let found = counted(servers.len() as u64, kind);
     tell(&format!("note: found intact logs of {found}; unless that is {needed}, the latest writes may be missing"));
+}
+
+/// Returns the number of members, if all sources are data directories of one consensus cluster. A log alone does not
+/// tell two clusters with the same name apart.
+fn cluster_size(sources: &[PathBuf]) -> Option<usize> {
+    let (first, others) = sources.split_first()?;
+    let founding = ServerFolder::founding_at(first)?;
+    if others.iter().any(|source| ServerFolder::founding_at(source).as_ref() != Some(&founding)) {
+        return None;
+    }
+    Some(ServerFolder::members_at(first)?.len())
 }
