@@ -91,10 +91,11 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
             "crates/unmodified/supervisor",
             "crates/tools/explore/src/search/processes.rs",
             "crates/main/golden/src/wall_time.rs",
+            "crates/shared/os/src/file_lock.rs",
             "src/bin/master/shared/search_progress.rs",
         ],
     ),
-    // The golden test runner waits for another runner that writes the same files. A wipe waits for the next file time.
+    // Runs wait for each other's locks on golden files and images. A wipe waits for the next file time.
     (
         "thread::sleep",
         &[
@@ -107,7 +108,7 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
             "crates/main/process/src/stacks/collector.rs",
             "crates/main/orchestrator/src/hosts/waits.rs",
             "crates/unmodified/supervisor",
-            "crates/main/golden/src/wall_time.rs",
+            "crates/shared/os/src/file_lock.rs",
         ],
     ),
     // Virtual time is measured in `Span`.
@@ -118,6 +119,7 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
             "crates/unmodified/files/src/originals.rs",
             "crates/unmodified/container",
             "crates/tools/debug",
+            "crates/shared/os/src/file_lock.rs",
             "crates/shared/os/src/platform",
             "crates/tools/explore/src/search/processes.rs",
             "crates/main/process",

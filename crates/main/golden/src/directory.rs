@@ -8,16 +8,15 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use nix::errno::Errno;
-use nix::fcntl::{Flock, FlockArg};
+use nix::fcntl::Flock;
 use splitbrain_core::base::SystemError;
 use splitbrain_core::base::limits::GOLDEN_LOCK_WALL_SECONDS;
 use splitbrain_os::children::ChildProcesses;
+use splitbrain_os::file_lock::lock_within;
 use splitbrain_os::whole_file::{PARTIAL, write_whole};
 
 use crate::case::{GOLDEN_EXTENSION, TRANSCRIPT};
 use crate::comparison::{self, check_is_golden};
-use crate::wall_time::{LOCK_TIMEOUT, now, wait_for_next_poll};
 
 /// Returns the names of the golden files in a directory. Subdirectories belong to other cases, and hidden files are
 /// ignored.
@@ -82,29 +81,14 @@ impl<'a> LockedDirectory<'a> {
     }
 }
 
-/// Locks a directory, and creates it if it is absent. The lock is polled, because a blocking call would not notice an
-/// interruption.
+/// Locks a directory, and creates it if it is absent.
 fn lock(directory: &Path, processes: &ChildProcesses) -> io::Result<Flock<File>> {
-    let waiting = now();
     check_not_interrupted(processes)?;
     fs::create_dir_all(directory)?;
-    let mut file = File::open(directory)?;
-    loop {
-        match Flock::lock(file, FlockArg::LockExclusiveNonblock) {
-            // An interruption while the lock was taken counts too.
-            Ok(lock) => return check_not_interrupted(processes).map(|()| lock),
-            Err((same, Errno::EWOULDBLOCK | Errno::EINTR)) => file = same,
-            Err((_, error)) => return Err(error.into()),
-        }
-        check_not_interrupted(processes)?;
-        if waiting.elapsed() >= LOCK_TIMEOUT {
-            let words = format!(
-                "another process has held a lock on it for {GOLDEN_LOCK_WALL_SECONDS} s; retry when it has finished"
-            );
-            return Err(io::Error::new(io::ErrorKind::TimedOut, words));
-        }
-        wait_for_next_poll();
-    }
+    let lock = lock_within(File::open(directory)?, GOLDEN_LOCK_WALL_SECONDS, &|| processes.is_shutting_down());
+    // An interruption while the lock was taken counts too.
+    check_not_interrupted(processes)?;
+    lock
 }
 
 /// Fails if the runner is interrupted. An interrupted runner must not write.

@@ -7,16 +7,10 @@ use std::time::{Duration, Instant};
 
 use splitbrain_core::base::limits;
 
-/// The interval at which the runner polls for an interruption, or for a lock.
+/// The interval at which the runner polls for an interruption.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How long the runs of an interrupted runner may take to exit. Each run ends its own nodes first.
 pub(super) const EXIT_TIMEOUT: Duration = Duration::from_secs(2 * limits::LEAVE_WALL_SECONDS);
-/// How long the runner waits for the lock on a directory of golden files.
-pub(super) const LOCK_TIMEOUT: Duration = Duration::from_secs(limits::GOLDEN_LOCK_WALL_SECONDS);
-
-pub(super) fn wait_for_next_poll() {
-    std::thread::sleep(POLL_INTERVAL);
-}
 
 /// A span of wall time.
 pub type WallTime = Duration;

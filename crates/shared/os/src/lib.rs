@@ -1,12 +1,13 @@
 //! Operating system services that `master`, `server` and `client` share: termination signals, the limit on open files,
-//! file modes, temporary directories, atomic file replacement, the diagnostic log, and the threads and processes that
-//! run scripts in parallel. `features.rs` knows what the host allows, and `platform` what differs on macOS.
+//! file modes and locks, temporary directories, atomic file replacement, the diagnostic log, and the threads and
+//! processes that run scripts in parallel. `features.rs` knows what the host allows, and `platform` what differs on macOS.
 //! The processes of nodes are in splitbrain-container and splitbrain-process.
 
 pub mod capture;
 pub mod children;
 pub mod diagnostic_log;
 pub mod features;
+pub mod file_lock;
 pub mod file_names;
 pub mod fixed_modes;
 pub mod marker_files;

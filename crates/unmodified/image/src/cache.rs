@@ -12,9 +12,10 @@ use std::os::unix::fs::{MetadataExt as _, symlink};
 use std::path::{Path, PathBuf};
 use std::{env, io};
 
-use rustix::fs::{AtFlags, CWD, FlockOperation, Timespec, Timestamps, UTIME_NOW, flock, utimensat};
+use rustix::fs::{AtFlags, CWD, Timespec, Timestamps, UTIME_NOW, utimensat};
 use rustix::process::geteuid;
 use splitbrain_core::run_directory::remove_tree;
+use splitbrain_os::file_lock::lock_within;
 use splitbrain_os::platform::platform;
 use splitbrain_os::temporary::{TemporaryDirectory, create_private_directory};
 
@@ -30,6 +31,8 @@ const CONFIG: &str = "config.json";
 const PARTIAL: &str = "partial";
 /// Each build of an application is a new image, so unused ones have to go.
 const MAX_UNUSED_SECONDS: i64 = 14 * 24 * 60 * 60;
+/// Another run holds the lock while it unpacks an image, which may have 16 GiB.
+const MAX_LOCK_WAIT_SECONDS: u64 = 30 * 60;
 /// The files of a layout are no deeper than `blobs/sha256/DIGEST`.
 const LAYOUT_DEPTH: usize = 3;
 
@@ -97,8 +100,10 @@ impl ImageCache {
         if let Ok(image) = load(&link) {
             return Ok(image);
         }
-        let lock = File::create(self.directory.join("lock")).map_err(unusable_cache(&self.directory))?;
-        flock(&lock, FlockOperation::LockExclusive)?;
+        let lock_file = File::create(self.directory.join("lock")).map_err(unusable_cache(&self.directory))?;
+        let lock = lock_within(lock_file, MAX_LOCK_WAIT_SECONDS, is_interrupted).map_err(|error| {
+            io::Error::other(format!("cannot lock the cache {}: {error}", self.directory.display()))
+        })?;
         // Another run may have added it meanwhile.
         if let Ok(image) = load(&link) {
             return Ok(image);
