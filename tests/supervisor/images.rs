@@ -70,6 +70,18 @@ fn the_settings_of_an_image_apply_unless_the_script_overrides_them() {
     assert_in_order(&output, &["{id} own /db /new 70:71\n", "given1 given /root /db 0:5\n", "seed\n", "a.tar\n"]);
 }
 
+#[needs(busybox, namespaces, ptrace)]
+#[test]
+fn the_output_of_process_1_is_the_log_of_the_server() {
+    let script = r#"
+        run "sh -c 'echo first; (echo second >/proc/1/fd/1) >/dev/null; sleep 99'" image=root ready=second
+        cluster servers=1
+        exec s1 "sh -c 'echo third >/proc/1/fd/2'"
+        exec s1 "cat /proc/1/fd/1"
+    "#;
+    assert_eq!(stdout_of(&run(&project_with_root(), &["s.txt"], script)), "first\nsecond\nthird\n");
+}
+
 #[needs(busybox, tar, namespaces, ptrace)]
 #[test]
 fn a_crash_takes_unsynced_data_from_volumes_and_no_run_changes_the_image() {

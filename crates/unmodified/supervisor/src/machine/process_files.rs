@@ -94,6 +94,11 @@ pub fn translate_pid(tasks: &Tasks, field: &str) -> String {
 /// Looks up `path` in the directory `/proc/ID`. A directory has its entries only if `is_listed`.
 pub fn process_entry(supervisor: &mut Supervisor, id: &str, path: &[&str], is_listed: bool) -> Option<VirtualEntry> {
     if let Some((pid, name)) = ANCESTORS.into_iter().find(|(pid, _)| pid.to_string() == id) {
+        // Under Docker the program is process 1, so images write their logs to `/proc/1/fd/1`.
+        if supervisor.is_in_image && pid == VirtualPid::INIT && path.first() == Some(&"fd") {
+            let program = supervisor.program.pid?;
+            return task_entry(supervisor, Task { pid: program, tid: Tid::leader_of(program) }, path, is_listed);
+        }
         return ancestor_entry(pid, name, path).map(VirtualEntry::Virtual);
     }
     let task = task_named(&supervisor.tasks, id)?;
