@@ -32,6 +32,10 @@ fn a_server_that_reads_its_old_data_gets_a_warning() {
         (r#"perl -e 'open F, "+>>/tmp/wal.log"; seek F, 0, 0; <F>; print F 1'"#, WIPE, "/tmp/wal.log"),
         (r#"perl -e 'open F, "+>>/tmp/rows"; truncate F, 0; print F 1'"#, WIPE, "/tmp/rows"),
         ("cat shared; echo row >> shared", WIPE, "shared"),
+        ("cat /tmp/rows.lock; echo row >> /tmp/rows.lock", WIPE, "/tmp/rows.lock"),
+        ("cat /tmp/rows.lock; seq 1000 >> /tmp/rows.lock", WIPE, "/tmp/rows.lock"),
+        ("cat .cache; echo row >> .cache", WIPE, ".cache"),
+        ("mkdir -p .cache/db; cat .cache/db/rows; echo row >> .cache/db/rows", WIPE, ".cache/db/rows"),
     ];
     for (commands, faults, file) in sample(3, cases) {
         let output = output_of("virtual", commands, faults);
@@ -52,6 +56,8 @@ fn other_files_cause_no_warning() {
         ("truncate -s0 /tmp/rows; echo row >> /tmp/rows; cat /tmp/rows", WIPE),
         (r#"perl -e 'open F, "+>>/tmp/server.log"; print F 1'"#, WIPE),
         ("cat /tmp/db.pid; echo $$ > /tmp/db.pid", WIPE),
+        ("cat /tmp/db.lock; (echo ' '$$ $(hostname); date) > /tmp/db.lock", WIPE),
+        ("mkdir -p .cache/uv; cat .cache/uv/index; echo 1 >> .cache/uv/index", WIPE),
         ("cat /run/rows; echo row >> /run/rows", WIPE),
         ("echo row >> $1/rows; cat $1/rows", WIPE),
     ];
@@ -63,7 +69,7 @@ fn other_files_cause_no_warning() {
 
 /// Stores whose files the server never reads, each with the start of the name that it finds. These hold with and
 /// without the supervisor.
-const NAME_STORES: [(&str, Option<&str>); 22] = [
+const NAME_STORES: [(&str, Option<&str>); 35] = [
     ("mkdir -p db; ls db; mktemp -p db", Some("db/tmp.")),
     ("mkdir -p db; echo db/*; echo 1 > db/key", Some("db/key")),
     ("echo db/*; mkdir -p db/key", Some("db/key")),
@@ -73,6 +79,19 @@ const NAME_STORES: [(&str, Option<&str>); 22] = [
     ("cat voted; touch voted", Some("voted")),
     ("dd if=/dev/null of=voted conv=excl", Some("voted")),
     ("readlink term || ln -s 1 term", Some("term")),
+    ("test -f voted || echo s2 > voted", Some("voted")),
+    ("test -f events; echo 1 >> events; test -s voted || echo s2 > voted", Some("voted")),
+    ("echo s2 | dd of=voted conv=excl", Some("voted")),
+    ("perl -e 'symlink 2, q(voted)'", Some("voted")),
+    ("test -e .cache/db/voted; mkdir -p .cache/db; touch .cache/db/voted", Some(".cache/db/voted")),
+    ("mkdir scratch; test -d scratch", None),
+    ("cp server.sh config; cat config", None),
+    ("test -f events; sleep 0.01; echo 1 >> events", None),
+    ("echo 1 >> events; test -f events", None),
+    ("test -f status; echo 1 > new; mv new status", None),
+    ("test -f program && rm program; echo 1 > program", None),
+    ("test -s db.pid; test -f db.pid || echo $$ > db.pid", None),
+    ("stat . /tmp /run /dev/shm /dev/null $HOME $TMPDIR $SPLITBRAIN_DATA $SPLITBRAIN_DATA/..", None),
     ("mkdir -p flags; touch flags/ready", None),
     ("mkdir -p src/logs; echo pass >> src/server.py; ls src", None),
     ("readlink leader || ln -s s2/7 leader", Some("leader")),
@@ -99,7 +118,7 @@ fn assert_warns_of_old_names(output_of: impl Fn(&str) -> String) {
     }
 }
 
-#[needs(ptrace)]
+#[needs(perl, ptrace)]
 #[test]
 fn a_server_that_finds_its_old_names_gets_a_warning() {
     assert_warns_of_old_names(|commands| output_of("virtual", commands, WIPE));
@@ -131,7 +150,7 @@ const SOCKETS_IN_REAL_TIME: Unsupervised = ["wall", "network=ip ready=started", 
 
 const SHARED_STORE: &str = "cat rows; echo row >> rows";
 /// Shell commands, faults, and the file that the warning names. `$OTHER` is a directory in the host's `/tmp`.
-const WITHOUT_SUPERVISOR: [(&str, &str, Option<&str>); 18] = [
+const WITHOUT_SUPERVISOR: [(&str, &str, Option<&str>); 21] = [
     (SHARED_STORE, WIPE, Some("s1 read rows")),
     ("cat $OTHER/rows; echo row >> $OTHER/rows", WIPE, Some("/rows")),
     ("echo row >> input; cat input", WIPE, Some("s1 read input")),
@@ -141,6 +160,9 @@ const WITHOUT_SUPERVISOR: [(&str, &str, Option<&str>); 18] = [
     ("echo row 1<> wal.log", WIPE, Some("s1 read wal.log")),
     ("mv rows $D/rows; cat $D/rows; echo row >> rows", WIPE, Some("rows")),
     ("echo row >> rows; ln rows $D/rows || cp rows $D/rows; cat $D/rows", WIPE, Some("rows")),
+    ("cat rows.lock; echo row >> rows.lock", WIPE, Some("s1 read rows.lock")),
+    ("mkdir -p .cache/db; cat .cache/db/rows; echo row >> .cache/db/rows", WIPE, Some("s1 read .cache/db/rows")),
+    ("mkdir -p .cache/uv; cat .cache/uv/index; echo 1 >> .cache/uv/index", WIPE, None),
     ("ln input $D/rows; cat $D/rows", WIPE, None),
     (SHARED_STORE, "kill s1\nrestart s1\n", None),
     ("cat input /etc/hosts /etc/resolv.conf /proc/self/status", WIPE, None),
@@ -180,13 +202,13 @@ fn assert_warns_only_of_old_data(node: Unsupervised) {
     assert_warns_of_old_names(|commands| unsupervised_output(plain_master, node, commands, WIPE));
 }
 
-#[needs(namespaces)]
+#[needs(namespaces, perl)]
 #[test]
 fn a_lockstep_server_that_reads_its_old_data_gets_a_warning() {
     assert_warns_only_of_old_data(LOCKSTEP);
 }
 
-#[needs(namespaces, python3)]
+#[needs(namespaces, perl, python3)]
 #[test]
 #[ignore = "slow"]
 fn an_unsupervised_maelstrom_server_that_reads_its_old_data_gets_a_warning() {
@@ -194,7 +216,7 @@ fn an_unsupervised_maelstrom_server_that_reads_its_old_data_gets_a_warning() {
     assert_warns_only_of_old_data(PIPED_IN_REAL_TIME);
 }
 
-#[needs(namespaces, tun)]
+#[needs(namespaces, perl, tun)]
 #[test]
 fn a_socket_server_in_real_time_that_reads_its_old_data_gets_a_warning() {
     assert_warns_only_of_old_data(SOCKETS_IN_REAL_TIME);

@@ -1,7 +1,7 @@
 //! Operating system services that `master`, `server` and `client` share: termination signals, the limit on open files,
 //! file modes and locks, temporary directories, atomic file replacement, the diagnostic log, and the threads and
-//! processes that run scripts in parallel. `features.rs` knows what the host allows, and `platform` what differs on macOS.
-//! The processes of nodes are in splitbrain-container and splitbrain-process.
+//! processes that run scripts in parallel. `features.rs` knows what the host allows, and `platform` what differs on
+//! macOS. The processes of nodes are in splitbrain-container and splitbrain-process.
 
 pub mod capture;
 pub mod children;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use nix::libc;
 
-use crate::file_names::{is_log, may_hold_data};
+use crate::file_names::{USER_CACHE, belongs_to_runtime, is_lock, is_log};
 use crate::platform::platform;
 
 /// The mode bit of directories that all users share, such as `/tmp`.
@@ -21,14 +21,15 @@ pub fn is_marker(path: &Path, entry: &Metadata) -> bool {
     entry.is_file() && entry.len() == 0
 }
 
-/// Returns whether a name may be data. Those of logs are not, because loggers look for their old files.
+/// Returns whether a name may be data. Those of locks and logs are not, because correct servers look for them.
 #[must_use]
 pub fn may_be_data_name(path: &Path) -> bool {
     let stem = path.file_stem().unwrap_or_default();
     let is_numbered_segment = stem.as_encoded_bytes().iter().all(u8::is_ascii_digit);
     let is_in_log_directory = path.iter().rev().take(2).any(|name| name == "logs");
     let is_of_logger = is_log(path) || is_in_log_directory || stem == "error" || stem == "errors";
-    may_hold_data(path) && (is_numbered_segment || !is_of_logger)
+    let is_of_runtime = belongs_to_runtime(path) || path.ends_with(USER_CACHE);
+    !is_lock(path) && !is_of_runtime && (is_numbered_segment || !is_of_logger)
 }
 
 /// Returns whether the process with this directory in `/proc` looks for files only to remove or replace them.

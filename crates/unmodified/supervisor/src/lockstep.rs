@@ -19,7 +19,8 @@ use splitbrain_core::wire::ports::PORTS;
 use splitbrain_core::wire::supervisor::{BACKLOG, BATCH_MARK, Observation, PAUSED, SupervisorEvent};
 use splitbrain_os::diagnostic_log;
 
-use crate::disk::{Disk, Wipe};
+use crate::disk::Disk;
+use crate::disk::wipe_state::Wipe;
 use crate::machine::credentials::Credentials;
 use crate::master_pipe;
 use crate::network::Network;
@@ -121,6 +122,7 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
             output.events([SupervisorEvent::HostRefused(why.to_owned())]);
             return output.send().map(|()| ExitCode::FAILURE);
         }
+        output.events(supervisor.take_suspicion_after_wipe().map(SupervisorEvent::Observed));
         let calls = supervisor.disk.iter_mut().flat_map(Disk::take_calls);
         output.events(calls.map(SupervisorEvent::DiskCall));
         let loops = supervisor.spin.take_observations();
@@ -246,7 +248,7 @@ fn start(config: &SupervisorConfig, argv: &[String], rng_seed: Draw) -> io::Resu
         supervisor.syscall_log = Some(SyscallLog::create(log)?);
     }
     if let Some(after_incarnation) = config.wiped_after_incarnation {
-        supervisor.last_wipe = Some(Wipe { node_name: shown_name.clone(), after_incarnation });
+        supervisor.last_wipe = Some(Wipe::new(shown_name.clone(), after_incarnation));
     }
     if let Some(disk) = &config.disk {
         let data =

@@ -130,6 +130,8 @@ impl Experiment {
     /// Reports the gaps that programs can cause until they have exited.
     pub fn report_gaps_of_programs(&mut self) -> Result<(), RunError> {
         self.report_gaps(self.cluster.spawner.gaps_after_wipes())?;
+        let suspected = std::mem::take(&mut self.cluster.suspected_gaps);
+        self.report_gaps(suspected.into_values().flatten())?;
         self.report_sanitizer_gaps()
     }
 

@@ -235,6 +235,7 @@ impl SimulatedCluster {
                 Observation::AssertionOutput(output) => self.assertions.note_output(name, incarnation, output),
                 Observation::Stall(stall) => stalls.push(stall),
                 Observation::Gap(gap) => self.unreported_gaps.push(gap),
+                Observation::Suspicion(gap) => _ = self.suspected_gaps.insert((name, incarnation), gap),
             }
         }
         Ok(stalls)

@@ -58,7 +58,9 @@ impl Processes {
         let name = self.hosts.services.name_of(node);
         Some(match finding {
             WipeFinding::OldFile(path) => old_data_gap(&name, "read", &self.path_for_user(&path)),
-            WipeFinding::OldName(path) => old_data_gap(&name, "found", &self.path_for_user(&path)),
+            WipeFinding::OldName(path) | WipeFinding::Suspected(path) => {
+                old_data_gap(&name, "found", &self.path_for_user(&path))
+            }
             WipeFinding::MovedIntoData(path) => {
                 old_data_gap(&name, "used the moved or linked file", &Path::new("{data}").join(path))
             }
@@ -101,7 +103,7 @@ pub(super) fn data_files(directory: &ScratchDirectory) -> Vec<PathBuf> {
         let may_be_data = if is_marker(&path, &file) {
             may_be_data_name(&in_node)
         } else {
-            file.is_file() && may_hold_data(&in_node)
+            file.is_file() && may_hold_data(&in_node, &path)
         };
         let is_input =
             directory.original.as_ref().is_some_and(|root| is_unchanged_copy(&path, &file, &root.join(relative)));

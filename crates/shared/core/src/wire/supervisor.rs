@@ -175,6 +175,8 @@ pub enum Observation {
     Stall(Stall),
     /// Something could not be simulated or read.
     Gap(Gap),
+    /// A gap that the program may still disprove. Only the last one of an incarnation counts.
+    Suspicion(Option<Gap>),
 }
 
 /// What tells the master whether a program has finished its response to a typed line.

@@ -10,12 +10,13 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use nix::libc;
-use splitbrain_os::file_names::{is_cache, may_hold_data};
+use splitbrain_os::file_names::{belongs_to_runtime, may_hold_data};
 use splitbrain_os::marker_files::{
     entries_that_may_be_data, is_marker, may_be_data_name, real_path_of_entry, tests_existence,
 };
 use splitbrain_os::platform::platform;
 
+use crate::config::RawPath;
 use crate::wipe_findings::{WipeFinding, WipeMonitorConfig};
 
 /// The kernel, the host or the master change these during a run.
@@ -51,11 +52,21 @@ pub(super) struct OldFiles {
     remnants: BTreeMap<FileIdentity, Remnant>,
     /// A long listing takes many syscalls, and is checked only at the first.
     listed: BTreeSet<FileIdentity>,
+    /// The old files that the node has found, and has not changed since its start.
+    suspects: BTreeMap<FileIdentity, RawPath>,
+    /// The old files that the node has opened for writing, renamed or removed.
+    changed: BTreeSet<FileIdentity>,
 }
 
 impl OldFiles {
     pub fn new(config: WipeMonitorConfig) -> Self {
-        Self { config, remnants: BTreeMap::new(), listed: BTreeSet::new() }
+        Self {
+            config,
+            remnants: BTreeMap::new(),
+            listed: BTreeSet::new(),
+            suspects: BTreeMap::new(),
+            changed: BTreeSet::new(),
+        }
     }
 
     pub fn check_open(&mut self, path: &Path, flags: i32) -> Option<WipeFinding> {
@@ -76,13 +87,42 @@ impl OldFiles {
             Remnant::Name => file.len() == 0 && tests_existence(flags),
             Remnant::Content => may_read,
         };
-        if is_used { self.finding(path, &file, before) } else { None }
+        if is_used {
+            self.finding(path, &file, before)
+        } else if must_create {
+            self.check_lookup(path)
+        } else {
+            None
+        }
     }
 
-    /// Checks `stat`, `access` or `readlink`.
+    /// Checks a syscall whose result shows whether a path exists.
     pub fn check_lookup(&mut self, path: &Path) -> Option<WipeFinding> {
         let file = path.metadata().or_else(|_| path.symlink_metadata()).ok()?;
-        if is_marker(path, &file) { self.check_name(path, &file) } else { None }
+        if is_marker(path, &file) {
+            return self.check_name(path, &file);
+        }
+        if !file.is_file() {
+            return None;
+        }
+        let found = self.check_name(path, &file)?;
+        let WipeFinding::OldName(real) = found else { return Some(found) };
+        let identity = FileIdentity::of(path, &file);
+        if self.changed.contains(&identity) || self.suspects.contains_key(&identity) {
+            return None;
+        }
+        self.suspects.insert(identity, real.clone());
+        Some(WipeFinding::Suspected(real))
+    }
+
+    /// Notes that the node is about to write, rename or remove a file. Returns its real path, if it was a suspect.
+    pub fn note_change(&mut self, path: &Path) -> Option<RawPath> {
+        let file = path.metadata().ok().filter(Metadata::is_file)?;
+        self.remnant_of(path, &file)?;
+        let identity = FileIdentity::of(path, &file);
+        let suspect = self.suspects.remove(&identity);
+        self.changed.insert(identity);
+        suspect
     }
 
     pub fn check_listing(&mut self, directory: &Path) -> Option<WipeFinding> {
@@ -124,12 +164,14 @@ impl OldFiles {
     /// Returns the finding about a node that uses the name or the content of an old file, unless that file is exempt.
     fn finding(&self, path: &Path, file: &Metadata, used: Remnant) -> Option<WipeFinding> {
         let real = real_path_of_entry(path, file)?;
-        // The whole project may be in a directory with the name of a cache.
-        let project = std::env::current_dir().ok().filter(|directory| is_cache(directory)).unwrap_or_default();
-        let may_be_data = if used == Remnant::Name { may_be_data_name } else { may_hold_data };
+        // The whole project may be in the cache of a runtime.
+        let project =
+            std::env::current_dir().ok().filter(|directory| belongs_to_runtime(directory)).unwrap_or_default();
+        let name = real.strip_prefix(project).unwrap_or(&real);
+        let may_be_data = if used == Remnant::Name { may_be_data_name(name) } else { may_hold_data(name, path) };
         let is_ignored =
             path_below(&SYSTEM_PATHS, &real).is_some() || path_below(&self.config.ignored, &real).is_some();
-        if is_ignored || !may_be_data(real.strip_prefix(project).unwrap_or(&real)) {
+        if is_ignored || !may_be_data {
             return None;
         }
         match path_below(&self.config.data, &real) {

@@ -14,6 +14,7 @@ use splitbrain_sys::{StoppedSyscall, SyscallListener};
 use crate::linux::bpf::{ABI, ARM, FIRST_ARGUMENT, I386, NUMBER, allow, if_equal, instruction, load};
 
 /// The numbers of one syscall for 64-bit and 32-bit programs. Its arguments are the same for all.
+#[derive(Clone, Copy)]
 pub(super) struct SyscallNumbers {
     pub native: i64,
     pub i386: i64,

@@ -28,6 +28,13 @@ use crate::wipe_findings::{WipeFinding, WipeMonitorConfig};
 /// The abstract Unix socket of the first process, in the node's network namespace.
 const SOCKET_NAME: &str = "splitbrain-syscalls";
 
+/// Whether a node reaches the host's `/tmp` through links, whose targets `host_links.rs` protects.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum HostLinks {
+    Present,
+    Absent,
+}
+
 /// Starts the thread that accepts listeners. The caller must not have a filter yet, because the thread would inherit it.
 pub(super) fn serve_node(monitor: Option<Arc<WipeMonitor>>) -> io::Result<()> {
     let socket = UnixListener::bind_addr(&SocketAddr::from_abstract_name(SOCKET_NAME)?)?;
@@ -59,13 +66,13 @@ pub(super) fn forward_to_first_process(wipe: Option<&WipeMonitorConfig>) -> io::
 /// Starts the thread that serves the program of a guard.
 pub(super) fn serve_program(program: UnixStream, wipe: &WipeMonitorConfig) -> io::Result<()> {
     let monitor = WipeMonitor::new(wipe.clone());
-    spawn_without_signals(move || serve(&program, Some(&monitor)))
+    spawn_without_signals(move || serve(&program, Some(&monitor), HostLinks::Absent))
 }
 
 /// Lets the guard see the files that this thread opens, and those of all programs that it starts.
 pub(super) fn forward_to_guard(guard: &UnixStream, wipe: &WipeMonitorConfig) -> io::Result<()> {
     set_no_new_privs()?;
-    match stop_syscalls(&WATCHED_SYSCALLS) {
+    match stop_syscalls(&[&WATCHED_SYSCALLS[..], &NAME_CHANGES].concat()) {
         Ok(listener) => send_descriptors(guard, &[listener.as_fd()], b"-"),
         Err(_) => wipe.report(&WipeFinding::Unwatched),
     }
@@ -88,14 +95,14 @@ fn accept_listeners(socket: &UnixListener, monitor: Option<&Arc<WipeMonitor>>) -
         // Without a thread the connection is closed, and the other process fails instead of waiting.
         let _ = thread::Builder::new().spawn(move || {
             connection.write_all(&[u8::from(monitor.is_some())])?;
-            serve(&connection, monitor.as_deref())
+            serve(&connection, monitor.as_deref(), HostLinks::Present)
         });
     }
     Ok(())
 }
 
 /// Decides the syscalls of one filter, until no process has that filter any more.
-fn serve(connection: &UnixStream, monitor: Option<&WipeMonitor>) -> io::Result<()> {
+fn serve(connection: &UnixStream, monitor: Option<&WipeMonitor>, links: HostLinks) -> io::Result<()> {
     let (_, mut files) = receive_descriptors(connection, &mut [0])?;
     let Some(listener) = files.pop().map(SyscallListener::from) else { return Ok(()) };
     loop {
@@ -109,12 +116,17 @@ fn serve(connection: &UnixStream, monitor: Option<&WipeMonitor>) -> io::Result<(
         }
         // Both calls fail only if the syscall has been interrupted, and then nobody waits for its result.
         if let Ok(syscall) = listener.receive() {
-            let _ = listener.reply(&syscall, reply_to(&listener, &syscall, monitor));
+            let _ = listener.reply(&syscall, reply_to(&listener, &syscall, monitor, links));
         }
     }
 }
 
-fn reply_to(listener: &SyscallListener, syscall: &StoppedSyscall, monitor: Option<&WipeMonitor>) -> SyscallReply {
+fn reply_to(
+    listener: &SyscallListener,
+    syscall: &StoppedSyscall,
+    monitor: Option<&WipeMonitor>,
+    links: HostLinks,
+) -> SyscallReply {
     // Only our own process that starts a command is outside the node's PID namespace.
     if syscall.tid == 0 {
         return SyscallReply::Execute;
@@ -124,11 +136,16 @@ fn reply_to(listener: &SyscallListener, syscall: &StoppedSyscall, monitor: Optio
     if caller.is_none() && !listener.is_waiting(syscall) {
         return SyscallReply::Fail(libc::EPERM);
     }
-    if let Some(number) = native_number(syscall, &NAME_CHANGES) {
-        return reply_to_name_change(number, caller.as_ref());
-    }
-    match monitor.zip(native_number(syscall, &WATCHED_SYSCALLS)) {
+    let name_change = native_number(syscall, &NAME_CHANGES);
+    let watched = name_change.or_else(|| native_number(syscall, &WATCHED_SYSCALLS));
+    let reply = match monitor.zip(watched) {
         Some((monitor, number)) => monitor.reply_to(number, caller.as_ref()),
         None => SyscallReply::Execute,
+    };
+    match (reply, name_change) {
+        (SyscallReply::Execute, Some(number)) if links == HostLinks::Present => {
+            reply_to_name_change(number, caller.as_ref())
+        }
+        (reply, _) => reply,
     }
 }

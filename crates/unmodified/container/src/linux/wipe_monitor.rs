@@ -2,7 +2,8 @@
 //! the files that they name.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::io;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard};
 
@@ -66,7 +67,8 @@ impl WipeMonitor {
         !self.has_program_ended.load(Ordering::SeqCst)
     }
 
-    /// Examines one of the [`WATCHED_SYSCALLS`]. There is no `caller` if its memory is unreadable.
+    /// Examines one of the [`WATCHED_SYSCALLS`] or [`NAME_CHANGES`](super::host_links::NAME_CHANGES).
+    /// There is no `caller` if its memory is unreadable.
     pub fn reply_to(&self, number: i64, caller: Option<&Caller<'_>>) -> SyscallReply {
         if number == libc::SYS_rt_sigaction {
             if let Some(shell) = caller.filter(|caller| caller.runs_one_of(&SHELLS_WITHOUT_RESTART)) {
@@ -87,23 +89,43 @@ impl WipeMonitor {
             None => Some(WipeFinding::Unwatched),
         };
         let Some(finding) = finding else { return SyscallReply::Execute };
-        let mut reported_ranks = lock(&self.reported_ranks);
-        if !reported_ranks.contains(&finding.rank()) && self.config.report(&finding).is_err() {
-            // The node may have the file only if the user can be told of it.
-            return SyscallReply::Fail(libc::EIO);
+        // The node may have the file only if the user can be told of it.
+        if self.report(&finding).is_ok() { SyscallReply::Execute } else { SyscallReply::Fail(libc::EIO) }
+    }
+
+    fn report(&self, finding: &WipeFinding) -> io::Result<()> {
+        // A suspicion may be cleared, so it must not hide other findings.
+        if matches!(finding, WipeFinding::Suspected(_)) {
+            return self.config.report(finding);
         }
-        reported_ranks.insert(finding.rank());
-        SyscallReply::Execute
+        let mut reported_ranks = lock(&self.reported_ranks);
+        if !reported_ranks.contains(&finding.rank()) {
+            self.config.report(finding)?;
+            reported_ranks.insert(finding.rank());
+        }
+        Ok(())
     }
 
     fn finding_of(&self, number: i64, caller: &Caller<'_>) -> Option<WipeFinding> {
         let mut files = lock(&self.old_files);
+        let files = &mut *files;
         match number {
-            arch::SYS_open => files.check_open(&caller.path(None, 0)?, caller.argument(1) as i32),
-            arch::SYS_creat => files.check_open(&caller.path(None, 0)?, libc::O_CREAT | libc::O_WRONLY | libc::O_TRUNC),
-            libc::SYS_openat => files.check_open(&path_at(caller)?, caller.argument(2) as i32),
+            arch::SYS_open => self.check_open(files, &caller.path(None, 0)?, caller.argument(1) as i32),
+            arch::SYS_creat => {
+                self.check_open(files, &caller.path(None, 0)?, libc::O_CREAT | libc::O_WRONLY | libc::O_TRUNC)
+            }
+            libc::SYS_openat => self.check_open(files, &path_at(caller)?, caller.argument(2) as i32),
             // `struct open_how` begins with the flags.
-            libc::SYS_openat2 => files.check_open(&path_at(caller)?, caller.u64_at(2)? as i32),
+            libc::SYS_openat2 => self.check_open(files, &path_at(caller)?, caller.u64_at(2)? as i32),
+            arch::SYS_symlink => files.check_lookup(&caller.path(None, 1)?),
+            libc::SYS_symlinkat => files.check_lookup(&caller.path(Some(1), 2)?),
+            arch::SYS_unlink => self.note_changes(files, &[&caller.path(None, 0)?]),
+            libc::SYS_unlinkat => self.note_changes(files, &[&path_at(caller)?]),
+            arch::SYS_rename => self.note_changes(files, &[&caller.path(None, 0)?, &caller.path(None, 1)?]),
+            libc::SYS_renameat | libc::SYS_renameat2 => {
+                self.note_changes(files, &[&path_at(caller)?, &caller.path(Some(2), 3)?])
+            }
+            arch::SYS_rmdir => None,
             arch::SYS_stat | arch::SYS_lstat | arch::SYS_access | arch::SYS_readlink => {
                 files.check_lookup(&caller.path(None, 0)?)
             }
@@ -120,6 +142,24 @@ impl WipeMonitor {
             libc::SYS_io_uring_setup => Some(WipeFinding::IoUring),
             _ => unreachable!("syscall {number} is not in the table"),
         }
+    }
+
+    fn check_open(&self, files: &mut OldFiles, path: &Path, flags: i32) -> Option<WipeFinding> {
+        let finding = files.check_open(path, flags);
+        let is_for_writing = flags & (libc::O_WRONLY | libc::O_RDWR) != 0 && flags & libc::O_EXCL == 0;
+        if is_for_writing {
+            self.note_changes(files, &[path]);
+        }
+        finding
+    }
+
+    /// Returns no finding, because a change can only clear a suspicion.
+    fn note_changes(&self, files: &mut OldFiles, paths: &[&Path]) -> Option<WipeFinding> {
+        for suspect in paths.iter().filter_map(|path| files.note_change(path)) {
+            // After an error the suspicion stays, which is the safe side.
+            let _ = self.config.clear_suspicion(suspect);
+        }
+        None
     }
 }
 

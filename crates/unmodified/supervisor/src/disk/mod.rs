@@ -12,7 +12,7 @@
 //! | a use of another file | `follow_if_outside`, `note_outside_*` | `outside.rs` |
 //! | a control message | `on_disk_order` | `orders.rs` |
 //!
-//! `gaps.rs` words what a crash could not test. `wipes.rs` finds data that a wipe has missed.
+//! `gaps.rs` words what a crash could not test. `wipes.rs` and `wipe_state.rs` find data that a wipe has missed.
 
 pub mod descriptor_state;
 mod gaps;
@@ -25,6 +25,7 @@ mod outside;
 pub mod syncs;
 #[cfg(test)]
 mod tests;
+pub mod wipe_state;
 mod wipes;
 pub mod writes;
 
@@ -86,13 +87,6 @@ pub struct Disk {
     tearing: Draw,
     /// Once this is set, no thread runs any more.
     has_lost_power: bool,
-}
-
-/// The latest wipe of a node's data directory.
-pub struct Wipe {
-    /// The name of the node in messages.
-    pub node_name: String,
-    pub after_incarnation: u64,
 }
 
 struct RunningSync {

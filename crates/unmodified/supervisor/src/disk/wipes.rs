@@ -8,9 +8,10 @@ use std::time::UNIX_EPOCH;
 
 use rustix::fs::OFlags;
 use splitbrain_container::FOLDER_OF_NODES;
+use splitbrain_core::wire::supervisor::Observation;
 use splitbrain_disk::{Actor, HostInode};
 use splitbrain_files::entries_below;
-use splitbrain_os::file_names::{is_cache, is_lock, is_log};
+use splitbrain_os::file_names::{is_log, may_hold_data};
 use splitbrain_os::marker_files::{entries_that_may_be_data, is_marker, may_be_data_name, real_path_of_entry};
 use splitbrain_os::platform::platform;
 
@@ -29,7 +30,7 @@ fn host_birth(path: &Path, file: &Metadata) -> u64 {
     since_epoch.map_or(0, |time| time.as_nanos() as u64)
 }
 
-/// Before a wipe.
+/// Before and after a wipe.
 impl Supervisor {
     /// Notes that a thread has created an entry, or opened a file for writing.
     pub fn note_writer(&mut self, tid: Tid, path: &HostPath, flags: OFlags) {
@@ -41,6 +42,11 @@ impl Supervisor {
         // What the script's commands write is an input, or a record of the test.
         if actor_of(&self.tasks, tid) != Actor::Script {
             self.inodes.note_server_write(inode, host_birth(&path.for_supervisor, &file));
+            if self.write_before_wipe(inode).is_some()
+                && let Some(wipe) = &mut self.last_wipe
+            {
+                wipe.written.insert(inode);
+            }
         }
     }
 
@@ -63,7 +69,7 @@ impl Supervisor {
         }
         let Some(name) = self.name_if_older_than_wipe(path, file) else { return };
         let is_for_logging = flags.contains(OFlags::APPEND) && is_log(&name);
-        if !is_for_logging {
+        if !is_for_logging && may_hold_data(&name, path) {
             self.warn_of_old_file(OldFileUse::Read, &name);
         }
     }
@@ -80,15 +86,49 @@ impl Supervisor {
 
     /// Checks a syscall whose result shows whether a path exists.
     pub fn check_lookup_after_wipe(&mut self, tid: Tid, target: &PathTarget) {
-        if self.needs_wipe_checks(tid)
-            && let PathTarget::Host(path) = target
-            && !path.given.is_empty()
-            && let Ok(file) = path.metadata()
-            && is_marker(&path.for_supervisor, &file)
-            && may_use_names(&self.tasks, tid)
-        {
-            self.check_name_after_wipe(&path.for_supervisor, &file);
+        let PathTarget::Host(path) = target else { return };
+        if path.given.is_empty() || !self.needs_wipe_checks(tid) {
+            return;
         }
+        let Ok(file) = path.metadata() else { return };
+        if self.write_before_wipe(HostInode::of(&file)).is_none() || !may_use_names(&self.tasks, tid) {
+            return;
+        }
+        if is_marker(&path.for_supervisor, &file) {
+            self.check_name_after_wipe(&path.for_supervisor, &file);
+        } else if file.is_file() {
+            self.suspect(&path.for_supervisor, &file);
+        }
+    }
+
+    fn suspect(&mut self, path: &Path, file: &Metadata) {
+        let Some(name) = self.name_if_older_than_wipe(path, file).filter(|name| may_be_data_name(name)) else { return };
+        let inode = HostInode::of(file);
+        if let Some(wipe) = &mut self.last_wipe
+            && wipe.examined.insert(inode)
+        {
+            wipe.suspects.push_back((inode, name));
+        }
+    }
+
+    /// Returns news for the master about the first old file that the server has found, and has left as it is.
+    pub fn take_suspicion_after_wipe(&mut self) -> Option<Observation> {
+        while let Some(&(inode, _)) = self.last_wipe.as_ref()?.suspects.front() {
+            let is_old = self.write_before_wipe(inode).is_some();
+            let wipe = self.last_wipe.as_mut()?;
+            if is_old && !wipe.written.contains(&inode) && !wipe.has_warned {
+                break;
+            }
+            wipe.suspects.pop_front();
+        }
+        let wipe = self.last_wipe.as_mut()?;
+        let suspect = wipe.suspects.front().map(|(_, name)| name);
+        if suspect == wipe.reported.as_ref() {
+            return None;
+        }
+        wipe.reported = suspect.cloned();
+        let gap = suspect.map(|name| gaps::of_file_older_than_wipe(&wipe.node_name, OldFileUse::Found, name));
+        Some(Observation::Suspicion(gap))
     }
 
     pub(super) fn check_listing_after_wipe(&mut self, tid: Tid, directory: &Path) {
@@ -111,7 +151,12 @@ impl Supervisor {
         let Ok(root) = from.symlink_metadata() else { return };
         let below = root.is_dir().then(|| entries_below(from, usize::MAX));
         let moved = below.into_iter().flatten().chain([(from.to_owned(), root)]);
-        if let Some(name) = moved.filter_map(|(path, entry)| self.name_if_older_than_wipe(&path, &entry)).min() {
+        let old_names = moved.filter_map(|(path, entry)| {
+            let name = self.name_if_older_than_wipe(&path, &entry)?;
+            let may_be_data = if entry.is_file() { may_hold_data(&name, &path) } else { may_be_data_name(&name) };
+            may_be_data.then_some(name)
+        });
+        if let Some(name) = old_names.min() {
             self.warn_of_old_file(OldFileUse::MovedIntoData, &name);
         }
     }
@@ -123,7 +168,7 @@ impl Supervisor {
     }
 
     fn needs_wipe_checks(&self, tid: Tid) -> bool {
-        self.last_wipe.is_some() && actor_of(&self.tasks, tid) != Actor::Script
+        self.last_wipe.as_ref().is_some_and(|wipe| !wipe.has_warned) && actor_of(&self.tasks, tid) != Actor::Script
     }
 
     fn is_in_data_directory(&self, real: &Path) -> bool {
@@ -147,12 +192,13 @@ impl Supervisor {
         }
         let name = shown(&real, self.namespaces.as_ref());
         // A command of the script may have moved an archive into the data directory.
-        (!self.is_in_data_directory(&real) && !is_lock(&name) && !is_cache(&name)).then_some(name)
+        (!self.is_in_data_directory(&real)).then_some(name)
     }
 
     fn warn_of_old_file(&mut self, usage: OldFileUse, name: &Path) {
         // Each start gets only one warning, since a store may have thousands of files.
-        if let Some(wipe) = self.last_wipe.take() {
+        if let Some(wipe) = self.last_wipe.as_mut().filter(|wipe| !wipe.has_warned) {
+            wipe.has_warned = true;
             self.unreported_gaps.push(gaps::of_file_older_than_wipe(&wipe.node_name, usage, name));
         }
     }

@@ -76,9 +76,9 @@ pub fn symlinkat(supervisor: &mut Supervisor, call: &Syscall, _target: Address, 
 }
 
 fn create(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg) -> Handled {
-    let PathTarget::Host(path) = supervisor.locate(call.tid, call, arg, LastLink::Entry)? else {
-        return Err(Errno::EXIST);
-    };
+    let target = supervisor.locate(call.tid, call, arg, LastLink::Entry)?;
+    supervisor.check_lookup_after_wipe(call.tid, &target);
+    let PathTarget::Host(path) = target else { return Err(Errno::EXIST) };
     supervisor.before_change(&path.for_supervisor, LastLink::Entry);
     let change = supervisor.begin_name_change(FileChange::Create(&path.for_supervisor))?;
     let tid = call.tid;
