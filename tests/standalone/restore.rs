@@ -117,6 +117,7 @@ fn logs_from_before_and_after_a_restore_cannot_overrule_each_other() {
         cluster.leave(3);
         restore(&cluster, "one/server-1 learner --check", 0);
         let report = restore(&cluster, "data/server-1 learner --check", 4);
+        assert!(report.contains("(learner)"), "{report}");
         assert!(report.contains("contradicts the last blocks") || report.contains("different histories"), "{report}");
     });
 }

@@ -42,10 +42,10 @@ pub enum BackupError {
     MixedClusters,
     /// A log ends with blocks that the most up-to-date one does not have.
     #[error(
-        "{latest} is the most up-to-date log, but it contradicts the last blocks of {places}. If all logs are from one \
-         cluster, and none has ever been replaced by an older copy, those blocks were never acknowledged: run the \
-         command without {places}. Otherwise each side may have acknowledged writes that the other lacks; see \"A forked \
-         history\" in `master help manual backups`",
+        "{latest} is the most up-to-date log, but it contradicts the last blocks of {places}. Those are safe to leave \
+         out only if you have intact logs of a majority, all from one cluster and none from before an earlier restore, \
+         and if no log has ever been replaced by an older copy. Then run the command without {places}. Otherwise see \
+         \"A forked history\" in `master help manual backups`",
         places = .contradicted.join(", ")
     )]
     ContradictedEnds {
@@ -143,6 +143,12 @@ impl VerifiedLog {
     #[must_use]
     pub fn counts(&self) -> bool {
         self.damage.is_none() && !self.standing.is_learner
+    }
+
+    /// Returns whether its server had lost a disk, and so did not vote.
+    #[must_use]
+    pub fn is_of_learner(&self) -> bool {
+        self.standing.is_learner
     }
 
     /// Identifies the run of `server restore` that has created the log.

@@ -99,8 +99,8 @@ fn seed(logs: &mut [VerifiedLog], sink: &mut RecordSink<'_>) -> Result<u64, Back
     let Seeded { blocks, conflicts } = backup::seed(logs, sink)?;
     for key in conflicts {
         tell(&format!(
-            "warning: `{}` has different results in these logs, and neither value is newer, because they are from \
-             different clusters, or a data directory was replaced by an old copy. Put the right value again",
+            "warning: `{}` has different results in these logs, and neither value is newer, because a data directory \
+             was copied or replaced by an old copy. The value of the first source is kept; check it in the new cluster",
             printed::typed(&Operation::Get { key })
         ));
     }
@@ -132,11 +132,15 @@ fn read_logs(arguments: &RestoreArguments) -> Result<Vec<VerifiedLog>, RestoreEr
             tell(&format!("warning: {}: {damage}; only its intact part is used", log.place));
         }
         let origin = log.restore_id().map(|id| format!(" (restore ID {id})")).unwrap_or_default();
-        tell(&format!("{}: {} of {}{origin}", log.place, counted(log.blocks, "block"), log.owner()));
+        let role = if log.is_of_learner() { " (learner)" } else { "" };
+        tell(&format!("{}: {} of {}{origin}{role}", log.place, counted(log.blocks, "block"), log.owner()));
         if let Some(first) = logs.first()
             && (first.protocol.name != log.protocol.name || first.owner().cluster != log.owner().cluster)
         {
-            return Err(RestoreError::Usage(format!("{} and {} belong to different clusters", first.place, log.place)));
+            return Err(RestoreError::Usage(format!(
+                "{} and {} have different cluster names or protocols; name only the logs of one cluster",
+                first.place, log.place
+            )));
         }
         logs.push(log);
     }
