@@ -69,7 +69,7 @@ fn other_files_cause_no_warning() {
 
 /// Stores whose files the server never reads, each with the start of the name that it finds. These hold with and
 /// without the supervisor.
-const NAME_STORES: [(&str, Option<&str>); 35] = [
+const NAME_STORES: [(&str, Option<&str>); 40] = [
     ("mkdir -p db; ls db; mktemp -p db", Some("db/tmp.")),
     ("mkdir -p db; echo db/*; echo 1 > db/key", Some("db/key")),
     ("echo db/*; mkdir -p db/key", Some("db/key")),
@@ -84,6 +84,11 @@ const NAME_STORES: [(&str, Option<&str>); 35] = [
     ("echo s2 | dd of=voted conv=excl", Some("voted")),
     ("perl -e 'symlink 2, q(voted)'", Some("voted")),
     ("test -e .cache/db/voted; mkdir -p .cache/db; touch .cache/db/voted", Some(".cache/db/voted")),
+    ("test -f voted || echo s2 > voted; rm -f link; ln -s voted link", Some("voted")),
+    ("test -f voted || echo s2 > voted; ln voted link; rm link", Some("voted")),
+    ("test -f events && mv events events.1; echo 1 >> events", None),
+    ("test -x program || install server.sh program", None),
+    ("echo 1 > new; ln new config; rm new", None),
     ("mkdir scratch; test -d scratch", None),
     ("cp server.sh config; cat config", None),
     ("test -f events; sleep 0.01; echo 1 >> events", None),
@@ -129,6 +134,7 @@ fn a_server_that_finds_its_old_names_gets_a_warning() {
 fn a_server_that_moves_old_files_into_its_data_directory_gets_a_warning() {
     let cases = [
         ("ln rows $1/rows; echo row >> rows", "rows"),
+        ("mv $(hostname).log $1; ln -s 7 $(hostname).log", "s1.log"),
         ("mv rows-$(hostname) $1/rows; echo row >> rows-$(hostname)", "rows-s1"),
         ("mv $(hostname) $1/db; mkdir $(hostname); echo row > $(hostname)/rows", "s1"),
     ];

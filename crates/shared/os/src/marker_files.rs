@@ -11,6 +11,7 @@ use crate::platform::platform;
 
 /// The mode bit of directories that all users share, such as `/tmp`.
 pub const STICKY: u32 = 0o1000;
+const EXECUTABLE: u32 = 0o100;
 
 /// Returns whether an entry is a marker: an empty file, or a dangling, relative link, whose target may be a value.
 #[must_use]
@@ -19,6 +20,12 @@ pub fn is_marker(path: &Path, entry: &Metadata) -> bool {
         return !path.exists() && fs::read_link(path).is_ok_and(|target| target.is_relative());
     }
     entry.is_file() && entry.len() == 0
+}
+
+/// Returns whether a file with content may serve as a marker too. A program does not: `make` finds it and leaves it.
+#[must_use]
+pub fn may_serve_as_marker(entry: &Metadata) -> bool {
+    entry.is_file() && entry.mode() & EXECUTABLE == 0
 }
 
 /// Returns whether a name may be data. Those of locks and logs are not, because correct servers look for them.

@@ -87,7 +87,7 @@ impl WipeMonitorConfig {
         for line in text.lines().flat_map(serde_json::from_str) {
             match line {
                 FindingLine::Found(WipeFinding::Suspected(path)) => {
-                    *suspicions.entry(path.to_path_buf()).or_default() += 1
+                    *suspicions.entry(path.to_path_buf()).or_default() += 1;
                 }
                 FindingLine::Found(finding) => findings.push(finding),
                 FindingLine::Cleared(path) => *suspicions.entry(path.to_path_buf()).or_default() -= 1,

@@ -12,7 +12,7 @@ use std::time::SystemTime;
 use nix::libc;
 use splitbrain_os::file_names::{belongs_to_runtime, may_hold_data};
 use splitbrain_os::marker_files::{
-    entries_that_may_be_data, is_marker, may_be_data_name, real_path_of_entry, tests_existence,
+    entries_that_may_be_data, is_marker, may_be_data_name, may_serve_as_marker, real_path_of_entry, tests_existence,
 };
 use splitbrain_os::platform::platform;
 
@@ -102,7 +102,7 @@ impl OldFiles {
         if is_marker(path, &file) {
             return self.check_name(path, &file);
         }
-        if !file.is_file() {
+        if !may_serve_as_marker(&file) {
             return None;
         }
         let found = self.check_name(path, &file)?;
@@ -116,13 +116,19 @@ impl OldFiles {
     }
 
     /// Notes that the node is about to write, rename or remove a file. Returns its real path, if it was a suspect.
-    pub fn note_change(&mut self, path: &Path) -> Option<RawPath> {
-        let file = path.metadata().ok().filter(Metadata::is_file)?;
-        self.remnant_of(path, &file)?;
-        let identity = FileIdentity::of(path, &file);
+    pub fn note_change(&mut self, path: &Path, file: &Metadata) -> Option<RawPath> {
+        if !file.is_file() || self.remnant_of(path, file).is_none() {
+            return None;
+        }
+        let identity = FileIdentity::of(path, file);
         let suspect = self.suspects.remove(&identity);
         self.changed.insert(identity);
         suspect
+    }
+
+    /// Takes back a suspicion that has not been reported.
+    pub fn forget_suspect(&mut self, real: &RawPath) {
+        self.suspects.retain(|_, suspect| suspect != real);
     }
 
     pub fn check_listing(&mut self, directory: &Path) -> Option<WipeFinding> {

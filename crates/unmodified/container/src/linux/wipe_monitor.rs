@@ -2,7 +2,9 @@
 //! the files that they name.
 
 use std::collections::BTreeSet;
+use std::fs::Metadata;
 use std::io;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard};
@@ -84,6 +86,10 @@ impl WipeMonitor {
             }
             Some(caller) => match self.finding_of(number, caller) {
                 Some(WipeFinding::OldName(_)) if only_replaces_files(&caller.process) => None,
+                Some(WipeFinding::Suspected(path)) if only_replaces_files(&caller.process) => {
+                    lock(&self.old_files).forget_suspect(&path);
+                    None
+                }
                 finding => finding,
             },
             None => Some(WipeFinding::Unwatched),
@@ -119,11 +125,14 @@ impl WipeMonitor {
             libc::SYS_openat2 => self.check_open(files, &path_at(caller)?, caller.u64_at(2)? as i32),
             arch::SYS_symlink => files.check_lookup(&caller.path(None, 1)?),
             libc::SYS_symlinkat => files.check_lookup(&caller.path(Some(1), 2)?),
-            arch::SYS_unlink => self.note_changes(files, &[&caller.path(None, 0)?]),
-            libc::SYS_unlinkat => self.note_changes(files, &[&path_at(caller)?]),
-            arch::SYS_rename => self.note_changes(files, &[&caller.path(None, 0)?, &caller.path(None, 1)?]),
+            arch::SYS_unlink => self.note_lost_names(files, &[&caller.path(None, 0)?]),
+            libc::SYS_unlinkat => self.note_lost_names(files, &[&path_at(caller)?]),
+            arch::SYS_rename => self.note_lost_names(files, &[&caller.path(None, 0)?, &caller.path(None, 1)?]),
+            libc::SYS_renameat2 if caller.argument(4) as u32 & libc::RENAME_NOREPLACE != 0 => {
+                self.note_lost_names(files, &[&path_at(caller)?])
+            }
             libc::SYS_renameat | libc::SYS_renameat2 => {
-                self.note_changes(files, &[&path_at(caller)?, &caller.path(Some(2), 3)?])
+                self.note_lost_names(files, &[&path_at(caller)?, &caller.path(Some(2), 3)?])
             }
             arch::SYS_rmdir => None,
             arch::SYS_stat | arch::SYS_lstat | arch::SYS_access | arch::SYS_readlink => {
@@ -147,19 +156,28 @@ impl WipeMonitor {
     fn check_open(&self, files: &mut OldFiles, path: &Path, flags: i32) -> Option<WipeFinding> {
         let finding = files.check_open(path, flags);
         let is_for_writing = flags & (libc::O_WRONLY | libc::O_RDWR) != 0 && flags & libc::O_EXCL == 0;
-        if is_for_writing {
-            self.note_changes(files, &[path]);
+        if is_for_writing && let Ok(file) = path.metadata() {
+            self.note_change(files, path, &file);
         }
         finding
     }
 
-    /// Returns no finding, because a change can only clear a suspicion.
-    fn note_changes(&self, files: &mut OldFiles, paths: &[&Path]) -> Option<WipeFinding> {
-        for suspect in paths.iter().filter_map(|path| files.note_change(path)) {
+    /// Notes that entries are about to be removed, renamed or replaced. That never is a finding.
+    fn note_lost_names(&self, files: &mut OldFiles, paths: &[&Path]) -> Option<WipeFinding> {
+        for path in paths {
+            // A file with another hard link may still have the name under which it was found.
+            if let Some(entry) = path.symlink_metadata().ok().filter(|entry| entry.nlink() == 1) {
+                self.note_change(files, path, &entry);
+            }
+        }
+        None
+    }
+
+    fn note_change(&self, files: &mut OldFiles, path: &Path, file: &Metadata) {
+        if let Some(suspect) = files.note_change(path, file) {
             // After an error the suspicion stays, which is the safe side.
             let _ = self.config.clear_suspicion(suspect);
         }
-        None
     }
 }
 

@@ -15,8 +15,8 @@ pub struct Wipe {
     pub(super) suspects: VecDeque<(HostInode, PathBuf)>,
     /// The files that are or have been among the suspects.
     pub(super) examined: BTreeSet<HostInode>,
-    /// The old files that the server has opened for writing since its start.
-    pub(super) written: BTreeSet<HostInode>,
+    /// The old files that the server has opened for writing or renamed since its start.
+    pub(super) changed: BTreeSet<HostInode>,
     /// The suspect that the master knows of.
     pub(super) reported: Option<PathBuf>,
 }
@@ -29,7 +29,7 @@ impl Wipe {
             has_warned: false,
             suspects: VecDeque::new(),
             examined: BTreeSet::new(),
-            written: BTreeSet::new(),
+            changed: BTreeSet::new(),
             reported: None,
         }
     }

@@ -11,8 +11,10 @@ use splitbrain_container::FOLDER_OF_NODES;
 use splitbrain_core::wire::supervisor::Observation;
 use splitbrain_disk::{Actor, HostInode};
 use splitbrain_files::entries_below;
-use splitbrain_os::file_names::{is_log, may_hold_data};
-use splitbrain_os::marker_files::{entries_that_may_be_data, is_marker, may_be_data_name, real_path_of_entry};
+use splitbrain_os::file_names::{belongs_to_runtime, is_lock, is_log, may_hold_data};
+use splitbrain_os::marker_files::{
+    entries_that_may_be_data, is_marker, may_be_data_name, may_serve_as_marker, real_path_of_entry,
+};
 use splitbrain_os::platform::platform;
 
 use crate::descriptors::{Descriptor, fd_link};
@@ -42,11 +44,7 @@ impl Supervisor {
         // What the script's commands write is an input, or a record of the test.
         if actor_of(&self.tasks, tid) != Actor::Script {
             self.inodes.note_server_write(inode, host_birth(&path.for_supervisor, &file));
-            if self.write_before_wipe(inode).is_some()
-                && let Some(wipe) = &mut self.last_wipe
-            {
-                wipe.written.insert(inode);
-            }
+            self.note_change_after_wipe(tid, inode);
         }
     }
 
@@ -96,7 +94,7 @@ impl Supervisor {
         }
         if is_marker(&path.for_supervisor, &file) {
             self.check_name_after_wipe(&path.for_supervisor, &file);
-        } else if file.is_file() {
+        } else if may_serve_as_marker(&file) {
             self.suspect(&path.for_supervisor, &file);
         }
     }
@@ -111,12 +109,22 @@ impl Supervisor {
         }
     }
 
+    /// Notes that a thread writes or renames a file.
+    pub fn note_change_after_wipe(&mut self, tid: Tid, file: HostInode) {
+        if self.needs_wipe_checks(tid)
+            && self.write_before_wipe(file).is_some()
+            && let Some(wipe) = &mut self.last_wipe
+        {
+            wipe.changed.insert(file);
+        }
+    }
+
     /// Returns news for the master about the first old file that the server has found, and has left as it is.
     pub fn take_suspicion_after_wipe(&mut self) -> Option<Observation> {
         while let Some(&(inode, _)) = self.last_wipe.as_ref()?.suspects.front() {
             let is_old = self.write_before_wipe(inode).is_some();
             let wipe = self.last_wipe.as_mut()?;
-            if is_old && !wipe.written.contains(&inode) && !wipe.has_warned {
+            if is_old && !wipe.changed.contains(&inode) && !wipe.has_warned {
                 break;
             }
             wipe.suspects.pop_front();
@@ -153,7 +161,8 @@ impl Supervisor {
         let moved = below.into_iter().flatten().chain([(from.to_owned(), root)]);
         let old_names = moved.filter_map(|(path, entry)| {
             let name = self.name_if_older_than_wipe(&path, &entry)?;
-            let may_be_data = if entry.is_file() { may_hold_data(&name, &path) } else { may_be_data_name(&name) };
+            let is_exempt_name = is_lock(&name) || belongs_to_runtime(&name);
+            let may_be_data = if entry.is_file() { may_hold_data(&name, &path) } else { !is_exempt_name };
             may_be_data.then_some(name)
         });
         if let Some(name) = old_names.min() {

@@ -179,6 +179,9 @@ fn link_or_rename(
     let from = &old.for_supervisor;
     let to = &new.for_supervisor;
     supervisor.check_move_after_wipe(call.tid, from, to);
+    if !is_link && let Some(file) = &file {
+        supervisor.note_change_after_wipe(call.tid, HostInode::of(file));
+    }
     if is_exchange {
         supervisor.check_move_after_wipe(call.tid, to, from);
     }
