@@ -247,7 +247,7 @@ fn a_daemon_dies_with_the_master() {
 #[needs(setsid, linux)]
 #[test]
 fn processes_that_go_on_starting_others_die_with_the_master() {
-    Midway::with("starts_many", "").kill();
+    Midway::with("starts_a_chain", "").kill();
 }
 
 #[needs(linux)]
@@ -272,7 +272,7 @@ fn a_server_that_is_killed_leaves_nothing_while_the_run_continues() {
 #[test]
 fn an_interrupted_master_leaves_nothing() {
     for signal in ["INT", "TERM", "HUP"].into_iter().step_by(one_of(3)) {
-        let midway = Midway::with("starts_many", "");
+        let midway = Midway::with("starts_a_chain", "");
         kill(midway.cluster.master, signal);
         midway.end(130);
     }
@@ -309,7 +309,7 @@ fn a_guard_that_is_stopped_leaves_nothing() {
 #[needs(setsid, linux)]
 #[test]
 fn the_end_of_a_run_leaves_nothing() {
-    for node in staggered(["starts_a_session", "starts_a_daemon", "starts_many"], 3, 1) {
+    for node in staggered(["starts_a_session", "starts_a_daemon", "starts_a_chain"], 3, 1) {
         let (mark, folder) = (mark(node), Project::new());
         let script = run_line(node, &mark, &folder.join("started")) + "joinServer 0\n";
         let run = Run::start(&[], script);
@@ -323,6 +323,7 @@ fn the_end_of_a_run_leaves_nothing() {
 #[needs(setsid, cc, ptrace, "/bin/ps")]
 #[test]
 fn on_the_portable_platform_nothing_outlives_a_killed_master() {
+    // `starts_a_chain` is missing, because it can outrun `ps`. The manual states this limit.
     let cases = ["starts_a_child", "starts_a_session", "starts_a_daemon", "starts_many", "stubborn"];
     for node in staggered(cases, 5, 2) {
         Midway::started_by(master_on("posix", repository_view()), node, "").kill();
