@@ -76,11 +76,13 @@ fn set(directory: &str, id: &str, value: &str) {
 }
 
 fn replace(directory: &Path, name: &str, content: &str) {
-    let mut file = File::create(directory.join("new")).unwrap();
+    // A client's directory is `/tmp`, which shows the entries of the host. So the name must be rare.
+    let temporary = directory.join("twin-register.new");
+    let mut file = File::create(&temporary).unwrap();
     file.write_all(content.as_bytes()).unwrap();
     if !has("renames-before-sync") {
         file.sync_all().unwrap();
     }
-    fs::rename(directory.join("new"), directory.join(name)).unwrap();
+    fs::rename(temporary, directory.join(name)).unwrap();
     File::open(directory).unwrap().sync_all().unwrap();
 }
