@@ -172,10 +172,15 @@ fn run_example(name: &str, arguments: &[&str], skipped_sync: Option<&str>) -> Ou
 #[test]
 #[ignore = "slow"]
 fn no_crash_point_loses_a_write_or_damages_the_checkpoint() {
+    // One run with all crash points would exceed the time limit of a run on a busy machine.
+    const SHARDS: usize = 23;
     for protocol in ALL_PROTOCOLS {
-        let (set, shard) = (format!("protocol={protocol}"), format!("1/{}", one_of(23)));
-        let output = run_example("crashes.txt", &["crashes", "--torn", "--set", &set, "--shard", &shard], None);
-        assert!(output.status.success(), "{}", golden(&output));
+        let set = format!("protocol={protocol}");
+        for number in (1..=SHARDS).step_by(one_of(SHARDS)) {
+            let shard = format!("{number}/{SHARDS}");
+            let output = run_example("crashes.txt", &["crashes", "--torn", "--set", &set, "--shard", &shard], None);
+            assert!(output.status.success(), "{}", golden(&output));
+        }
     }
 }
 
