@@ -110,8 +110,11 @@ impl NetworkDevice for DeviceHost {
                 command.env_remove(variable);
             }
             command.env("GOFLAGS", go_flags::without_test_cache());
+            // A shell looks up both directories when it starts. In /tmp, that would count as a use of the user's files.
+            let working_directory = std::env::current_dir()?;
+            command.env("PWD", &working_directory).env_remove("OLDPWD");
             command.arg("within").arg(self.network.first_pid.to_string());
-            command.arg(std::env::current_dir()?).arg("--").args(words);
+            command.arg(working_directory).arg("--").args(words);
             command.process_group(0).stdin(Stdio::null()).stdout(stdout).stderr(stderr);
             io::Result::Ok(NodeCommand::Process { number, child: command.spawn()?, files, pipes })
         };
