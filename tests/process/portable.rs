@@ -11,10 +11,10 @@ use crate::support::hosts::{RESTRICT, master_on};
 
 const PYTHON_OF_MACOS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/process/python_of_macos");
 
-fn master_without_proc() -> Command {
+fn master_without_proc(host: &str) -> Command {
     let mut command = launcher_in("unshare", repository_view());
     command.args(["-rm", "sh", "-c", "mount -t tmpfs none /proc && exec \"$@\"", "sh"]).arg(&*RESTRICT);
-    command.args(["posix", env!("CARGO_BIN_EXE_master")]);
+    command.args([host, env!("CARGO_BIN_EXE_master")]);
     command
 }
 
@@ -29,7 +29,7 @@ fn passing(command: &mut Command, script: &str) -> String {
 #[test]
 #[ignore = "slow"]
 fn all_golden_files_pass() {
-    let report = passing(master_without_proc().current_dir(env!("CARGO_MANIFEST_DIR")).arg("test"), "");
+    let report = passing(master_without_proc("posix").current_dir(env!("CARGO_MANIFEST_DIR")).arg("test"), "");
     assert!(report.contains(" passed"), "{report}");
 }
 
@@ -38,14 +38,27 @@ fn all_golden_files_pass() {
 fn a_transcript_is_the_same_as_on_linux() {
     let script = include_str!("../../scripts/failover.yaml");
     assert_eq!(
-        passing(master_without_proc().arg("-v"), script),
+        passing(master_without_proc("posix").arg("-v"), script),
         passing(master_in(repository_view()).arg("-v"), script)
     );
 }
 
+#[needs(mount, unshare, cc, namespaces, ptrace)]
+#[test]
+fn doctor_names_what_this_linux_lacks() {
+    let cases = [
+        (master_without_proc("plain"), "cause:  /proc is not mounted\n", "remedy: mount it"),
+        (master_on("posix", repository_view()), "(PR_GET_CHILD_SUBREAPER) with ENOSYS", "remedy: run outside"),
+    ];
+    for (mut master, cause, remedy) in cases {
+        let report = passing(master.arg("doctor"), "");
+        assert!(report.contains(cause) && report.contains(remedy), "{report}");
+    }
+}
+
 #[needs(cc, sed, python3, ptrace)]
 #[test]
-fn linux_only_features_suggest_the_container() {
+fn linux_only_features_are_refused_with_a_remedy() {
     let server = |network| format!("run \"sleep 9\" network={network}\ncluster servers=1\n");
     let python = |rest: &str| format!("run \"python3 tests/maelstrom/signals.py\"{rest}\n");
     let cases = [
@@ -66,7 +79,7 @@ fn linux_only_features_suggest_the_container() {
         let output =
             golden(&Run::begin(master_on("posix", repository_view()).args(arguments.split(' ')), script).end());
         assert!(
-            output.starts_with("exit code: 4") && output.contains("use Linux, as in `docker run"),
+            output.starts_with("exit code: 4") && output.contains("run outside of the sandbox"),
             "{arguments}: {output}"
         );
     }

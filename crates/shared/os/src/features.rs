@@ -14,11 +14,8 @@ use splitbrain_core::base::SystemError;
 use splitbrain_core::base::log_target::PROCESSES;
 use splitbrain_sys::arch;
 
-use crate::platform::platform;
+use crate::platform::{LinuxObstacle, linux_obstacle, platform};
 
-/// Why the portable platform lacks a feature.
-const NOT_LINUX: &str =
-    if cfg!(target_os = "linux") { "this Linux lacks /proc or prctl" } else { "this host does not run Linux" };
 /// The variable with which a user accepts that addresses are random.
 const ALLOW_ASLR: &str = "SPLITBRAIN_ALLOW_ASLR";
 
@@ -88,8 +85,8 @@ impl HostFeature {
             }
             return Some(format!("{} is mounted with `noexec`", directory.display()));
         }
-        if !platform().is_linux() {
-            return Some(NOT_LINUX.to_owned());
+        if let Some(obstacle) = linux_obstacle() {
+            return Some(cause_of(obstacle));
         }
         splitbrain_sys::leave_tracee_mode();
         let mut command = Command::new(master);
@@ -162,7 +159,10 @@ impl HostFeature {
     /// Returns what gives this host the feature.
     #[must_use]
     pub fn remedy(self) -> String {
-        let remedy = if platform().is_linux() { self.remedy_for(HostSettings::read()) } else { use_linux() };
+        let remedy = match linux_obstacle() {
+            Some(obstacle) => remedy_of(obstacle),
+            None => self.remedy_for(HostSettings::read()),
+        };
         if self == Self::FixedAddresses { format!("{remedy}, or accept this with {ALLOW_ASLR}=1") } else { remedy }
     }
 
@@ -205,12 +205,32 @@ pub fn allows_random_addresses() -> bool {
 /// Returns the error for an attempt that only Linux allows.
 #[must_use]
 pub fn needs_linux(attempt: &str) -> SystemError {
-    SystemError { attempt: attempt.to_owned(), source: io::Error::other(format!("{NOT_LINUX}; {}", use_linux())) }
+    let obstacle = linux_obstacle().unwrap_or(LinuxObstacle::OtherSystem);
+    let source = io::Error::other(format!("{}; {}", cause_of(obstacle), remedy_of(obstacle)));
+    SystemError { attempt: attempt.to_owned(), source }
 }
 
-fn use_linux() -> String {
-    "use Linux, as in `docker run --rm -it --privileged -v \"$PWD:/work\" splitbrain` (see `master help manual installation`)"
-        .to_owned()
+fn cause_of(obstacle: LinuxObstacle) -> String {
+    match obstacle {
+        LinuxObstacle::OtherSystem => "this host does not run Linux".to_owned(),
+        LinuxObstacle::NoSubreaper(error) => {
+            format!("the kernel refused prctl(PR_GET_CHILD_SUBREAPER) with {error:?}, as gVisor and CPU emulators do")
+        }
+        LinuxObstacle::NoProc => "/proc is not mounted".to_owned(),
+    }
+}
+
+fn remedy_of(obstacle: LinuxObstacle) -> String {
+    let remedy = match obstacle {
+        LinuxObstacle::OtherSystem => {
+            "use Linux, as in `docker run --rm -it --privileged -v \"$PWD:/work\" splitbrain`"
+        }
+        LinuxObstacle::NoSubreaper(_) => {
+            "run outside of the sandbox or emulator, as in a virtual machine or with `docker run --runtime runc`"
+        }
+        LinuxObstacle::NoProc => "mount it with `mount -t proc proc /proc`",
+    };
+    format!("{remedy} (see `master help manual installation`)")
 }
 
 /// The settings of the host that decide which remedy applies.

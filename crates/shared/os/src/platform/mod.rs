@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 use std::time::SystemTime;
 
+use nix::errno::Errno;
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 use rustix::fs::OFlags;
@@ -38,10 +39,30 @@ pub const NO_ATIME: Option<OFlags> = None;
 #[must_use]
 pub fn platform() -> &'static dyn Platform {
     #[cfg(target_os = "linux")]
-    if Linux::is_usable() {
+    if Linux::obstacle().is_none() {
         return &Linux;
     }
     &posix::Posix
+}
+
+/// Why a host has the portable platform.
+#[derive(Clone, Copy, Debug)]
+pub enum LinuxObstacle {
+    /// The programs were built for another operating system.
+    OtherSystem,
+    /// The kernel has no subreapers, as under gVisor and CPU emulators.
+    NoSubreaper(Errno),
+    /// `/proc` is not mounted, as in a chroot.
+    NoProc,
+}
+
+/// Returns why this host has the portable platform, if it has.
+#[must_use]
+pub fn linux_obstacle() -> Option<LinuxObstacle> {
+    #[cfg(target_os = "linux")]
+    return Linux::obstacle();
+    #[cfg(not(target_os = "linux"))]
+    Some(LinuxObstacle::OtherSystem)
 }
 
 /// The services of an operating system. Those with a default only add speed or detail.

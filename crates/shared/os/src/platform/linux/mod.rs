@@ -23,7 +23,7 @@ use nix::unistd::{Pid, gettid};
 use rustix::fs::{AtFlags, CWD, Mode, OFlags, StatVfsMountFlags, StatxFlags, statvfs, statx};
 use rustix::thread::sched_getaffinity;
 
-use super::{Platform, ProcessMark};
+use super::{LinuxObstacle, Platform, ProcessMark};
 
 /// This path stays valid when the file is replaced, as by a build during a run.
 const OWN_PROGRAM: &str = "/proc/self/exe";
@@ -32,11 +32,18 @@ const OWN_PROGRAM: &str = "/proc/self/exe";
 pub struct Linux;
 
 impl Linux {
-    /// A chroot may lack `/proc`, and a CPU emulator `prctl`.
-    pub(super) fn is_usable() -> bool {
-        static IS_USABLE: LazyLock<bool> =
-            LazyLock::new(|| prctl::get_child_subreaper().is_ok() && Path::new(OWN_PROGRAM).is_symlink());
-        *IS_USABLE
+    /// Returns why this platform cannot be used, if it cannot.
+    pub(super) fn obstacle() -> Option<LinuxObstacle> {
+        static OBSTACLE: LazyLock<Option<LinuxObstacle>> = LazyLock::new(|| {
+            if let Err(error) = prctl::get_child_subreaper() {
+                return Some(LinuxObstacle::NoSubreaper(error));
+            }
+            if !Path::new(OWN_PROGRAM).is_symlink() {
+                return Some(LinuxObstacle::NoProc);
+            }
+            None
+        });
+        *OBSTACLE
     }
 }
 
