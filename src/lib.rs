@@ -93,4 +93,6 @@ mod library_pages {
     struct Releasee048f998;
     #[doc = include_str!("../tests/library_71b86b39.md")]
     struct Release71b86b39;
+    #[doc = include_str!("../tests/library_1441f369.md")]
+    struct Release1441f369;
 }

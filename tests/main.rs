@@ -5,6 +5,10 @@
 //! all of them, and `cargo test --test suite golden::` one group. A group has the name of the crate that it tests. `trust`
 //! and `project` span all crates. The directories without a `mod.rs` have the programs and data that tests run.
 
+// Gives each `#[test]` a deadline.
+#[macro_use]
+extern crate test_deadline;
+
 mod checker;
 mod console;
 mod crashes;

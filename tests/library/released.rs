@@ -22,6 +22,7 @@ fn sources_match_the_released_versions() {
         (include_str!("../library_7b0612ef.md"), "5c132d9d33520fb23291a3fadcd27137a2fb0e8ca684f0c301cbcef67c8afdcd"),
         (include_str!("../library_e048f998.md"), "c5cc5151767565f93bfb03d87a10b940e38dd408f603c0797b54efe2e9104ef0"),
         (include_str!("../library_71b86b39.md"), "d7f265d320fd656ef482b93b342b24b01838c8916312c406aeb6cff5795dfe36"),
+        (include_str!("../library_1441f369.md"), "e0a60858ec03f2eab8ecd1850a96bc2e01536be92ba6e5a958eea9483851faca"),
     ];
     for (text, expected) in texts {
         let digest: String = Sha256::digest(text).iter().map(|byte| format!("{byte:02x}")).collect();

@@ -13,7 +13,7 @@ use tempfile::TempDir;
 use super::PseudoTerminal;
 use crate::support::binary::kill;
 use crate::support::process_state::restore_signals_for_children;
-use crate::support::waiting::{TIMEOUT, wait_until};
+use crate::support::waiting::{TIMEOUT, wait_for, wait_until};
 
 pub struct Seen {
     process: Child,
@@ -122,8 +122,9 @@ impl Seen {
         kill(i32::try_from(self.process.id()).expect("a process id"), signal);
     }
 
+    #[track_caller]
     pub fn end(&mut self) -> ExitStatus {
-        self.process.wait().expect("it is our child")
+        wait_for("the process on the terminal ends", || self.process.try_wait().expect("it is our child"))
     }
 
     /// It ends with this code, as a shell sees it, and leaves the terminal as it was. Ctrl-C ends it by its signal: after a

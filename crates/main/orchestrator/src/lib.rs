@@ -23,6 +23,10 @@
 //!
 //! Deliberately missing: the commands of scripts, and the code that starts processes. Both build on this crate.
 
+#[cfg(test)]
+#[macro_use]
+extern crate test_deadline;
+
 mod clock;
 mod console;
 mod crash;

@@ -10,6 +10,10 @@
 //!    Of a long run it has only the beginning and the end. The beginning is longer if the run cannot be repeated.
 //! 3. If splitbrain itself panics, the record is kept too, for a bug report.
 
+#[cfg(test)]
+#[macro_use]
+extern crate test_deadline;
+
 mod directory;
 mod file;
 mod kept;

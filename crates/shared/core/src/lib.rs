@@ -3,6 +3,10 @@
 //!
 //! A module imports only modules that are declared before it.
 
+#[cfg(test)]
+#[macro_use]
+extern crate test_deadline;
+
 pub mod base;
 
 pub mod checks;

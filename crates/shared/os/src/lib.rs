@@ -3,6 +3,10 @@
 //! processes that run scripts in parallel. `features.rs` knows what the host allows, and `platform` what differs on
 //! macOS. The processes of nodes are in splitbrain-container and splitbrain-process.
 
+#[cfg(test)]
+#[macro_use]
+extern crate test_deadline;
+
 pub mod capture;
 pub mod children;
 pub mod diagnostic_log;

@@ -4,6 +4,10 @@
 //!
 //! Every function is sound for all arguments, and every unsafe block says why.
 
+#[cfg(test)]
+#[macro_use]
+extern crate test_deadline;
+
 pub mod arch;
 mod inheritance;
 #[cfg(target_os = "linux")]

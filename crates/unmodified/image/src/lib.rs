@@ -12,6 +12,10 @@
 //! Deliberately missing: pulling, building, signatures, and what only root could create: owners, devices and extended
 //! attributes.
 
+#[cfg(test)]
+#[macro_use]
+extern crate test_deadline;
+
 mod accounts;
 mod cache;
 mod compression;

@@ -53,6 +53,10 @@
 
 #![cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 
+#[cfg(test)]
+#[macro_use]
+extern crate test_deadline;
+
 mod abi;
 mod action;
 mod arch;
