@@ -38,7 +38,12 @@ fn commit_of_package() -> Option<String> {
     rest.split('"').nth(1).map(str::to_owned)
 }
 
+/// Returns the commit of a git checkout, in the profile of `cargo install`. In other profiles it is left out, because each
+/// commit would recompile the programs and the tests.
 fn commit_of_checkout() -> Option<String> {
+    if env::var("PROFILE").ok()? != "release" {
+        return None;
+    }
     for name in ["HEAD", "refs/heads", "reftable"] {
         let path = rev_parse(&["--git-path", name])?;
         // Cargo treats a missing file as changed.

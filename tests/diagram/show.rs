@@ -11,6 +11,7 @@ use test_needs::needs;
 use test_series::one_of;
 
 use crate::support::binary::{Run, golden, master_in, record_of};
+use crate::support::manual::read_page;
 use crate::support::messages::{abbreviate, assert_output};
 use crate::support::project::Project;
 
@@ -394,7 +395,7 @@ fn svg_diagram_in_the_manual_is_current() {
     let picture = folder.join("partition.svg");
     let drawn = output_of(&["show", "scripts/cs380d/partition.txt", "--svg", picture.to_str().unwrap()]);
     assert!(drawn.starts_with("exit code: 0\n"), "{drawn}");
-    assert_eq!(fs::read_to_string(&picture).unwrap(), include_str!("../../docs/partition.svg"));
+    assert_eq!(fs::read_to_string(&picture).unwrap(), read_page("docs/partition.svg"));
 }
 
 /// A mistyped name must not replace a file of the user's.

@@ -3,9 +3,10 @@
 use test_needs::needs;
 
 use crate::support::binary::golden;
+use crate::support::manual::read_page;
 use crate::support::project::Project;
 
-const GUIDE: &str = include_str!("../../docs/guides/applications.md");
+const GUIDE: &str = "docs/guides/applications.md";
 const SCRIPT: &str = include_str!("../../examples/application/shop.txt");
 
 #[needs("/usr/bin/python3 with redis", "redis-server", "redis-cli", curl, ptrace)]
@@ -13,7 +14,7 @@ const SCRIPT: &str = include_str!("../../examples/application/shop.txt");
 #[ignore = "slow"]
 fn the_sweep_finds_the_lost_order_and_the_fix_passes() {
     let commands: String = SCRIPT.split_inclusive('\n').filter(|line| !line.starts_with('#')).collect();
-    assert!(GUIDE.contains(&commands), "the guide shows another script");
+    assert!(read_page(GUIDE).contains(&commands), "the guide shows another script");
     let project = Project::with_files(&[
         ("shop.txt", SCRIPT),
         ("api.py", include_str!("../../examples/application/api.py")),
@@ -28,7 +29,7 @@ fn the_sweep_finds_the_lost_order_and_the_fix_passes() {
     assert_eq!(sweep.status.code(), Some(1), "{report}");
     for words in ["intercept worker db \"SADD shipped\" lose-request", "was not shipped", "id: 140b72e1"] {
         assert!(report.contains(words), "no `{words}` in {report}");
-        assert!(GUIDE.contains(words), "no `{words}` in the guide");
+        assert!(read_page(GUIDE).contains(words), "no `{words}` in the guide");
     }
 
     let fixed = project.run_line("scripts/found/script-1.txt --set ack=late");

@@ -20,7 +20,7 @@ use test_needs::needs;
 use test_series::one_of;
 
 use crate::support::binary::{Run, golden, kill};
-use crate::support::manual::Page;
+use crate::support::manual::{Page, read_page};
 use crate::support::messages::assert_output;
 use crate::support::project::{Project, quoted};
 use crate::support::python::python_word;
@@ -141,7 +141,7 @@ fn planted_bugs_are_found() {
 /// A known limit of the search is no failure, but users must be told of it.
 #[test]
 fn the_manual_lists_the_bugs_that_the_search_misses() {
-    let page = include_str!("../../docs/guides/exploring.md");
+    let page = read_page("docs/guides/exploring.md");
     let (_, list) = page.split_once("Known to be missed").expect("the manual has the list");
     let list = list.split("\n\n").next().expect("a paragraph");
     let listed: Vec<_> = BUGS.iter().map(|bug| bug.name).filter(|name| list.contains(&format!("`{name}`"))).collect();
@@ -543,7 +543,7 @@ fn invalid_searches_are_rejected() {
 /// Slurm counts only the tasks that were submitted together, so a task that is done again is one of one.
 #[test]
 fn single_slurm_task_can_be_rerun() {
-    let recipe = Page(include_str!("../../docs/guides/campaigns.md")).block("bash", "#SBATCH --array");
+    let recipe = Page(read_page("docs/guides/campaigns.md")).block("bash", "#SBATCH --array");
     let folder = Project::new();
     fs::create_dir(folder.join("results")).expect("a folder");
     let script = format!("master() {{ echo \"$@\"; }}\n{recipe}");

@@ -6,7 +6,7 @@ mod accounts;
 use std::fs;
 
 use crate::support::binary::{Run, golden, kill};
-use crate::support::manual::Page;
+use crate::support::manual::{Page, read_page};
 use crate::support::messages::{assert_output, message};
 use crate::support::waiting::wait_until;
 use serde_json::Value;
@@ -53,7 +53,7 @@ fn small_script_is_measured_under_consensus() {
 /// isolated from 0.305 on. s2 leads from 1.202 on, so that the second put takes from 0.305 to 1.205.
 #[test]
 fn documented_comparison_matches_its_output() {
-    let page = include_str!("../../docs/guides/comparing.md");
+    let page = read_page("docs/guides/comparing.md");
     let script = Page(page).block("", "isolate s3");
     let output = compared(&["--in-process", "--protocols", "multi-paxos,gossip"], script);
     let table = output.split("stdout:\n").nth(1).expect("a table");
@@ -66,7 +66,7 @@ fn documented_comparison_matches_its_output() {
 /// the start. With Raft nobody leads before `heal` at 6.0075, and s5, which has all entries, leads 0.08 s later.
 #[test]
 fn documented_cost_of_a_constrained_election_is_current() {
-    let page = include_str!("../../docs/explanation/stores.md");
+    let page = read_page("docs/explanation/stores.md");
     let output = compared(&["--in-process", "scripts/consensus/constrained-election.txt"], "");
     let figures = figure(&output, "time without a leader");
     let [multi_paxos, raft] = figures.split_whitespace().collect::<Vec<_>>()[..] else { panic!("{figures}") };

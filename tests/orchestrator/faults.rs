@@ -9,6 +9,7 @@ use test_series::one_of;
 
 use crate::support::generated::assert_current;
 use crate::support::in_memory::{self, Run, Setup};
+use crate::support::manual::read_page;
 
 #[test]
 fn generated_table_of_faults_is_current() {
@@ -64,8 +65,7 @@ const FAULT_FOLDERS: [&str; 3] = ["network/", "process/", "disk/"];
 
 #[test]
 fn store_documentation_lists_all_message_types() {
-    let (_, section) =
-        include_str!("../../docs/explanation/stores.md").split_once("\n## Message types\n").expect("the section");
+    let (_, section) = read_page("docs/explanation/stores.md").split_once("\n## Message types\n").expect("the section");
     for kind in PROTOCOLS.iter().flat_map(|protocol| protocol.all_message_types()) {
         assert!(section.contains(&format!("`{kind}`")), "docs/explanation/stores.md does not say `{kind}`");
     }

@@ -13,7 +13,7 @@ use test_needs::needs;
 use test_series::one_of;
 
 use crate::support::binary::Run;
-use crate::support::manual::manual_pages;
+use crate::support::manual::{manual_pages, read_page};
 use crate::support::sampling::staggered;
 
 const PROGRAMS: [(&str, &str); 3] = [
@@ -198,17 +198,14 @@ fn an_unknown_page_gets_a_suggestion() {
     );
 }
 
+/// Only the release profile has the commit, which `.ci/release` checks.
 #[test]
-fn the_version_has_the_number_and_the_commit_of_a_checkout() {
-    let git_directory = concat!("--git-dir=", env!("CARGO_MANIFEST_DIR"), "/.git");
-    let commit = match Command::new("git").args([git_directory, "rev-parse", "--verify", "HEAD"]).output() {
-        Ok(head) if head.status.success() => format!(" commit {:.8}", String::from_utf8_lossy(&head.stdout)),
-        _ => String::new(),
-    };
+fn the_version_begins_with_the_number() {
     for (name, program) in PROGRAMS {
         let output = Command::new(program).arg("--version").output().unwrap();
-        let expected = format!("{name} {} (splitbrain){commit}\n", env!("CARGO_PKG_VERSION"));
-        assert_eq!(String::from_utf8(output.stdout).unwrap(), expected);
+        let version = String::from_utf8(output.stdout).unwrap();
+        let without_commit = version.trim_end().split(" commit ").next().unwrap();
+        assert_eq!(without_commit, format!("{name} {} (splitbrain)", env!("CARGO_PKG_VERSION")));
     }
 }
 
@@ -286,7 +283,7 @@ fn help_describes_clock_faults() {
 /// Every fault of `disk` and `clock` has an explanation in `docs/reference/faults.md`.
 #[test]
 fn every_fault_is_explained_in_the_page_about_faults() {
-    let page = include_str!("../../docs/reference/faults.md");
+    let page = read_page("docs/reference/faults.md");
     let disk = TABLE.find("disk").expect("a command");
     let choices = &disk.parameters.iter().find(|parameter| parameter.name == "fault").expect("a parameter").choices;
     assert!(choices.len() >= 7);
@@ -303,7 +300,7 @@ fn every_fault_is_explained_in_the_page_about_faults() {
 
 #[test]
 fn every_script_in_the_page_about_faults_is_there() {
-    let page = include_str!("../../docs/reference/faults.md");
+    let page = read_page("docs/reference/faults.md");
     let scripts: Vec<_> = page.split("](../../").skip(1).filter_map(|rest| rest.split(')').next()).collect();
     assert!(scripts.len() > 15, "{scripts:?}");
     for script in scripts {

@@ -9,6 +9,7 @@ use splitbrain_commands::TABLE;
 use test_needs::needs;
 use test_series::one_of;
 
+use crate::support::manual::read_page;
 use crate::support::project::Project;
 use crate::support::sampling::staggered;
 
@@ -49,7 +50,7 @@ fn each_section_of_the_options_reference_has_a_page() {
     let directory = Project::new();
     let pages = directory.join("share/man/man1");
     assert_eq!(man(&pages), (0, String::new()));
-    let commands = include_str!("../../docs/reference/cli.md").lines().filter_map(|line| line.strip_prefix("## "));
+    let commands = read_page("docs/reference/cli.md").lines().filter_map(|line| line.strip_prefix("## "));
     let names = commands.map(|command| command.trim_matches('`').replace(' ', "-"));
     let mut expected: Vec<_> = names.chain(["master-commands".to_owned()]).map(|name| name + ".1").collect();
     expected.sort();

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use crate::support::manual::manual_pages;
+use crate::support::manual::{manual_pages, read_page};
 
 fn read(page: &Path) -> String {
     fs::read_to_string(page).unwrap()
@@ -39,6 +39,6 @@ fn links_lead_to_files_and_headings_that_exist() {
 fn the_map_links_every_page() {
     for page in manual_pages() {
         let name = page.file_name().unwrap().display();
-        assert!(include_str!("../../docs/README.md").contains(&format!("/{name})")), "docs/README.md lacks {name}");
+        assert!(read_page("docs/README.md").contains(&format!("/{name})")), "docs/README.md lacks {name}");
     }
 }

@@ -7,15 +7,16 @@ use std::process::Command;
 use test_needs::needs;
 
 use crate::support::binary::path_with_programs;
+use crate::support::manual::read_page;
 use crate::support::project::Project;
 
-const README: &str = include_str!("../../README.md");
+const README: &str = "README.md";
 /// The file of the repository that the commands read.
 const SCRIPT: &str = "scripts/failover.yaml";
 
 /// Returns each command of the `console` blocks, with the lines below it.
 fn sessions() -> Vec<(&'static str, &'static str)> {
-    let blocks = README.split("```console").skip(1).map(|rest| rest.split("```").next().unwrap());
+    let blocks = read_page(README).split("```console").skip(1).map(|rest| rest.split("```").next().unwrap());
     let sessions = blocks.flat_map(|block| block.split("\n$ ").skip(1));
     sessions.map(|session| session.split_once('\n').unwrap_or((session, ""))).collect()
 }
@@ -61,8 +62,8 @@ fn the_metrics_are_those_of_the_performance_page() {
         let words = text.split(|letter: char| !letter.is_ascii_digit() && letter != ',');
         words.map(|word| word.trim_matches(',')).filter(|word| !word.is_empty()).collect::<Vec<_>>()
     };
-    let section = README.split("\n## ").find(|section| section.starts_with("Performance")).unwrap();
-    let (claimed, measured) = (numbers(section), numbers(include_str!("../../docs/reference/performance.md")));
+    let section = read_page(README).split("\n## ").find(|section| section.starts_with("Performance")).unwrap();
+    let (claimed, measured) = (numbers(section), numbers(read_page("docs/reference/performance.md")));
     assert!(!claimed.is_empty());
     for figure in claimed {
         assert!(measured.contains(&figure), "{figure} is not in docs/reference/performance.md");

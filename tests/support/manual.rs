@@ -1,5 +1,6 @@
 //! Finds the code blocks of the manual by their content, so that a page can be rearranged without breaking a test.
 
+use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::support::files::files_below;
@@ -8,6 +9,13 @@ use crate::support::files::files_below;
 pub fn manual_pages() -> Vec<PathBuf> {
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs");
     files_below(&docs).into_iter().filter(|page| page.iter().count() == 2).map(|page| docs.join(page)).collect()
+}
+
+/// Returns the text of a page, given its path in the repository. With `include_str!`, each edit would recompile the suite.
+pub fn read_page(path: &str) -> &'static str {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(path);
+    // A test reads few pages, and leaking them lets it keep their blocks without an owner.
+    fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display())).leak()
 }
 
 /// The Markdown text of a page or of a section.

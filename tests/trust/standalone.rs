@@ -8,6 +8,7 @@ use std::time::SystemTime;
 
 use crate::standalone::harness::{Cluster, Plan, ended, under_at_least, under_both};
 use crate::support::files::files_below;
+use crate::support::manual::read_page;
 use crate::support::project::quoted;
 use crate::support::sampling::staggered;
 
@@ -143,7 +144,7 @@ fn file_states(directory: &Path) -> BTreeMap<PathBuf, (u64, SystemTime)> {
 
 #[test]
 fn every_option_has_a_documented_and_tested_result() {
-    let manual = include_str!("../../docs/reference/standalone.md");
+    let manual = read_page("docs/reference/standalone.md");
     let table = manual.lines().skip_while(|line| !line.starts_with("| changed at a restart |")).skip(2);
     let cells = |row: &'static str| row.split('|').map(str::trim).skip(1);
     let rows = table.take_while(|line| line.starts_with('|')).map(|row| cells(row).take(2).collect::<Vec<_>>());

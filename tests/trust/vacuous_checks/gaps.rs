@@ -8,6 +8,7 @@ use test_series::one_of;
 use super::{assert_says, master, project_with};
 use crate::support::binary::{Run, golden, launcher_in};
 use crate::support::hosts::RESTRICT;
+use crate::support::manual::read_page;
 use crate::support::project::Project;
 use crate::support::sampling::staggered;
 
@@ -200,7 +201,7 @@ fn the_table_has_every_kind_and_every_subcommand() {
         .collect();
     assert_eq!(kinds, ROWS.map(|row| format!("{:?}", row.kind)));
     for row in ROWS {
-        assert!(include_str!("../../../docs/reference/verdicts.md").contains(&format!("\n| `{}` |", row.name())));
+        assert!(read_page("docs/reference/verdicts.md").contains(&format!("\n| `{}` |", row.name())));
     }
     // The first three have tests below. The others have no checks.
     let others = [
