@@ -424,6 +424,7 @@ fn block_runs_when_it_is_closed() {
 }
 
 /// The end of the input also ends an open block, which is executed.
+#[needs(terminal_keys)]
 #[test]
 fn a_block_that_is_left_open_is_executed() {
     let (out, err, code) = type_at_the_prompt(&[], "cluster servers=1 clients=2\npar\nget c1 x\n\x04");
@@ -507,15 +508,24 @@ fn a_run_that_stops_at_the_prompt_leaves_its_record() {
 
 #[test]
 fn consensus_servers_that_join_one_by_one_behave_as_in_a_script() {
-    let joins = "joinServer 1\njoinClient 5 1\njoinServer 2\njoinServer 3\njoinClient 6 2\n";
     let split = "must put 5 a 1\npartition s1 c5 | s2 s3 c6\nmust put 6 a 2\n! get 5 a\n";
-    let cases = [("raft", split, "exit\n"), ("multi-paxos", split, "exit\n"), ("raft", "", "\x04")];
-    for (protocol, rest, end) in cases.into_iter().step_by(one_of(3)) {
-        let script = format!("protocol {protocol}\n{joins}{rest}");
-        let (out, err, code) = type_at_the_prompt(&["-v", "--in-process"], &format!("{script}{end}"));
-        assert_eq!(code, Some(0), "{err}");
-        assert_eq!(out, String::from_utf8_lossy(&Run::start(&["-v", "--in-process"], script).end().stdout));
+    for protocol in ["raft", "multi-paxos"].into_iter().step_by(one_of(2)) {
+        assert_joins_as_in_a_script(protocol, split, "exit\n");
     }
+}
+
+#[needs(terminal_keys)]
+#[test]
+fn the_input_may_end_while_consensus_servers_join() {
+    assert_joins_as_in_a_script("raft", "", "\x04");
+}
+
+fn assert_joins_as_in_a_script(protocol: &str, rest: &str, end: &str) {
+    let joins = "joinServer 1\njoinClient 5 1\njoinServer 2\njoinServer 3\njoinClient 6 2\n";
+    let script = format!("protocol {protocol}\n{joins}{rest}");
+    let (out, err, code) = type_at_the_prompt(&["-v", "--in-process"], &format!("{script}{end}"));
+    assert_eq!(code, Some(0), "{err}");
+    assert_eq!(out, String::from_utf8_lossy(&Run::start(&["-v", "--in-process"], script).end().stdout));
 }
 
 #[needs(sed)]

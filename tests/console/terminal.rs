@@ -160,6 +160,7 @@ fn a_long_wait_says_what_it_waits_for() {
 }
 
 /// The recorded script waits for as long as the command did, and so repeats the run.
+#[needs(terminal_keys)]
 #[test]
 fn ctrl_c_ends_a_wait_and_the_cluster_stays() {
     let folder = Project::new();
@@ -182,6 +183,7 @@ fn ctrl_c_ends_a_wait_and_the_cluster_stays() {
     assert_eq!(without_wait(&String::from_utf8_lossy(&repeated.stdout)), without_wait(&typed));
 }
 
+#[needs(terminal_keys)]
 #[test]
 fn after_ctrl_c_in_another_command_the_script_says_that_it_does_not_repeat_the_run() {
     let folder = Project::new();
@@ -200,6 +202,7 @@ fn after_ctrl_c_in_another_command_the_script_says_that_it_does_not_repeat_the_r
     assert!(script.ends_with(": this script will not reproduce the run\nput c1 a 1\n"), "{script}");
 }
 
+#[needs(terminal_keys)]
 #[test]
 fn a_second_ctrl_c_ends_the_run_with_a_node_that_hangs() {
     const HANGS_BEHIND_INIT: &str = r#"read line

@@ -12,6 +12,7 @@ use std::thread;
 use splitbrain_commands::ShownState;
 use splitbrain_core::base::NodeName;
 use splitbrain_standalone::console::{ConsoleCommand, ConsoleInput, ConsoleReader, InputLines, OpenedInput};
+use test_needs::needs;
 
 use crate::support::messages::assert_output;
 use crate::support::pseudo_terminal::seen::Seen;
@@ -187,6 +188,7 @@ fn the_terminal_is_in_its_ordinary_mode_after_a_crash_at_the_prompt() {
     seen.assert_left(3);
 }
 
+#[needs(terminal_keys)]
 #[test]
 fn a_terminal_without_a_line_editor_has_a_prompt_all_the_same() {
     let mut seen = seen_at("dumb");

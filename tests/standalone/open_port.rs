@@ -41,9 +41,8 @@ fn assert_serves(cluster: &mut Cluster, memory_kib: u64) {
     assert_eq!(cluster.answers(998, "put 'still' 'here'\nget 'still'\n"), ["success", "here"]);
     cluster.assert_all_run();
     for id in cluster.alive() {
-        let (now, most) = cluster.server(id).memory_kib();
-        eprintln!("server {id}: {now} KiB, at most {most}");
-        assert!(most < memory_kib, "server {id} takes {now} KiB, and took {most}");
+        let peak = cluster.server(id).peak_memory_kib();
+        assert!(peak < memory_kib, "server {id} has used {peak} KiB");
     }
 }
 

@@ -192,6 +192,7 @@ fn drive_needs_a_line_of_its_own_outside_fault_periods() {
     assert_ends(&Project::new().run(&[], CLUSTER.replace('2', "0")), 2, "needs at least one server");
 }
 
+#[needs(linux)]
 #[test]
 fn a_submission_gets_no_endpoint() {
     let script = format!("{CLUSTER}drive c1 \"true\"\n");

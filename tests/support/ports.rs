@@ -1,11 +1,11 @@
 //! Reserves TCP ports on the loopback interface for servers that start later, or restart.
 //!
-//! A reservation is a socket that is bound but does not listen, so connections are refused. It sets `SO_REUSEADDR` only
-//! after binding: a server can then listen on the port, but neither another reservation, in any process, nor an
-//! outgoing connection can get it.
+//! A reservation has a TCP socket that is bound but does not listen. So connections are refused, and no outgoing
+//! connection gets the port. `SO_REUSEADDR` lets a server listen there. It would also admit other reservations, so the
+//! UDP port of the same number serves as a lock between them, in all processes.
 
 use std::io::ErrorKind;
-use std::net::{Ipv4Addr, TcpListener, TcpStream};
+use std::net::{Ipv4Addr, TcpListener, TcpStream, UdpSocket};
 use std::ops::Range;
 use std::sync::atomic::{AtomicU16, Ordering};
 
@@ -17,7 +17,7 @@ const CANDIDATES: Range<u16> = 10_000..30_000;
 /// Consecutive ports, which stay reserved until this is dropped.
 pub struct Ports {
     pub first: u16,
-    _sockets: Vec<TcpSocket>,
+    _sockets: Vec<(TcpSocket, UdpSocket)>,
 }
 
 impl Ports {
@@ -33,11 +33,13 @@ impl Ports {
     }
 }
 
-fn reserve(port: u16) -> Option<TcpSocket> {
+fn reserve(port: u16) -> Option<(TcpSocket, UdpSocket)> {
+    let address = (Ipv4Addr::LOCALHOST, port);
+    let lock = UdpSocket::bind(address).ok()?;
     let socket = TcpSocket::new_v4().expect("a socket");
-    socket.bind((Ipv4Addr::LOCALHOST, port).into()).ok()?;
     socket.set_reuseaddr(true).expect("a socket option");
-    Some(socket)
+    socket.bind(address.into()).ok()?;
+    Some((socket, lock))
 }
 
 #[test]

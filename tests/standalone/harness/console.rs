@@ -151,14 +151,12 @@ impl Console {
         self.child.try_wait().expect("it is a child of ours").is_none()
     }
 
-    /// The memory that it uses, in KiB, and the most that it has used.
-    pub fn memory_kib(&self) -> (u64, u64) {
+    /// Returns the most memory that it has used, in KiB. gVisor reports only the current amount.
+    pub fn peak_memory_kib(&self) -> u64 {
         let status = fs::read_to_string(format!("/proc/{}/status", self.child.id())).expect("it runs");
-        let of = |name: &str| {
-            let line = status.lines().find_map(|line| line.strip_prefix(name)).expect("a line for it");
-            line.trim().trim_end_matches(" kB").trim().parse().expect("a number")
-        };
-        (of("VmRSS:"), of("VmHWM:"))
+        let field = |name: &str| status.lines().find_map(|line| line.strip_prefix(name));
+        let amount = field("VmHWM:").or_else(|| field("VmRSS:")).expect("a line for it");
+        amount.trim().trim_end_matches(" kB").trim().parse().expect("a number")
     }
 
     /// Waits until it leaves. Returns its answers since, and its exit code, if no signal ended it.

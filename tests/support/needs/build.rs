@@ -6,8 +6,9 @@ use std::net::{Ipv6Addr, UdpSocket};
 use std::process::{Command, ExitCode};
 use std::{env, io};
 
+use nix::pty::openpty;
 use nix::sys::ptrace;
-use nix::unistd::geteuid;
+use nix::unistd::{geteuid, read, write};
 
 /// The argument with which this program runs itself to try ptrace.
 const TRY_PTRACE: &str = "--try-ptrace";
@@ -18,6 +19,8 @@ fn main() -> ExitCode {
     }
     let features = [
         ("linux", is_linux()),
+        ("child_lists", fs::metadata("/proc/thread-self/children").is_ok()),
+        ("terminal_keys", handles_terminal_keys().unwrap_or(false)),
         ("fixed_addresses", has_fixed_addresses()),
         ("landlock", has_landlock()),
         ("ptrace", is_linux() && allows_ptrace()),
@@ -42,6 +45,14 @@ fn is_linux() -> bool {
         return true;
     }
     false
+}
+
+/// Types a letter, which Ctrl-C must discard, and then Ctrl-D, which must end the input.
+fn handles_terminal_keys() -> nix::Result<bool> {
+    let terminal = openpty(None, None)?;
+    // The newline ends the read on a host that ignores these keys.
+    write(&terminal.master, b"a\x03\x04\n")?;
+    Ok(read(&terminal.slave, &mut [0])? == 0)
 }
 
 fn has_fixed_addresses() -> bool {

@@ -12,8 +12,10 @@ use std::sync::Mutex;
 use proc_macro::{Delimiter, Group, TokenStream, TokenTree};
 
 /// Requirements that are not programs, with their descriptions. `build.rs` probes them.
-const FEATURES: [(&str, &str); 11] = [
-    ("linux", "Linux"),
+const FEATURES: [(&str, &str); 13] = [
+    ("linux", "Linux with all of prctl"),
+    ("child_lists", "/proc/PID/task/TID/children"),
+    ("terminal_keys", "pseudo-terminals that handle Ctrl-C and Ctrl-D"),
     ("fixed_addresses", "a host on which supervised programs have fixed addresses"),
     ("landlock", "Landlock of Linux 6.2"),
     ("ptrace", "ptrace on x86-64 or arm64"),
@@ -46,14 +48,16 @@ pub fn needs(requirements: TokenStream, test: TokenStream) -> TokenStream {
         return tokens.into_iter().collect();
     }
     let reason = format!("needs {}", missing.join(", "));
+    let mut label = reason.clone();
     if let Some(index) = find_attribute(&tokens, "ignore") {
+        label.insert_str(0, "slow, and ");
         tokens.drain(index..index + 2);
     }
     // The body stays, so that it is compiled and linted on every machine.
     let mut body = parse(&format!("fn fail() {{ panic!(\"this test {{}}\", {reason:?}) }} fail();"));
     body.extend(tokens.pop());
     tokens.push(Group::new(Delimiter::Brace, body).into());
-    parse(&format!("#[ignore = {reason:?}] #[allow(unused_braces)]")).into_iter().chain(tokens).collect()
+    parse(&format!("#[ignore = {label:?}] #[allow(unused_braces)]")).into_iter().chain(tokens).collect()
 }
 
 /// Returns the description of a requirement, unless this machine meets it.

@@ -124,7 +124,7 @@ fn a_dead_node_is_not_blamed_for_the_listener_of_another_program() {
     }
 }
 
-#[needs(python3)]
+#[needs(python3, child_lists)]
 #[test]
 fn a_node_that_may_have_taken_the_port_is_named() {
     // The first process listens, and the second dies as if it had wanted the same port.

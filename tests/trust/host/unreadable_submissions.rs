@@ -8,7 +8,7 @@ use test_series::one_of;
 
 use super::{GRADE, master_under, open_project};
 
-#[needs(root, setpriv)]
+#[needs(root, setpriv, linux)]
 #[test]
 fn the_reason_has_the_path_within_the_submission() {
     let cases = [

@@ -121,8 +121,11 @@ pub fn cpuid(leaf: u32, subleaf: u32) -> [u32; 4] {
 
 #[cfg(test)]
 mod tests {
+    use test_needs::needs;
+
     use super::*;
 
+    #[needs(linux)]
     #[test]
     fn a_thread_that_traps_still_reads_a_rising_counter() {
         // SAFETY: Every x86-64 CPU has the instruction.
