@@ -1,4 +1,4 @@
-//! Code that several groups of tests share. `needs` and `series` are crates, because unit tests use them too.
+//! Code that several groups of tests share. `deadline`, `needs` and `series` are crates, which unit tests use too.
 
 pub mod binary;
 pub mod compiler;

@@ -7,19 +7,23 @@
 
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
-use std::{fs, panic, thread};
+use std::{env, fs, panic, thread};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 pub use test_deadline_macro::test;
 
-/// Long enough for the slowest test on a busy machine. `.ci/arm64` sets the variable.
-const DEADLINE: Duration =
-    Duration::from_secs(if option_env!("SPLITBRAIN_TESTS_EMULATED").is_some() { 7_200 } else { 900 });
+/// Long enough for any quick test on a busy machine.
+const DEADLINE: Duration = Duration::from_secs(15 * 60);
+/// Long enough for the whole series of a slow test without optimization, and for QEMU.
+const LONG_DEADLINE: Duration = Duration::from_secs(60 * 60);
 
 /// Runs the body of a test.
 pub fn run(body: fn()) {
-    run_within(DEADLINE, body);
+    let runs_slow_tests = env::args_os().any(|argument| argument == "--ignored" || argument == "--include-ignored");
+    // `.ci/arm64` sets the variable.
+    let is_emulated = option_env!("SPLITBRAIN_TESTS_EMULATED").is_some();
+    run_within(if runs_slow_tests || is_emulated { LONG_DEADLINE } else { DEADLINE }, body);
 }
 
 fn run_within(deadline: Duration, body: fn()) {
