@@ -9,8 +9,17 @@ permissions:
   contents: read
 
 jobs:
-  full:
+  release:
     uses: ./.github/workflows/parts.yml
     with:
       script: .ci/full
-      timeout-minutes: 240
+      selection: . == "release"
+      timeout-minutes: 60
+
+  full:
+    needs: release
+    uses: ./.github/workflows/parts.yml
+    with:
+      script: .ci/full
+      selection: . != "release"
+      timeout-minutes: 90
