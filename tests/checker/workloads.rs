@@ -11,7 +11,7 @@ use test_needs::needs;
 use crate::support::binary::{Run, golden, master_in};
 use crate::support::compiler::{compiled, compiled_from};
 use crate::support::files::repository_view;
-use crate::support::manual::{Page, read_page};
+use crate::support::manual::Page;
 use crate::support::project::{Project, quoted};
 
 /// Returns a script that runs a workload on three of these servers, while `faults` are executed.
@@ -288,7 +288,7 @@ fn built_in_stores_are_linearizable_under_a_workload() {
 #[test]
 #[ignore = "slow"]
 fn documented_failing_run_matches_its_output() {
-    let page = Page(read_page("docs/tutorials/your-own-nodes.md"));
+    let page = Page::read("docs/tutorials/your-own-nodes.md");
     let (program, fix) = (page.block("python", "^#!"), page.block("python", "def repeat"));
     let session = page.block("console", "./broadcast.py");
     let (command, shown) = session.split_once('\n').expect("a command");
@@ -316,7 +316,7 @@ fn documented_failing_run_matches_its_output() {
 #[test]
 #[ignore = "slow"]
 fn tutorial_servers_in_other_languages_use_virtual_time() {
-    let page = Page(read_page("docs/tutorials/your-own-nodes.md"));
+    let page = Page::read("docs/tutorials/your-own-nodes.md");
     let folder = Project::new();
     let path = folder.join("broadcast.js");
     fs::write(&path, page.block("javascript", "^#!")).unwrap();

@@ -7,7 +7,7 @@ use test_needs::needs;
 use test_series::one_of;
 
 use crate::support::binary::golden;
-use crate::support::manual::{Page, read_page};
+use crate::support::manual::Page;
 use crate::support::project::Project;
 
 const PAGE: &str = "docs/guides/crash-points.md";
@@ -56,9 +56,9 @@ fn assert_says(output: &Output, code: i32, text: &str) {
 #[test]
 #[ignore = "slow"]
 fn the_example_of_the_manual_fails_as_shown_and_passes_with_a_sync() {
-    let script = Page(read_page(PAGE)).block("text", "mv new");
+    let script = Page::read(PAGE).block("text", "mv new");
     let project = project_with(script);
-    let shown = Page(read_page(PAGE)).block("console", "master crashes state.txt").split_once('\n').unwrap().1;
+    let shown = Page::read(PAGE).block("console", "master crashes state.txt").split_once('\n').unwrap().1;
     for jobs in ["1", "3"] {
         assert_says(&run_crashes(&project, &["--jobs", jobs]), 1, &format!("stdout:\n{shown}stderr:"));
     }

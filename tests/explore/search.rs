@@ -543,7 +543,7 @@ fn invalid_searches_are_rejected() {
 /// Slurm counts only the tasks that were submitted together, so a task that is done again is one of one.
 #[test]
 fn single_slurm_task_can_be_rerun() {
-    let recipe = Page(read_page("docs/guides/campaigns.md")).block("bash", "#SBATCH --array");
+    let recipe = Page::read("docs/guides/campaigns.md").block("bash", "#SBATCH --array");
     let folder = Project::new();
     fs::create_dir(folder.join("results")).expect("a folder");
     let script = format!("master() {{ echo \"$@\"; }}\n{recipe}");

@@ -12,7 +12,7 @@ use test_series::one_of;
 
 use crate::support::binary::{Run, golden, master_in};
 use crate::support::files::scripts;
-use crate::support::manual::{Page, read_page};
+use crate::support::manual::Page;
 use crate::support::messages::{assert_output, message};
 use crate::support::project::{Project, RunOutput};
 
@@ -112,7 +112,7 @@ fn the_scripts_of_the_repository_and_of_the_readme_are_formatted() {
     let printed = golden(&output);
     // An included file that is not formatted is only a warning.
     assert!(output.status.success() && !printed.contains("not formatted"), "{printed}");
-    let sessions = Page(read_page("README.md")).blocks("console");
+    let sessions = Page::read("README.md").blocks("console");
     let shown = sessions.iter().flat_map(|session| session.split("$ ")).filter_map(|part| part.strip_prefix("cat "));
     let scripts: Vec<_> = shown.filter_map(|part| part.split_once('\n')).collect();
     assert!(!scripts.is_empty());

@@ -13,7 +13,7 @@ use test_series::{one_of, runs_all_cases};
 
 use super::setup::IDLE_SERVER;
 use crate::support::binary::{Run, golden, kill, sleepers, stdout_of};
-use crate::support::manual::{Page, read_page};
+use crate::support::manual::Page;
 use crate::support::messages::{assert_output, message};
 use crate::support::ports::Ports;
 use crate::support::project::Project;
@@ -26,7 +26,7 @@ const PAGE: &str = "docs/guides/any-program.md";
 /// Returns a folder with the server of the documentation.
 fn folder() -> Project {
     let folder = Project::new();
-    folder.write("kv.py", Page(read_page(PAGE)).block("python", "socketserver"));
+    folder.write("kv.py", Page::read(PAGE).block("python", "socketserver"));
     folder
 }
 
@@ -35,17 +35,13 @@ fn folder() -> Project {
 #[ignore = "slow"]
 fn documented_socket_server_matches_its_output() {
     let folder = folder();
-    folder.write("kv.txt", Page(read_page(PAGE)).block("text", "replicas agree"));
+    folder.write("kv.txt", Page::read(PAGE).block("text", "replicas agree"));
     let output = folder.run(&["--connections", "kv.txt"], "");
     assert_eq!(output.status.code(), Some(1), "{}", golden(&output));
     let (printed, reported) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     let finding = reported.lines().find(|line| line.starts_with("failed: ")).expect("a finding");
-    assert_eq!(
-        format!("$ master kv.txt\n{printed}{finding}\n"),
-        Page(read_page(PAGE)).block("console", "master kv.txt")
-    );
-    let connections =
-        Page(read_page(PAGE)).block("console", "--connections").lines().skip(1).filter(|line| *line != "...");
+    assert_eq!(format!("$ master kv.txt\n{printed}{finding}\n"), Page::read(PAGE).block("console", "master kv.txt"));
+    let connections = Page::read(PAGE).block("console", "--connections").lines().skip(1).filter(|line| *line != "...");
     let missing: Vec<_> = connections.filter(|line| !reported.lines().any(|reported| reported == *line)).collect();
     assert!(missing.is_empty(), "{missing:?} in {reported}");
 }
@@ -110,7 +106,7 @@ fn every_fault_reaches_redis() {
 #[needs(etcd, etcdctl, ptrace)]
 #[test]
 fn every_fault_reaches_etcd() {
-    let start = Page(read_page(PAGE)).block("text", "etcdctl");
+    let start = Page::read(PAGE).block("text", "etcdctl");
     let question = "sh -c 'etcdctl --endpoints=SERVER:2379 get nothing && echo agreed'";
     let folder = Project::new();
     meets_faults(folder.path(), &Service { start, port: 2379, question, answer: "agreed" }, 9, 2);
@@ -259,7 +255,7 @@ kill s1
 #[test]
 #[ignore = "slow"]
 fn redis_loses_an_acknowledged_write() {
-    let output = Run::start(&[], Page(read_page(PAGE)).block("text", "replicaof")).end();
+    let output = Run::start(&[], Page::read(PAGE).block("text", "replicaof")).end();
     assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
 }
 
@@ -274,7 +270,7 @@ fn redis_with_a_promoted_replica_is_not_linearizable() {
 #[needs(etcd, ptrace)]
 #[test]
 fn the_answers_of_etcd_are_linearizable_in_a_partition() {
-    let mut script = Page(read_page(PAGE)).block("text", "gateway=etcd").to_owned();
+    let mut script = Page::read(PAGE).block("text", "gateway=etcd").to_owned();
     // Only CI runs the script at its full length.
     if !runs_all_cases() {
         script = script.replace("rate=20 time=10s", "rate=5 time=5s").replace("wait 4s", "wait 2s");
@@ -291,7 +287,7 @@ fn the_answers_of_etcd_are_linearizable_in_a_partition() {
 #[test]
 #[ignore = "slow"]
 fn store_that_replicates_once_is_not_linearizable() {
-    let output = Run::start_in(folder().path(), &[], Page(read_page(PAGE)).block("text", " read=")).end();
+    let output = Run::start_in(folder().path(), &[], Page::read(PAGE).block("text", " read=")).end();
     let printed = golden(&output);
     assert!(printed.starts_with("exit code: 1\nstdout:\nlin-kv: not valid\n"), "{printed}");
     assert!(printed.contains(&message("not-linearizable", &["0"])), "{printed}");

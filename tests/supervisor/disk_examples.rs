@@ -8,7 +8,7 @@ use std::{env, fs};
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden, master_in, stdout_of};
-use crate::support::manual::{Page, read_page};
+use crate::support::manual::Page;
 use crate::support::messages::message;
 use crate::support::project::Project;
 
@@ -95,18 +95,18 @@ fn assert_prints(directory: &Path, block: &str, code: i32) {
 fn the_tutorial_finds_two_bugs_and_fixes_them() {
     let directory = Project::new();
     let directory = directory.path();
-    let program = Page(read_page(PAGE)).block("python", "def load");
+    let program = Page::read(PAGE).block("python", "def load");
     let first_save = &program[program.find("def save").unwrap()..program.find("def put").unwrap()];
     let use_save = |save: &str| fs::write(directory.join("store.py"), program.replace(first_save, save)).unwrap();
-    fs::write(directory.join("store.txt"), Page(read_page(PAGE)).block("text", "store.py")).unwrap();
+    fs::write(directory.join("store.txt"), Page::read(PAGE).block("text", "store.py")).unwrap();
 
     use_save(first_save);
-    assert_prints(directory, Page(read_page(PAGE)).block("console", "master store.txt"), 1);
-    use_save(Page(read_page(PAGE)).block("python", "os.fsync(file.fileno())$"));
+    assert_prints(directory, Page::read(PAGE).block("console", "master store.txt"), 1);
+    use_save(Page::read(PAGE).block("python", "os.fsync(file.fileno())$"));
     stdout_of(&run(directory, &["store.txt"], ""));
-    assert_prints(directory, Page(read_page(PAGE)).block("console", "master crashes store.txt\n"), 1);
-    use_save(Page(read_page(PAGE)).block("python", "os.rename"));
-    assert_prints(directory, Page(read_page(PAGE)).block("console", "--torn"), 0);
+    assert_prints(directory, Page::read(PAGE).block("console", "master crashes store.txt\n"), 1);
+    use_save(Page::read(PAGE).block("python", "os.rename"));
+    assert_prints(directory, Page::read(PAGE).block("console", "--torn"), 0);
 }
 
 #[needs(ptrace)]

@@ -9,7 +9,7 @@ use test_needs::needs;
 use super::disk_examples::run;
 use crate::support::binary::golden;
 use crate::support::files::files_below;
-use crate::support::manual::{Page, read_page};
+use crate::support::manual::Page;
 
 const PAGE: &str = "docs/guides/existing-tests.md";
 
@@ -75,6 +75,6 @@ fn the_guide_quotes_the_examples() {
         ("junit/CountersTest.java", "java", "void order"),
     ] {
         let source = fs::read_to_string(example(file)).unwrap();
-        assert!(source.contains(Page(read_page(PAGE)).block(language, text)), "the guide differs from {file}");
+        assert!(source.contains(Page::read(PAGE).block(language, text)), "the guide differs from {file}");
     }
 }

@@ -23,6 +23,11 @@ pub fn read_page(path: &str) -> &'static str {
 pub struct Page<'a>(pub &'a str);
 
 impl<'a> Page<'a> {
+    /// Reads a page, given its path in the repository.
+    pub fn read(path: &str) -> Self {
+        Self(read_page(path))
+    }
+
     /// Returns all code blocks in a language, without their fences.
     pub fn blocks(self, language: &str) -> Vec<&'a str> {
         let fenced = self.0.split("```").skip(1).step_by(2);

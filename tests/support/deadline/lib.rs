@@ -23,7 +23,8 @@ pub fn run(body: fn()) {
     let runs_slow_tests = env::args_os().any(|argument| argument == "--ignored" || argument == "--include-ignored");
     // `.ci/arm64` sets the variable.
     let is_emulated = option_env!("SPLITBRAIN_TESTS_EMULATED").is_some();
-    run_within(if runs_slow_tests || is_emulated { LONG_DEADLINE } else { DEADLINE }, body);
+    let is_long = runs_slow_tests || test_series::runs_all_cases() || is_emulated;
+    run_within(if is_long { LONG_DEADLINE } else { DEADLINE }, body);
 }
 
 fn run_within(deadline: Duration, body: fn()) {

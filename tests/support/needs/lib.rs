@@ -13,7 +13,7 @@ use proc_macro::{Delimiter, Group, TokenStream, TokenTree};
 
 /// Requirements that are not programs, with their descriptions. `build.rs` probes them.
 const FEATURES: [(&str, &str); 13] = [
-    ("linux", "Linux with all of prctl"),
+    ("linux", "Linux with subreapers"),
     ("child_lists", "/proc/PID/task/TID/children"),
     ("terminal_keys", "pseudo-terminals that handle Ctrl-C and Ctrl-D"),
     ("fixed_addresses", "a host on which supervised programs have fixed addresses"),
@@ -48,6 +48,7 @@ pub fn needs(requirements: TokenStream, test: TokenStream) -> TokenStream {
         return tokens.into_iter().collect();
     }
     let reason = format!("needs {}", missing.join(", "));
+    // CI fails if the label of a quick test begins with `needs`. It installs the programs of slow tests separately.
     let mut label = reason.clone();
     if let Some(index) = find_attribute(&tokens, "ignore") {
         label.insert_str(0, "slow, and ");

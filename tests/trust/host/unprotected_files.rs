@@ -30,7 +30,7 @@ fn assert_run(seed: &TempDir, mut master: Command, lines: &str, code: i32, warni
     let script = format!("run \"sleep 1000\" network=ip\ncluster servers=2\n{lines}\n");
     // A `PATH` with a directory in `/tmp` would be a use of the user's files.
     master.args(["--time", "wall", "-v"]).env("PATH", "/usr/bin:/bin").env_remove("LD_LIBRARY_PATH");
-    // A directory that the user's shell has visited is none.
+    // A directory that the user's shell has only visited must not count as one.
     master.env("PWD", seed.path()).env("OLDPWD", seed.path());
     let output = Run::begin(&mut master, script).end();
     let count = |bytes| String::from_utf8_lossy(bytes).matches(WARNING).count();
