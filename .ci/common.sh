@@ -11,8 +11,8 @@ export CARGO_INCREMENTAL=0 # everything is built once
 export CARGO_PROFILE_DEV_DEBUG_ASSERTIONS=true
 # Tools, and builds that must not replace the ordinary one.
 cache=$CARGO_TARGET_DIR/ci
-# The times of stages and tests.
-times=$cache/times
+# The times of stages and tests, also of nested scripts with another target directory.
+export CI_TIMES=${CI_TIMES:-$cache/times}
 
 source .ci/lib/stages.sh
 source .ci/lib/packages.sh

@@ -94,9 +94,9 @@ collect_stage() {
 finish() {
   wait_for_stages 0
   summary+=("$(printf '%-28s %5d s' total "$SECONDS")")
-  mkdir -p "$times"
+  mkdir -p "$CI_TIMES"
   echo
-  printf '%s\n' "${summary[@]}" "$@" | tee "$times/stages-$(basename "$0").txt"
+  printf '%s\n' "${summary[@]}" "$@" | tee "$CI_TIMES/stages-$(basename "$0").txt"
   exit "$exit_code"
 }
 

@@ -1,14 +1,14 @@
 # Runs tests, and records the time of each.
 # shellcheck shell=bash
 
-# timed_tests NAME ARGUMENT...: runs `cargo test`, and lists the tests in $times/tests-NAME.txt, the slowest first.
+# timed_tests NAME ARGUMENT...: runs `cargo test`, and lists the tests in $CI_TIMES/tests-NAME.txt, the slowest first.
 timed_tests() {
-  local log=$times/tests-$1.log code=0
-  mkdir -p "$times"
+  local log=$CI_TIMES/tests-$1.log code=0
+  mkdir -p "$CI_TIMES"
   cargo test --locked --no-fail-fast --config "target.'cfg(unix)'.runner=['$checkout/.ci/lib/report-time']" "${@:2}" |
     tee "$log" || code=$?
-  sed -nE 's/^test (.*) \.\.\. .* <([0-9.]+)s>$/\2 \1/p' "$log" | sort -rn >"$times/tests-$1.txt"
-  if [ ! -s "$times/tests-$1.txt" ]; then
+  sed -nE 's/^test (.*) \.\.\. .* <([0-9.]+)s>$/\2 \1/p' "$log" | sort -rn >"$CI_TIMES/tests-$1.txt"
+  if [ ! -s "$CI_TIMES/tests-$1.txt" ]; then
     echo "no test has run" >&2
     return 1
   fi

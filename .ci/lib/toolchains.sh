@@ -67,8 +67,10 @@ install_rust_linters() {
 
 # Sets `master` to the static program of a new release archive, unless the user has named a program.
 share_release_build() {
-  [ -z "$master" ] || return 0
-  install_debian python3-venv
-  required_stage release .ci/release "$cache/archives"
-  master=$STATIC_MASTER
+  if [ -z "$master" ]; then
+    install_debian python3-venv
+    required_stage release .ci/release "$cache/archives"
+    master=$STATIC_MASTER
+  fi
+  "$master" --version
 }

@@ -74,11 +74,15 @@ jobs:
         uses: actions/cache@v4
         with:
           key: ${{ matrix.part }}-${{ hashFiles('**/Cargo.lock', '.cargo/config.toml', '.ci/common.sh', '.ci/lib/toolchains.sh', '.github/workflows/parts.yml') }}
+          restore-keys: ${{ matrix.part }}-
           path: |
             /usr/local/cargo/registry
             target/debug
             target/ci/built-with-*
-            target/ci/semver
+            target/ci/builds/debug
+            target/ci/builds/ci/api*
+            target/ci/builds/ci/built-*
+            target/ci/builds/ci/semver
       - if: env.USES_RELEASE == 'true'
         uses: actions/download-artifact@v4
         with:
