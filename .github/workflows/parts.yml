@@ -70,7 +70,7 @@ jobs:
       - name: Allow user namespaces, for the tests that run as an ordinary user
         run: echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
       - name: Cache the crates and their builds
-        if: env.USES_RELEASE == 'false' && matrix.part != 'workflows'
+        if: env.USES_RELEASE == 'false' && matrix.part != 'workflows' && matrix.part != 'readme'
         uses: actions/cache@v4
         with:
           key: ${{ matrix.part }}-${{ hashFiles('**/Cargo.lock', '.cargo/config.toml', '.ci/common.sh', '.ci/lib/toolchains.sh', '.github/workflows/parts.yml') }}
