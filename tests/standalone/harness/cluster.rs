@@ -85,7 +85,8 @@ impl Cluster {
         assert!(!self.servers.contains_key(&number), "server {number} runs");
         let mut server = Console::start(format!("server {number} of {}", self.plan.protocol), &mut command);
         // A console that was used: if the test is ended from outside, its input ends, and the server leaves.
-        server.type_line("");
+        // Some tests start a server that must stop by itself, and it may have done so already.
+        let _ = server.try_type_line("");
         self.servers.insert(number, server);
     }
 

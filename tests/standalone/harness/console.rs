@@ -67,11 +67,14 @@ impl Console {
 
     /// Types a line.
     pub fn type_line(&mut self, line: &str) {
+        self.try_type_line(line).unwrap_or_else(|error| panic!("{} is gone: {error}", self.name));
+    }
+
+    /// Types a line, unless the process has exited.
+    pub fn try_type_line(&mut self, line: &str) -> std::io::Result<()> {
         let input = self.input.as_mut().expect("its input is open");
         // In one write, so that lines do not mix.
-        input
-            .write_all(format!("{line}\n").as_bytes())
-            .unwrap_or_else(|error| panic!("{} is gone: {error}", self.name));
+        input.write_all(format!("{line}\n").as_bytes())
     }
 
     /// Ends its input.
