@@ -118,12 +118,14 @@ select_parts() {
 }
 
 # Calls `install_for_PART` for each selected part that has one. This comes before all parts, because a new program makes
-# Cargo recompile the tests.
+# Cargo recompile the tests. A failure does not keep the other parts from getting their programs.
 install_for_parts() {
-  local part
+  local part code=0
   for part in "${selected[@]}"; do
     if declare -F "install_for_$part" >/dev/null; then
-      "install_for_$part"
+      run_timed "install_for_$part"
+      [ "$stage_code" = 0 ] || code=$stage_code
     fi
   done
+  return "$code"
 }

@@ -17,4 +17,5 @@ jobs:
     uses: ./.github/workflows/parts.yml
     with:
       script: .ci/run
-      timeout-minutes: 60
+      # A test that hangs fails after an hour, and must be able to say so.
+      timeout-minutes: 90

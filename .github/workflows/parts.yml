@@ -103,7 +103,7 @@ jobs:
           setsid --fork dockerd --host "$DOCKER_HOST" --bridge none --iptables=false >/var/log/dockerd.log 2>&1
           timeout 60 sh -c 'until docker info; do sleep 1; done' || { cat /var/log/dockerd.log && false; }
       - name: Install micromamba, for the programs that Debian lacks
-        if: matrix.part == 'clusters' || matrix.part == 'workflows'
+        if: matrix.part == 'clusters' || matrix.part == 'workflows' || matrix.part == 'lint'
         uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

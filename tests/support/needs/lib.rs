@@ -34,8 +34,7 @@ const FEATURES: [(&str, &str); 13] = [
 /// of these separated by `|`, of which one is enough. A program may be followed by a minimum version, as in
 /// `"python3 >= 3.10"`, or by a library, as in `"python3 with lmdb"` and `"cc with libc.a"`.
 ///
-/// If a requirement is not met, the test is reported as ignored, with the reason. Under `--include-ignored`, as in CI,
-/// it then fails.
+/// If a requirement is not met, the test is reported as ignored, with the reason. If it is run anyway, it fails.
 #[proc_macro_attribute]
 pub fn needs(requirements: TokenStream, test: TokenStream) -> TokenStream {
     let mut tokens: Vec<_> = test.into_iter().collect();
