@@ -35,6 +35,8 @@ mod tests {
     fn both_clocks_advance_while_this_thread_computes() {
         let (user, own) = (user_cpu_time(Pid::this()).unwrap(), thread_cpu_time());
         while user_cpu_time(Pid::this()).unwrap() == user {}
+        // Under gVisor this clock too moves only at ticks. If it never does, the test fails at its deadline.
+        while thread_cpu_time() == own {}
         assert!(thread_cpu_time() > own);
     }
 
