@@ -203,10 +203,12 @@ fn names_and_results_are_those_of_strace() {
         Some(format!("{name} {}", if is_of_host { "" } else { result }))
     };
     let directory = program();
-    let mut strace = Command::new("strace");
+    let mut strace = Command::new("sh");
+    // Files that the test has inherited, as from `make`, would shift the numbers of new ones.
+    strace.args(["-c", "exec strace ./program files . 3>&- 4>&- 5>&- 6>&- 7>&- 8>&- 9>&-"]);
     // Cargo sets it, and the loader would search it.
     strace.env_remove("LD_LIBRARY_PATH");
-    let native = strace.args(["./program", "files", "."]).current_dir(&directory).output().unwrap().stderr;
+    let native = strace.current_dir(&directory).output().unwrap().stderr;
     let native: Vec<_> = str::from_utf8(&native).unwrap().lines().filter_map(summary).collect();
     let log = show(directory.path(), &format!("{IDLE_SERVER}exec s1 \"./program files .\"\n"), "script.txt").stdout;
     let of_command = str::from_utf8(&log).unwrap().lines().filter(|line| !line.contains("[10100]"));
