@@ -360,7 +360,8 @@ impl Machine for RaftServer {
                 return Err(input.refuse("is not supported by a consensus server"));
             }
         }
-        if cfg!(debug_assertions) {
+        // Not in debug builds: a planted bug would fail differently there than in a release build.
+        if cfg!(test) {
             self.assert_invariants();
         }
         Ok(())

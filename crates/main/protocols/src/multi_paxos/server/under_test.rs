@@ -47,6 +47,7 @@ impl ProtocolUnderTest for MultiPaxos {
     type Bug = PaxosBug;
 
     fn look(server: &PaxosServer) -> ServerState<Self> {
+        server.assert_invariants();
         let PaxosServer { acceptor, role, .. } = server;
         let role = match role {
             PaxosRole::Follower => ObservedRole::Follower,

@@ -48,6 +48,7 @@ impl ProtocolUnderTest for Raft {
     type Bug = RaftBug;
 
     fn look(server: &RaftServer) -> ServerState<Self> {
+        server.assert_invariants();
         let RaftServer { term, vote, ref log, ref role, .. } = *server;
         let role = match role {
             RaftRole::Follower => ObservedRole::Follower,
