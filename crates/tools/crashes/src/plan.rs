@@ -25,6 +25,8 @@ pub(super) struct SeedPlan {
     pub has_writes: bool,
     /// How the checks have examined the recovered data in the first run.
     pub examination: Examination,
+    /// Whether a restart waits until the server is ready, and so tests that it starts.
+    pub checks_start: bool,
     /// Whether the first run has failed after its crash.
     pub has_failed: bool,
     /// The points to test.
@@ -87,6 +89,7 @@ impl SeedPlan {
             numbers,
             has_writes: !run.has_nothing_to_lose,
             examination: crash.data.examination,
+            checks_start: script.has_readiness_condition(),
             has_failed: run.failure.is_some(),
             points,
         })

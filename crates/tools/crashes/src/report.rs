@@ -215,7 +215,8 @@ fn gaps_of_pass(plans: &[SeedPlan], evidence: &SweepEvidence) -> Vec<Gap> {
              read the data with `expect exec` or `exec`, on {server} or through a request to it"
         );
         // A sound check may have nothing to ask at the selected points, because nothing was acknowledged yet.
-        let is_sound = plans.iter().any(|plan| plan.examination != Examination::Missing);
+        // A script may also ask only whether the server starts.
+        let is_sound = plans.iter().any(|plan| plan.examination != Examination::Missing || plan.checks_start);
         gaps.push(Gap::new(GapKind::NoEvidence, if is_sound { Impact::Warning } else { Impact::Undecided }, message));
     }
     gaps

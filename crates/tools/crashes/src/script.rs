@@ -77,6 +77,12 @@ impl CrashScript {
         Ok(prepared)
     }
 
+    /// Returns whether a `run` line says how a server shows that it is ready.
+    pub(super) fn has_readiness_condition(&self) -> bool {
+        let mut specs = self.plan.lines.iter().filter_map(|line| line.statement()?.action.node_spec());
+        specs.any(|spec| spec.port.is_some() || spec.ready.is_some())
+    }
+
     /// Returns an error unless a restart and a check follow the `crash` line with this index.
     pub(super) fn check_ending(&self, index: usize, server: NodeName) -> Result<(), SearchError> {
         if self.last_restart < Some(index) {
