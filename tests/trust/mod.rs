@@ -5,6 +5,7 @@ mod earlier_golden_files;
 mod fault_matrix;
 mod host;
 mod input_files;
+mod naive_scripts;
 mod printed_commands;
 mod released_transcripts;
 mod sabotage;

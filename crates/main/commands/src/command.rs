@@ -78,6 +78,8 @@ impl dyn Command {
 pub struct CommandFacts<'c> {
     /// The node that it starts, unless that node has joined before.
     pub joins: Option<NodeName>,
+    /// The name of the operation that it starts in the background.
+    pub starts_operation: Option<&'c str>,
     /// The named service that it starts.
     pub service: Option<NamedService>,
     /// The duration of the workload that it begins, which continues alongside the commands that follow.

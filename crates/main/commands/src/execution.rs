@@ -10,7 +10,8 @@ use splitbrain_script::Topic;
 
 use crate::command::Statement;
 use crate::excuses::has_active_fault;
-use crate::state::{CheckOutcome, Experiment, HeldExit, PendingWhen, WorkloadRun};
+use crate::judge::CheckOutcome;
+use crate::state::{Experiment, HeldExit, PendingWhen, WorkloadRun};
 use splitbrain_orchestrator::{ConsoleWait, DiskExit, FaultSource, NodeExit, RunError, SimulatedCluster};
 
 /// Executes a command, and warns of network faults that the command cleared before they had an effect.
@@ -30,13 +31,21 @@ pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(),
     if experiment.settings.compares_outputs && is_fault && facts.joins.is_none() {
         experiment.cluster.note_fault_for_consoles();
     }
+    if let Some(reads) = &mut experiment.final_reads {
+        reads.has_later_fault |= is_fault && !only_heals(statement) && statement.command.name != "restart";
+    }
+    if facts.types_line {
+        experiment.differing_exec = None;
+    }
     experiment.note_intact_disks();
-    let earlier_results = experiment.reports.checks.results();
+    let earlier_results = experiment.judge.results();
     statement.action.run(experiment, statement)?;
 
     // A check that reports no result must not look like one that passed.
-    let owes_result = (statement.command.is_check || statement.command.must_succeed) && !facts.is_decided_later;
-    if owes_result && experiment.reports.checks.results() == earlier_results {
+    let is_background = statement.and_nested().any(|one| one.action.facts().starts_operation.is_some());
+    let is_decided_later = facts.is_decided_later || is_background;
+    let owes_result = (statement.command.is_check || statement.command.must_succeed) && !is_decided_later;
+    if owes_result && experiment.judge.results() == earlier_results {
         let name = statement.command.name;
         experiment.conclude(name, CheckOutcome::no_evidence(format!("`{name}` ended without checking anything")))?;
     }
@@ -54,7 +63,7 @@ pub fn is_fault(statement: &Statement) -> bool {
 }
 
 /// Returns whether a command can only end faults, so that it explains no failure.
-fn only_heals(statement: &Statement) -> bool {
+pub fn only_heals(statement: &Statement) -> bool {
     ["heal", "mend", "network", "createConnection", "release", "deliver", "resume"].contains(&statement.command.name)
 }
 
@@ -62,7 +71,7 @@ fn only_heals(statement: &Statement) -> bool {
 /// restore links.
 pub fn restore_connections(experiment: &mut Experiment) -> Result<(), RunError> {
     for (client, server) in experiment.client_links.broken.clone() {
-        if !experiment.cluster.proxy.is_cut_either_way(client, server) {
+        if !experiment.cluster.is_cut_either_way(client, server) {
             experiment.client_links.broken.remove(&(client, server));
             experiment.send_servers(client)?;
         }
@@ -364,8 +373,10 @@ pub fn run_triggered_commands(experiment: &mut Experiment) -> Result<bool, RunEr
         }
         were_any = true;
         for watch in seen {
-            let when = experiment.conditions.remove(&watch).expect("what is watched for waits here");
-            run_triggered(experiment, when)?;
+            // The commands that still wait at the end of the script are dropped.
+            if let Some(when) = experiment.conditions.remove(&watch) {
+                run_triggered(experiment, when)?;
+            }
         }
     }
 }

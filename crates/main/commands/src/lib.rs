@@ -2,7 +2,7 @@
 //!
 //! The layers, lowest first. Each imports only from layers above it in this list:
 //!
-//! 1. `state`: the state of a run, which commands read and change.
+//! 1. `judge`: the verdict of a run. `state`: all else that commands read and change.
 //! 2. `execution`, `readiness`, `leaderless`, `roles`, `inspection`, `claims`, `excuses`: functions that several commands share.
 //! 3. `commands`: one file for each subject, which contains its commands completely, and [`TABLE`], which lists them.
 //! 4. `check`, `request_check`, `membership`, `order_parser`, `reference`: checks across commands, and help texts made from the table.
@@ -16,6 +16,7 @@
 
 mod command;
 mod intercept_fault;
+mod judge;
 mod state;
 
 mod claims;
@@ -59,6 +60,7 @@ pub use commands::stalls::ThreadMode;
 pub use comparison::{Comparison, ProtocolResult, check_comparable, protocols_to_compare};
 pub use execution::WaitEnd;
 pub use intercept_fault::InterceptFault;
+pub use judge::{FailureDetails, FailureIdentity, ProgramFailure, ScriptFinding, UnansweredOperations};
 pub use output::{PlainOutput, SnapshotOutput, Warnings, shows_warnings_twice};
 pub use reference::{
     HELP_WIDTH, in_columns, nearest_command, overview, reference, reference_at_prompt, reference_of,
@@ -70,10 +72,7 @@ pub use run::outcome::ScriptOutcome;
 pub use run::scripts::{run_script, run_script_in_revision, run_script_with_promises};
 pub use run::{CommandProgress, Runner};
 pub use service_check::named_services;
-pub use state::{
-    EachServes, FailureDetails, FailureIdentity, ProgramFailure, ScriptFinding, ServiceGoal, UnansweredOperations,
-    WorkloadRun,
-};
+pub use state::{EachServes, ServiceGoal, WorkloadRun};
 pub use statistics::{Figures, Statistics};
 pub use summary::{CommandSummary, LinkFaults};
 pub use transcript::Transcript;

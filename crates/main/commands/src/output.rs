@@ -102,10 +102,11 @@ impl Warnings {
 impl Observer for Warnings {
     fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         match event {
-            Event::Script(ScriptEvent::Warning { line, display, details, .. }) => {
+            Event::Script(ScriptEvent::Warning { line, display, details, is_note, .. }) => {
                 let text = if details.is_empty() { (*display).to_owned() } else { format!("{display}; {details}") };
                 if self.warnings.add(*line, &self.source.borrow(), &text) {
-                    self.sink.line(format_args!("warning: {}:{line}: {text}", self.script))?;
+                    let label = if *is_note { "note" } else { "warning" };
+                    self.sink.line(format_args!("{label}: {}:{line}: {text}", self.script))?;
                 }
             }
             Event::Script(ScriptEvent::Finding { line, text, .. }) => {

@@ -115,6 +115,7 @@ fn resolve_for(
     if statement.selectors.is_empty() {
         return Ok(resolved);
     }
+    warn_of_repeated_role(experiment, &statement.selectors)?;
     let mut chooser = Chooser { order: random_order(experiment, statement.canonical()), eligible, choices: Vec::new() };
     let mut roles = BTreeSet::new();
     let mut exclusions = Vec::new();
@@ -327,6 +328,25 @@ pub fn resolve_targets(
     eligible: Eligible,
 ) -> Result<Vec<NodeName>, RunError> {
     Ok(resolve_roles(experiment, statement, eligible)?.nodes_of_all(targets))
+}
+
+/// Warns if a command has a random role twice, which reads like two servers.
+fn warn_of_repeated_role(experiment: &mut Experiment, targets: &[Target]) -> Result<(), RunError> {
+    let mut seen = BTreeSet::new();
+    for target in targets {
+        if let Target::Role(role) = *target
+            && is_random(role)
+            && !seen.insert(role)
+        {
+            let role = role.word();
+            let message = format!(
+                "`{role}` is chosen once for a command, so naming it twice adds no server; write `let first = {role}` \
+                 before this line, and use `{role} except first` for another one"
+            );
+            return experiment.report_gap(Gap::warning(GapKind::MisleadingRole, message));
+        }
+    }
+    Ok(())
 }
 
 /// Returns the nodes of an option such as `of=SERVERS`, if it is given. Its roles also stand for dead servers.

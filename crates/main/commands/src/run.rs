@@ -35,7 +35,7 @@ use crate::output::{PlainOutput, Warnings, shows_warnings_twice};
 use crate::run::first_election::await_first_election;
 use crate::run::options::{OnFinding, OutputForm, RunOptions};
 use crate::service_check::{check_listed_services, check_roles, check_service};
-use crate::state::{DEFAULT_SEED, Evidence, Experiment, GapLog, ServiceGoal, Settings};
+use crate::state::{DEFAULT_SEED, Evidence, Experiment, GapOutput, ServiceGoal, Settings};
 use crate::transcript::Transcript;
 use splitbrain_orchestrator::{Quoted, RunError, ServerProgram, SimulatedCluster};
 
@@ -78,11 +78,11 @@ impl Runner {
     pub fn new(options: RunOptions, script_name: &str) -> Self {
         let RunOptions { seed, protocol, form, snapshots, on_finding, spawner, interruption, out, err } = options;
         let mut trace = Trace::default();
-        let mut gaps = GapLog::new(err.clone(), script_name);
-        gaps.is_beside_output = shows_warnings_twice(&out, &err);
+        let mut gap_output = GapOutput::new(err.clone(), script_name);
+        gap_output.is_beside_output = shows_warnings_twice(&out, &err);
         // A transcript contains the warnings too. On a terminal the user would see them twice.
-        if form == OutputForm::Plain || !gaps.is_beside_output {
-            trace.add(Box::new(Warnings::new(err, script_name, gaps.source.clone())));
+        if form == OutputForm::Plain || !gap_output.is_beside_output {
+            trace.add(Box::new(Warnings::new(err, script_name, gap_output.source.clone())));
         }
         match form {
             OutputForm::Plain => trace.add(Box::new(PlainOutput::new(out.clone(), snapshots))),
@@ -94,7 +94,7 @@ impl Runner {
         // Only a supervisor can abandon an attempt, so other runs need not remember their calls.
         let calls = if spawner.loops().is_some() { Some(Vec::new()) } else { None };
         let cluster = SimulatedCluster::new(seed.unwrap_or(DEFAULT_SEED), spawner, trace, interruption);
-        let experiment = Experiment::new(cluster, Settings::new(seed, protocol), gaps);
+        let experiment = Experiment::new(cluster, Settings::new(seed, protocol), gap_output);
         Self {
             experiment,
             script_name: script_name.to_owned(),
@@ -393,7 +393,7 @@ impl Runner {
 
     /// Forgets all gaps but the first `count`, because their command will not be in the script.
     pub fn truncate_gaps(&mut self, count: usize) {
-        self.configure(&count, |experiment, count| experiment.gaps.truncate(*count));
+        self.configure(&count, |experiment, count| experiment.judge.truncate_gaps(*count));
     }
 
     /// Reports gaps that were found outside the run, such as in the text of its script.

@@ -5,7 +5,6 @@
 //!
 //! Deliberately missing: functions that let time pass. They are in `execution.rs`, a layer above.
 
-mod checks;
 mod client_links;
 mod compared_outputs;
 mod conclusions;
@@ -28,43 +27,40 @@ mod role_choices;
 mod service;
 mod settings;
 mod stacks;
-mod unanswered;
 mod workload;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-pub use checks::{CheckOutcome, CheckViolation, RenderedViolation, UndecidedCause};
 pub use client_links::ClientLinks;
 pub use evidence::Evidence;
-pub use failure_details::{FailureDetails, FailureIdentity};
-pub use gaps::GapLog;
+pub use gaps::GapOutput;
 pub use hints::{Hints, certificate_hint};
 pub use intercepts::{InterceptCommand, Intercepts};
 pub use message_tally::{MessageSource, MessageTally};
 pub use node_commands::{
     CommandEnd, CommandSpec, CommandTicket, EndedCommand, NodeCommands, StartedCommands, cached_test_gap,
 };
-pub use operations::{NamedOperation, OperationCommand, OperationTicket, PendingOperations};
+pub use operations::{NamedOperation, OperationCommand, OperationTicket, PendingOperations, Requirement};
 pub use read_back::{PlannedRead, ReadBack};
-pub use reports::{BufferedOutput, CommandName, CommandOutput, ExpectedFailure, ProgramFailure, ScriptFinding};
+pub use reports::{BufferedOutput, CommandName, CommandOutput, ExpectedFailure};
 pub use restarts::PolicyRestarts;
 pub use role_choices::{ChoicePurpose, Contradiction, RoleChoice, RoleChoices, ServerCondition, is_random};
 pub use service::{EachServes, MissingService, ServiceGoal};
 pub use settings::{DEFAULT_SEED, DELAYS_IN_A_TIMEOUT, Settings};
-pub use unanswered::UnansweredOperations;
 pub use workload::{FinishedWorkload, Pace, WorkloadClient, WorkloadRun, Workloads};
 
 use splitbrain_checker::history::Moment;
 use splitbrain_core::base::log_target::SCRIPT;
 use splitbrain_core::base::{NodeName, Span, Time, limits};
-use splitbrain_core::trace::{Event, ScriptEvent};
+use splitbrain_core::trace::{Event, Problem, ScriptEvent};
 use splitbrain_core::wire::control::Control;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_protocols::Consistency;
 use splitbrain_script::WhenCondition;
 
 use crate::command::Statement;
+use crate::judge::Judge;
 use crate::state::compared_outputs::ComparedOutputs;
 use crate::state::reports::Reports;
 use splitbrain_orchestrator::{
@@ -86,6 +82,8 @@ pub struct Experiment {
     pub client_links: ClientLinks,
     pub operations: PendingOperations,
     pub node_commands: NodeCommands,
+    /// The line of the last `exec`, if it printed different output on different servers, and nothing was typed since.
+    pub differing_exec: Option<usize>,
     /// The test that `drive` has just started. The runner takes it, because it executes the orders.
     pub started_test: Option<StartedCommands>,
     pub workloads: Workloads,
@@ -109,7 +107,10 @@ pub struct Experiment {
     /// The evidence of the run so far, if a command will check it.
     pub evidence: Option<Evidence>,
     pub reports: Reports,
-    pub gaps: GapLog,
+    pub judge: Judge,
+    pub gap_output: GapOutput,
+    /// The last `verify all`, if it has left writes to be read back after the script.
+    pub final_reads: Option<FinalReads>,
     /// For the line and text of each repeated or included command: its latest origin, and how often it has run.
     origins: BTreeMap<(usize, String), (Box<str>, usize)>,
     pub hints: Hints,
@@ -122,6 +123,26 @@ pub struct Experiment {
     /// The last point of the history at which the servers were known not to have [lost disks](Self::has_lost_disks).
     pub disks_intact_at: Moment,
     has_begun: bool,
+}
+
+/// The part of a `verify all` that runs after the script, where no line can notice it.
+pub struct FinalReads {
+    pub command: Option<CommandName>,
+    /// The end of the history at that command.
+    pub position: u64,
+    /// A write that all stores lacked at that command.
+    pub lost_write: Option<LostWrite>,
+    /// Whether a later command has injected a fault or added a server.
+    pub has_later_fault: bool,
+}
+
+/// An acknowledged write that a store lacks.
+pub struct LostWrite {
+    /// The canonical text of its key.
+    pub key: String,
+    /// The number of writes of that key so far. A later one can hide the loss.
+    pub writes: usize,
+    pub problem: Box<Problem>,
 }
 
 /// A `run` line whose program no node has started.
@@ -196,8 +217,8 @@ pub struct Repetitions {
 
 impl Experiment {
     /// Creates a run on `cluster` that has not begun.
-    pub fn new(cluster: SimulatedCluster, settings: Settings, gaps: GapLog) -> Self {
-        Self { cluster, settings, gaps, ..Self::default() }
+    pub fn new(cluster: SimulatedCluster, settings: Settings, gap_output: GapOutput) -> Self {
+        Self { cluster, settings, gap_output, ..Self::default() }
     }
 
     /// Records the seed in the trace, once. The seed cannot be changed afterwards.

@@ -6,7 +6,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use splitbrain_core::base::{Draw, NodeKind, NodeName, Time};
-use splitbrain_core::fault::{CutLayer, FaultRule, LinkFault};
+use splitbrain_core::fault::{CutLayer, FaultRule, LinkFault, ProbePurpose};
 
 use crate::faults::{ActiveFault, FaultSet};
 use crate::registry::{FaultId, FaultRegistry, Transition};
@@ -173,11 +173,12 @@ impl Link {
         self.busy_until = Time(0);
     }
 
-    /// Counts one effect of each cut and hold of this link: something that needed the link was done without it.
-    pub fn count_probe(&self, registry: &mut FaultRegistry) {
-        self.count_cut_effect(1, registry);
-        if let Some(hold) = self.whole_hold() {
-            registry.count_effect(hold.id, 1);
+    /// Tells each cut and hold of this link that something was done without the link.
+    pub fn count_probe(&self, purpose: ProbePurpose, registry: &mut FaultRegistry) {
+        let cuts = CUTS.iter().filter_map(|kind| self.faults.get(kind)).flat_map(FaultSet::iter);
+        let hold = self.whole_hold().map(|hold| hold.id);
+        for id in cuts.map(|cut| cut.id).chain(hold) {
+            registry.count_probe(id, purpose);
         }
     }
 

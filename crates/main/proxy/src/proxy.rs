@@ -5,7 +5,7 @@
 //! the number of the message: so one more message on a link changes no draw on another.
 
 use splitbrain_core::base::{NodeMap, NodeName};
-use splitbrain_core::fault::{CutLayer, FaultRule, FilterAction, LinkFault, MessageFilter};
+use splitbrain_core::fault::{CutLayer, FaultRule, FilterAction, LinkFault, MessageFilter, ProbePurpose};
 
 use crate::link::{FaultKind, Link, LinkEnds, both_ways, is_between_clients};
 use crate::registry::{FaultId, FaultRegistry};
@@ -247,10 +247,10 @@ impl Proxy {
     }
 
     /// Returns whether both directions between two nodes are open, for a caller that needs the link and does without it
-    /// if it is not open. That counts as an effect of the cut or the hold.
-    pub fn probe(&mut self, one: NodeName, other: NodeName) -> bool {
+    /// if it is not open. The cut or the hold is told of that.
+    pub fn probe(&mut self, one: NodeName, other: NodeName, purpose: ProbePurpose) -> bool {
         for link in both_ways(one, other).iter().filter_map(|ends| self.links.get(*ends)) {
-            link.count_probe(&mut self.registry);
+            link.count_probe(purpose, &mut self.registry);
         }
         self.is_open(one, other)
     }

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{Draw, NodeName};
-use splitbrain_core::fault::{LinkFault, UnusedFault};
+use splitbrain_core::fault::{LinkFault, ProbePurpose, UnusedFault};
 use splitbrain_core::trace::FaultChange;
 use splitbrain_core::wording::NoEffect;
 
@@ -69,6 +69,8 @@ struct FaultEffects {
     decided: u64,
     /// The number of effects: messages that the faults changed or stopped, and effects apart from messages.
     effects: u64,
+    /// See [`UnusedFault::was_probed`].
+    was_probed: bool,
 }
 
 impl FaultRegistry {
@@ -84,7 +86,8 @@ impl FaultRegistry {
 
     /// Records that a command's fault is in force on one more link, for messages of this type, or of all types.
     pub(crate) fn add_link(&mut self, id: FaultId, kind: Option<&str>) {
-        let new = || FaultEffects { id, kind: kind.map(str::to_owned), links: 0, decided: 0, effects: 0 };
+        let new =
+            || FaultEffects { id, kind: kind.map(str::to_owned), links: 0, decided: 0, effects: 0, was_probed: false };
         self.in_force.entry(id.number).or_insert_with(new).links += 1;
     }
 
@@ -144,6 +147,14 @@ impl FaultRegistry {
         self.effects(id).effects += times;
         if times > 0 {
             self.effective_lines.insert(id.line);
+        }
+    }
+
+    /// Records that a command has done without a link because of this fault.
+    pub(crate) fn count_probe(&mut self, id: FaultId, purpose: ProbePurpose) {
+        match purpose {
+            ProbePurpose::Transfer => self.count_effect(id, 1),
+            ProbePurpose::Comparison => self.effects(id).was_probed = true,
         }
     }
 
@@ -216,6 +227,6 @@ impl FaultEffects {
             1 => NoEffect::OneMessageSpared(kind),
             decided => NoEffect::MessagesSpared(kind, *decided),
         };
-        Some(UnusedFault::new(*line, command, reason))
+        Some(UnusedFault { was_probed: self.was_probed, ..UnusedFault::new(*line, command, reason) })
     }
 }

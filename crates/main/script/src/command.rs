@@ -189,6 +189,11 @@ impl CommandInfo {
         std::iter::once(self.name).chain(self.aliases.iter().copied())
     }
 
+    /// Returns whether this is `must` or `!`, which may stand wherever their command may.
+    pub(super) fn is_prefix(&self) -> bool {
+        self.nested == Some(Nested::Fallible)
+    }
+
     /// Returns whether a parameter of the command is or may contain a key or value.
     pub(super) fn takes_datum(&self) -> bool {
         self.parameters.iter().any(|parameter| matches!(parameter.syntax, Syntax::Datum | Syntax::Claim))

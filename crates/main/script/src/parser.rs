@@ -346,6 +346,9 @@ impl<A> LineParser<A> {
         let place = line.place(node.as_ref().unwrap_or(name).range.start..found.end);
         if let Some(outer) = outer {
             outer.check(command, place, &mut self.diagnostics);
+            if outer.is_line_prefix && self.diagnostics.count() == before {
+                self.order.check_block(command, place, &mut self.diagnostics);
+            }
         }
         let reads_quotes = self.reads_quotes(typed, &found);
         let mut reader = ArgumentReader::new(typed, &found, &self.known, &mut self.diagnostics);
@@ -432,7 +435,7 @@ impl<A> LineParser<A> {
             });
             return None;
         }
-        let outer = OuterCommand { name: command.name, takes: command.nested?, depth };
+        let outer = OuterCommand::of(command, outer, depth)?;
         self.read_from(line, name, Some(outer))
     }
 }

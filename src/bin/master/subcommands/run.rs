@@ -1,6 +1,5 @@
 //! `master run`: runs a script or the prompt on a cluster of nodes, and records the run.
 
-mod answers;
 mod golden_files;
 
 use std::cell::Cell;
@@ -9,6 +8,7 @@ use std::io::{self, BufWriter, IsTerminal as _};
 use std::path::Path;
 use std::rc::Rc;
 
+use splitbrain_checker::history::read_history;
 use splitbrain_commands::{
     OnFinding, OutputForm, RunOptions, Script, ScriptOutcome, SnapshotOutput, check, own_program, parse_checked,
     run_script_in_revision,
@@ -17,7 +17,6 @@ use splitbrain_console::colour::{has_colours, run_output, standard_error, transc
 use splitbrain_console::{prompt, redirect_output_to_terminal};
 use splitbrain_container::{Orphans, follow_parent};
 use splitbrain_core::base::{Span, SystemError, ToolError, Verdict, counted, shell_word};
-use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::{ConnectionCounts, Observer, Sink, TakenSnapshots, TraceHash};
 use splitbrain_core::wire::control::Revision;
 use splitbrain_golden::{Mode, RunReporter, UNANSWERED};
@@ -39,7 +38,6 @@ use crate::shared::scratch::remove_at_exit;
 use crate::shared::spawning::{processes, spawner};
 use crate::shared::verdicts::{conclude, explain};
 use crate::shared::waiting::listen;
-use crate::subcommands::run::answers::find_violation;
 use crate::subcommands::run::golden_files::FinishedRun;
 
 /// Runs a script, or the prompt if standard input is a terminal and there is no script.
@@ -180,36 +178,28 @@ fn run_parsed(
         let revision = reporter.map_or(Revision::Latest, |reporter| reporter.request.revision);
         let mut outcome = run_script_in_revision(&script, options, observers, revision);
         after_run(&recording.record.nodes())?;
-        let verdict = check_responses(recording, &mut outcome, arguments.strict)?;
+        check_responses(recording, &mut outcome, arguments.strict)?;
         recording.outcome.set(Some(outcome.clone()));
-        let verdict = check_unanswered(&outcome, arguments.strict).max(verdict);
-        Ok(conclude(verdict, &outcome.gaps, arguments.warnings))
+        if let Some(unanswered) = &outcome.unanswered {
+            tell(format_args!("{UNANSWERED}{unanswered}"));
+        }
+        Ok(conclude(outcome.verdict_under(arguments.strict), &outcome.gaps, arguments.warnings))
     })
 }
 
-/// Prints how many operations have no answer although they should. With `--strict` there is no verdict then.
-fn check_unanswered(outcome: &ScriptOutcome, is_strict: bool) -> Verdict {
-    let verdict = outcome.verdict;
-    let Some(unanswered) = &outcome.unanswered else { return verdict };
-    tell(format_args!("{UNANSWERED}{unanswered}"));
-    if is_strict { verdict.max(Verdict::Undecided) } else { verdict }
-}
-
-/// Adds a warning if clients got an impossible answer. With `--strict` the run fails then.
-fn check_responses(
-    recording: &Recording,
-    outcome: &mut ScriptOutcome,
-    is_strict: bool,
-) -> Result<Verdict, SystemError> {
-    let Some(promise) = outcome.unjudged_promise else { return Ok(Verdict::Passed) };
-    let Some(history) = recording.record.history()? else { return Ok(Verdict::Passed) };
-    let Some(violation) = find_violation(&history, promise) else { return Ok(Verdict::Passed) };
-    let label = if is_strict { "failed" } else { "warning" };
-    tell(format_args!("{label}: {}", violation.replace('\n', "\n  ")));
-    let first_lines: Vec<_> = violation.lines().map(str::trim).take(2).collect();
-    // Reports take the first warning as the cause of a failure.
-    outcome.gaps.insert(0, Gap::warning(GapKind::Other, first_lines.join(" ")));
-    Ok(if is_strict { Verdict::Failed } else { Verdict::Passed })
+/// Checks the responses in the record that the script has not checked, and prints a violation.
+fn check_responses(recording: &Recording, outcome: &mut ScriptOutcome, is_strict: bool) -> Result<(), SystemError> {
+    // Reading the history takes time.
+    if outcome.unjudged_promise.is_none() {
+        return Ok(());
+    }
+    let Some(text) = recording.record.history()? else { return Ok(()) };
+    let Ok(history) = read_history(&text) else { return Ok(()) };
+    if let Some(violation) = outcome.check_responses(&history) {
+        let label = if is_strict { "failed" } else { "warning" };
+        tell(format_args!("{label}: {}", violation.replace('\n', "\n  ")));
+    }
+    Ok(())
 }
 
 /// Returns the protocol that the command line names, if any.

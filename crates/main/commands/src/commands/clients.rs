@@ -50,7 +50,7 @@ impl Command for JoinClient {
         let roles = resolve_roles(experiment, statement, SimulatedCluster::is_alive)?;
         let Some(server) = roles.node_of(&self.server) else { return Ok(()) };
         // The cut is cleared even if the server is dead, so that the link is open when the server restarts.
-        let was_cut = experiment.cluster.proxy.mend_both_ways(client, server);
+        let was_cut = experiment.cluster.mend_both_ways(client, server);
         if !experiment.cluster.is_alive(server) {
             return join_dead_server(experiment, client, server);
         }

@@ -128,7 +128,7 @@ fn announce(experiment: &mut Experiment, service: &NamedService) -> Result<(), R
     if let Some(spec) = experiment.settings.server_program.spec_mut() {
         spec.services.add(service);
     }
-    experiment.cluster.services.add(service);
+    experiment.cluster.add_service(service);
     experiment.cluster.record(ScriptEvent::ServiceNamed(service))?;
     let mut is_cut_off = false;
     // None of them has started yet, so they keep their links to each other.

@@ -8,12 +8,17 @@ use splitbrain_script::{
     BegunOperation, CommandInfo, Diagnostic, Nested, NewOperation, Phase, Role, Target, WhenCondition, arguments,
 };
 
-use crate::command::{Command, Statement};
-use crate::commands::operations::{await_answer, await_next, operation_command, report_answer, submit, warn_of_error};
+use crate::command::{Command, CommandFacts, Statement};
+use crate::commands::expected_results::{require, requirement_of};
+use crate::commands::operations::{
+    await_answer, await_next, has_failed, operation_command, report_answer, submit, warn_of_error,
+};
 use crate::commands::programs::{Exec, await_end, report_commands, report_failure};
 use crate::execution::{execute, run_triggered_commands, settle};
 use crate::roles::resolve_roles;
-use crate::state::{BufferedOutput, Experiment, NamedOperation, PendingWhen, StartedCommands};
+use crate::state::{
+    BufferedOutput, Experiment, NamedOperation, OperationCommand, PendingWhen, Requirement, StartedCommands,
+};
 use splitbrain_orchestrator::{RunError, SimulatedCluster};
 
 arguments! {
@@ -39,19 +44,28 @@ impl Command for Async {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         if experiment.settings.counts_since_operations
-            && let Some(sent) = &experiment.cluster.sent_messages
+            && let Some(sent) = experiment.cluster.sent_messages()
         {
             experiment.operations.earlier_messages.insert(self.name.clone(), sent.clone());
         }
-        if let Some(exec) = statement.nested().action.downcast::<Exec>() {
-            let started = exec.start(experiment, statement.nested())?;
+        let mut nested = statement.nested();
+        if let Some(requirement) = requirement_of(nested) {
+            experiment.operations.requirements.insert(self.name.clone(), requirement);
+            nested = nested.nested();
+        }
+        if let Some(exec) = nested.action.downcast::<Exec>() {
+            let started = exec.start(experiment, nested)?;
             experiment.operations.named.insert(self.name.clone(), NamedOperation::AtNodes(started));
             return Ok(());
         }
-        let command = operation_command(statement.nested());
+        let command = operation_command(nested);
         let ticket = submit(experiment, command.client, command.operation.clone())?;
         experiment.operations.named.insert(self.name.clone(), NamedOperation::Pending(ticket, command));
         Ok(())
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { starts_operation: Some(&self.name), ..CommandFacts::default() }
     }
 }
 
@@ -74,6 +88,13 @@ impl Command for Await {
     }
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
+        let requirement = experiment.operations.requirements.remove(&self.name);
+        require(experiment, requirement.as_ref(), |experiment| self.report(experiment))
+    }
+}
+
+impl Await {
+    fn report(&self, experiment: &mut Experiment) -> Result<(), RunError> {
         let (ticket, command) = match experiment.operations.named.get(&self.name).cloned() {
             Some(NamedOperation::Pending(ticket, command)) => (ticket, command),
             Some(NamedOperation::AtNodes(started)) => {
@@ -142,37 +163,58 @@ impl Command for End {
 /// lines.
 pub fn run_block(experiment: &mut Experiment) -> Result<(), RunError> {
     let end = experiment.current().cloned();
-    let mut outputs = Vec::new();
+    let mut lines = Vec::new();
     for statement in experiment.block.take().unwrap_or_default() {
         experiment.begin_command(&statement)?;
+        // The result of an operation comes only after all lines have started.
+        let requirement = requirement_of(&statement).filter(|_| statement.nested().command.phase == Phase::Operation);
+        let started = if requirement.is_some() { statement.nested() } else { &statement };
         experiment.reports.buffer = Some(Vec::new());
-        let result = execute(experiment, &statement);
+        experiment.reports.has_failed = false;
+        let result = execute(experiment, started);
         // The buffer is taken even after an error: later output must not be kept back.
-        outputs.extend(experiment.reports.buffer.take().unwrap_or_default());
+        let outputs = experiment.reports.buffer.take().unwrap_or_default();
         result?;
+        lines.push(StartedLine { requirement, was_refused: experiment.reports.has_failed, outputs });
         run_triggered_commands(experiment)?;
     }
     // There is no `end` if the input at a prompt ends inside the block.
     if let Some((line, text)) = &end {
         experiment.cluster.record(ScriptEvent::Command { line: *line, text })?;
     }
-    for output in outputs {
-        match output {
-            BufferedOutput::Output(output) => experiment.output(output)?,
-            BufferedOutput::Answer(ticket, command) => {
-                experiment.set_current(Some((command.line, command.text.clone())));
-                let completion = await_answer(experiment, ticket)?;
-                // Several answers follow one `end`, so the transcript names the command of each.
-                report_answer(experiment, &command, &completion, &format!("{}: ", command.text))?;
+    for StartedLine { requirement, was_refused, outputs } in lines {
+        require(experiment, requirement.as_ref(), |experiment| {
+            if was_refused {
+                experiment.note_failure();
             }
-            BufferedOutput::AtNodes(started) => {
-                experiment.set_current(Some(started.source.clone()));
-                report_commands(experiment, &started)?;
-            }
-        }
+            outputs.into_iter().try_for_each(|output| report_buffered(experiment, output))
+        })?;
     }
     experiment.set_current(end);
     Ok(())
+}
+
+/// A line of a `par` block whose result has not been reported.
+struct StartedLine {
+    requirement: Option<Requirement>,
+    was_refused: bool,
+    outputs: Vec<BufferedOutput>,
+}
+
+fn report_buffered(experiment: &mut Experiment, output: BufferedOutput) -> Result<(), RunError> {
+    match output {
+        BufferedOutput::Output(output) => experiment.output(output),
+        BufferedOutput::Answer(ticket, command) => {
+            experiment.set_current(Some((command.line, command.text.clone())));
+            let completion = await_answer(experiment, ticket)?;
+            // Several answers follow one `end`, so the transcript names the command of each.
+            report_answer(experiment, &command, &completion, &format!("{}: ", command.text))
+        }
+        BufferedOutput::AtNodes(started) => {
+            experiment.set_current(Some(started.source.clone()));
+            report_commands(experiment, &started)
+        }
+    }
 }
 
 arguments! {
@@ -211,9 +253,9 @@ impl Command for When {
         let nodes = roles.nodes_of_all(targets);
         let watch = match &self.condition {
             WhenCondition::Sends(_, message) => {
-                experiment.cluster.watches.await_message(&nodes, &roles.awaited_messages(message))
+                experiment.cluster.watch_messages(&nodes, &roles.awaited_messages(message))
             }
-            WhenCondition::Dies(_) => experiment.cluster.watches.await_death(&nodes),
+            WhenCondition::Dies(_) => experiment.cluster.watch_deaths(&nodes),
         };
         let mut names = (*experiment.server_names).clone();
         names.retain(|name, _| self.condition.targets().any(|target| mentions(target, name)));
@@ -281,23 +323,40 @@ pub fn end_operations(experiment: &mut Experiment) -> Result<(), RunError> {
     for (ticket, name, command) in unawaited {
         let completion = await_answer(experiment, ticket)?;
         experiment.set_current(Some((command.line, command.text.clone())));
-        if !experiment.operations.expected_unanswered.contains(&name) {
-            experiment.note_completion(&command, &completion);
-        }
-        match (&command.operation, &completion) {
-            (Operation::Get { .. }, _) => {
-                experiment.warn(&RunWarning::ResultNotAwaited(name))?;
-            }
-            (_, Completion::Error(error)) => warn_of_error(experiment, &command, error)?,
-            (_, Completion::Ok(_)) => {}
-        }
+        let requirement = experiment.operations.requirements.remove(&name);
+        require(experiment, requirement.as_ref(), |experiment| {
+            report_unawaited(experiment, name, &command, &completion)
+        })?;
     }
     at_nodes.sort_by_key(|(_, started)| started.tickets.first().map(|(_, ticket)| *ticket));
     for (name, started) in at_nodes {
-        end_unawaited(experiment, &name, &started)?;
+        let requirement = experiment.operations.requirements.remove(&name);
+        require(experiment, requirement.as_ref(), |experiment| end_unawaited(experiment, &name, &started))?;
     }
     experiment.set_current(None);
     Ok(())
+}
+
+/// Reports the end of an operation that the script never awaited, if it has failed or has read a value.
+fn report_unawaited(
+    experiment: &mut Experiment,
+    name: String,
+    command: &OperationCommand,
+    completion: &Completion,
+) -> Result<(), RunError> {
+    experiment.note_completion(command, completion);
+    if has_failed(command, completion) {
+        experiment.note_failure();
+    }
+    let has_timed_out_as_expected = command.is_expected_to_time_out && !completion.is_answered();
+    match (&command.operation, completion) {
+        (Operation::Get { .. }, _) if has_timed_out_as_expected || experiment.expects_failure() => {
+            experiment.note_result(&RunWarning::ResultNotAwaited(name), "")
+        }
+        (Operation::Get { .. }, _) => experiment.warn(&RunWarning::ResultNotAwaited(name)),
+        (_, Completion::Error(error)) => warn_of_error(experiment, command, error),
+        (_, Completion::Ok(_)) => Ok(()),
+    }
 }
 
 /// Waits for commands at nodes that the script never awaited. Warns of what they have printed, and reports those that failed.

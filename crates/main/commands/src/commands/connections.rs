@@ -33,7 +33,7 @@ impl Command for BreakConnection {
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let Some([one, other]) = resolve_ends(experiment, statement, [&self.a, &self.b])? else { return Ok(()) };
         let has_dead_server = warn_of_dead_server(experiment, [one, other])?;
-        let was_open = !experiment.cluster.proxy.is_cut_either_way(one, other);
+        let was_open = !experiment.cluster.is_cut_either_way(one, other);
         let fault_id = experiment.fault_id(statement);
         experiment.cluster.cut(&both_ways(one, other), fault_id)?;
         let was_connected = match client_and_server(one, other) {
@@ -44,7 +44,7 @@ impl Command for BreakConnection {
             experiment.client_links.disconnect(client, server, experiment.consistency());
             experiment.send_servers(client)?;
             // The client has lost a server, so the command had an effect even if it stops no message.
-            experiment.cluster.proxy.registry.note_effect(fault_id);
+            experiment.cluster.note_fault_effect(fault_id);
         }
         if was_connected || has_dead_server {
             Ok(())
@@ -76,7 +76,7 @@ impl Command for CreateConnection {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let Some([one, other]) = resolve_ends(experiment, statement, [&self.a, &self.b])? else { return Ok(()) };
-        let was_cut = experiment.cluster.proxy.mend_both_ways(one, other);
+        let was_cut = experiment.cluster.mend_both_ways(one, other);
         let has_dead_server = warn_of_dead_server(experiment, [one, other])?;
         // Under gossip a client cannot be joined to a dead server.
         if has_dead_server && experiment.consistency() == Consistency::Eventual {

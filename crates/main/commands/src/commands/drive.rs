@@ -73,7 +73,7 @@ fn check_virtual_time(experiment: &Experiment) -> Result<(), SystemError> {
     if !experiment.cluster.goes_by_wall_clock() {
         return Ok(());
     }
-    let missing = experiment.cluster.spawner.missing_supervisor();
+    let missing = experiment.cluster.missing_supervisor();
     let remedy = missing.as_deref().unwrap_or("run the script with `--time virtual`");
     Err(SystemError {
         attempt: "run a test with `drive`".to_owned(),

@@ -7,7 +7,8 @@ use crate::command::{Command, Statement};
 use crate::commands::verification::Verify;
 use crate::execution::{execute, handle_node_exits};
 use crate::inspection::{first_lines, quoted};
-use crate::state::{CheckOutcome, ExpectedFailure, Experiment};
+use crate::judge::CheckOutcome;
+use crate::state::{ExpectedFailure, Experiment, Requirement};
 use splitbrain_orchestrator::RunError;
 
 arguments! {
@@ -42,20 +43,7 @@ impl Command for MustFail {
         if let Some(verify) = command.action.downcast::<Verify>() {
             return verify.expect_violation(experiment, command);
         }
-        // It has failed if it was refused, if a client got an `ERR_` or no answer, or if it led to a finding. Its later
-        // effects, and those of other commands, do not count.
-        experiment.reports.expected_failure =
-            Some(ExpectedFailure { phase: command.command.phase, ..Default::default() });
-        let result = execute(experiment, command).and_then(|()| handle_node_exits(experiment));
-        // Taken even after an error, because later commands need not fail.
-        let expected = experiment.reports.expected_failure.take().expect("set above");
-        result?;
-        let outcome = if expected.has_failed {
-            CheckOutcome::held_for(1, "failed command")
-        } else {
-            describe_success(command, expected).into()
-        };
-        experiment.conclude("!", outcome)
+        run_required(experiment, statement)
     }
 }
 
@@ -71,7 +59,8 @@ impl Command for MustSucceed {
             phase: Phase::TakesTime,
             summary: "Run a command that is expected to succeed; fail the run (exit code 1) if it fails.",
             details: "As with `!`, a command fails if it returns an error such as ERR_KEY, times out, or cannot be \
-                      applied. The command's output is printed as usual.",
+                      applied. The command's output is printed as usual. With `async` and in `par`, the result is checked \
+                      when the operation has ended.",
             example: "must put c1 x 1",
             scripts: &["expectations/a-command-must-succeed"],
             nested: Some(Nested::Fallible),
@@ -81,25 +70,93 @@ impl Command for MustSucceed {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        let command = statement.nested();
-        // Forgets the failures of earlier commands.
-        experiment.reports.has_failed = false;
-        let earlier_results = experiment.reports.checks.results();
-        execute(experiment, command)?;
-        handle_node_exits(experiment)?;
-        if std::mem::take(&mut experiment.reports.has_failed) {
-            return experiment.conclude("must", CommandFailure::DidNotSucceed(quoted(&command.canonical())).into());
-        }
-        // A command such as `exec` is a check itself, and must not count twice.
-        if experiment.reports.checks.results() > earlier_results {
-            return Ok(());
-        }
-        experiment.conclude("must", CheckOutcome::held_for(1, "successful command"))
+        run_required(experiment, statement)
     }
 }
 
-/// Returns the finding that a command did not fail, with its output.
-fn describe_success(command: &Statement, ExpectedFailure { shown, lines, .. }: ExpectedFailure) -> CommandFailure {
+/// Returns what a `must` or `!` asks of its command, or `None` for any other statement.
+pub fn requirement_of(statement: &Statement) -> Option<Requirement> {
+    let must_succeed = statement.action.downcast::<MustSucceed>().is_some();
+    if !must_succeed && statement.action.downcast::<MustFail>().is_none() {
+        return None;
+    }
+    let command = statement.nested();
+    // After `async`, the result is that of its operation.
+    let operation = if command.command.nested == Some(Nested::Operation) { command.nested() } else { command };
+    Some(Requirement { must_succeed, command: operation.canonical(), phase: operation.command.phase })
+}
+
+/// Executes the command of a `must` or `!`.
+fn run_required(experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+    let requirement = requirement_of(statement).expect("only `must` and `!` call this");
+    let command = statement.nested();
+    if let Some(name) = command.action.facts().starts_operation {
+        execute(experiment, command)?;
+        experiment.operations.requirements.insert(name.to_owned(), requirement);
+        return Ok(());
+    }
+    require(experiment, Some(&requirement), |experiment| execute(experiment, command))
+}
+
+/// Calls `report`, which reports the result of a command. Checks that against a requirement, if there is one.
+///
+/// A command has failed if it was refused, if a client got an `ERR_` or no answer, or if it led to a finding. Its later
+/// effects, and those of other commands, do not count.
+pub fn require(
+    experiment: &mut Experiment,
+    requirement: Option<&Requirement>,
+    report: impl FnOnce(&mut Experiment) -> Result<(), RunError>,
+) -> Result<(), RunError> {
+    let Some(requirement) = requirement else { return report(experiment) };
+    let report = |experiment: &mut Experiment| report(experiment).and_then(|()| handle_node_exits(experiment));
+    // `! await` may report an operation that has a requirement of its own.
+    let outer = experiment.reports.expected_failure.take();
+    let result = if requirement.must_succeed {
+        require_success(experiment, requirement, report)
+    } else {
+        require_failure(experiment, requirement, report)
+    };
+    experiment.reports.expected_failure = outer;
+    if experiment.reports.has_failed {
+        experiment.note_failure();
+    }
+    result
+}
+
+fn require_success(
+    experiment: &mut Experiment,
+    requirement: &Requirement,
+    report: impl FnOnce(&mut Experiment) -> Result<(), RunError>,
+) -> Result<(), RunError> {
+    // Forgets the failures of earlier commands.
+    experiment.reports.has_failed = false;
+    let earlier_results = experiment.judge.results();
+    report(experiment)?;
+    if experiment.reports.has_failed {
+        return experiment.conclude("must", CommandFailure::DidNotSucceed(quoted(&requirement.command)).into());
+    }
+    // A command such as `exec` is a check itself, and must not count twice.
+    if experiment.judge.results() > earlier_results {
+        return Ok(());
+    }
+    experiment.conclude("must", CheckOutcome::held_for(1, "successful command"))
+}
+
+fn require_failure(
+    experiment: &mut Experiment,
+    requirement: &Requirement,
+    report: impl FnOnce(&mut Experiment) -> Result<(), RunError>,
+) -> Result<(), RunError> {
+    experiment.reports.has_failed = false;
+    experiment.reports.expected_failure = Some(ExpectedFailure { phase: requirement.phase, ..Default::default() });
+    let result = report(experiment);
+    let ExpectedFailure { has_failed, shown, lines, .. } =
+        experiment.reports.expected_failure.take().expect("set above");
+    result?;
+    if has_failed {
+        return experiment.conclude("!", CheckOutcome::held_for(1, "failed command"));
+    }
     let shown: Vec<_> = shown.iter().map(|line| quoted(line)).collect();
-    CommandFailure::DidNotFail(quoted(&command.canonical()), first_lines(shown, lines, "line"))
+    let failure = CommandFailure::DidNotFail(quoted(&requirement.command), first_lines(shown, lines, "line"));
+    experiment.conclude("!", failure.into())
 }

@@ -53,7 +53,7 @@ impl Command for MarkFaults {
             (FaultMark::For(time), false) => return wait(experiment, time),
             (FaultMark::Begin, false) => {
                 experiment.fault_periods.is_open = true;
-                experiment.cluster.calls.is_in_period = true;
+                experiment.cluster.begin_fault_period();
             }
             (FaultMark::End, true) => {
                 recover_from_intercepts(experiment)?;

@@ -11,9 +11,10 @@ use crate::commands::intercepts::finish_intercepts;
 use crate::commands::programs::run_at;
 use crate::execution::wait;
 use crate::inspection::quoted;
+use crate::judge::{CheckOutcome, FailureDetails};
 use crate::placeholders::check_placeholder_spelling;
 use crate::roles::resolve_targets;
-use crate::state::{CheckOutcome, CommandEnd, CommandSpec, EndedCommand, Experiment, FailureDetails, HealthCheck};
+use crate::state::{CommandEnd, CommandSpec, EndedCommand, Experiment, HealthCheck};
 
 /// After a long partition, TCP alone may wait for two minutes.
 const DEFAULT_LIMIT: Span = Span::seconds(180);

@@ -83,7 +83,7 @@ impl Command for Intercept {
             return experiment.report_gap(Gap::new(GapKind::NoEffect, Impact::Undecided, obstacle));
         }
         let duration = self.time.or(fault.duration).unwrap_or_default();
-        experiment.cluster.calls.traps.insert(experiment.intercepts.commands.len(), trap);
+        experiment.cluster.set_call_trap(experiment.intercepts.commands.len(), trap);
         experiment.intercepts.commands.push(InterceptCommand { line: statement.place.line, fault, duration });
         Ok(())
     }
@@ -131,5 +131,5 @@ pub fn finish_intercepts(experiment: &mut Experiment) -> Result<(), RunError> {
         wait(experiment, experiment.intercepts.recovered_at - experiment.cluster.now())?;
     }
     experiment.cancel_intercepts()?;
-    if experiment.cluster.calls.history.is_empty() { Ok(()) } else { await_readiness(experiment, None) }
+    if experiment.cluster.has_trapped_call() { await_readiness(experiment, None) } else { Ok(()) }
 }

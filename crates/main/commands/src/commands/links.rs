@@ -121,7 +121,7 @@ impl Command for Mend {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         change_links(experiment, statement, &self.links, UnchangedLink::NotCut, &|cluster, links| {
-            Ok(links.iter().filter(|ends| cluster.proxy.mend(**ends)).count())
+            Ok(links.iter().filter(|ends| cluster.mend(**ends)).count())
         })
     }
 
@@ -161,7 +161,7 @@ impl Command for Connect {
         warn_of_dead_server(experiment, server)?;
         for other in experiment.servers() {
             if other != server && !but.contains(&other) {
-                experiment.cluster.proxy.mend_both_ways(server, other);
+                experiment.cluster.mend_both_ways(server, other);
             }
         }
         Ok(())
@@ -247,8 +247,8 @@ fn print_broken_links(experiment: &mut Experiment, node: NodeName, margin: &str)
         if !experiment.cluster.is_listed((node, other)) {
             continue;
         }
-        let proxy = &experiment.cluster.proxy;
-        let broken = match (proxy.is_cut_one_way((node, other)), proxy.is_cut_one_way((other, node))) {
+        let cluster = &experiment.cluster;
+        let broken = match (cluster.is_cut_one_way((node, other)), cluster.is_cut_one_way((other, node))) {
             (false, false) => continue,
             (true, true) => CutDirection::Both,
             (true, false) => CutDirection::Outgoing,

@@ -14,10 +14,9 @@ use crate::command::{Command, Statement};
 use crate::commands::health::repeat_health_checks;
 use crate::commands::intercepts::finish_intercepts;
 use crate::execution::advance_or_idle;
+use crate::judge::{CheckOutcome, CheckViolation, RenderedViolation};
 use crate::roles::resolve_option;
-use crate::state::{
-    CheckOutcome, CheckViolation, EachServes, Experiment, MissingService, Pace, RenderedViolation, ServiceGoal,
-};
+use crate::state::{EachServes, Experiment, MissingService, Pace, ServiceGoal};
 use splitbrain_orchestrator::RunError;
 
 /// The limit of `probe`, unless the script sets another.
@@ -184,7 +183,7 @@ impl ProbeService {
         let outcome = match await_service(experiment, &goal, limit)? {
             Some(missing) => CheckOutcome::Violated(describe_outage(experiment, &goal, missing, limit)),
             None => {
-                experiment.reports.passed_checks.insert("liveness");
+                experiment.judge.note_pass("liveness");
                 // The end of the workload decides whether the responses were right.
                 CheckOutcome::held_for(count_ended(experiment) - earlier_requests, "request").insufficient()
             }

@@ -38,7 +38,7 @@ pub(super) mod stalls;
 mod stops;
 mod table;
 mod time;
-mod verification;
+pub(super) mod verification;
 pub(super) mod workloads;
 
 pub use table::TABLE;

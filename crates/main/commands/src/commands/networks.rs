@@ -72,7 +72,7 @@ impl Command for ChangeNetwork {
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
         let NetworkAction::Reset = self.action;
         experiment.cluster.heal()?;
-        experiment.cluster.proxy.reset_pace();
+        experiment.cluster.reset_pace();
         Ok(())
     }
 }

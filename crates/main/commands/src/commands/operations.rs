@@ -121,7 +121,7 @@ impl Command for CompareAndSwap {
             }],
             summary: "Compare-and-set: if KEY has the value FROM, replace that value with TO.",
             details: "This command requires a consensus protocol. The operation is committed to the replicated log \
-                      like a put. The command prints nothing on success. It prints a warning if the key's value is not \
+                      like a put. The command prints nothing on success. It prints a note if the key's value is not \
                       FROM, or if the key does not exist. The transcript (the run's event log) shows a value mismatch \
                       as `ERR_PRECONDITION`, and a missing key as `ERR_KEY`. The interactive prompt of a standalone \
                       `client` shows `PRECONDITION_FAILED` and `KEY_DOES_NOT_EXIST` instead.",
@@ -167,6 +167,7 @@ pub fn operation_command(statement: &Statement) -> OperationCommand {
         line: statement.place.line,
         text: statement.canonical(),
         is_at_console: statement.console.is_some(),
+        is_expected_to_time_out: false,
     }
 }
 
@@ -250,11 +251,7 @@ pub fn report_answer(
     prefix: &str,
 ) -> Result<(), RunError> {
     experiment.note_completion(command, completion);
-    let has_failed = match completion {
-        Completion::Ok(InvokeOk { value, .. }) => value.is_none() && command.is_get(),
-        Completion::Error(_) => true,
-    };
-    if has_failed {
+    if has_failed(command, completion) {
         experiment.note_failure();
     }
     match (&command.operation, completion) {
@@ -270,6 +267,14 @@ pub fn report_answer(
             experiment.operations.written.note(&command.operation);
             Ok(())
         }
+    }
+}
+
+/// Returns whether an operation has failed in the sense of `must` and `!`.
+pub fn has_failed(command: &OperationCommand, completion: &Completion) -> bool {
+    match completion {
+        Completion::Ok(InvokeOk { value, .. }) => value.is_none() && command.is_get(),
+        Completion::Error(_) => true,
     }
 }
 
@@ -300,9 +305,21 @@ pub fn warn_of_error(
         (false, text) => RunWarning::WriteFailed(quoted_command, quoted(text)),
     };
     let details = printed::explain_look_alike(&command.operation, error.code, &experiment.operations.written);
+    // With a value that only looks like the stored one, the script probably means something else.
+    let is_lost_race = details.is_none() && is_mismatch(&command.operation, error.code);
     let details = details.or_else(|| how_to_reconnect(experiment, command.client, error.code));
     let details = details.or_else(|| explain_cut_off(experiment, command.client, error.code));
-    experiment.warn_with_details(&warning, &details.unwrap_or_default())
+    let details = details.unwrap_or_default();
+    if is_lost_race || command.is_expected_to_time_out && error.code == ErrorCode::TIMEOUT {
+        return experiment.note_result(&warning, &details);
+    }
+    experiment.warn_with_details(&warning, &details)
+}
+
+/// Returns whether a compare-and-set has found another value, or none.
+fn is_mismatch(operation: &Operation, code: ErrorCode) -> bool {
+    matches!(operation, Operation::Cas { .. })
+        && [ErrorCode::PRECONDITION_FAILED, ErrorCode::KEY_DOES_NOT_EXIST].contains(&code)
 }
 
 /// Warns of a `get` whose client has no server, unless the command must fail. Only standard error has this warning,
@@ -331,7 +348,7 @@ fn explain_cut_off(experiment: &Experiment, client: NodeName, code: ErrorCode) -
     if code != ErrorCode::TIMEOUT || experiment.consistency() != Consistency::Eventual {
         return None;
     }
-    let is_cut = |server: &NodeName| experiment.cluster.proxy.is_cut_either_way(client, *server);
+    let is_cut = |server: &NodeName| experiment.cluster.is_cut_either_way(client, *server);
     let own = experiment.servers_of(client);
     let server = own.first()?;
     if !own.iter().all(is_cut) {

@@ -1,6 +1,8 @@
 //! `exec`, `log` and `role`: run commands at nodes with a network of their own, show the output of programs, and find
 //! the leader.
 
+use std::collections::BTreeSet;
+
 use splitbrain_core::base::{NodeName, Span, limits};
 use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::wire::ServerRole;
@@ -13,13 +15,11 @@ use splitbrain_script::{
 use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
 use crate::execution::{advance_or_idle, idle_time};
 use crate::inspection::quoted;
+use crate::judge::{CheckOutcome, FailureDetails};
 use crate::placeholders::check_placeholder_spelling;
 use crate::printing::print_lines;
 use crate::roles::{resolve_option, resolve_targets};
-use crate::state::{
-    BufferedOutput, CheckOutcome, CommandEnd, CommandSpec, CommandTicket, EndedCommand, Experiment, FailureDetails,
-    StartedCommands,
-};
+use crate::state::{BufferedOutput, CommandEnd, CommandSpec, CommandTicket, EndedCommand, Experiment, StartedCommands};
 use splitbrain_orchestrator::{CommandKind, RequestKinds, RunError, ServerProgram, SimulatedCluster};
 
 /// The remedy for a command that prints too much.
@@ -98,6 +98,7 @@ pub fn start_at_each(
 /// with its node. A command that failed is a failure.
 pub fn report_commands(experiment: &mut Experiment, started: &StartedCommands) -> Result<(), RunError> {
     let are_several = started.tickets.len() > 1;
+    let mut outputs_of_servers = BTreeSet::new();
     for &(node, ticket) in &started.tickets {
         let ended = await_end(experiment, ticket)?;
         let prefix =
@@ -112,7 +113,11 @@ pub fn report_commands(experiment: &mut Experiment, started: &StartedCommands) -
             experiment.report_gap(Gap::warning(GapKind::TruncatedOutput, message))?;
         }
         report_failure(experiment, node, started, &ended)?;
+        if node.is_server() {
+            outputs_of_servers.insert(ended.output);
+        }
     }
+    experiment.differing_exec = (outputs_of_servers.len() > 1).then_some(started.source.0);
     Ok(())
 }
 
@@ -140,7 +145,7 @@ pub fn report_failure(
     let is_excused_load = started.is_load && ended.follows_fault;
     let is_excused = ended.has_met_early_crash || is_excused_load;
     if ended.has_met_early_crash {
-        experiment.reports.failures_excused_by_crash += 1;
+        experiment.judge.excuse_by_crash();
     }
     // A program that is missing fails with or without a fault, so it must not pass silently as an expected failure.
     if ended.was_not_found() && (is_excused || experiment.expects_failure()) {
@@ -155,7 +160,7 @@ pub fn report_failure(
     experiment.conclude("exec", failure.into())?;
     // The failure itself quotes the last line.
     let has_earlier_lines = ended.tail.text.trim().contains('\n');
-    let is_tail_hidden = ended.is_truncated || has_earlier_lines && !experiment.gaps.is_beside_output;
+    let is_tail_hidden = ended.is_truncated || has_earlier_lines && !experiment.gap_output.is_beside_output;
     if is_tail_hidden && !experiment.expects_failure() {
         experiment.print_tail(node, &started.command, &ended.tail);
     }
@@ -167,7 +172,7 @@ fn warn_of_excused_load(experiment: &mut Experiment, failure: &CommandFailure, l
     if experiment.expects_failure() {
         return Ok(());
     }
-    experiment.reports.has_excused_load = true;
+    experiment.judge.excuse_load();
     let failure = experiment.render(failure);
     let message = format!("load has failed after a fault, so later checks may have had less to examine: {failure}");
     experiment.report_gap(Gap::warning(GapKind::NoEvidence, message).at(line))

@@ -54,7 +54,7 @@ impl Command for JoinServer {
             return experiment.refuse(&RunWarning::AlreadyRunning(server));
         }
         // Unlike `restart`, this command also connects a dead server to the others again.
-        experiment.cluster.proxy.mend_links_of(server);
+        experiment.cluster.mend_links_of(server);
         let is_new = experiment.servers.insert(server);
         if is_new && experiment.cluster.isolate_new_server(server)? {
             experiment.warn(&RunWarning::JoinsPartition(server))?;

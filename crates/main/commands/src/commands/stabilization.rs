@@ -10,6 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use splitbrain_core::base::{NodeName, Span, Time, limits};
+use splitbrain_core::fault::ProbePurpose;
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::wire::ServerRole;
 use splitbrain_core::wire::control::{Control, StabilizeRound};
@@ -19,7 +20,8 @@ use splitbrain_script::{CommandInfo, Phase, arguments};
 
 use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
 use crate::execution::{advance, run_triggered_commands, settle, wait};
-use crate::state::{CheckOutcome, Experiment};
+use crate::judge::CheckOutcome;
+use crate::state::Experiment;
 use splitbrain_orchestrator::{RequestKinds, RunError, SimulatedCluster};
 
 arguments! {
@@ -125,7 +127,7 @@ fn await_equal_chains(experiment: &mut Experiment, limit: Span) -> Result<Stabil
     let majority = experiment.members().len() / 2 + 1;
     let servers = experiment.servers_taking(RequestKinds::NodeProtocol);
     loop {
-        let mut components = components(&mut experiment.cluster, &servers);
+        let mut components = components(&mut experiment.cluster, &servers, ProbePurpose::Comparison);
         // A minority can decide nothing, and may lack what the others have decided.
         components.retain(|component| component.voters(&experiment.cluster) >= majority);
         let is_over = |cluster: &SimulatedCluster| {
@@ -154,7 +156,8 @@ fn spread_stores(experiment: &mut Experiment, limit: Span) -> Result<Stabilized,
     let last_arrival = experiment.cluster.last_arrival_between_servers().unwrap_or_default();
     loop {
         // Computed again for each round, because servers may crash while time passes.
-        let components = components(&mut experiment.cluster, &servers);
+        let purpose = purpose_of_round(&experiment.cluster, &servers);
+        let components = components(&mut experiment.cluster, &servers, purpose);
         let agree = |cluster: &SimulatedCluster| components.iter().all(|component| component.agrees(cluster));
         let is_over = |cluster: &SimulatedCluster| !cluster.has_events_until(last_arrival) && agree(cluster);
         if is_over(&experiment.cluster) {
@@ -178,6 +181,13 @@ fn spread_stores(experiment: &mut Experiment, limit: Span) -> Result<Stabilized,
         };
         wait_until(is_over, experiment, until.min(deadline))?;
     }
+}
+
+/// Returns whether a round could change a store, if no fault kept servers apart.
+fn purpose_of_round(cluster: &SimulatedCluster, servers: &[NodeName]) -> ProbePurpose {
+    let alive = servers.iter().filter(|server| cluster.is_alive(**server));
+    let digests: BTreeSet<_> = alive.map(|server| cluster.digest(*server)).collect();
+    if digests.len() > 1 || digests.contains(&None) { ProbePurpose::Transfer } else { ProbePurpose::Comparison }
 }
 
 /// Lets time pass until something holds, at most until `until`. If no more events are due before then, it waits for at
@@ -313,20 +323,14 @@ impl Component {
     }
 }
 
-/// Returns whether a server is alive and not paused. If a pause excludes it, notes that the pause had an effect:
-/// otherwise the user would be warned that it had none.
-fn takes_part(cluster: &mut SimulatedCluster, server: NodeName) -> bool {
-    cluster.note_pause_effect(server);
-    cluster.is_running(server)
-}
-
 /// Returns the connected components of those `servers` that are alive and not paused. Two servers are neighbours if the
 /// link between them is neither cut nor held, in both directions.
-fn components(cluster: &mut SimulatedCluster, servers: &[NodeName]) -> Vec<Component> {
-    let mut unvisited: BTreeSet<_> = servers.iter().copied().filter(|&server| takes_part(cluster, server)).collect();
+fn components(cluster: &mut SimulatedCluster, servers: &[NodeName], purpose: ProbePurpose) -> Vec<Component> {
+    let mut unvisited: BTreeSet<_> =
+        servers.iter().copied().filter(|&server| cluster.probe_node(server, purpose)).collect();
     let mut components = Vec::new();
     while let Some(root) = unvisited.pop_first() {
-        components.push(component_from(root, &mut unvisited, |one, other| cluster.proxy.probe(one, other)));
+        components.push(component_from(root, &mut unvisited, |one, other| cluster.probe_link(one, other, purpose)));
     }
     components
 }

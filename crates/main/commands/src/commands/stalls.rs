@@ -119,7 +119,7 @@ impl Command for StallThread {
         match experiment.settings.server_program.spec_mut().and_then(|spec| spec.options.threads.as_mut()) {
             Some(plan) if !has_joined => {
                 plan.commands.push(command.clone());
-                experiment.cluster.stalls.pending.insert(command, statement.place.line);
+                experiment.cluster.expect_stall(command, statement.place.line);
                 Ok(())
             }
             // This occurs only at the prompt, where no whole script is checked.

@@ -8,8 +8,13 @@ mod availability;
 mod chains;
 mod durability;
 mod events;
+mod final_reads;
+mod lost_writes;
 mod negation;
 mod recovery;
+mod review;
+
+pub use final_reads::read_back;
 
 use splitbrain_checker::consistency::{Guarantee, verdict_word};
 use splitbrain_checker::workload::{NO_SUCCESSFUL_READ, has_only_failed_reads};
@@ -20,7 +25,8 @@ use splitbrain_protocols::Consistency;
 use splitbrain_script::{Choice, Choices, CommandInfo, Phase, arguments};
 
 use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
-use crate::state::{CheckOutcome, CheckViolation, Evidence, Experiment, RenderedViolation, Settings, UndecidedCause};
+use crate::judge::{CheckOutcome, CheckViolation, RenderedViolation, UndecidedCause};
+use crate::state::{Evidence, Experiment, Settings};
 use splitbrain_orchestrator::{RunError, ServerProgram};
 
 /// A property that a run must have.
@@ -83,14 +89,14 @@ fn by_consensus(program: &ServerProgram) -> bool {
 /// All checks. Those that let time pass are the last, so that the others check the run as the script has left it.
 const CHECKS: [RunCheck; 10] = [
     RunCheck {
-        name: "linearizable",
+        name: LINEARIZABLE,
         summary: "each operation appears to take effect atomically between its invocation and its completion",
         is_promised: by_consensus,
         needs_disks: true,
         evaluate: |experiment, evidence| Ok(answers::check_history(experiment, evidence, Guarantee::Linearizable)),
     },
     RunCheck {
-        name: "sequential",
+        name: SEQUENTIAL,
         summary: "operations appear to take effect in one total order that preserves each client's own order",
         // This is not promised by itself: servers with consensus promise `linearizable`, which implies it.
         is_promised: |_| false,
@@ -98,14 +104,14 @@ const CHECKS: [RunCheck; 10] = [
         evaluate: |experiment, evidence| Ok(answers::check_history(experiment, evidence, Guarantee::Sequential)),
     },
     RunCheck {
-        name: "sessions",
+        name: SESSIONS,
         summary: "each client gets read-your-writes, monotonic reads, monotonic writes and writes-follow-reads",
         is_promised: |program| !by_consensus(program),
         needs_disks: true,
         evaluate: answers::check_sessions,
     },
     RunCheck {
-        name: "leaders",
+        name: LEADERS,
         summary: "no two servers were leader in the same term",
         is_promised: |program| by_consensus(program) && events::has_exclusive_terms(program),
         needs_disks: true,
@@ -120,14 +126,14 @@ const CHECKS: [RunCheck; 10] = [
         evaluate: events::check_message_counts,
     },
     RunCheck {
-        name: "durable",
+        name: DURABLE,
         summary: "every acknowledged write is on a majority of the disks, and no log contains a request twice",
         is_promised: |program| by_consensus(program) && matches!(program, ServerProgram::Protocol(_)),
         needs_disks: true,
         evaluate: durability::check_durability,
     },
     RunCheck {
-        name: "chains",
+        name: CHAINS,
         summary: "each block contains the previous block's hash and a valid proof of work; under a consensus protocol, \
                   no two servers have different blocks at the same position",
         is_promised: |program| matches!(program, ServerProgram::Protocol(_)),
@@ -162,6 +168,13 @@ const CHECKS: [RunCheck; 10] = [
     },
 ];
 
+const LINEARIZABLE: &str = "linearizable";
+const SEQUENTIAL: &str = "sequential";
+const SESSIONS: &str = "sessions";
+const LEADERS: &str = "leaders";
+const DURABLE: &str = "durable";
+const CHAINS: &str = "chains";
+
 /// The name of the only check that is about the network, and says nothing about the servers.
 const MESSAGES: &str = "messages";
 
@@ -195,7 +208,10 @@ impl Choices for WantedChecks {
 
 impl Command for Verify {
     fn info() -> CommandInfo {
-        let all = (ALL, "checks every property that the protocol guarantees, except `available`, in the order above");
+        let all = (
+            ALL,
+            "checks every property that the protocol guarantees, except `available`, in the order above, and that no acknowledged write is lost",
+        );
         CommandInfo {
             name: "verify",
             phase: Phase::TakesTime,
@@ -255,7 +271,7 @@ fn promised_checks(experiment: &Experiment) -> Vec<&'static RunCheck> {
 fn verify_one(experiment: &mut Experiment, evidence: &Evidence, check: &RunCheck) -> Result<(), RunError> {
     let outcome = match check.evaluate(experiment, evidence)? {
         PropertyOutcome::Held(examined) => {
-            let rests_on_reads = ["linearizable", "sequential"].contains(&check.name);
+            let rests_on_reads = [LINEARIZABLE, SEQUENTIAL].contains(&check.name);
             if rests_on_reads && has_only_failed_reads(&evidence.operations()) {
                 let message = format!("{NO_SUCCESSFUL_READ}; add a `get` that a correct server must answer");
                 experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message))?;
@@ -279,9 +295,10 @@ impl RunCheck {
     fn evaluate(&self, experiment: &mut Experiment, evidence: &Evidence) -> Result<PropertyOutcome, RunError> {
         experiment.has_triggered_fault = false;
         let outcome = (self.evaluate)(experiment, evidence)?;
+        answers::note_coverage(experiment, evidence, self.name, &outcome);
         match &outcome {
             PropertyOutcome::Held(_) => {
-                experiment.reports.passed_checks.insert(self.name);
+                experiment.judge.note_pass(self.name);
             }
             PropertyOutcome::Violated(violation) => {
                 if self.needs_disks && experiment.has_lost_disks() && !violation.precedes_damage {

@@ -25,8 +25,9 @@ use crate::commands::workloads::access::{WorkloadRoute, has_lost_access};
 use crate::commands::workloads::final_requests::run_to_end;
 use crate::commands::workloads::verdict::check_workload;
 use crate::execution::advance_or_idle;
+use crate::judge::CheckOutcome;
 use crate::roles::{resolve_option, resolve_roles};
-use crate::state::{CheckOutcome, Experiment, FinishedWorkload, Pace, Settings, WorkloadRun};
+use crate::state::{Experiment, FinishedWorkload, Pace, Settings, WorkloadRun};
 use splitbrain_orchestrator::{RequestKinds, RunError, SimulatedCluster};
 
 /// The duration of a workload, unless the script sets another.
@@ -297,7 +298,7 @@ fn ask(experiment: &mut Experiment, server: NodeName, request: &Json) -> Result<
     body["msg_id"] = msg_id.into();
     // No check depends on the order of these calls, so they need no numbers.
     let begun = Moment { number: 0, at: experiment.cluster.now() };
-    let event = experiment.cluster.trace.next_event();
+    let event = experiment.cluster.next_event_number();
     experiment.cluster.call(client, server, &body, None)?;
     let answer = await_answer(experiment, client, msg_id)?;
     let ended = Some(Moment { number: 0, at: experiment.cluster.now() });
@@ -327,7 +328,7 @@ fn await_answer(experiment: &mut Experiment, client: NodeName, msg_id: u64) -> R
 pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
     let Some(run) = &experiment.workloads.running else { return Ok(()) };
     let command = run.command.clone();
-    experiment.reports.has_checked_responses = true;
+    experiment.judge.exempt_responses();
     // Until the end of this function, output and failures belong to the `workload` command.
     let interrupted = experiment.set_current(command);
     let (run, messages) = run_to_end(experiment)?;

@@ -11,17 +11,19 @@ use splitbrain_core::wire::drive::{DriveRequest, DriveResponse, DriveStatus, URL
 use splitbrain_core::wording::CommandFailure;
 use splitbrain_logs::expand_tabs;
 use splitbrain_orchestrator::{LiveOutput, RunError};
+use splitbrain_script::Phase;
 
 use crate::command::Statement;
 use crate::commands::programs::{SHORTEN_OUTPUT, report_failure};
-use crate::execution::{advance_or_idle, settle};
+use crate::execution::{advance_or_idle, is_fault, only_heals, settle};
 use crate::inspection::quoted;
+use crate::judge::CheckOutcome;
 use crate::membership::check_join;
 use crate::order_parser::OrderParser;
 use crate::printing::print_lines;
 use crate::run::Runner;
 use crate::run::options::OnFinding;
-use crate::state::{CheckOutcome, CommandEnd, CommandTicket, EndedCommand, StartedCommands, cached_test_gap};
+use crate::state::{CommandEnd, CommandTicket, EndedCommand, StartedCommands, cached_test_gap};
 
 /// Most orders take no virtual time, so a test that polls with them would never reach its timeout.
 const MAX_REQUESTS_IN_AN_INSTANT: u64 = 10_000;
@@ -42,6 +44,10 @@ struct DrivenTest<'a> {
     ticket: CommandTicket,
     output: LiveOutput,
     requests: u64,
+    /// The number of packets that its node had sent to servers before.
+    earlier_packets: u64,
+    /// Whether an order has used, disturbed or checked a server, and not only set one up.
+    has_ordered_work: bool,
 }
 
 impl Runner {
@@ -53,7 +59,9 @@ impl Runner {
         };
         let output = self.experiment.node_commands.live_output(ticket).map_err(unreadable_output)?;
         let incarnation = self.cluster().incarnation(node);
-        let mut test = DrivenTest { drive, started, node, ticket, output, requests: 0 };
+        let earlier_packets = self.cluster().messages_to_servers(node);
+        let mut test =
+            DrivenTest { drive, started, node, ticket, output, requests: 0, earlier_packets, has_ordered_work: false };
         let end = self.serve(&mut test);
         // The output may explain an error.
         self.print_output(&mut test)?;
@@ -143,11 +151,11 @@ impl Runner {
     }
 
     /// Executes the commands of a request, up to the first that fails.
-    fn run_orders(&mut self, test: &DrivenTest<'_>, orders: Vec<Statement>) -> Result<DriveResponse, RunError> {
+    fn run_orders(&mut self, test: &mut DrivenTest<'_>, orders: Vec<Statement>) -> Result<DriveResponse, RunError> {
         // The transcript must not attribute earlier changes to these commands.
         self.experiment.cluster.record(ScriptEvent::Settled)?;
         self.experiment.reports.response = Some(DriveResponse::new(DriveStatus::Ok, ""));
-        let excused_failures = self.experiment.reports.failures_excused_by_crash;
+        let excused_failures = self.experiment.judge.failures_excused_by_crash();
         for mut order in orders {
             let has_failed = self.experiment.reports.response.as_ref().is_some_and(|it| it.status != DriveStatus::Ok);
             let is_over = has_failed || self.experiment.node_commands.has_timed_out(test.ticket);
@@ -155,11 +163,12 @@ impl Runner {
                 break;
             }
             self.order_parser().note_executed(&order);
+            test.has_ordered_work |= order.and_nested().any(is_work);
             order.change_places(&|_| test.drive.place);
             order.origin = Some(format!("request {} of the test", test.requests).into());
             Self::prepare_experiment(&mut self.experiment, std::slice::from_ref(&order));
             self.run_followed_by(&order, None)?;
-            if self.experiment.reports.failures_excused_by_crash > excused_failures {
+            if self.experiment.judge.failures_excused_by_crash() > excused_failures {
                 self.experiment.reports.fail_response("failed: a server has crashed at a disk call");
             }
         }
@@ -200,8 +209,24 @@ impl Runner {
             );
             return experiment.conclude("drive", CheckOutcome::no_evidence(why));
         }
+        // Traffic within a server's own node is not seen.
+        let has_sent =
+            test.node.is_server() || experiment.cluster.messages_to_servers(test.node) > test.earlier_packets;
+        let has_ignored_servers = !experiment.servers.is_empty() && !has_sent && !test.has_ordered_work;
+        if has_ignored_servers && ended.end == CommandEnd::Exited(0) {
+            let message = format!("`{command}` never used a server; check that its tests were not skipped");
+            experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))?;
+        }
         report_failure(experiment, test.node, test.started, ended)
     }
+}
+
+/// Returns whether a command uses, disturbs or checks servers.
+fn is_work(order: &Statement) -> bool {
+    let facts = order.action.facts();
+    let is_use = order.command.phase == Phase::Operation || facts.types_line;
+    let is_disturbance = is_fault(order) && !only_heals(order) && facts.joins.is_none();
+    is_use || is_disturbance || order.command.is_check
 }
 
 fn unreadable_output(source: std::io::Error) -> SystemError {

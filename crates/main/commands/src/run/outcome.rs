@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use splitbrain_checker::history::Call;
 use splitbrain_checker::workload::Service;
 use splitbrain_core::base::{NodeName, Verdict};
 use splitbrain_core::checks::CheckCounts;
@@ -11,8 +12,9 @@ use splitbrain_core::trace::{Event, StopReason};
 use splitbrain_core::wire::supervisor::NOT_STARTED;
 use splitbrain_protocols::Consistency;
 
+use crate::judge::{ScriptFinding, UnansweredOperations, find_violation};
 use crate::run::Runner;
-use crate::state::{ScriptFinding, UnansweredOperations, certificate_hint};
+use crate::state::{Evidence, certificate_hint};
 use splitbrain_orchestrator::{MessageStorm, Quoted, RunError};
 
 /// The result of a run.
@@ -32,9 +34,12 @@ pub struct ScriptOutcome {
     /// The operations that were not answered, and that the script did not expect to fail. `None` if there are none, or
     /// if the run stopped before its end. They do not change the verdict.
     pub unanswered: Option<UnansweredOperations>,
-    /// The consistency that the servers promise to clients, if no command of the script has checked the answers. `None`
+    /// The consistency that the servers promise to clients, if the script has not checked all answers. `None`
     /// also if the script damaged too many disks for any promise, or if the run stopped before its end.
     pub unjudged_promise: Option<Consistency>,
+    /// Whether [`Self::check_responses`] has found a violation.
+    #[serde(skip)]
+    pub has_forbidden_response: bool,
     /// The first storm of messages, if there was one. It comes before whatever has stopped the run.
     pub storm: Option<MessageStorm>,
     /// The checks on which the verdict rests.
@@ -70,6 +75,30 @@ pub struct ScriptOutcome {
 }
 
 impl ScriptOutcome {
+    /// Checks the responses that no command has checked. Returns a violation in words, and adds a warning for it.
+    pub fn check_responses(&mut self, history: &[Call]) -> Option<String> {
+        let violation = find_violation(history, self.unjudged_promise?)?;
+        let first_lines: Vec<_> = violation.lines().map(str::trim).take(2).collect();
+        // Reports take the first warning as the cause of a failure.
+        self.gaps.insert(0, Gap::warning(GapKind::Other, first_lines.join(" ")));
+        self.has_forbidden_response = true;
+        Some(violation)
+    }
+
+    /// Returns the verdict if warnings are allowed. With `is_strict`, every operation must have a response, and
+    /// one that the servers' promise allows.
+    #[must_use]
+    pub fn verdict_under(&self, is_strict: bool) -> Verdict {
+        let mut verdict = self.verdict;
+        if is_strict && self.unanswered.is_some() {
+            verdict = verdict.max(Verdict::Undecided);
+        }
+        if is_strict && self.has_forbidden_response {
+            verdict = verdict.max(Verdict::Failed);
+        }
+        verdict
+    }
+
     /// Notes that the output is compared with a golden file. Truncated output then makes the run undecided, because
     /// the comparison cannot see the rest.
     pub fn note_golden_file(&mut self) {
@@ -96,16 +125,17 @@ impl Runner {
         let _ = self.experiment.report_last_gaps();
         let mut outcome = ScriptOutcome {
             verdict: self.verdict(),
-            findings: self.experiment.reports.findings.clone(),
+            findings: self.experiment.judge.findings().to_vec(),
             stopped,
             stop_log: Vec::new(),
             partly_shown_files: Vec::new(),
             stop_reason: result.as_ref().err().map(RunError::stop_reason),
             unanswered: None,
             unjudged_promise: None,
+            has_forbidden_response: false,
             storm: self.cluster().conduct.storm.clone(),
             checks: self.checks().clone(),
-            omitted_checks: self.experiment.reports.checks.omissions().clone(),
+            omitted_checks: self.experiment.judge.omissions().clone(),
             gaps: self.gaps().to_vec(),
             server_messages: self.cluster().endpoints.server_messages,
             tested_services: self.tested_services(),
@@ -113,8 +143,8 @@ impl Runner {
             has_awaited_election: self.experiment.election_wait.has_waited,
             is_debuggable: self.is_debuggable(result.as_ref().err()),
             uses_real_time: self.cluster().goes_by_wall_clock(),
-            unacknowledged_workloads: self.experiment.reports.unacknowledged_workloads,
-            failures_excused_by_crash: self.experiment.reports.failures_excused_by_crash,
+            unacknowledged_workloads: self.experiment.judge.unacknowledged_workloads(),
+            failures_excused_by_crash: self.experiment.judge.failures_excused_by_crash(),
         };
         match result {
             Ok(()) => {
@@ -204,17 +234,16 @@ impl Runner {
     /// if there are none.
     #[must_use]
     pub fn unanswered(&self) -> Option<UnansweredOperations> {
-        let lines = &self.experiment.reports.unanswered;
-        let first = format!("{}:{}", self.script_name, lines.iter().min()?);
-        Some(UnansweredOperations { count: lines.len() as u64, first })
+        self.experiment.judge.unanswered(&self.script_name)
     }
 
-    /// Returns the consistency that servers promise to clients, unless a command has checked the answers or the script
+    /// Returns the consistency that servers promise to clients, unless commands have checked all answers or the script
     /// has damaged too many disks for any promise. Servers that use TCP promise nothing, and other clients write there.
     fn unjudged_promise(&self) -> Option<Consistency> {
         let experiment = &self.experiment;
         let has_network = experiment.settings.server_program.networked().is_some();
-        if has_network || experiment.reports.has_checked_responses || experiment.has_lost_disks() {
+        let position = experiment.evidence.as_ref().map_or(0, Evidence::position);
+        if has_network || experiment.judge.has_checked_responses(position) || experiment.has_lost_disks() {
             return None;
         }
         Some(experiment.consistency())
@@ -222,37 +251,36 @@ impl Runner {
 
     /// Returns the names of the checks and workloads that have held.
     pub fn passed_checks(&self) -> impl Iterator<Item = &'static str> {
-        self.experiment.reports.passed_checks.iter().copied()
+        self.experiment.judge.passed_checks()
     }
 
     /// Returns how often a check has decided with evidence about the servers.
     #[must_use]
     pub fn judgments(&self) -> u64 {
-        self.experiment.reports.checks.judgments()
+        self.experiment.judge.judgments()
     }
 
     /// Returns the results of the checks so far.
     #[must_use]
     pub fn checks(&self) -> &CheckCounts {
-        self.experiment.reports.checks.counts()
+        self.experiment.judge.counts()
     }
 
     /// Returns whether a check has failed so far.
     #[must_use]
     pub fn has_findings(&self) -> bool {
-        !self.experiment.reports.findings.is_empty()
+        !self.experiment.judge.findings().is_empty()
     }
 
     /// Returns the worst verdict so far.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
-        let of_checks = if self.has_findings() { Verdict::Failed } else { Verdict::Passed };
-        verdict_with(of_checks, self.gaps(), WarningPolicy::Allow)
+        self.experiment.judge.verdict()
     }
 
     /// Returns what the run could not test so far.
     #[must_use]
     pub fn gaps(&self) -> &[Gap] {
-        &self.experiment.gaps.listed
+        self.experiment.judge.gaps()
     }
 }

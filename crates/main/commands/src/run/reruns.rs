@@ -76,12 +76,11 @@ impl Runner {
         let mut result = call(self);
         let mut reported = None;
         while self.cluster().attempts.is_abandoned {
-            let Experiment { cluster, gaps, reports, .. } = std::mem::take(&mut self.experiment);
-            let new_gaps = gaps.for_next_attempt();
+            let Experiment { cluster, judge, gap_output, .. } = std::mem::take(&mut self.experiment);
             let settings = Settings::new(self.seed, self.protocol);
-            reported = Some((gaps, reports.findings));
+            reported = Some(judge);
             let cluster = cluster.into_next_attempt(self.seed.unwrap_or(DEFAULT_SEED));
-            self.experiment = Experiment::new(cluster, settings, new_gaps);
+            self.experiment = Experiment::new(cluster, settings, gap_output.for_next_attempt());
             self.has_checked_majority = false;
             self.order_parser = None;
             result = self.replay(&calls).and_then(|()| call(self));
@@ -89,11 +88,10 @@ impl Runner {
         self.calls = Some(calls);
         // The trace is still muted if the new attempt has not reached the point at which the last one was abandoned.
         if self.cluster().trace.is_muted()
-            && let Some((gaps, findings)) = reported
+            && let Some(judge) = reported
         {
             // The verdict must include the failures that the user has seen.
-            self.experiment.gaps = gaps;
-            self.experiment.reports.findings = findings;
+            self.experiment.judge.restore_reported(judge);
             return Err(self.experiment.cluster.give_up_rerun(result.err()));
         }
         result

@@ -4,22 +4,22 @@ use splitbrain_core::base::log_target::SCRIPT;
 use splitbrain_core::gap::{Gap, Impact};
 use splitbrain_core::wording::RunWarning;
 
+use crate::judge::{CheckOutcome, CheckViolation, UndecidedCause, Visibility};
 use crate::state::Experiment;
-use crate::state::checks::{CheckOutcome, CheckViolation, UndecidedCause, Visibility};
 use splitbrain_orchestrator::RunError;
 
 impl Experiment {
     /// Takes the result of the check `name`: counts it, and reports a violation or why the check is undecided.
     pub fn conclude(&mut self, name: &str, outcome: CheckOutcome) -> Result<(), RunError> {
-        self.reports.checks.note_result();
         if let CheckOutcome::Violated(CheckViolation::Command(failure)) = &outcome
             && self.is_explained_by_early_crash(failure)
         {
             let reason = "a server is down until the script reaches its `crash`".to_owned();
-            self.reports.checks.count(name, &CheckOutcome::NotApplicable(reason));
-        } else if !self.expects_failure() {
-            // After `!`, the check is `!` itself.
-            self.reports.checks.count(name, &outcome);
+            self.judge.count(name, &CheckOutcome::NotApplicable(reason));
+        } else if self.expects_failure() {
+            self.judge.note_negated_result();
+        } else {
+            self.judge.count(name, &outcome);
         }
         self.report_outcome(name, outcome)
     }

@@ -84,6 +84,11 @@ impl Evidence {
         log.calls.iter().filter(|call| matches!(call.request, Request::Operation(_))).cloned().collect()
     }
 
+    /// Returns whether a server has got a request that is no operation on a key, and whose effect is therefore unknown.
+    pub fn has_other_requests(&self) -> bool {
+        self.operations().len() < self.log.borrow().calls.len()
+    }
+
     /// Returns the events besides the operations.
     pub fn notes(&self) -> Ref<'_, RunNotes> {
         self.notes.borrow()

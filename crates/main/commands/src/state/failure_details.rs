@@ -6,42 +6,11 @@ use splitbrain_core::base::{NamedServices, NodeName, beginning, without_values};
 use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wording::CommandFailure;
 use splitbrain_logs::{error_line, expand_tabs, failure_template, telling_lines};
-use splitbrain_orchestrator::HungThread;
 
+use crate::judge::{FailureDetails, FailureIdentity};
 use crate::state::node_commands::{CommandEnd, EndedCommand};
 
 const MAX_LINE_CHARACTERS: usize = 200;
-
-/// The details of a failure.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct FailureDetails {
-    /// What tells it from other failures of its kind.
-    pub identity: FailureIdentity,
-    /// What else its ID covers, so that accepting one failure hides no other. Shrinking may change it, because it also
-    /// has the retries that a command logs.
-    pub particulars: String,
-    /// The complaint with all its numbers. Empty if a program has failed, because logs have timestamps.
-    pub verbatim: String,
-    /// The lines that explain why a command at a node has failed.
-    pub output: Vec<String>,
-    /// Whether a fault has made load fail before, on which the check may have relied.
-    pub follows_failed_load: bool,
-    /// Empty unless the run saves stacks.
-    pub hung: Vec<HungThread>,
-}
-
-/// What two failures with the same cause have in common. The parts that a failure lacks are empty.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct FailureIdentity {
-    /// The text of the failed line, because its number depends on the faults before it.
-    pub line: String,
-    /// The named service at which a program or a command has failed.
-    pub service: String,
-    /// How that has ended.
-    pub end: String,
-    /// What it has complained about, without values.
-    pub messages: BTreeSet<String>,
-}
 
 impl FailureIdentity {
     /// Returns the identity of a program's exit, as far as its log gives it.

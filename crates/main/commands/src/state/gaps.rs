@@ -1,10 +1,9 @@
-//! Collects what a run could not test. Every warning of a run passes through here, so no report can miss one.
+//! Reports what a run could not test. Every warning passes through here to the judge, so no report can miss one.
 //!
 //! A [`RunWarning`] is also an event, and appears in transcripts. Any other gap is not, so golden files and trace hashes
 //! do not depend on it.
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use splitbrain_core::fault::UnusedFault;
@@ -15,36 +14,26 @@ use splitbrain_core::wording::RunWarning;
 use crate::state::{Experiment, MessageSource, MessageTally};
 use splitbrain_orchestrator::RunError;
 
-/// The most gaps that an outcome lists. After that it only gets the first gap of each kind and impact.
-const MAX_GAPS: usize = 1_000;
-
-/// The gaps of a run.
+/// Where gaps are printed.
 #[derive(Default)]
-pub struct GapLog {
+pub struct GapOutput {
     /// Standard error, and the name of the script.
     output: Option<(Sink, String)>,
     /// Whether standard error goes to the same place as the output of commands.
     pub is_beside_output: bool,
-    /// In the order in which they were reported.
-    pub listed: Vec<Gap>,
-    known: BTreeSet<Gap>,
-    /// The gaps that wait for a later check, each with the number of checks before it.
-    pending: Vec<(Gap, u64)>,
-    /// The number of checks before the current command. A check may end before the gap that it has met is reported.
-    earlier_checks: u64,
     /// The warnings and failures that are events. Notes follow only the first of equal ones.
     pub(super) annotated: MessageTally,
     /// The source of the latest of them, shared with the observer that prints them.
     pub source: Rc<RefCell<MessageSource>>,
 }
 
-impl GapLog {
-    /// Creates a log that prints gaps to `err`.
+impl GapOutput {
+    /// Creates an output that prints gaps to `err`.
     pub fn new(err: Sink, script_name: &str) -> Self {
         Self { output: Some((err, script_name.to_owned())), ..Self::default() }
     }
 
-    /// Returns an empty log with the same output.
+    /// Returns the same output, to which nothing has been printed.
     pub fn for_next_attempt(&self) -> Self {
         Self {
             output: self.output.clone(),
@@ -53,33 +42,13 @@ impl GapLog {
             ..Self::default()
         }
     }
-
-    /// Forgets all gaps but the first `count`.
-    pub fn truncate(&mut self, count: usize) {
-        for gap in self.listed.drain(count..) {
-            self.known.remove(&gap);
-        }
-    }
-
-    /// Lists a gap, unless it is known or there are too many. Returns whether it did.
-    fn add(&mut self, gap: &Gap) -> bool {
-        let is_alike = |other: &Gap| other.kind == gap.kind && other.impact == gap.impact;
-        if self.listed.len() >= MAX_GAPS && self.listed.iter().any(is_alike) {
-            return false;
-        }
-        let is_new = self.known.insert(gap.clone());
-        if is_new {
-            self.listed.push(gap.clone());
-        }
-        is_new
-    }
 }
 
 /// Gaps that are not events.
 impl Experiment {
     /// Returns standard error and the name of the script, unless an earlier attempt has printed this part of the run.
     pub fn error_output(&self) -> Option<&(Sink, String)> {
-        if self.cluster.trace.is_muted() { None } else { self.gaps.output.as_ref() }
+        if self.cluster.trace.is_muted() { None } else { self.gap_output.output.as_ref() }
     }
 
     /// Reports a gap, by default at the current command. A message that names servers is [rendered](Self::render).
@@ -95,12 +64,7 @@ impl Experiment {
             if gap.impact == Impact::Undecided {
                 self.reports.fail_response(format_args!("undecided: {}", gap.message));
             }
-            if gap.impact == Impact::LaterChecks {
-                // The impact is known only once a check follows, or the run ends.
-                if self.gaps.pending.len() < MAX_GAPS {
-                    self.gaps.pending.push((gap, self.gaps.earlier_checks));
-                }
-            } else if self.gaps.add(&gap) {
+            if self.judge.add_gap(&gap) {
                 self.cluster.trace.note_gap(&gap);
                 if let Some((err, script)) = self.error_output() {
                     err.line(gap.in_script(script))?;
@@ -137,11 +101,8 @@ impl Experiment {
 
     /// Reports the pending gaps that a check has followed, at the end of a command.
     pub fn report_checked_gaps(&mut self) -> Result<(), RunError> {
-        // Printed output counts as a check, because golden files are compared with it.
-        let checks = self.reports.checks.judgments() + self.reports.printed_outputs;
-        self.gaps.earlier_checks = checks;
-        let count = self.gaps.pending.partition_point(|(_, before)| *before < checks);
-        self.report_pending_gaps(count, Impact::Undecided)
+        let gaps = self.judge.take_checked_gaps();
+        self.report_gaps(gaps)
     }
 
     /// Reports all remaining gaps, at the end of the run.
@@ -151,16 +112,7 @@ impl Experiment {
         self.report_gaps_of_programs()?;
         self.report_cluster_gaps()?;
         self.report_checked_gaps()?;
-        // The assertions of programs are checks too, and run all the time.
-        let impact = if self.cluster.assertions.can_fail() { Impact::Undecided } else { Impact::Warning };
-        self.report_pending_gaps(self.gaps.pending.len(), impact)
-    }
-
-    fn report_pending_gaps(&mut self, count: usize, impact: Impact) -> Result<(), RunError> {
-        let mut gaps: Vec<_> = self.gaps.pending.drain(..count).map(|(gap, _)| gap).collect();
-        for gap in &mut gaps {
-            gap.impact = impact;
-        }
+        let gaps = self.judge.take_unchecked_gaps(self.cluster.assertions.can_fail());
         self.report_gaps(gaps)
     }
 }
@@ -179,25 +131,48 @@ impl Experiment {
 
     /// Warns of faults that had no effect, each at the line of the command that set it.
     pub fn warn_of_unused(&mut self, faults: impl IntoIterator<Item = UnusedFault>) -> Result<(), RunError> {
-        for UnusedFault { line, warning } in faults {
-            self.warn_at(line, &warning, "")?;
+        for UnusedFault { line, warning, was_probed } in faults {
+            if was_probed {
+                // Released golden files have no warning here, so it is not an event.
+                let message = self.render(format_args!("{warning}; let time pass before the check, as with `wait 1s`"));
+                self.report_gaps([Gap::warning(warning.gap_kind(), message).at(line)])?;
+            } else {
+                self.warn_at(line, &warning, "")?;
+            }
         }
         Ok(())
     }
 
+    /// Tells the user of an expected result. The transcript shows it like a warning, but it is no gap.
+    pub fn note_result(&mut self, result: &RunWarning, details: &str) -> Result<(), RunError> {
+        self.record_warning(self.current_line(), result, details, true)
+    }
+
     pub(super) fn warn_at(&mut self, line: usize, warning: &RunWarning, details: &str) -> Result<(), RunError> {
+        self.record_warning(line, warning, details, warning.is_advice())
+    }
+
+    fn record_warning(
+        &mut self,
+        line: usize,
+        warning: &RunWarning,
+        details: &str,
+        is_note: bool,
+    ) -> Result<(), RunError> {
         let display = &self.render(warning);
         let message = if details.is_empty() { display.clone() } else { format!("{display}; {details}") };
         let is_undecided = matches!(warning, RunWarning::Undecided(..));
-        let impact = if is_undecided { Impact::Undecided } else { Impact::Warning };
-        self.gaps.add(&Gap::new(warning.gap_kind(), impact, message.clone()).at(line));
-        if is_undecided {
+        if is_note {
+            self.reports.add_to_response(format_args!("note: {display}"));
+        } else if is_undecided {
+            self.judge.add_gap(&Gap::new(warning.gap_kind(), Impact::Undecided, message.clone()).at(line));
             self.reports.fail_response(format_args!("undecided: {display}"));
         } else {
+            self.judge.add_gap(&Gap::warning(warning.gap_kind(), message.clone()).at(line));
             self.reports.add_to_response(format_args!("warning: {display}"));
         }
         let is_printed = self.count_message(line, &message);
-        self.cluster.record(ScriptEvent::Warning { line, warning, display, details, is_undecided })?;
+        self.cluster.record(ScriptEvent::Warning { line, warning, display, details, is_undecided, is_note })?;
         if is_printed {
             let is_about_earlier_command = matches!(warning, RunWarning::Unused(..) | RunWarning::AtNode(..));
             self.print_origin(line, &message, is_about_earlier_command)?;

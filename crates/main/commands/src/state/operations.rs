@@ -2,11 +2,12 @@
 //!
 //! A command that submits an operation gets an [`OperationTicket`], and takes the answer with it later.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
 use splitbrain_core::base::{NodeName, Span};
 use splitbrain_core::store::{Operation, WrittenValues};
 use splitbrain_core::wire::Completion;
+use splitbrain_script::Phase;
 
 use crate::state::StartedCommands;
 use splitbrain_orchestrator::{OperationId, RunError, SentMessages, SimulatedCluster};
@@ -22,6 +23,8 @@ pub struct OperationCommand {
     pub text: String,
     /// Whether the command was typed at the console of the client. The answer is then printed in another form.
     pub is_at_console: bool,
+    /// Whether `expect not answered` has held for it.
+    pub is_expected_to_time_out: bool,
 }
 
 impl OperationCommand {
@@ -29,6 +32,15 @@ impl OperationCommand {
     pub fn is_get(&self) -> bool {
         matches!(self.operation, Operation::Get { .. })
     }
+}
+
+/// A `must` or `!`, for a command whose result may come later.
+#[derive(Clone, Debug)]
+pub struct Requirement {
+    pub must_succeed: bool,
+    /// The command after the prefix, in canonical form.
+    pub command: String,
+    pub phase: Phase,
 }
 
 /// Identifies a submitted operation.
@@ -63,8 +75,8 @@ pub struct PendingOperations {
     pub written: WrittenValues,
     /// Operations that `async` started, by their names.
     pub named: BTreeMap<String, NamedOperation>,
-    /// The names of operations that `expect not answered` found unanswered, as the script expected.
-    pub expected_unanswered: BTreeSet<String>,
+    /// The `must` or `!` of operations that `async` started, until their results are reported.
+    pub requirements: BTreeMap<String, Requirement>,
 }
 
 /// The operation that a client executes, and those that wait for it.
@@ -137,6 +149,13 @@ impl PendingOperations {
     /// Returns the operation that the client of a pending operation executes now: that one, or an earlier one.
     pub fn current_of(&self, ticket: OperationTicket) -> OperationId {
         self.clients.get(&ticket.client).expect("it is under way or waits").current_id
+    }
+
+    /// Notes that the script expects no response to the operation with this name.
+    pub fn expect_timeout(&mut self, name: &str) {
+        if let Some(NamedOperation::Pending(_, command)) = self.named.get_mut(name) {
+            command.is_expected_to_time_out = true;
+        }
     }
 
     /// Returns whether a client executes an operation.

@@ -36,8 +36,8 @@ impl Experiment {
         let command = self.current().filter(|(current, _)| *current == line);
         let origin = command.and_then(|command| self.origins.get(command));
         let source = origin.map(|(origin, _)| MessageSource::of(origin)).unwrap_or_default();
-        let is_printed = self.gaps.annotated.add(line, &source, text);
-        self.gaps.source.replace(source);
+        let is_printed = self.gap_output.annotated.add(line, &source, text);
+        self.gap_output.source.replace(source);
         is_printed
     }
 

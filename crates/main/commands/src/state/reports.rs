@@ -6,7 +6,6 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use serde::{Deserialize, Serialize};
 use splitbrain_core::base::{NodeName, limits};
 use splitbrain_core::ledger::BlockRecord;
 use splitbrain_core::ledger::chain::verify;
@@ -16,15 +15,15 @@ use splitbrain_core::wire::{Completion, printed};
 use splitbrain_core::wording::{CommandFailure, RunWarning, identifier_of};
 use splitbrain_script::Phase;
 
-use crate::state::checks::{CheckLog, RenderedViolation};
-use crate::state::{Experiment, FailureDetails, OperationCommand, OperationTicket, StartedCommands};
+use crate::judge::{FailureDetails, ProgramFailure, RenderedViolation, ScriptFinding};
+use crate::state::{Experiment, OperationCommand, OperationTicket, StartedCommands};
 use splitbrain_orchestrator::{RunError, StackDigest};
 use splitbrain_proxy::FaultId;
 
 /// A command, by its line number and its text.
 pub type CommandName = (usize, String);
 
-/// The reports of the current command, and the results of all commands so far.
+/// The reports of the current command.
 #[derive(Debug, Default)]
 pub struct Reports {
     /// The current command. `None` at the end of the run.
@@ -36,26 +35,10 @@ pub struct Reports {
     /// The output of a line of a `par` block. It is printed when all earlier lines have printed theirs. `None` while no
     /// output is kept back.
     pub buffer: Option<Vec<BufferedOutput>>,
-    /// How many lines and snapshots commands have printed.
-    pub printed_outputs: u64,
-    pub findings: Vec<ScriptFinding>,
     /// The details of the failure that the current command is about to report.
     pub details: Option<FailureDetails>,
-    pub checks: CheckLog,
-    /// The names of the checks of `verify`, and of the workloads, that have held.
-    pub passed_checks: BTreeSet<&'static str>,
-    /// How many workloads were undecided only because no write was acknowledged.
-    pub unacknowledged_workloads: u64,
-    /// Whether a fault has excused a failure of load.
-    pub has_excused_load: bool,
-    /// How many commands have failed because of a crash at a call.
-    pub failures_excused_by_crash: u64,
     /// The names of the workloads whose kinds of requests servers have got, from any command.
     pub tested_workloads: BTreeSet<&'static str>,
-    /// The lines of operations that were not answered in time although the script did not expect that.
-    pub unanswered: Vec<usize>,
-    /// Whether a command has checked the answers of clients.
-    pub has_checked_responses: bool,
     /// What a test gets back, while its orders run. An observer could not collect this, because reruns mute the trace.
     pub response: Option<DriveResponse>,
     /// The files in the run directory with output of which the user has seen only the end.
@@ -101,57 +84,6 @@ impl CommandOutput {
             Self::Transcribed(text) => ScriptEvent::Answered { text },
             Self::Snapshot { line, name, text } => ScriptEvent::Snapshot { line: *line, name, text },
         }
-    }
-}
-
-/// A finding of a check.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, Default)]
-pub struct ScriptFinding {
-    /// The name of the check: one of `verify`, a workload, or a command.
-    pub check: String,
-    /// The kind of the finding.
-    pub kind: FailureKind,
-    /// What has happened to a program, if that is the finding.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub program: Option<ProgramFailure>,
-    /// The frozen name of what is broken, which a search reports as the kind of its flaw.
-    pub identifier: String,
-    /// Why requests seem to have no answers, if the programs have shown that.
-    pub cause: Option<String>,
-    /// The line of the script.
-    pub line: usize,
-    /// The note that names the included file or the round of the command.
-    #[serde(skip)]
-    pub origin: Option<String>,
-    /// What is wrong, in one line.
-    pub text: String,
-    /// What proves it, line by line: operations with their answers, what servers hold, or the end of a log.
-    pub evidence: Vec<String>,
-    /// The [summary](Problem::summary) of the first problem.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub summary: Option<String>,
-    /// What a search needs besides.
-    #[serde(skip)]
-    pub details: FailureDetails,
-}
-
-/// A failure of a program with a network. Traces are frozen, and have these as [`FailureKind::Command`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ProgramFailure {
-    /// It has exited unexpectedly.
-    Exited,
-    /// It has not become ready.
-    NotReady,
-}
-
-/// Writes the finding as on standard error, where each line of evidence begins with two spaces.
-impl fmt::Display for ScriptFinding {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&self.text)?;
-        for line in &self.evidence {
-            write!(formatter, "\n  {line}")?;
-        }
-        Ok(())
     }
 }
 
@@ -247,7 +179,7 @@ impl Experiment {
     /// command that must fail goes to the transcript only.
     pub fn output(&mut self, output: CommandOutput) -> Result<(), RunError> {
         if !matches!(output, CommandOutput::Transcribed(_)) {
-            self.reports.printed_outputs += 1;
+            self.judge.note_printed_output();
         }
         let output = match (&mut self.reports.expected_failure, output) {
             (Some(failure), CommandOutput::Printed(text) | CommandOutput::Transcribed(text)) => {
@@ -291,7 +223,7 @@ impl Experiment {
     /// [Refuses](Self::refuse) a command whose fault changes nothing, and suppresses the warning that the fault had no
     /// effect, which would say the same again.
     pub fn refuse_fault(&mut self, fault: FaultId, warning: &RunWarning) -> Result<(), RunError> {
-        self.cluster.proxy.registry.note_effect(fault);
+        self.cluster.note_fault_effect(fault);
         self.refuse(warning)
     }
 
@@ -311,7 +243,7 @@ impl Experiment {
             _ => FailureKind::Command,
         };
         if self.is_explained_by_early_crash(failure) {
-            self.reports.failures_excused_by_crash += 1;
+            self.judge.excuse_by_crash();
             return self.fail_as_expected(|| failure.frozen());
         }
         if self.expects_failure() {
@@ -402,7 +334,7 @@ impl Experiment {
         let is_hang = program == Some(ProgramFailure::NotReady);
         let stacks = if is_printed { self.save_stacks(text, is_hang, None) } else { StackDigest::default() };
         details.hung = stacks.hung;
-        details.follows_failed_load = self.reports.has_excused_load && program.is_none() && check != "must";
+        details.follows_failed_load = self.judge.has_excused_load() && program.is_none() && check != "must";
         let finding = ScriptFinding {
             details,
             check,
@@ -417,7 +349,7 @@ impl Experiment {
             summary,
         };
         self.reports.fail_response(format_args!("failed: {finding}"));
-        self.reports.findings.push(finding);
+        self.judge.add_finding(finding);
         self.cluster.record(ScriptEvent::Finding { line, text, kind: &kind, problems: shown })?;
         if is_printed {
             self.print_origin(line, text, false)?;
@@ -465,7 +397,7 @@ impl Experiment {
 
     /// Counts an operation that was not answered in time, unless it must fail.
     pub fn note_completion(&mut self, command: &OperationCommand, completion: &Completion) {
-        if !completion.is_answered() {
+        if !completion.is_answered() && !command.is_expected_to_time_out {
             self.note_unanswered(command.line);
         }
     }
@@ -473,7 +405,7 @@ impl Experiment {
     /// Counts a request of this line that was not answered in time, unless it must fail.
     pub fn note_unanswered(&mut self, line: usize) {
         if !self.expects_failure() {
-            self.reports.unanswered.push(line);
+            self.judge.note_unanswered(line);
         }
     }
 }

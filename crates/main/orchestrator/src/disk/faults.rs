@@ -127,7 +127,7 @@ impl NodeDisk {
 
     /// Makes the next crash torn, without a warning if that has no effect.
     pub fn tear_next_crash(&mut self) {
-        self.faults.torn = Some(TrackedFault { line: 0, has_effect: true });
+        self.faults.torn = Some(TrackedFault { has_effect: true, ..TrackedFault::new(0) });
     }
 
     /// Clears `torn` at a crash. Returns the warning if there was nothing to tear.

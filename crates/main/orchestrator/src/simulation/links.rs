@@ -5,13 +5,67 @@
 use std::collections::BTreeMap;
 
 use splitbrain_core::base::NodeName;
-use splitbrain_core::fault::{CutLayer, FaultRule, FilterAction, LinkFault, MessageFilter};
+use splitbrain_core::fault::{CutLayer, FaultRule, FilterAction, LinkFault, MessageFilter, ProbePurpose};
 use splitbrain_core::trace::{Event, Interest, LossReason, Measure, MessageEvent};
 use splitbrain_proxy::{FaultId, HoldBypass, LinkEnds, Partition, SendKind, both_ways};
 
 use crate::run_error::RunError;
 use crate::simulation::held::HeldMessage;
 use crate::simulation::state::SimulatedCluster;
+
+/// The state of links.
+impl SimulatedCluster {
+    /// Returns whether this direction is cut.
+    #[must_use]
+    pub fn is_cut_one_way(&self, ends: LinkEnds) -> bool {
+        self.proxy.is_cut_one_way(ends)
+    }
+
+    /// Returns whether at least one direction between two nodes is cut.
+    #[must_use]
+    pub fn is_cut_either_way(&self, one: NodeName, other: NodeName) -> bool {
+        self.proxy.is_cut_either_way(one, other)
+    }
+
+    /// Returns whether both directions between two nodes are cut.
+    #[must_use]
+    pub fn is_cut_both_ways(&self, one: NodeName, other: NodeName) -> bool {
+        self.proxy.is_cut_both_ways(one, other)
+    }
+
+    /// Returns whether both directions between two nodes are open, for a command that does without the link otherwise.
+    pub fn probe_link(&mut self, one: NodeName, other: NodeName, purpose: ProbePurpose) -> bool {
+        self.proxy.probe(one, other, purpose)
+    }
+
+    /// Records an effect of a fault apart from its effects on messages.
+    pub fn note_fault_effect(&mut self, id: FaultId) {
+        self.proxy.registry.note_effect(id);
+    }
+}
+
+/// Restoring links.
+impl SimulatedCluster {
+    /// Restores one direction. Returns whether it was cut.
+    pub fn mend(&mut self, ends: LinkEnds) -> bool {
+        self.proxy.mend(ends)
+    }
+
+    /// Restores both directions between two nodes. Returns whether one was cut.
+    pub fn mend_both_ways(&mut self, one: NodeName, other: NodeName) -> bool {
+        self.proxy.mend_both_ways(one, other)
+    }
+
+    /// Restores the links of a node, except those that a partition cuts.
+    pub fn mend_links_of(&mut self, node: NodeName) {
+        self.proxy.mend_links_of(node);
+    }
+
+    /// Clears the delays and rate limits of all links.
+    pub fn reset_pace(&mut self) {
+        self.proxy.reset_pace();
+    }
+}
 
 /// Cuts and partitions.
 impl SimulatedCluster {

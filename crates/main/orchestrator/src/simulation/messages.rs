@@ -100,6 +100,8 @@ impl SimulatedCluster {
         self.count(message, |counts| &mut counts.sent);
         if from.kind != NodeKind::Client && to.kind != NodeKind::Client {
             self.endpoints.server_messages += 1;
+        } else if to.is_server() {
+            *self.counted.to_servers.entry(from).or_default() += 1;
         }
         if self.trace.wants(Interest::Measures) {
             let measure = Measure::Sent { message: message.name(), body: &message.payload };

@@ -17,7 +17,8 @@
 //! - `disk_faults.rs` sets the faults of disks, and `program_disks.rs` drives the disks of supervised programs.
 //! - `operations.rs` has the operations of clients. `endpoints.rs` has the clients and services that the master
 //!   emulates.
-//! - `sent_messages.rs` counts messages by link and type.
+//! - `sent_messages.rs` counts messages by link and type. `instruments.rs` gives commands the counters, watches and
+//!   traps.
 //! - `consoles.rs` types lines at programs, and follows their output.
 //! - `assertions.rs` keeps what programs report about their own assertions, and `stall_log.rs` their stalls.
 //!   `sanitizers.rs` collects the reports of sanitizers.
@@ -52,6 +53,7 @@ mod effects;
 mod endpoints;
 mod held;
 mod inspection;
+mod instruments;
 mod leadership;
 mod lifecycle;
 mod link_usage;

@@ -10,7 +10,7 @@
 //! disk continues to work.
 
 use splitbrain_core::base::{NodeName, limits};
-use splitbrain_core::fault::{TrackedFault, UnusedFault};
+use splitbrain_core::fault::{ProbePurpose, TrackedFault, UnusedFault};
 use splitbrain_core::trace::{Event, NodeEvent};
 use splitbrain_core::wire::disk::{DISK, DiskSpace};
 use splitbrain_core::wire::envelope::{CLOCK, MASTER};
@@ -128,6 +128,15 @@ impl SimulatedCluster {
         if let Some(pause) = self.nodes.get_mut(name).and_then(|node| node.pause.as_mut()) {
             pause.has_effect = true;
         }
+    }
+
+    /// Returns whether a node is alive and not paused, for a command that does without it otherwise.
+    pub fn probe_node(&mut self, name: NodeName, purpose: ProbePurpose) -> bool {
+        if let Some(pause) = self.nodes.get_mut(name).and_then(|node| node.pause.as_mut()) {
+            pause.has_effect |= purpose == ProbePurpose::Transfer;
+            pause.was_probed = true;
+        }
+        self.is_running(name)
     }
 
     /// Defers a control message to a paused node until the node is resumed.

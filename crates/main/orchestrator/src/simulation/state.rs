@@ -141,6 +141,10 @@ pub(super) struct LastNumbers {
 pub(super) struct CountedMessages {
     pub all: MessageCounts,
     pub heartbeats: MessageCounts,
+    /// The number of messages that each client has sent to servers.
+    pub to_servers: BTreeMap<NodeName, u64>,
+    /// The counts for the end of the trace, if that was concealed.
+    pub last_shown: Option<MessageCounts>,
 }
 
 /// The numbers of steps that nodes have taken, for the limits of a run.
@@ -230,6 +234,13 @@ impl SimulatedCluster {
     #[must_use]
     pub fn step_count(&self) -> u64 {
         self.steps.all
+    }
+
+    /// Keeps all that follows out of the trace, except for failures. The trace will end as if the run had ended now.
+    pub fn conceal_trace(&mut self) {
+        self.measure_leader();
+        self.counted.last_shown = Some(self.message_counts_without_heartbeats());
+        self.trace.conceal(self.now);
     }
 
     /// Passes an event to all observers of the run.

@@ -461,13 +461,15 @@ fn fault_that_spares_all_messages_is_reported() {
 }
 
 #[test]
-fn probe_counts_as_effect_of_cut() {
-    let mut bench = Bench::default();
-    bench.cut(AB);
-    bench.put(BA, all(), HOLD);
-    assert!(!bench.proxy.probe(A, B) && bench.proxy.probe(A, C));
-    bench.proxy.heal();
-    assert_eq!(bench.idle(), [""; 0]);
+fn only_a_prevented_transfer_is_an_effect_of_a_cut() {
+    for (purpose, unused) in [(ProbePurpose::Transfer, 0), (ProbePurpose::Comparison, 2)] {
+        let mut bench = Bench::default();
+        bench.cut(AB);
+        bench.put(BA, all(), HOLD);
+        assert!(!bench.proxy.probe(A, B, purpose) && bench.proxy.probe(A, C, purpose));
+        bench.proxy.heal();
+        assert_eq!(bench.idle().len(), unused);
+    }
 }
 
 /// Returns a bench with all faults that draw, on two links.

@@ -43,7 +43,9 @@ impl ScriptOrder {
         diagnostics: &mut Diagnostics,
     ) {
         let PlacedCommand { command, place, .. } = placed;
-        self.check_block(command, place, diagnostics);
+        if !command.is_prefix() {
+            self.check_block(command, place, diagnostics);
+        }
         match command.phase {
             Phase::Setting => self.note_setting(placed, diagnostics),
             Phase::BlockEnd => self.block = None,
@@ -131,7 +133,7 @@ impl ScriptOrder {
     }
 
     /// Reports a command that is not allowed in a block, or only there.
-    fn check_block(&self, command: &CommandInfo, place: SourceSpan, diagnostics: &mut Diagnostics) {
+    pub(super) fn check_block(&self, command: &CommandInfo, place: SourceSpan, diagnostics: &mut Diagnostics) {
         let name = command.name;
         match (self.block, command.phase) {
             (None, Phase::BlockEnd) => diagnostics.add(|| {
@@ -183,13 +185,31 @@ pub(super) struct OuterCommand {
     pub(super) name: &'static str,
     pub(super) takes: Nested,
     pub(super) depth: usize,
+    /// Whether this is a `must` or `!` at the beginning of its line, so that its command is that of the line.
+    pub(super) is_line_prefix: bool,
+    /// Whether this is a `must` or `!`, or directly follows one. An operation has only one.
+    pub(super) has_prefix: bool,
 }
 
 impl OuterCommand {
+    /// Returns `command` as the outer one of the next, if it nests any. `outer` is the one in which it is nested itself.
+    pub(super) fn of(command: &CommandInfo, outer: Option<Self>, depth: usize) -> Option<Self> {
+        let is_in_async = outer.is_some_and(|outer| outer.takes == Nested::Operation);
+        Some(Self {
+            name: command.name,
+            takes: if is_in_async && command.is_prefix() { Nested::Operation } else { command.nested? },
+            depth,
+            is_line_prefix: outer.is_none() && command.is_prefix(),
+            has_prefix: command.is_prefix() || outer.is_some_and(|outer| outer.takes == Nested::Fallible),
+        })
+    }
+
     /// Reports `command` if it must not be nested in this one.
     pub(super) fn check(self, command: &CommandInfo, place: SourceSpan, diagnostics: &mut Diagnostics) {
         let Self { name, takes: kind, .. } = self;
-        if kind.allows(command) || name == MUST_FAIL && command.can_be_negated {
+        let is_negated = name == MUST_FAIL && kind == Nested::Fallible && command.can_be_negated;
+        let is_required_operation = kind == Nested::Operation && command.is_prefix() && !self.has_prefix;
+        if kind.allows(command) || is_negated || is_required_operation {
             return;
         }
         diagnostics.add(|| {

@@ -328,13 +328,15 @@ pub struct UnusedFault {
     pub line: usize,
     /// The warning: what the fault was for, and did not do.
     pub warning: RunWarning,
+    /// Whether a check has seen the fault, and has done without its node or link.
+    pub was_probed: bool,
 }
 
 impl UnusedFault {
     /// Returns the warning that the `command` in this line had no effect.
     #[must_use]
     pub fn new(line: usize, command: &str, reason: NoEffect) -> Self {
-        Self { line, warning: RunWarning::Unused(command.to_owned(), reason) }
+        Self { line, warning: RunWarning::Unused(command.to_owned(), reason), was_probed: false }
     }
 
     /// Adds the name of the node to the warning, since one command may order faults of several nodes.
@@ -344,6 +346,15 @@ impl UnusedFault {
     }
 }
 
+/// Why a command asks whether a node or link works.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ProbePurpose {
+    /// It would move data. A fault that prevents this has had an effect.
+    Transfer,
+    /// It only chooses the servers to compare, which is no effect of a fault.
+    Comparison,
+}
+
 /// A fault in force on a node, which records whether it has had any effect.
 #[derive(Clone, Copy, Debug)]
 pub struct TrackedFault {
@@ -351,12 +362,14 @@ pub struct TrackedFault {
     pub line: usize,
     /// Whether the fault has changed anything so far.
     pub has_effect: bool,
+    /// See [`UnusedFault::was_probed`].
+    pub was_probed: bool,
 }
 
 impl TrackedFault {
     /// Returns a fault that this line has ordered.
     pub fn new(line: usize) -> Self {
-        Self { line, has_effect: false }
+        Self { line, has_effect: false, was_probed: false }
     }
 
     /// Returns the warning about `command` if the fault had no effect.
@@ -364,6 +377,6 @@ impl TrackedFault {
         if self.has_effect {
             return None;
         }
-        Some(UnusedFault::new(self.line, command, reason))
+        Some(UnusedFault { was_probed: self.was_probed, ..UnusedFault::new(self.line, command, reason) })
     }
 }

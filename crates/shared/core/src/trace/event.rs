@@ -216,6 +216,8 @@ pub enum ScriptEvent<'a> {
         details: &'a str,
         /// Whether a check has ended without a verdict. The first such warning says why.
         is_undecided: bool,
+        /// Whether it is only advice or an expected result, and no gap.
+        is_note: bool,
     },
     /// Something is not as the script expects. The run continues, and fails at the end.
     Finding {
@@ -253,7 +255,7 @@ impl ScriptEvent<'_> {
             Self::Snapshot { line, name, text } => {
                 visitor.kind(33, "snapshot").saved("script_line", line).text("name", name).text("text", text)
             }
-            Self::Warning { line, warning, display, details: _, is_undecided } => {
+            Self::Warning { line, warning, display, details: _, is_undecided, is_note: _ } => {
                 let visitor = visitor.kind(3, "warning").saved("script_line", line).text("text", warning.frozen());
                 let visitor = visitor.saved("display", display);
                 visitor.saved_if(*is_undecided, "undecided", true)

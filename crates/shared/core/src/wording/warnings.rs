@@ -222,6 +222,24 @@ two_texts! {
 }
 
 impl RunWarning {
+    /// Returns whether the command did all that the script asks for, so that a pass means no less because of this.
+    #[must_use]
+    pub fn is_advice(&self) -> bool {
+        matches!(
+            self,
+            Self::JoinsPartition(..)
+                | Self::ServiceJoinsPartition(..)
+                | Self::InNoGroup(..)
+                | Self::DiskExit(..)
+                | Self::MajorityJoinsLater(..)
+                | Self::FirstChoiceDead(..)
+                | Self::AlreadyJoined(..)
+                | Self::AlreadyConnected(..)
+                | Self::ConnectionOfDead(..)
+                | Self::LinksOfDead(..)
+        )
+    }
+
     /// Returns what the warning says was not tested.
     #[must_use]
     pub fn gap_kind(&self) -> GapKind {

@@ -166,7 +166,7 @@ impl Plan {
         // These begin earlier, and are checked when they end.
         let runs_in_background = |statement: &Statement| {
             let is_async = statement.command.nested == Some(Nested::Operation);
-            statement.action.facts().workload_time.is_some() || is_async && is_exec(statement.nested())
+            statement.action.facts().workload_time.is_some() || is_async && statement.and_nested().any(is_exec)
         };
         let is_in_period = |index: usize| {
             let is_around = |slots: &[FaultSlot]| (slots[0].position..slots[slots.len() - 1].position).contains(&index);

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use splitbrain_checker::history::History;
 use splitbrain_commands::{
     OnFinding, RunOptions, Script, ScriptOutcome, own_program, run_script_in_revision, snapshot_names,
 };
@@ -124,7 +125,13 @@ impl FinishedRun<'_> {
     fn match_earlier_revision(&self, directory: &Path, differs: bool) -> Result<Option<String>, SystemError> {
         let (Some(script), Some(outcome)) = (self.script, &self.outcome) else { return Ok(None) };
         let runs_program = own_program(&script.statements).is_some();
-        let current = ComparedRun { outcome, verdict: self.verdict, differs, compares_transcript: false, runs_program };
+        let current = ComparedRun {
+            outcome,
+            verdict: self.verdict,
+            differs,
+            compares_transcript: false,
+            runs_program,
+        };
         EarlierRules::unless(self.arguments.no_earlier_rules).find_match(current, |revision| {
             let Some(taken) = self.run_again(script, revision)? else { return Ok(None) };
             let matches = !taken.in_order().is_empty()
@@ -155,10 +162,11 @@ impl FinishedRun<'_> {
         };
         let _limit = arguments.limits.limit(interruption)?;
         let taken = TakenSnapshots::default();
-        let outcome = run_script_in_revision(script, options, vec![Box::new(taken.clone())], revision);
-        let is_undecided = arguments.strict && outcome.unanswered.is_some();
-        let verdict = verdict_with(outcome.verdict, &outcome.gaps, arguments.warnings.policy());
-        let has_passed = verdict == Verdict::Passed && !is_undecided;
-        Ok(if has_passed { Some(taken) } else { None })
+        let (history, log) = History::in_memory();
+        let mut outcome =
+            run_script_in_revision(script, options, vec![Box::new(taken.clone()), Box::new(history)], revision);
+        outcome.check_responses(&log.borrow().calls);
+        let verdict = verdict_with(outcome.verdict_under(arguments.strict), &outcome.gaps, arguments.warnings.policy());
+        Ok(if verdict == Verdict::Passed { Some(taken) } else { None })
     }
 }

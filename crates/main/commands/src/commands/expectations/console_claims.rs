@@ -157,10 +157,22 @@ pub(super) fn check_equal_outputs(
         }
     }
     if result.holds == wanted && sense == ClaimSense::Holds {
-        warn_of_startup_output(experiment, servers)?;
+        match experiment.differing_exec {
+            Some(line) => warn_of_differing_exec(experiment, line)?,
+            None => warn_of_startup_output(experiment, servers)?,
+        }
         experiment.watch_outputs(servers)?;
     }
     Ok(result)
+}
+
+/// Warns that the outputs that the user has just seen are not the ones that were compared.
+fn warn_of_differing_exec(experiment: &mut Experiment, line: usize) -> Result<(), RunError> {
+    let message = format!(
+        "`expect outputs equal` compared what the servers themselves printed, and not the output of the `exec` in line \
+         {line}, which differs between them; check that with `expect exec`"
+    );
+    experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))
 }
 
 /// Warns if equal outputs are only banners, which a broken program prints as well.
@@ -189,7 +201,7 @@ fn compare_outputs(cluster: &mut SimulatedCluster, servers: &[NodeName]) -> Resu
     let mut truncated = None;
     for &server in servers {
         let Some(output) = cluster.console_output(server)? else {
-            return Ok(CheckResult::unknown(cluster.services.render(format_args!("that {server} has no console"))));
+            return Ok(CheckResult::unknown(cluster.services().render(format_args!("that {server} has no console"))));
         };
         if output.all().is_truncated {
             truncated = Some(server);
@@ -210,7 +222,7 @@ fn compare_outputs(cluster: &mut SimulatedCluster, servers: &[NodeName]) -> Resu
         }
     }
     Ok(if let Some(server) = truncated {
-        cluster.services.describe(|| too_much_output(server))
+        cluster.services().describe(|| too_much_output(server))
     } else if response.is_empty() {
         let found =
             "no output to compare; check the typed command, and wait for the response with `wait` or `within TIME`";

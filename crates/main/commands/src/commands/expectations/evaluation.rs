@@ -15,8 +15,9 @@ use crate::commands::expectations::state_claims::{check_state, describe_held_cla
 use crate::commands::expectations::{ALWAYS_TRUE, COMPARE_OTHERWISE, Expect, is_always_true, lasting, message_counts};
 use crate::execution::report_held_exits;
 use crate::inspection::quoted;
+use crate::judge::{CheckOutcome, CheckViolation, UndecidedCause};
 use crate::roles::{Eligible, resolve_targets};
-use crate::state::{CheckOutcome, CheckViolation, Experiment, UndecidedCause};
+use crate::state::Experiment;
 use splitbrain_orchestrator::{RunError, SimulatedCluster};
 
 /// Checks a claim now, or repeatedly until the time `within` is over, and then during the time after `for`.
@@ -151,7 +152,7 @@ impl Evaluation<'_> {
             if !self.wanted
                 && let Claim::Answered(name) = claim
             {
-                experiment.operations.expected_unanswered.insert(name.clone());
+                experiment.operations.expect_timeout(name);
             }
             return describe_held_claim(experiment, claim, named);
         };

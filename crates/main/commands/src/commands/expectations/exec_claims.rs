@@ -9,7 +9,8 @@ use crate::claims::CheckResult;
 use crate::commands::programs::{SHORTEN_OUTPUT, run_at};
 use crate::execution::{settle, wait};
 use crate::inspection::quoted;
-use crate::state::{CommandEnd, CommandSpec, EndedCommand, Experiment, FailureDetails};
+use crate::judge::FailureDetails;
+use crate::state::{CommandEnd, CommandSpec, EndedCommand, Experiment};
 use splitbrain_orchestrator::{CommandKind, RunError};
 
 /// Runs a command at one node after the other, until it has the wanted output at each of them, at most until `deadline`.

@@ -134,7 +134,7 @@ impl MessageCounter {
         statement: &Statement,
         claim: &MessageCountClaim,
     ) -> Result<Result<Self, String>, RunError> {
-        if experiment.cluster.sent_messages.is_none() {
+        if experiment.cluster.sent_messages().is_none() {
             return Ok(Err("no counts, because the script did not contain this check when the run started".to_owned()));
         }
         if experiment.servers.is_empty() {
@@ -218,7 +218,7 @@ impl MessageCounter {
 }
 
 fn sent_messages(experiment: &Experiment) -> &SentMessages {
-    experiment.cluster.sent_messages.as_ref().expect("a counter exists only if messages are counted")
+    experiment.cluster.sent_messages().expect("a counter exists only if messages are counted")
 }
 
 /// Returns a description of the claim's type, if no node has sent it and the servers do not declare it.

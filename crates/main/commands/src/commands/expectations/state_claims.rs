@@ -9,8 +9,9 @@ use crate::command::Statement;
 use crate::commands::expectations::lasting;
 use crate::commands::programs::detect_leader;
 use crate::execution::{advance_or_idle, settle, wait};
+use crate::judge::CheckOutcome;
 use crate::roles::{Eligible, resolve_roles};
-use crate::state::{CheckOutcome, Experiment};
+use crate::state::Experiment;
 use splitbrain_orchestrator::{RunError, SimulatedCluster};
 
 /// Checks a claim about state, which must have the wanted value by `deadline`, and then for `duration`. Returns the

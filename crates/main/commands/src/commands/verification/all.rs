@@ -2,17 +2,25 @@
 //!
 //! A check that has nothing to examine is skipped, and named in the outcome of the run. A check that has seen a
 //! violation is never skipped: it fails, or it is a gap.
+//!
+//! The order is the same for all servers: the checks, of which the last lets the servers recover; `review.rs`, which
+//! judges the whole run again; and `final_reads.rs`, which looks for lost writes.
 
 use splitbrain_core::base::{Verdict, counted};
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::wording::RunWarning;
+use splitbrain_protocols::Consistency;
 
+use crate::commands::verification::final_reads::inspect_writes;
 use crate::commands::verification::recovery::{CONVERGED, PROGRESS};
+use crate::commands::verification::review::review;
 use crate::commands::verification::{
-    ALL, MESSAGES, PropertyOutcome, RunCheck, cause_in_transcript, conclude, promised_checks, verdict_line,
+    ALL, DURABLE, LINEARIZABLE, MESSAGES, PropertyOutcome, RunCheck, cause_in_transcript, conclude, promised_checks,
+    verdict_line,
 };
-use crate::state::{CheckOutcome, Evidence, Experiment, UndecidedCause};
-use splitbrain_orchestrator::RunError;
+use crate::judge::{CheckOutcome, UndecidedCause};
+use crate::state::{Evidence, Experiment};
+use splitbrain_orchestrator::{RunError, ServerProgram};
 
 /// The results of the checks of one `verify all`.
 #[derive(Default)]
@@ -33,7 +41,21 @@ pub(super) fn verify_all(experiment: &mut Experiment, evidence: &Evidence) -> Re
     // This is noted before `progress` adds operations of its own.
     let had_no_success = evidence.operations().is_empty() || has_only_failures(evidence);
 
-    let results = run_checks(experiment, evidence, &checks)?;
+    let position = evidence.position();
+    let mut results = run_checks(experiment, evidence, &checks)?;
+    if !results.has_problem
+        && let Some((name, outcome)) = review(experiment, evidence, &checks, position)?
+    {
+        results.has_problem = true;
+        conclude(experiment, name, outcome)?;
+    }
+    if !results.has_problem && promises_final_values(experiment, &checks) {
+        results.has_evidence_about_servers |= inspect_writes(experiment, evidence)?;
+    }
+    if experiment.consistency() == Consistency::Consensus && matches!(program, ServerProgram::User(_)) {
+        let reason = "the servers do not show their disks, so only a crash in the script can reveal a lost write";
+        experiment.judge.note_omission(DURABLE, reason);
+    }
     let has_only_checked_network = wants_servers_checked && !results.has_evidence_about_servers;
     if results.has_problem {
         // Each problem has been reported.
@@ -59,6 +81,15 @@ pub(super) fn verify_all(experiment: &mut Experiment, evidence: &Evidence) -> Re
         experiment.warn(&RunWarning::AgreementUnknown)?;
     }
     Ok(())
+}
+
+/// Returns whether these checks imply that every acknowledged write can be read after a recovery.
+fn promises_final_values(experiment: &Experiment, checks: &[&RunCheck]) -> bool {
+    let has = |name| checks.iter().any(|check| check.name == name);
+    match experiment.consistency() {
+        Consistency::Consensus => has(LINEARIZABLE) && has(PROGRESS),
+        Consistency::Eventual => has(CONVERGED),
+    }
 }
 
 fn run_checks(experiment: &mut Experiment, evidence: &Evidence, checks: &[&RunCheck]) -> Result<Results, RunError> {
@@ -87,7 +118,7 @@ fn run_checks(experiment: &mut Experiment, evidence: &Evidence, checks: &[&RunCh
             PropertyOutcome::Violated(_) | PropertyOutcome::Undecided(_) => results.has_problem = true,
             PropertyOutcome::NotApplicable(reason) => {
                 results.skipped.push(check.name);
-                experiment.reports.checks.note_omission(check.name, reason);
+                experiment.judge.note_omission(check.name, reason);
             }
         }
         conclude(experiment, check.name, outcome)?;

@@ -8,14 +8,14 @@ use splitbrain_checker::history::{Call, CallOutcome};
 use splitbrain_checker::workload::{NO_SUCCESSFUL_READ, has_only_failed_reads};
 use splitbrain_core::base::Verdict;
 use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_protocols::Consistency;
 
-use crate::commands::verification::{PropertyOutcome, PropertyViolation};
+use crate::commands::verification::{LINEARIZABLE, PropertyOutcome, PropertyViolation, SEQUENTIAL, SESSIONS};
 use crate::state::{Evidence, Experiment};
 use splitbrain_orchestrator::RunError;
 
 /// Checks whether the answers of clients satisfy `guarantee`.
-pub(super) fn check_history(experiment: &mut Experiment, evidence: &Evidence, guarantee: Guarantee) -> PropertyOutcome {
-    experiment.reports.has_checked_responses = true;
+pub(super) fn check_history(experiment: &Experiment, evidence: &Evidence, guarantee: Guarantee) -> PropertyOutcome {
     let operations = evidence.operations();
     if operations.is_empty() {
         return PropertyOutcome::no_evidence("no client has invoked an operation");
@@ -49,6 +49,19 @@ pub(super) fn check_history(experiment: &mut Experiment, evidence: &Evidence, gu
     }
 }
 
+/// Notes which responses need no check at the end of the run, after the check `name`.
+pub(super) fn note_coverage(experiment: &mut Experiment, evidence: &Evidence, name: &str, outcome: &PropertyOutcome) {
+    let is_violated = matches!(outcome, PropertyOutcome::Violated(_));
+    match (experiment.consistency(), name) {
+        (Consistency::Consensus, LINEARIZABLE) | (Consistency::Eventual, SESSIONS) if !is_violated => {
+            experiment.judge.note_checked_responses(evidence.position());
+        }
+        // The script knows of a violation, or asks for less than the servers promise.
+        (Consistency::Consensus, LINEARIZABLE | SEQUENTIAL) | (_, SESSIONS) => experiment.judge.exempt_responses(),
+        _ => {}
+    }
+}
+
 /// Returns whether the script has damaged disks, and the history had already failed `check` before that.
 fn fails_before_damage(experiment: &Experiment, calls: &[Call], check: impl Fn(&[Call]) -> HistoryVerdict) -> bool {
     if !experiment.has_lost_disks() {
@@ -75,7 +88,6 @@ fn offer_drawing(text: &mut String) {
 }
 
 pub(super) fn check_sessions(experiment: &mut Experiment, evidence: &Evidence) -> Result<PropertyOutcome, RunError> {
-    experiment.reports.has_checked_responses = true;
     let operations = evidence.operations();
     let HistoryVerdict { verdict, text, problems } = judge_sessions(&operations);
     Ok(match verdict {

@@ -9,10 +9,13 @@ use splitbrain_core::wording::CommandFailure;
 use splitbrain_protocols::Consistency;
 
 use crate::command::Statement;
+use crate::commands::verification::review::review;
 use crate::commands::verification::{
-    ALL, NO_HISTORY, PropertyOutcome, Verify, WantedChecks, conclude, first_line, promised_checks, verdict_line,
+    ALL, LINEARIZABLE, NO_HISTORY, PropertyOutcome, SEQUENTIAL, Verify, WantedChecks, conclude, first_line,
+    promised_checks, verdict_line,
 };
-use crate::state::{CheckOutcome, Experiment, UndecidedCause};
+use crate::judge::{CheckOutcome, UndecidedCause};
+use crate::state::Experiment;
 use splitbrain_orchestrator::RunError;
 
 /// The results of the checks of one `! verify`.
@@ -40,18 +43,16 @@ impl Verify {
             WantedChecks::All => promised_checks(experiment),
         };
         let mut results = Results::default();
-        for check in checks {
-            let had_checked_responses = experiment.reports.has_checked_responses;
+        let position = evidence.position();
+        for check in &checks {
             let outcome = check.evaluate(experiment, &evidence)?;
-            // A violation of what servers never promised must not turn off the automatic check of what they do promise.
-            if experiment.consistency() == Consistency::Eventual && check.name != "sessions" {
-                experiment.reports.has_checked_responses = had_checked_responses;
-            }
-            if matches!(outcome, PropertyOutcome::Violated(_)) {
-                // The wording of the evidence is not frozen, so the transcript has only the name.
-                experiment.transcribe(&format!("{}: violated, as expected", check.name))?;
-            }
-            results.add(check.name, outcome);
+            results.take(experiment, check.name, outcome)?;
+        }
+        if matches!(self.check, WantedChecks::All)
+            && results.violations.is_empty()
+            && let Some((name, outcome)) = review(experiment, &evidence, &checks, position)?
+        {
+            results.take(experiment, name, outcome)?;
         }
         if !results.violations.is_empty() {
             let count = results.violations.len();
@@ -76,9 +77,20 @@ impl Verify {
 }
 
 impl Results {
-    fn add(&mut self, name: &'static str, outcome: PropertyOutcome) {
+    fn take(
+        &mut self,
+        experiment: &mut Experiment,
+        name: &'static str,
+        outcome: PropertyOutcome,
+    ) -> Result<(), RunError> {
         match outcome {
             PropertyOutcome::Violated(violation) => {
+                // The wording of the evidence is not frozen, so the transcript has only the name.
+                experiment.transcribe(&format!("{name}: violated, as expected"))?;
+                // Eventual consistency does not promise the order of operations.
+                if experiment.consistency() == Consistency::Consensus || ![LINEARIZABLE, SEQUENTIAL].contains(&name) {
+                    experiment.judge.note_expected_violation();
+                }
                 self.violations.push(format!("{name}: {}", first_line(&violation.text)));
             }
             PropertyOutcome::Held(examined) => {
@@ -92,5 +104,6 @@ impl Results {
                 self.lack_of_evidence = text;
             }
         }
+        Ok(())
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use splitbrain_checker::history::{Call, CallOutcome, Moment};
 use splitbrain_core::base::{NodeKind, NodeName, Span, Time, counted, limits};
-use splitbrain_core::fault::DiskFault;
+use splitbrain_core::fault::{DiskFault, ProbePurpose};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::trace::{FailureKind, Problem};
 use splitbrain_core::wire::{Completion, ErrorCode, Stamp};
@@ -13,6 +13,7 @@ use splitbrain_protocols::Consistency;
 
 use crate::commands::operations::{await_answer_until, printed_value, submit};
 use crate::commands::stabilization::{Component, Stabilized, end_rounds, how_to_report_digest, let_servers_agree};
+use crate::commands::verification::lost_writes::describe_value;
 use crate::commands::verification::{PropertyOutcome, PropertyViolation};
 use crate::excuses::{CheckScope, Excuse, FailedAttempts, find_excuse};
 use crate::execution::{restore_connections, settle};
@@ -133,10 +134,7 @@ fn stale_value(
             is_newer && key_of(write) == key && write.written() == found
         };
         if !writes.iter().copied().any(explains_value) {
-            let found = match found {
-                Some(value) => format!("the value `{}`", quoted(&value.canonical().to_string())),
-                None => "no value".to_owned(),
-            };
+            let found = describe_value(found);
             let text = format!(
                 "on {first}, key `{}` has {found}, although the newer write `{}` was acknowledged at {} s",
                 quoted(&key),
@@ -243,7 +241,7 @@ pub(super) fn check_progress(experiment: &mut Experiment, evidence: &Evidence) -
 
 /// Returns a violation by these nodes, which is inconclusive if a fault could explain it. `begin` is the time at which
 /// the check began.
-fn unless_excused(
+pub(super) fn unless_excused(
     experiment: &Experiment,
     evidence: &Evidence,
     begin: Time,
@@ -264,7 +262,7 @@ fn unless_excused(
 fn is_link_needed(cluster: &SimulatedCluster, nodes: &[NodeName], from: NodeName, to: NodeName) -> bool {
     // A server outside can still disturb the others, unless no message passes between them.
     let is_apart = |outsider: NodeName, insider: NodeName| {
-        !outsider.is_server() || !cluster.is_running(outsider) || cluster.proxy.is_cut_both_ways(outsider, insider)
+        !outsider.is_server() || !cluster.is_running(outsider) || cluster.is_cut_both_ways(outsider, insider)
     };
     match [from, to].map(|node| nodes.contains(&node)) {
         [true, true] => true,
@@ -285,6 +283,13 @@ fn unfinished_work(experiment: &Experiment, evidence: &Evidence, begin: Time) ->
     if experiment.members().len() > experiment.servers.len() { Some(Excuse::MissingMembers) } else { None }
 }
 
+/// The beginning of the keys that [`probe_clients`] writes.
+const PROBE_PREFIX: &str = "verify/";
+
+pub(super) fn is_probe_key(key: &Value) -> bool {
+    matches!(key, Value::Text(text) if text.starts_with(PROBE_PREFIX))
+}
+
 /// An operation of [`probe_clients`] that did not get the right response.
 pub(super) struct FailedProbe {
     pub operation: String,
@@ -302,7 +307,7 @@ pub(super) fn probe_clients(
 ) -> Result<Option<FailedProbe>, RunError> {
     experiment.repetitions.progress_checks += 1;
     let value = Value::text(&experiment.repetitions.progress_checks.to_string());
-    let key = |client: &NodeName| Value::text(&format!("verify/{client}"));
+    let key = |client: &NodeName| Value::text(&format!("{PROBE_PREFIX}{client}"));
     let put = |client: &NodeName| Operation::Put { key: key(client), value: value.clone() };
     let get = |client: &NodeName| Operation::Get { key: key(client) };
     for operation in [&put as &dyn Fn(&NodeName) -> Operation, &get] {
@@ -312,10 +317,10 @@ pub(super) fn probe_clients(
         }
         for (client, ticket) in tickets {
             let completion = await_answer_until(experiment, ticket, deadline)?;
-            if let Some(violation) = probe_violation(completion.as_ref(), &value) {
+            if let Some(violation) = probe_violation(completion.as_ref(), &value, experiment.consistency()) {
                 let operation = operation(client).to_string();
                 let text = format!("`{operation}` from {client} {violation}");
-                let has_wrong_value = matches!(completion, Some(Completion::Ok(_)));
+                let has_wrong_value = completion.as_ref().is_some_and(claims_other_state);
                 return Ok(Some(FailedProbe { operation, text, has_wrong_value }));
             }
         }
@@ -323,13 +328,22 @@ pub(super) fn probe_clients(
     Ok(None)
 }
 
+/// Returns whether a wrong response says something about the server's state, and not only that it cannot respond.
+fn claims_other_state(completion: &Completion) -> bool {
+    match completion {
+        Completion::Ok(_) => true,
+        Completion::Error(error) => error.code == ErrorCode::DEPENDENCIES_NOT_SATISFIED,
+    }
+}
+
 /// Returns what is wrong with the response to a put or a get of `value`.
-fn probe_violation(completion: Option<&Completion>, value: &Value) -> Option<String> {
+fn probe_violation(completion: Option<&Completion>, value: &Value, consistency: Consistency) -> Option<String> {
+    let is_eventual = consistency == Consistency::Eventual;
     match completion {
         None => Some("got no response".to_owned()),
         // Under gossip a server may lack a write that the client has seen at another one. It reports this,
         // which is a correct answer.
-        Some(Completion::Error(error)) if error.code == ErrorCode::DEPENDENCIES_NOT_SATISFIED => None,
+        Some(Completion::Error(error)) if is_eventual && error.code == ErrorCode::DEPENDENCIES_NOT_SATISFIED => None,
         Some(completion @ Completion::Error(_)) => Some(format!("failed: {}", printed_value(completion))),
         Some(Completion::Ok(ok)) => {
             // The response to a put has no value.
@@ -344,7 +358,7 @@ fn probe_violation(completion: Option<&Completion>, value: &Value) -> Option<Str
 
 /// Heals the links and disks, cancels crashes, restarts dead servers and resumes paused ones. Delays, rates and
 /// clocks stay as they are.
-fn clear_faults(experiment: &mut Experiment) -> Result<(), RunError> {
+pub(super) fn clear_faults(experiment: &mut Experiment) -> Result<(), RunError> {
     experiment.cluster.heal()?;
     experiment.cluster.call_off_crashes();
     restore_connections(experiment)?;
@@ -354,7 +368,9 @@ fn clear_faults(experiment: &mut Experiment) -> Result<(), RunError> {
             experiment.cluster.set_disk_fault(server, DiskFault::Heal, line)?;
         }
         if experiment.cluster.is_paused(server) {
-            experiment.cluster.resume(server)?;
+            experiment.cluster.probe_node(server, ProbePurpose::Comparison);
+            let unused = experiment.cluster.resume(server)?;
+            experiment.warn_of_unused(unused)?;
         }
         if !experiment.cluster.is_alive(server) {
             experiment.restart(server)?;

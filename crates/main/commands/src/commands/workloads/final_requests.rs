@@ -28,12 +28,11 @@ pub(super) fn run_to_end(experiment: &mut Experiment) -> Result<(WorkloadRun, u6
     let remaining = run.until - now;
     wait(experiment, remaining)?;
     await_answers(experiment)?;
-    let messages_before = experiment.cluster.endpoints.server_messages;
+    let messages_before = experiment.cluster.server_messages();
     make_final_requests(experiment, recovery)?;
     read_back(experiment, recovery)?;
     let run = experiment.workloads.running.take().expect("nothing else ends it");
-    let messages =
-        if run.workload.measures_the_end() { experiment.cluster.endpoints.server_messages } else { messages_before };
+    let messages = if run.workload.measures_the_end() { experiment.cluster.server_messages() } else { messages_before };
     let messages = messages - run.earlier_messages;
     Ok((run, messages))
 }

@@ -15,10 +15,8 @@ use splitbrain_core::wording::RunWarning;
 
 use crate::commands::workloads::access::has_lost_access;
 use crate::excuses::{CheckScope, Excuse, FailedAttempts, LinkFilter, adapter_excuse, damaged_disk, find_excuse};
-use crate::state::{
-    CheckOutcome, CheckViolation, Evidence, Experiment, FinishedWorkload, RenderedViolation, UndecidedCause,
-    WorkloadRun,
-};
+use crate::judge::{CheckOutcome, CheckViolation, RenderedViolation, UndecidedCause};
+use crate::state::{Evidence, Experiment, FinishedWorkload, WorkloadRun};
 use splitbrain_orchestrator::RunError;
 
 /// What to do about a workload that had too little to check.
@@ -38,7 +36,7 @@ pub(super) fn check_workload(experiment: &mut Experiment, mut run: WorkloadRun, 
     let writes = WriteEvidence::of(&*run.workload, &run.operations, &others);
     if report.unknown.is_empty() && writes == WriteEvidence::NoneAcknowledged {
         report.unknown.push(NO_ACKNOWLEDGED_WRITE.to_owned());
-        experiment.reports.unacknowledged_workloads += 1;
+        experiment.judge.note_unacknowledged_workload();
     }
     if report.unknown.is_empty() && has_only_failed_reads(&run.operations) {
         report.unknown.push(NO_SUCCESSFUL_READ.to_owned());
@@ -55,7 +53,7 @@ pub(super) fn check_workload(experiment: &mut Experiment, mut run: WorkloadRun, 
     if !report.unknown.is_empty() {
         return conclude_undecided(experiment, name, report.unknown, is_inconclusive);
     }
-    experiment.reports.passed_checks.insert(name);
+    experiment.judge.note_pass(name);
     let held = CheckOutcome::held_for(responses, "response");
     experiment.conclude(name, if writes == WriteEvidence::Acknowledged { held } else { held.insufficient() })?;
     for gap in gaps {
@@ -80,7 +78,7 @@ pub fn check_so_far(experiment: &mut Experiment) -> Result<(), RunError> {
         return experiment.conclude(name, describe_problems(name, problems));
     }
     if run.operations.iter().any(|call| call.succeeded().is_some()) {
-        experiment.reports.passed_checks.insert(name);
+        experiment.judge.note_pass(name);
     }
     // The check holds only with the evidence that the end of the workload would require.
     if WriteEvidence::of(&*run.workload, &run.operations, &others) == WriteEvidence::Acknowledged

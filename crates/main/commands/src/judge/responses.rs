@@ -1,10 +1,10 @@
-//! Judges the answers to clients in a run without `verify`: an impossible answer is reported on standard error.
+//! Judges the responses to clients that no command of the script has checked.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
 
 use splitbrain_checker::consistency::{Budget, HistoryVerdict, Question, judge, judge_sessions};
-use splitbrain_checker::history::{Call, on_keys, read_history};
+use splitbrain_checker::history::{Call, on_keys};
 use splitbrain_core::base::Verdict;
 use splitbrain_core::store::Operation;
 use splitbrain_protocols::Consistency;
@@ -17,8 +17,8 @@ const BYTES: usize = 1 << 26;
 
 /// Returns the answers that the servers' consistency forbids, as a string, or `None` if there are none. A violation
 /// that takes long to find is not found.
-pub fn find_violation(history: &str, promise: Consistency) -> Option<String> {
-    let calls = on_keys(&read_history(history).ok()?);
+pub fn find_violation(history: &[Call], promise: Consistency) -> Option<String> {
+    let calls = on_keys(history);
     let (name, judged) = match promise {
         Consistency::Eventual => ("sessions", judge_sessions(&calls)),
         Consistency::Consensus => ("linearizable", check_own_keys(&calls)),

@@ -1,14 +1,11 @@
-//! The four results that a check can have, and their counts.
+//! The four results that a check can have.
 //!
 //! Invariants:
 //! 1. A check holds only with [`Examined`], which cannot be built for zero observations.
-//! 2. A violation becomes a failure, and an undecided check a gap. `conclusions.rs` sees to that.
+//! 2. A violation becomes a failure, and an undecided check a gap. `state/conclusions.rs` sees to that.
 //! 3. A check command that ends without a result is undecided. `execute` sees to that.
 
-use std::collections::BTreeMap;
-
 use splitbrain_core::base::counted;
-use splitbrain_core::checks::CheckCounts;
 use splitbrain_core::gap::GapKind;
 use splitbrain_core::trace::{FailureKind, Problem};
 use splitbrain_core::wording::CommandFailure;
@@ -103,11 +100,11 @@ pub struct RenderedViolation {
 pub struct UndecidedCause {
     pub kind: GapKind,
     pub text: String,
-    pub(super) visibility: Visibility,
+    pub visibility: Visibility,
 }
 
 /// Where the cause of an undecided check appears.
-pub(super) enum Visibility {
+pub enum Visibility {
     Reports,
     /// Also in the transcript, which omits the remedy.
     Transcript {
@@ -127,60 +124,6 @@ impl UndecidedCause {
     }
 }
 
-/// The results of the checks of a run.
-#[derive(Debug, Default)]
-pub struct CheckLog {
-    counts: CheckCounts,
-    /// For each check that `verify all` has skipped, the first reason.
-    omissions: BTreeMap<&'static str, String>,
-    results: u64,
-    judgments: u64,
-}
-
-impl CheckLog {
-    pub fn counts(&self) -> &CheckCounts {
-        &self.counts
-    }
-
-    pub fn omissions(&self) -> &BTreeMap<&'static str, String> {
-        &self.omissions
-    }
-
-    /// Returns the number of all results, including those of checks after `!`.
-    pub fn results(&self) -> u64 {
-        self.results
-    }
-
-    /// Returns how often a check has decided with evidence about the servers.
-    pub fn judgments(&self) -> u64 {
-        self.judgments
-    }
-
-    pub(super) fn note_result(&mut self) {
-        self.results += 1;
-    }
-
-    /// Remembers why a check was skipped that the script does not name, so that the user can be told.
-    pub fn note_omission(&mut self, name: &'static str, reason: &str) {
-        self.omissions.entry(name).or_insert_with(|| reason.to_owned());
-    }
-
-    pub(super) fn count(&mut self, name: &str, outcome: &CheckOutcome) {
-        match outcome {
-            CheckOutcome::Held(examined) => {
-                self.counts.held += 1;
-                self.judgments += u64::from(examined.is_sufficient);
-            }
-            CheckOutcome::Violated(_) => {
-                self.counts.violated += 1;
-                self.judgments += 1;
-            }
-            CheckOutcome::Undecided(_) => self.counts.undecided += 1,
-            CheckOutcome::NotApplicable(_) => *self.counts.skipped.entry(name.to_owned()).or_default() += 1,
-        }
-    }
-}
-
 impl From<CommandFailure> for CheckOutcome {
     fn from(failure: CommandFailure) -> Self {
         Self::Violated(CheckViolation::Command(failure))
@@ -195,17 +138,5 @@ mod tests {
     fn a_check_of_nothing_cannot_hold() {
         let outcome = CheckOutcome::<()>::held_for(0, "server").described_as("all is well".to_owned());
         assert!(matches!(outcome, CheckOutcome::Undecided(UndecidedCause { kind: GapKind::NoEvidence, .. })));
-    }
-
-    #[test]
-    fn only_sufficient_evidence_is_a_judgment() {
-        let mut log = CheckLog::default();
-        log.count("messages", &CheckOutcome::held_for(3, "message").insufficient());
-        log.count("leaders", &CheckOutcome::NotApplicable("no leader".to_owned()));
-        log.count("durable", &CheckOutcome::no_evidence("no write"));
-        assert_eq!(log.judgments(), 0);
-        log.count("expect", &CheckOutcome::held_for(1, "server"));
-        assert_eq!(log.judgments(), 1);
-        assert_eq!(log.counts().to_string(), "2 checks held, 1 undecided, 1 skipped (leaders)");
     }
 }

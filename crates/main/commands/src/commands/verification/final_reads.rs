@@ -1,0 +1,313 @@
+//! Reads back what clients have written, once the servers have recovered from all faults.
+//!
+//! `verify all` only inspects the stores, because later lines and golden files would notice a read. If that does not
+//! show all writes on all servers, the rest happens after the script, in a part of the run that its trace conceals.
+//!
+//! Inspection can confirm a write, but a loss needs a read: a server may show its keys and values in another form.
+
+use splitbrain_checker::consistency::Budget;
+use splitbrain_core::base::{NodeKind, NodeName, Span, Time, limits};
+use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::store::{Operation, Value};
+use splitbrain_core::trace::{FailureKind, Problem};
+use splitbrain_core::wire::{Completion, ErrorCode};
+use splitbrain_protocols::Consistency;
+
+use crate::commands::operations::{await_answer, submit};
+use crate::commands::stabilization::let_servers_agree;
+use crate::commands::verification::lost_writes::{Store, WrittenKeys, describe_value};
+use crate::commands::verification::recovery::{CONVERGED, clear_faults, progress_limit, unless_excused};
+use crate::commands::verification::{DURABLE, PropertyOutcome, PropertyViolation, conclude};
+use crate::execution::wait;
+use crate::inspection::{quoted, store_entries};
+use crate::state::{Evidence, Experiment, FinalReads, LostWrite};
+use splitbrain_orchestrator::{RequestKinds, RunError};
+
+/// The name of this step in notes.
+const READ_BACK: &str = "read-back";
+/// The time until the stores are examined for the second time. Each further pause is twice as long.
+const FIRST_PAUSE: Span = Span::milliseconds(50);
+
+/// Explains why the transcript lacks the events that led to a failure.
+const AFTER_THE_SCRIPT: &str = "this happened after the script, when `verify all` had cleared all faults, restarted all \
+                                servers and read the keys; to see such steps, add `heal`, `restart` and `get` before it";
+
+/// What the servers show of their stores.
+enum Inspection {
+    /// All have the same values, which are possible final ones.
+    Complete,
+    /// All have the same values, and lack this write.
+    Lacking(LostWrite),
+    /// Two servers differ in this way, and one has possible final values.
+    Different(String),
+    /// A server does not run or shows no store, or the stores differ and may show values in another form.
+    Unclear,
+}
+
+/// What is wrong after the recovery.
+enum Defect {
+    Loss(Box<Problem>),
+    Difference(String),
+    FailedRead { text: String, code: ErrorCode },
+}
+
+/// Inspects the stores, and leaves the rest to [`read_back`] unless they have all writes. Returns whether there is an
+/// acknowledged write to check in one of these ways.
+pub(super) fn inspect_writes(experiment: &mut Experiment, evidence: &Evidence) -> Result<bool, RunError> {
+    let operations = evidence.operations();
+    let keys = WrittenKeys::new(&operations, &evidence.operations_of_joined_clients());
+    if !keys.has_acknowledged_write() || is_skipped(experiment, evidence) {
+        return Ok(false);
+    }
+    let earlier = experiment.final_reads.take().filter(|earlier| earlier.lost_write.is_some());
+    let reads = FinalReads {
+        command: experiment.current().cloned(),
+        position: evidence.position(),
+        lost_write: None,
+        has_later_fault: false,
+    };
+    let own = match inspect_stores(experiment, &keys)? {
+        Inspection::Complete => None,
+        Inspection::Lacking(lost_write) => Some(FinalReads { lost_write: Some(lost_write), ..reads }),
+        Inspection::Different(_) | Inspection::Unclear => Some(reads),
+    };
+    experiment.final_reads = earlier.or(own);
+    Ok(true)
+}
+
+/// After the script, clears its faults, and reads the writes that `verify all` could not confirm.
+pub fn read_back(experiment: &mut Experiment) -> Result<(), RunError> {
+    let Some(reads) = experiment.final_reads.take() else { return Ok(()) };
+    let FinalReads { command, position, lost_write, has_later_fault } = reads;
+    let evidence = experiment.evidence.clone().expect("`verify` has had evidence");
+    if has_later_fault && lost_write.is_none() {
+        note_skipped(experiment, "the check would be blamed for the faults that follow it; make it the last line");
+        return Ok(());
+    }
+    if evidence.operations().iter().any(|call| call.written().is_some() && call.begun.number > position) {
+        experiment.judge.note_omission(READ_BACK, "keys that the script writes again are read back only afterwards");
+    }
+    if experiment.judge.knows_of_violation() || is_skipped(experiment, &evidence) {
+        return Ok(());
+    }
+    experiment.on_behalf_of(command, |experiment| {
+        experiment.cluster.conceal_trace();
+        experiment.conditions.clear();
+        experiment.has_triggered_fault = false;
+        experiment.judge.ignore_gaps(true);
+        let begin = experiment.cluster.now();
+        let defect = recover_and_read(experiment, &evidence, lost_write);
+        experiment.judge.ignore_gaps(false);
+        if let (Err(RunError::Node(_)), Some((err, _))) = (&defect, experiment.error_output()) {
+            err.line(format_args!("note: {AFTER_THE_SCRIPT}"))?;
+        }
+        match defect? {
+            Some(defect) => report_defect(experiment, &evidence, begin, defect),
+            None => Ok(()),
+        }
+    })
+}
+
+/// Returns whether the final values of keys cannot be judged. Notes the reason for the user.
+fn is_skipped(experiment: &mut Experiment, evidence: &Evidence) -> bool {
+    let obstacle = if experiment.has_lost_disks() {
+        "the script damaged disks"
+    } else if experiment.settings.server_program.has_unknown_agreement() {
+        "the servers declare no consistency model"
+    } else if experiment.servers_taking(RequestKinds::NodeProtocol).len() < experiment.servers.len() {
+        "some servers do not use the node protocol"
+    } else if evidence.has_other_requests() {
+        "requests other than `put`, `get` and `cas` may have changed keys"
+    } else if reader(experiment).is_none() {
+        "no client is running"
+    } else {
+        return false;
+    };
+    note_skipped(experiment, obstacle);
+    true
+}
+
+fn note_skipped(experiment: &mut Experiment, reason: &str) {
+    experiment.judge.note_omission(READ_BACK, &format!("the writes were not read back, because {reason}"));
+}
+
+/// Returns the client that reads the keys.
+fn reader(experiment: &Experiment) -> Option<NodeName> {
+    let mut nodes = experiment.cluster.node_names().into_iter();
+    nodes.find(|node| node.kind == NodeKind::Client && experiment.cluster.is_running(*node))
+}
+
+fn recover_and_read(
+    experiment: &mut Experiment,
+    evidence: &Evidence,
+    suspected: Option<LostWrite>,
+) -> Result<Option<Defect>, RunError> {
+    let operations = evidence.operations();
+    let keys = WrittenKeys::new(&operations, &evidence.operations_of_joined_clients());
+    clear_faults(experiment)?;
+    experiment.cluster.reset_pace();
+    let limit = limits::stabilize_limit(experiment.settings.largest_delay()).max(progress_limit(experiment));
+    let deadline = experiment.cluster.now() + limit;
+    let mut pause = FIRST_PAUSE;
+    loop {
+        let inspection = inspect_stores(experiment, &keys)?;
+        if matches!(inspection, Inspection::Complete) {
+            // The stores show values as reads return them. So an earlier loss was real, if a later write has hidden it.
+            let hidden = suspected.filter(|lost| keys.count_writes(&lost.key) > lost.writes);
+            return Ok(hidden.map(|lost| Defect::Loss(lost.problem)));
+        }
+        let defect = match (read_stores(experiment, &keys)?, inspection) {
+            (Some(defect), _) => defect,
+            // Only digests promise equal stores. Without them, each server may hold a part.
+            (None, Inspection::Different(how)) if have_digests(experiment) => Defect::Difference(how),
+            (None, _) => return Ok(None),
+        };
+        // Under consensus no later read can make up for a wrong one.
+        let is_final = matches!(defect, Defect::Loss(_)) && experiment.consistency() == Consistency::Consensus;
+        let now = experiment.cluster.now();
+        if is_final || now >= deadline {
+            return Ok(Some(defect));
+        }
+        exchange_until(experiment, deadline.min(now + pause))?;
+        pause = pause.times(2);
+    }
+}
+
+/// Lets the servers exchange their data, and lets time pass until `until` even if their digests agree before.
+fn exchange_until(experiment: &mut Experiment, until: Time) -> Result<(), RunError> {
+    let_servers_agree(experiment, until - experiment.cluster.now())?;
+    let now = experiment.cluster.now();
+    wait(experiment, until.max(now) - now)
+}
+
+fn have_digests(experiment: &Experiment) -> bool {
+    experiment.servers.iter().all(|server| experiment.cluster.digest(*server).is_some())
+}
+
+fn inspect_stores(experiment: &mut Experiment, keys: &WrittenKeys<'_>) -> Result<Inspection, RunError> {
+    let mut stores: Vec<(NodeName, Store)> = Vec::new();
+    for server in experiment.servers() {
+        if !experiment.cluster.is_running(server) {
+            return Ok(Inspection::Unclear);
+        }
+        let Some(entries) = store_entries(&mut experiment.cluster, server)? else { return Ok(Inspection::Unclear) };
+        stores.push((server, entries.into_iter().filter(|(key, _)| keys.contains(key)).collect()));
+    }
+    if let Some(how) = find_difference(&stores) {
+        let is_comparable = stores.iter().any(|(_, store)| find_lost_write(experiment, keys, store).is_none());
+        return Ok(if is_comparable { Inspection::Different(how) } else { Inspection::Unclear });
+    }
+    let Some((_, store)) = stores.first() else { return Ok(Inspection::Unclear) };
+    Ok(find_lost_write(experiment, keys, store).map_or(Inspection::Complete, Inspection::Lacking))
+}
+
+/// Reads all keys: at each server, or under consensus at whichever responds.
+fn read_stores(experiment: &mut Experiment, keys: &WrittenKeys<'_>) -> Result<Option<Defect>, RunError> {
+    let Some(client) = reader(experiment) else {
+        return Ok(Some(Defect::FailedRead { text: "no client is running".to_owned(), code: ErrorCode::NO_SERVER }));
+    };
+    let mut servers = experiment.servers();
+    if experiment.consistency() == Consistency::Consensus {
+        servers.truncate(1);
+    }
+    let mut stores = Vec::new();
+    for server in servers {
+        experiment.join(client, server)?;
+        let mut store = Store::new();
+        for key in keys.keys() {
+            match read_key(experiment, client, key)? {
+                Ok(value) => store.extend(value.map(|value| (key.canonical().to_string(), value))),
+                Err(code) => {
+                    let get = quoted(&format!("get {client} {key}"));
+                    let text = format!("`{get}` at {server} fails with {}", code.err_name());
+                    return Ok(Some(Defect::FailedRead { text, code }));
+                }
+            }
+        }
+        stores.push((server, store));
+    }
+    if let Some(how) = find_difference(&stores) {
+        return Ok(Some(Defect::Difference(how)));
+    }
+    let lost = stores.first().and_then(|(_, store)| find_lost_write(experiment, keys, store));
+    Ok(lost.map(|lost| Defect::Loss(lost.problem)))
+}
+
+/// Returns the value of a key, or the error of its read.
+fn read_key(
+    experiment: &mut Experiment,
+    client: NodeName,
+    key: &Value,
+) -> Result<Result<Option<Value>, ErrorCode>, RunError> {
+    let ticket = submit(experiment, client, Operation::Get { key: key.clone() })?;
+    Ok(match await_answer(experiment, ticket)? {
+        Completion::Ok(ok) => Ok(ok.value),
+        Completion::Error(error) if error.code == ErrorCode::KEY_DOES_NOT_EXIST => Ok(None),
+        Completion::Error(error) => Err(error.code),
+    })
+}
+
+fn find_lost_write(experiment: &Experiment, keys: &WrittenKeys<'_>, store: &Store) -> Option<LostWrite> {
+    let must_end = || experiment.cluster.must_end();
+    keys.find_lost_write(store, experiment.consistency(), &Budget::until(&must_end))
+}
+
+/// Returns the first key in which a store differs from the first one, in words.
+fn find_difference(stores: &[(NodeName, Store)]) -> Option<String> {
+    let ((first, expected), others) = stores.split_first()?;
+    let (other, found) = others.iter().find(|(_, store)| store != expected)?;
+    let key = expected.keys().chain(found.keys()).find(|key| expected.get(*key) != found.get(*key))?;
+    let on_first = describe_value(expected.get(key));
+    let on_other = describe_value(found.get(key));
+    Some(format!("key `{}` has {on_first} on {first}, and {on_other} on {other}", quoted(key)))
+}
+
+fn report_defect(
+    experiment: &mut Experiment,
+    evidence: &Evidence,
+    begin: Time,
+    defect: Defect,
+) -> Result<(), RunError> {
+    let is_loss = matches!(defect, Defect::Loss(_));
+    let is_eventual = experiment.consistency() == Consistency::Eventual;
+    let (name, violation) = match defect {
+        // Eventual consistency does not promise a response. But `ERR_DEP` says that the server lacks a write.
+        Defect::FailedRead { text, code } if is_eventual && code != ErrorCode::DEPENDENCIES_NOT_SATISFIED => {
+            return warn_of_unread_writes(experiment, &text);
+        }
+        Defect::FailedRead { text, .. } => (DURABLE, describe_loss(text.into())),
+        Defect::Loss(problem) => (DURABLE, describe_loss(*problem)),
+        Defect::Difference(difference) => {
+            let kind = FailureKind::Divergence { difference: difference.clone() };
+            (CONVERGED, PropertyViolation::of_kind(difference, |_| kind))
+        }
+    };
+    // A wrong clock can delay a response or an exchange, but must not lose a write.
+    let outcome = if is_loss {
+        violation.into()
+    } else {
+        unless_excused(experiment, evidence, begin, &experiment.cluster.node_names(), violation)
+    };
+    match outcome {
+        PropertyOutcome::Violated(mut violation) => {
+            violation.text += &format!("\n{AFTER_THE_SCRIPT}");
+            conclude(experiment, name, violation.into())
+        }
+        PropertyOutcome::Undecided(cause) => warn_of_unread_writes(experiment, &cause.text),
+        PropertyOutcome::Held(_) | PropertyOutcome::NotApplicable(_) => {
+            unreachable!("a violation stays, or is excused")
+        }
+    }
+}
+
+/// Returns a violation in the form of `verify durable`: what was checked, and then the problem.
+fn describe_loss(problem: Problem) -> PropertyViolation {
+    let text = format!("read the written keys back\n{}", problem.text);
+    PropertyViolation { problems: vec![problem], ..PropertyViolation::new(text) }
+}
+
+fn warn_of_unread_writes(experiment: &mut Experiment, reason: &str) -> Result<(), RunError> {
+    let reason = reason.replace('\n', ": ");
+    let message = format!("`verify all` could not read the writes back after the script: {reason}");
+    experiment.report_gap(Gap::warning(GapKind::Inconclusive, message))
+}

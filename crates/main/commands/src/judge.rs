@@ -1,0 +1,238 @@
+//! The verdict of a run, and all that it rests on: checks, findings, gaps, and failures that a fault has excused.
+//!
+//! Only a [`Judge`] holds these facts. Commands add to them through its methods, and cannot take a finding back.
+//!
+//! Deliberately missing: output and the cluster. `state` puts facts into words, and records them in the trace.
+
+mod checks;
+mod findings;
+mod gap_list;
+mod responses;
+#[cfg(test)]
+mod tests;
+mod unanswered;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+pub use checks::{CheckOutcome, CheckViolation, RenderedViolation, UndecidedCause, Visibility};
+pub use findings::{FailureDetails, FailureIdentity, ProgramFailure, ScriptFinding};
+pub use responses::find_violation;
+pub use unanswered::UnansweredOperations;
+
+use splitbrain_core::base::Verdict;
+use splitbrain_core::checks::CheckCounts;
+use splitbrain_core::gap::{Gap, Impact, WarningPolicy, verdict_with};
+
+use crate::judge::gap_list::GapList;
+
+/// The owner of a run's verdict.
+///
+/// Invariants:
+/// 1. A run with a finding has failed, whatever its gaps.
+/// 2. A run with a gap on which a check rests has not passed.
+#[derive(Debug, Default)]
+pub struct Judge {
+    counts: CheckCounts,
+    /// The number of all results, including those of checks after `!`.
+    results: u64,
+    /// How often a check has decided with evidence about the servers.
+    judgments: u64,
+    /// How many lines and snapshots commands have printed. Golden files make each of them a check.
+    printed_outputs: u64,
+    /// The names of the checks of `verify`, and of the workloads, that have held.
+    passed_checks: BTreeSet<&'static str>,
+    /// For each check that `verify all` has skipped, the first reason.
+    omissions: BTreeMap<&'static str, String>,
+    /// The position in the history up to which the responses to clients need no further check.
+    responses_checked_until: Option<u64>,
+    findings: Vec<ScriptFinding>,
+    has_expected_violation: bool,
+    gaps: GapList,
+    /// Whether the commands that run now are not the script's.
+    ignores_gaps: bool,
+    /// The lines of operations that were not answered in time although the script did not expect that.
+    unanswered_lines: Vec<usize>,
+    unacknowledged_workloads: u64,
+    has_excused_load: bool,
+    failures_excused_by_crash: u64,
+}
+
+impl Judge {
+    /// Returns the worst verdict so far, if warnings are allowed.
+    pub fn verdict(&self) -> Verdict {
+        let of_checks = if self.findings.is_empty() { Verdict::Passed } else { Verdict::Failed };
+        verdict_with(of_checks, self.gaps(), WarningPolicy::Allow)
+    }
+
+    /// Takes over the findings and gaps of an abandoned attempt, because the user has seen them.
+    pub fn restore_reported(&mut self, abandoned: Self) {
+        self.findings = abandoned.findings;
+        self.gaps = abandoned.gaps;
+    }
+}
+
+/// Checks.
+impl Judge {
+    /// Counts the result of the check `name`.
+    pub fn count(&mut self, name: &str, outcome: &CheckOutcome) {
+        self.results += 1;
+        match outcome {
+            CheckOutcome::Held(examined) => {
+                self.counts.held += 1;
+                self.judgments += u64::from(examined.is_sufficient());
+            }
+            CheckOutcome::Violated(_) => {
+                self.counts.violated += 1;
+                self.judgments += 1;
+            }
+            CheckOutcome::Undecided(_) => self.counts.undecided += 1,
+            CheckOutcome::NotApplicable(_) => *self.counts.skipped.entry(name.to_owned()).or_default() += 1,
+        }
+    }
+
+    /// Notes the result of a command after `!`. It does not count, because the check is `!` itself.
+    pub fn note_negated_result(&mut self) {
+        self.results += 1;
+    }
+
+    pub fn counts(&self) -> &CheckCounts {
+        &self.counts
+    }
+
+    /// Returns the number of all results, including those of checks after `!`.
+    pub fn results(&self) -> u64 {
+        self.results
+    }
+
+    /// Returns how often a check has decided with evidence about the servers.
+    pub fn judgments(&self) -> u64 {
+        self.judgments
+    }
+
+    pub fn note_printed_output(&mut self) {
+        self.printed_outputs += 1;
+    }
+
+    /// Notes that a check of `verify`, or a workload, has held.
+    pub fn note_pass(&mut self, name: &'static str) {
+        self.passed_checks.insert(name);
+    }
+
+    pub fn passed_checks(&self) -> impl Iterator<Item = &'static str> {
+        self.passed_checks.iter().copied()
+    }
+
+    /// Remembers why a check was skipped that the script does not name, so that the user can be told.
+    pub fn note_omission(&mut self, name: &'static str, reason: &str) {
+        self.omissions.entry(name).or_insert_with(|| reason.to_owned());
+    }
+
+    pub fn omissions(&self) -> &BTreeMap<&'static str, String> {
+        &self.omissions
+    }
+
+    /// Notes that the responses up to this position in the history keep the servers' promise.
+    pub fn note_checked_responses(&mut self, position: u64) {
+        self.responses_checked_until = self.responses_checked_until.max(Some(position));
+    }
+
+    /// Notes that the script has its own idea of right responses, or already knows of a wrong one.
+    pub fn exempt_responses(&mut self) {
+        self.note_checked_responses(u64::MAX);
+    }
+
+    /// Returns whether a history that ends at this position needs no further check.
+    pub fn has_checked_responses(&self, position: u64) -> bool {
+        self.responses_checked_until.is_some_and(|checked| checked >= position)
+    }
+}
+
+/// Findings and gaps.
+impl Judge {
+    pub fn add_finding(&mut self, finding: ScriptFinding) {
+        self.findings.push(finding);
+    }
+
+    pub fn findings(&self) -> &[ScriptFinding] {
+        &self.findings
+    }
+
+    /// Notes that a check after `!` has found its violation.
+    pub fn note_expected_violation(&mut self) {
+        self.has_expected_violation = true;
+    }
+
+    /// Returns whether the run has failed, or the script has shown that the servers break a promise.
+    pub fn knows_of_violation(&self) -> bool {
+        self.has_expected_violation || !self.findings.is_empty()
+    }
+
+    /// Takes a gap. Returns whether the user must be told now.
+    pub fn add_gap(&mut self, gap: &Gap) -> bool {
+        !self.ignores_gaps && self.gaps.add(gap)
+    }
+
+    pub fn gaps(&self) -> &[Gap] {
+        self.gaps.listed()
+    }
+
+    /// Drops gaps from now on, or takes them again. What `master` does after the script leaves no gap in the script.
+    pub fn ignore_gaps(&mut self, ignores: bool) {
+        self.ignores_gaps = ignores;
+    }
+
+    /// Forgets all gaps but the first `count`.
+    pub fn truncate_gaps(&mut self, count: usize) {
+        self.gaps.truncate(count);
+    }
+
+    /// At the end of a command, takes the waiting gaps on which a check has come to rest.
+    pub fn take_checked_gaps(&mut self) -> Vec<Gap> {
+        self.gaps.take_checked(self.judgments + self.printed_outputs)
+    }
+
+    /// At the end of the run, takes the gaps that no check has followed. Assertions are checks that run all the time.
+    pub fn take_unchecked_gaps(&mut self, has_assertions: bool) -> Vec<Gap> {
+        self.gaps.take_pending(if has_assertions { Impact::Undecided } else { Impact::Warning })
+    }
+}
+
+/// Failures that do not fail the run.
+impl Judge {
+    pub fn note_unanswered(&mut self, line: usize) {
+        self.unanswered_lines.push(line);
+    }
+
+    /// Returns the operations that got no response although they should, if there are any.
+    pub fn unanswered(&self, script_name: &str) -> Option<UnansweredOperations> {
+        let first = format!("{script_name}:{}", self.unanswered_lines.iter().min()?);
+        Some(UnansweredOperations { count: self.unanswered_lines.len() as u64, first })
+    }
+
+    /// Notes that a workload is undecided only because no write was acknowledged.
+    pub fn note_unacknowledged_workload(&mut self) {
+        self.unacknowledged_workloads += 1;
+    }
+
+    pub fn unacknowledged_workloads(&self) -> u64 {
+        self.unacknowledged_workloads
+    }
+
+    /// Notes that a fault explains a failure of load.
+    pub fn excuse_load(&mut self) {
+        self.has_excused_load = true;
+    }
+
+    pub fn has_excused_load(&self) -> bool {
+        self.has_excused_load
+    }
+
+    /// Notes that a command has failed because of a crash at a call.
+    pub fn excuse_by_crash(&mut self) {
+        self.failures_excused_by_crash += 1;
+    }
+
+    pub fn failures_excused_by_crash(&self) -> u64 {
+        self.failures_excused_by_crash
+    }
+}
