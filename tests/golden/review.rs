@@ -98,7 +98,7 @@ fn accepted_both_ways(prepare: impl Fn() -> Project, options: &[&str]) -> Vec<Pa
         files_below(&folder.join("snapshots")).into_iter().map(with_text).collect()
     };
     assert_eq!(contents(&reviewed), contents(&accepted), "{options:?}");
-    files_below(&accepted.path().join("snapshots")).into_iter().collect()
+    files_below(&accepted.path().join("snapshots")).into_iter().filter(|path| !path.ends_with(".revisions")).collect()
 }
 
 #[test]

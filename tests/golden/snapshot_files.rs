@@ -42,6 +42,7 @@ fn accepted_output_passes_until_it_changes() {
     assert_eq!(
         goldens.iter().map(|(name, text)| (name.as_str(), text.as_str())).collect::<Vec<_>>(),
         [
+            (".revisions", "2 chains.txt\n2 stores.txt\n"),
             ("chains.txt", "s1: chain of 1 block\n  1 put a 1 (c2, request 1)\n"),
             ("stores.txt", "s0: store of 2 keys\n  a: 1\n  b: 2\ns1: store of 1 key\n  a: 1\n")
         ]
@@ -56,7 +57,7 @@ fn accepted_output_passes_until_it_changes() {
     let changed = SCRIPT.replace("put 2 b 2", "put 2 b 7");
     assert_output!("goldens_differ", golden(&run(&folder, &changed, &["--snapshots", "golden/deep"])));
     let before = texts(&folder.join("golden/deep"));
-    assert_eq!(before.len(), 1, "to compare writes nothing");
+    assert_eq!(before.len(), 2, "to compare writes nothing");
 }
 
 #[test]

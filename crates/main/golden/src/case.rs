@@ -75,6 +75,12 @@ impl Case {
         case
     }
 
+    /// Returns the directories that the case would have with fewer choices of values and protocols.
+    pub(super) fn other_directories(&self) -> impl Iterator<Item = &Path> {
+        let choices = usize::from(!self.assignments.is_empty()) + usize::from(self.protocol.is_some());
+        self.golden.ancestors().skip(1).take(choices)
+    }
+
     /// Returns the values as they follow a name: ` (n=3, loss=5%)`. Empty if there are none.
     pub(super) fn shown_values(&self) -> String {
         let values: Vec<_> = self.assignments.iter().map(Assignment::to_string).collect();

@@ -9,6 +9,7 @@ use crate::exchange::ExecutedRun;
 use crate::header::GoldenKind;
 use crate::outcome::{DifferenceKind, GoldenDifference, GoldenFault, GoldenFiles, text};
 use crate::outside::is_outside;
+use crate::packet_counts::with_golden_counts;
 use crate::run::Suite;
 use crate::snapshots::file_name;
 
@@ -47,6 +48,9 @@ impl CaseOutput {
             (None, _) => content.map(|content| kind.golden(&content)),
             // Such a golden file contains nothing of the run, so it is compared with itself.
             (Some(golden), GoldenKind::Expectations) => Some(String::from_utf8_lossy(&golden).into_owned()),
+            (Some(golden), _) if has_network(case) => {
+                content.map(|content| with_golden_counts(&content, &golden).into_owned())
+            }
             (Some(_), GoldenKind::Transcript | GoldenKind::Printed) => content,
         };
         files.insert(TRANSCRIPT.to_owned(), content);

@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Sender, channel};
 
-use splitbrain_core::base::SystemError;
-use splitbrain_core::gap::Gap;
+use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_core::gap::{Gap, GapKind, verdict_with};
 use splitbrain_core::wire::control::Revision;
 use splitbrain_os::children::ResidentChild;
 use splitbrain_os::temporary::TemporaryDirectory;
@@ -29,6 +29,7 @@ use crate::judge::CaseJudge;
 use crate::message_count::explain_count;
 use crate::mode::Mode;
 use crate::outcome::{CaseOutcome, CaseStatus, DifferenceKind, GoldenDifference, text};
+use crate::revisions::has_revision;
 use crate::run::{RunResult, RunStarter, Suite};
 use crate::run_page::{PageDrawer, time_of_line};
 use crate::skipping::SkipComment;
@@ -172,7 +173,8 @@ struct DifferingRun {
 impl CaseRuns<'_> {
     /// Makes all runs of the case. Returns its outcome, and the records that may explain it.
     fn run_all(&mut self) -> Result<(CaseOutcome, CaseRecords), SystemError> {
-        let (first, output) = self.run_with_own_seed(Revision::Latest)?;
+        let (mut first, output) = self.run_with_own_seed(Revision::Latest)?;
+        self.drop_misses_by_chance(&mut first)?;
         let differing = match self.repeat(&first, &output)? {
             Some(differing) if !differing.differences.is_empty() => {
                 return Ok(self.not_deterministic(first, output.kind, differing));
@@ -300,6 +302,7 @@ impl CaseRuns<'_> {
             verdict: executed.verdict,
             differs,
             compares_transcript: output.kind == GoldenKind::Transcript,
+            has_revision: has_revision(&self.case.golden, |_| true)?,
             runs_program: runs_program(self.case),
         };
         let matching = suite.earlier_rules.find_match(current, |revision| {
@@ -314,6 +317,23 @@ impl CaseRuns<'_> {
         Ok(matching)
     }
 
+    /// Drops the warnings of the first run about faults that have an effect under one of the further seeds.
+    fn drop_misses_by_chance(&mut self, first: &mut RunResult) -> Result<(), SystemError> {
+        let runner = self.runner;
+        for seed in runner.suite.seeds.clone().into_iter().flatten() {
+            let has_miss = first.passed().is_ok_and(|run| run.outcome.gaps.iter().any(is_miss));
+            if !has_miss || runner.is_shutting_down() {
+                break;
+            }
+            let run = self.run(Revision::Latest, Some(seed))?;
+            let Ok(other) = run.passed() else { break };
+            let missed_lines: Vec<_> =
+                other.outcome.gaps.iter().filter(|gap| is_miss(gap)).map(|gap| gap.line).collect();
+            first.retain_gaps(|gap| !is_miss(gap) || missed_lines.contains(&gap.line));
+        }
+        Ok(())
+    }
+
     /// Runs a case that has passed with each further seed, and returns the record of the first run that does not pass.
     /// Golden files are not compared, because they show the script's own seed.
     fn try_seeds(&mut self, outcome: &mut CaseOutcome) -> Result<Option<TemporaryDirectory>, SystemError> {
@@ -323,12 +343,18 @@ impl CaseRuns<'_> {
         };
         let held_with_own_seed = outcome.basis.checks.held;
         for seed in seeds.take_while(|_| !runner.is_shutting_down()) {
-            let run = self.run(Revision::Latest, Some(seed))?;
+            let mut run = self.run(Revision::Latest, Some(seed))?;
+            // The first run has these warnings if the fault missed under every seed.
+            run.retain_gaps(|gap| !is_miss(gap));
             outcome.extra_seeds += 1;
             if let Some(executed) = run.executed() {
                 outcome.basis.checks.add(&executed.outcome.checks);
             }
-            match (run.passed(), &mut outcome.run) {
+            let passed = run.passed().and_then(|other| {
+                let verdict = verdict_with(Verdict::Passed, &other.outcome.gaps, runner.suite.warnings);
+                if verdict == Verdict::Passed { Ok(other) } else { Err(CaseStatus::Failed) }
+            });
+            match (passed, &mut outcome.run) {
                 (Ok(other), Some(first)) => add_gaps_of_seed(&mut first.gaps, &other.outcome.gaps, seed),
                 (Ok(_), None) => unreachable!("a case that passed was executed"),
                 (Err(status), _) => {
@@ -364,6 +390,11 @@ impl CaseRuns<'_> {
         self.notices.extend(saved_files(run.record.path()).lines().map(str::to_owned));
         Ok(run)
     }
+}
+
+/// Returns whether a gap is the warning that a fault had no effect.
+fn is_miss(gap: &Gap) -> bool {
+    gap.kind == GapKind::NoEffect && !gap.is_undecided()
 }
 
 /// Adds the warnings of a run with another seed, unless their lines have such a warning already.

@@ -72,6 +72,10 @@ impl<'a> LockedDirectory<'a> {
         Ok(Self { directory, _lock: lock })
     }
 
+    pub(super) fn path(&self) -> &Path {
+        self.directory
+    }
+
     /// Writes a file atomically.
     ///
     /// # Errors

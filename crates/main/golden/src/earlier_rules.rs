@@ -27,6 +27,8 @@ pub struct ComparedRun<'a> {
     pub differs: bool,
     /// Whether a golden file is compared with the whole transcript.
     pub compares_transcript: bool,
+    /// Whether `--accept` has recorded the revision of the golden files, so that no earlier release has written them.
+    pub has_revision: bool,
     /// Whether the script runs a user's program.
     pub runs_program: bool,
 }
@@ -48,7 +50,7 @@ impl EarlierRules {
         run: ComparedRun<'_>,
         mut retry: impl FnMut(Revision) -> Result<Option<T>, SystemError>,
     ) -> Result<Option<T>, SystemError> {
-        if self == Self::Refused || !run.may_be_retried() || run.may_hide_failure() {
+        if self == Self::Refused || run.has_revision || !run.may_be_retried() || run.may_hide_failure() {
             return Ok(None);
         }
         for revision in Revision::EARLIER {

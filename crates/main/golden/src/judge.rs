@@ -5,7 +5,6 @@
 //! Deliberately missing: starting runs, and writing files.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::path::PathBuf;
 
 use splitbrain_commands::ScriptOutcome;
@@ -16,9 +15,10 @@ use crate::basis::Basis;
 use crate::case::{Case, TRANSCRIPT};
 use crate::case_output::CaseOutput;
 use crate::command_lines::{run_command, test_command};
-use crate::directory::golden_files;
+use crate::directory::{entries, golden_files};
 use crate::header::GoldenKind;
 use crate::outcome::{CaseOutcome, CaseStatus, DENIED_WARNINGS, DifferenceKind, GoldenDifference, Proposal};
+use crate::revisions::REVISIONS_FILE;
 use crate::run::{RunResult, Suite};
 
 /// Judges the runs of one case.
@@ -134,8 +134,13 @@ impl CaseJudge<'_> {
             "the case has other golden files"
         } else if self.accepted_scripts.contains(&self.case.script) {
             "other cases of the script have one"
-        } else if fs::read_dir(&self.case.golden).is_ok_and(|mut entries| entries.next().is_none()) {
+        } else if entries(&self.case.golden)
+            .is_ok_and(|entries| entries.iter().all(|path| path.ends_with(REVISIONS_FILE)))
+            && self.case.golden.is_dir()
+        {
             "its directory exists"
+        } else if self.case.other_directories().any(|directory| directory.join(TRANSCRIPT).is_file()) {
+            "the script had one with other parameters or protocols"
         } else {
             return None;
         };

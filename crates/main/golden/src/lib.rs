@@ -14,7 +14,7 @@
 //! 3. A golden file is compared byte for byte with the transcript, unless its first lines demand another comparison.
 //! 4. No run outlives the runner, interrupted or not.
 //! 5. Golden files of earlier releases pass: a case that matches only under an earlier revision of the built-in
-//!    protocols passes with a notice, unless [`EarlierRules`] refuses that.
+//!    protocols passes with a notice, unless [`EarlierRules`] refuses that. Files with a recorded revision never do.
 //! 6. A case passes only with a valid report of a run that passed. If no check held in that run and no golden file was
 //!    compared, the case has a warning. Every report states the [`Basis`] of its verdict.
 //!
@@ -46,9 +46,11 @@ mod mode;
 mod named_paths;
 mod outcome;
 mod outside;
+mod packet_counts;
 mod recognition;
 mod report;
 mod review;
+mod revisions;
 mod run;
 mod run_page;
 mod script_files;
@@ -76,10 +78,11 @@ pub use report::{
     HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, Reporter, Reporters, WorkflowReporter,
 };
 pub use review::Review;
+pub use revisions::has_revision;
 pub use run::Suite;
 pub use script_files::{foreign_files, scripts_below};
 pub use snapshots::{
     GoldenComparison, RunOutput, accept_snapshots, compare_run, compare_snapshots, compares_output,
-    compares_transcript, unused_snapshots,
+    compares_transcript, snapshots_have_revision, unused_snapshots,
 };
 pub use suite::test;

@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 
 use splitbrain_core::base::{SystemError, Verdict};
-use splitbrain_core::gap::WarningPolicy;
+use splitbrain_core::gap::{Gap, WarningPolicy};
 use splitbrain_core::wire::control::Revision;
 use splitbrain_os::capture::Capture;
 use splitbrain_os::children::{ChildProcesses, ResidentChild, end_in_words};
@@ -131,7 +131,9 @@ impl RunStarter<'_> {
     /// Returns the arguments of `master run`.
     fn arguments(&self, case: &Case, seed: Option<u64>, record: &Path) -> Vec<OsString> {
         let mut arguments = vec!["--transcript".into(), "--for-test".into(), record.into()];
-        arguments.extend(self.suite.run_options.iter().map(OsString::from));
+        // With several seeds, a single run cannot know which of its warnings count.
+        let is_for_run = |option: &&String| self.suite.seeds.is_none() || *option != "--deny-warnings";
+        arguments.extend(self.suite.run_options.iter().filter(is_for_run).map(OsString::from));
         arguments.extend(case.set_options().map(OsString::from));
         if let Some(protocol) = case.protocol {
             arguments.push(format!("--protocol={}", protocol.name).into());
@@ -185,6 +187,13 @@ impl RunResult {
         match &self.report {
             Ok(RunReport::Executed(run)) => Some(run),
             Ok(RunReport::Invalid { .. } | RunReport::SystemFailure { .. }) | Err(_) => None,
+        }
+    }
+
+    /// Drops the gaps of the run for which `is_kept` is false.
+    pub(super) fn retain_gaps(&mut self, is_kept: impl FnMut(&Gap) -> bool) {
+        if let Ok(RunReport::Executed(run)) = &mut self.report {
+            run.outcome.gaps.retain(is_kept);
         }
     }
 

@@ -16,6 +16,8 @@ use crate::comparison;
 use crate::directory::{LockedDirectory, golden_files};
 use crate::header::GoldenKind;
 use crate::outcome::DifferenceKind;
+use crate::packet_counts::with_golden_counts;
+use crate::revisions::{has_revision, record_revision};
 
 /// Compares the snapshots with their golden files in `directory`. Returns those that differ, in the order in which
 /// they were taken.
@@ -83,7 +85,16 @@ pub fn accept_snapshots(snapshots: &TakenSnapshots, directory: &Path) -> Result<
         let accepted = accepted.map_err(std::io::Error::other).map_err(SystemError::while_trying(attempt))?;
         locked.write(&file_name(name), &accepted)?;
     }
+    record_revision(&locked, texts.keys().map(|name| file_name(name)))?;
     Ok(mismatches.into_iter().map(|mismatch| mismatch.path).collect())
+}
+
+/// Returns whether a revision is recorded for the golden file of one of these snapshots.
+///
+/// # Errors
+/// If the record exists and cannot be read.
+pub fn snapshots_have_revision(names: &[&str], directory: &Path) -> Result<bool, SystemError> {
+    has_revision(directory, |file| names.iter().any(|name| file_name(name) == file))
 }
 
 /// The output of a run that has passed.
@@ -92,6 +103,8 @@ pub struct RunOutput<'a> {
     pub transcript: &'a str,
     /// What `master` prints without `-v`.
     pub printed: &'a str,
+    /// Whether a program of the run uses sockets.
+    pub has_network: bool,
     /// The snapshots that the run has taken.
     pub snapshots: &'a TakenSnapshots,
     /// The names of all snapshots in the script, taken or not.
@@ -123,7 +136,8 @@ pub fn compare_run(directory: &Path, run: &RunOutput<'_>) -> Result<GoldenCompar
             GoldenKind::Expectations => None,
         };
         if let Some(output) = output {
-            if let Some(what) = comparison::compare(Some(&golden), output) {
+            let output = if run.has_network { with_golden_counts(output, &golden) } else { output.into() };
+            if let Some(what) = comparison::compare(Some(&golden), &output) {
                 return difference_of("the output", &path, &what);
             }
             // Empty output is no evidence.
@@ -250,7 +264,13 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let taken = snapshots(["s1: x\n", "s1: y\n"]);
         accept_snapshots(&taken, directory.path()).unwrap();
-        let run = RunOutput { transcript: "", printed: "", snapshots: &taken, snapshot_names: &["a", "b", "c"] };
+        let run = RunOutput {
+            has_network: false,
+            transcript: "",
+            printed: "",
+            snapshots: &taken,
+            snapshot_names: &["a", "b", "c"],
+        };
         assert!(matches!(compare_run(directory.path(), &run), Ok(GoldenComparison::Matches { files: 2 })));
         fs::write(directory.path().join("c.txt"), "s1: z\n").unwrap();
         assert!(matches!(compare_run(directory.path(), &run), Ok(GoldenComparison::Differs(_))));
@@ -276,8 +296,8 @@ mod tests {
             ["8: the snapshot `b` differs from DIR/b.txt\n@@ -1,1 +1,2 @@\n s1: y\n+z\n\\ No newline at end of file"]
         );
         assert_eq!(accept_snapshots(&after, &goldens).unwrap(), [goldens.join("b.txt")]);
-        // No partial file is left beside the golden files.
-        assert_eq!(fs::read_dir(&goldens).unwrap().count(), 2);
+        // No partial file is left beside the golden files and their revisions.
+        assert_eq!(fs::read_dir(&goldens).unwrap().count(), 3);
         assert_eq!(fs::read_to_string(goldens.join("b.txt")).unwrap(), "s1: y\nz");
     }
 }

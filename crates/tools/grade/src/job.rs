@@ -15,8 +15,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use splitbrain_commands::{
-    OnFinding, OutputForm, PlainOutput, RunOptions, Script, ScriptOutcome, SnapshotOutput, run_script_in_revision,
-    snapshot_names,
+    OnFinding, OutputForm, PlainOutput, RunOptions, Script, ScriptOutcome, SnapshotOutput, networked_program,
+    run_script_in_revision, snapshot_names,
 };
 use splitbrain_container::{
     ExceededLimit, GuardConfig, Guarded, NOBODY, Orphans, ResourceLimits, SandboxReport, encode_config,
@@ -30,7 +30,7 @@ use splitbrain_core::trace::{
 use splitbrain_core::wire::control::Revision;
 use splitbrain_diagram::{Diagram, View, page, read_diagram, visible};
 use splitbrain_golden::{
-    Basis, ComparedRun, EarlierRules, GoldenComparison, RunOutput, compare_run, compares_transcript,
+    Basis, ComparedRun, EarlierRules, GoldenComparison, RunOutput, compare_run, compares_transcript, has_revision,
 };
 use splitbrain_logs::exception_in_file;
 use splitbrain_os::children::end_in_words;
@@ -193,6 +193,7 @@ impl Job {
             verdict: run.outcome.verdict,
             differs,
             compares_transcript: compares_transcript(golden)?,
+            has_revision: has_revision(golden, |_| true)?,
             runs_program: true,
         };
         EarlierRules::Allowed.find_match(current, |revision| {
@@ -380,6 +381,7 @@ impl<'j> GradedRun<'j> {
         let output = RunOutput {
             transcript: &self.transcript.text(),
             printed: &self.printed.text(),
+            has_network: networked_program(&self.parsed.statements).is_some(),
             snapshots: &self.snapshots,
             snapshot_names: &snapshot_names(&self.parsed.statements),
         };

@@ -125,11 +125,13 @@ impl FinishedRun<'_> {
     fn match_earlier_revision(&self, directory: &Path, differs: bool) -> Result<Option<String>, SystemError> {
         let (Some(script), Some(outcome)) = (self.script, &self.outcome) else { return Ok(None) };
         let runs_program = own_program(&script.statements).is_some();
+        let has_revision = splitbrain_golden::snapshots_have_revision(&snapshot_names(&script.statements), directory)?;
         let current = ComparedRun {
             outcome,
             verdict: self.verdict,
             differs,
             compares_transcript: false,
+            has_revision,
             runs_program,
         };
         EarlierRules::unless(self.arguments.no_earlier_rules).find_match(current, |revision| {
