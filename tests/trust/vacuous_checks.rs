@@ -9,9 +9,11 @@ mod gaps;
 mod grading;
 mod hints;
 mod replays;
+mod results;
 mod roles;
 mod searches;
 mod table;
+mod verify_all;
 
 use crate::support::binary::golden;
 use crate::support::project::Project;

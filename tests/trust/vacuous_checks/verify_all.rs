@@ -1,0 +1,85 @@
+//! `verify all` finds lost writes and forks on a user's servers, whatever part of their state they show.
+
+use test_needs::needs;
+
+use crate::trust::vacuous_checks::{assert_says, master, project_with};
+
+const LOST: &str = "key `x` has no value, although `put c1 x 1` was acknowledged";
+
+/// Runs `lines`, which semicolons separate, on three servers of `copier.py`.
+fn run(agreement: &str, switches: &str, lines: &str, options: &str) -> String {
+    let header = format!("run \"python3 -S copier.py {switches}\" agreement {agreement}\ncluster servers=3 clients=2");
+    let project = project_with(&format!("{header}\n{}\n", lines.replace("; ", "\n")));
+    project.write("copier.py", include_str!("../programs/copier.py"));
+    master(&project, format!("s.txt {options}").trim_end())
+}
+
+#[needs(python3)]
+#[test]
+fn a_lost_write_fails_whatever_the_servers_show() {
+    for agreement in ["consensus", "eventual"] {
+        for shown in ["", "hides-store", "hides-digest", "hides-store hides-digest"] {
+            assert_says(&run(agreement, shown, "put c1 x 1; wait 10ms; verify all", ""), 0, "all: holds");
+            assert_says(&run(agreement, shown, "put c1 x 1; crash all; verify all", ""), 1, LOST);
+        }
+    }
+}
+
+#[needs(python3)]
+#[test]
+fn each_bug_is_named() {
+    for (agreement, switches, lines, failure) in [
+        ("eventual", "stores-nothing", "put c1 x 1; verify all", LOST),
+        ("consensus", "", "put c1 x 1; crash all; verify all; put c1 x 2", LOST),
+        ("eventual", "hides-digest", "cut s1 s3; put c1 x 1; verify all", "on s1, and no value on s3"),
+        ("consensus", "constant-digest", "cut s1 s3; put c1 x 1; verify all", "on s1, and no value on s3"),
+        ("consensus", "shows-chain", "cut s1 s3; put c1 x 1; heal; put c1 x 2; verify all", "have different blocks"),
+        ("eventual", "", "delay s1 s2 100ms; clock s1 rate 2; put c1 x 1; wait 1s; crash all; verify all", LOST),
+        ("consensus", "refuses-reads", "put c1 x 1; verify all", "failed: ERR_DEP"),
+        ("consensus", "leads-after-restart hides-digest", "put c1 x 1; crash s3; verify all", "each leader in term 1"),
+    ] {
+        assert_says(&run(agreement, switches, lines, ""), 1, failure);
+    }
+}
+
+#[needs(python3)]
+#[test]
+fn a_store_that_shows_values_in_another_form_has_lost_nothing() {
+    for agreement in ["consensus", "eventual"] {
+        assert_says(&run(agreement, "shows-versions", "put c1 x 1; verify all; put c1 x 2; wait 10ms", ""), 0, "holds");
+    }
+}
+
+#[needs(python3)]
+#[test]
+fn a_later_fault_is_not_blamed_on_the_check() {
+    let output = run("consensus", "hides-store", "put c1 x 1; wait 10ms; verify all; kill all", "");
+    assert_says(&output, 0, "make it the last line");
+}
+
+#[needs(python3)]
+#[test]
+fn the_reads_after_the_script_are_in_no_transcript() {
+    let lines = "put c1 x 1; wait 10ms; verify all";
+    let transcript = |switches| {
+        let output = run("consensus", switches, lines, "-v");
+        output.lines().filter(|line| !line.contains("copier.py")).collect::<Vec<_>>().join("\n")
+    };
+    assert_eq!(transcript("hides-store"), transcript(""));
+}
+
+#[needs(python3)]
+#[test]
+fn what_is_left_out_is_named() {
+    let output = run("consensus", "", "put c1 x 1; call s1 {\"type\": \"compact\"}; verify all", "");
+    for check in ["durable", "chains", "read-back"] {
+        assert_says(&output, 0, &format!("note: `verify all` skipped `{check}`"));
+    }
+}
+
+#[needs(python3)]
+#[test]
+fn an_early_check_does_not_hide_later_responses() {
+    let lines = "put c1 x 1; get c1 x; verify linearizable; crash all; restart all; get c1 x";
+    assert_says(&run("consensus", "", lines, "--strict"), 1, "the `linearizable` check found a violation");
+}
