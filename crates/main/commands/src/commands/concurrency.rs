@@ -344,7 +344,9 @@ fn report_unawaited(
     command: &OperationCommand,
     completion: &Completion,
 ) -> Result<(), RunError> {
-    experiment.note_completion(command, completion);
+    if !command.is_expected_to_time_out {
+        experiment.note_completion(command, completion);
+    }
     if has_failed(command, completion) {
         experiment.note_failure();
     }

@@ -397,7 +397,7 @@ impl Experiment {
 
     /// Counts an operation that was not answered in time, unless it must fail.
     pub fn note_completion(&mut self, command: &OperationCommand, completion: &Completion) {
-        if !completion.is_answered() && !command.is_expected_to_time_out {
+        if !completion.is_answered() {
             self.note_unanswered(command.line);
         }
     }

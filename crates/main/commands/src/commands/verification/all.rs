@@ -85,6 +85,9 @@ pub(super) fn verify_all(experiment: &mut Experiment, evidence: &Evidence) -> Re
 
 /// Returns whether these checks imply that every acknowledged write can be read after a recovery.
 fn promises_final_values(experiment: &Experiment, checks: &[&RunCheck]) -> bool {
+    if experiment.settings.promises.get(DURABLE) == Some(&false) {
+        return false;
+    }
     let has = |name| checks.iter().any(|check| check.name == name);
     match experiment.consistency() {
         Consistency::Consensus => has(LINEARIZABLE) && has(PROGRESS),
