@@ -18,7 +18,7 @@ use crate::commands::stabilization::let_servers_agree;
 use crate::commands::verification::lost_writes::{Store, WrittenKeys, describe_value};
 use crate::commands::verification::recovery::{CONVERGED, clear_faults, progress_limit, unless_excused};
 use crate::commands::verification::{DURABLE, PropertyOutcome, PropertyViolation, conclude};
-use crate::execution::wait;
+use crate::execution::{settle, wait};
 use crate::inspection::{quoted, store_entries};
 use crate::state::{Evidence, Experiment, FinalReads, LostWrite};
 use splitbrain_orchestrator::{RequestKinds, RunError};
@@ -240,7 +240,10 @@ fn read_key(
     key: &Value,
 ) -> Result<Result<Option<Value>, ErrorCode>, RunError> {
     let ticket = submit(experiment, client, Operation::Get { key: key.clone() })?;
-    Ok(match await_answer(experiment, ticket)? {
+    let completion = await_answer(experiment, ticket)?;
+    // Servers may have got inputs ahead, and must finish those steps before they are inspected or stopped.
+    settle(experiment)?;
+    Ok(match completion {
         Completion::Ok(ok) => Ok(ok.value),
         Completion::Error(error) if error.code == ErrorCode::KEY_DOES_NOT_EXIST => Ok(None),
         Completion::Error(error) => Err(error.code),
