@@ -166,8 +166,7 @@ pub fn run_block(experiment: &mut Experiment) -> Result<(), RunError> {
     let mut lines = Vec::new();
     for statement in experiment.block.take().unwrap_or_default() {
         experiment.begin_command(&statement)?;
-        // The result of an operation comes only after all lines have started.
-        let requirement = requirement_of(&statement).filter(|_| statement.nested().command.phase == Phase::Operation);
+        let requirement = deferred_requirement(&statement);
         let started = if requirement.is_some() { statement.nested() } else { &statement };
         experiment.reports.buffer = Some(Vec::new());
         experiment.reports.has_failed = false;
@@ -192,6 +191,13 @@ pub fn run_block(experiment: &mut Experiment) -> Result<(), RunError> {
     }
     experiment.set_current(end);
     Ok(())
+}
+
+/// Returns the `must` or `!` before an operation, whose result comes only after all lines of the block have started.
+fn deferred_requirement(statement: &Statement) -> Option<Requirement> {
+    let requirement = requirement_of(statement)?;
+    let is_operation = statement.nested().command.phase == Phase::Operation;
+    if is_operation { Some(requirement) } else { None }
 }
 
 /// A line of a `par` block whose result has not been reported.
