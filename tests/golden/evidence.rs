@@ -129,3 +129,15 @@ fn shards_warn_if_all_of_them_skip_everything() {
     folder.write("scripts/b.txt", EXPECTS);
     assert_eq!(folder.test(&["--shard=1/2", "--deny-warnings"]).code, 0);
 }
+
+#[test]
+fn a_client_without_a_server_is_expected_once_the_transcript_shows_that() {
+    let script = "cluster servers=2 clients=1\nput c1 x 1\nkill s1\nput c1 x 2\nget c1 x\n";
+    let folder = Project::with_scripts(&[("a.txt", script)]);
+    assert_eq!(folder.test(&["--accept", "--deny-warnings"]).code, 1);
+    assert!(folder.test(&["--accept"]).out.contains("the client is not connected to any server"));
+    assert_eq!(folder.test(&["--deny-warnings", "--seeds=1..2"]).code, 0);
+    fs::remove_dir_all(folder.join("snapshots")).unwrap();
+    assert_eq!(folder.test(&["--accept", "--golden=printed"]).code, 0);
+    assert_eq!(folder.test(&["--deny-warnings"]).code, 1);
+}

@@ -18,7 +18,8 @@ def send(destination, **body):
 
 
 def store():
-    return {} if "stores-nothing" in SWITCHES else dict(log)
+    is_empty = "stores-nothing" in SWITCHES or ("skips-copies" in SWITCHES and message["dest"] == "s3")
+    return {} if is_empty else dict(log)
 
 
 def inspect(part):
@@ -50,6 +51,8 @@ def respond(body):
         return {"type": "write_ok"}
     if kind == "read" and "refuses-reads" in SWITCHES:
         return {"type": "error", "code": 1001}
+    if kind == "read" and "fails-reads" in SWITCHES:
+        return {"type": "error", "code": 13}
     if kind == "read":
         value = store().get(body["key"])
         return {"type": "error", "code": 20} if value is None else {"type": "read_ok", "value": value}

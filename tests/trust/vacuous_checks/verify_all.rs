@@ -2,6 +2,7 @@
 
 use test_needs::needs;
 
+use crate::support::project::Project;
 use crate::trust::vacuous_checks::{assert_says, master, project_with};
 
 const LOST: &str = "key `x` has no value, although `put c1 x 1` was acknowledged";
@@ -33,6 +34,7 @@ fn each_bug_is_named() {
         ("consensus", "", "put c1 x 1; crash all; verify all; put c1 x 2", LOST),
         ("eventual", "hides-digest", "cut s1 s3; put c1 x 1; verify all", "on s1, and no value on s3"),
         ("consensus", "constant-digest", "cut s1 s3; put c1 x 1; verify all", "on s1, and no value on s3"),
+        ("consensus", "hides-digest shows-chain skips-copies", "put c1 x 1; verify all", "and no value on s3"),
         ("consensus", "shows-chain", "cut s1 s3; put c1 x 1; heal; put c1 x 2; verify all", "have different blocks"),
         ("eventual", "", "delay s1 s2 100ms; clock s1 rate 2; put c1 x 1; wait 1s; crash all; verify all", LOST),
         ("consensus", "refuses-reads", "put c1 x 1; verify all", "failed: ERR_DEP"),
@@ -48,6 +50,21 @@ fn a_store_that_shows_values_in_another_form_has_lost_nothing() {
     for agreement in ["consensus", "eventual"] {
         assert_says(&run(agreement, "shows-versions", "put c1 x 1; verify all; put c1 x 2; wait 10ms", ""), 0, "holds");
     }
+}
+
+#[needs(python3)]
+#[test]
+fn stores_without_a_digest_or_a_chain_may_each_hold_a_part() {
+    let output = run("consensus", "hides-digest", "cut s1 s3; put c1 x 1; wait 10ms; verify all", "--deny-warnings");
+    assert_says(&output, 0, "stores may differ, and here key `x` has the value `1` on s1, and no value on s3");
+}
+
+#[needs(python3)]
+#[test]
+fn servers_must_respond_to_a_read_if_all_reads_of_the_script_have_failed() {
+    let lines = "put c1 x 1; wait 10ms; cut c1 s1; ! get c1 x; heal; verify all";
+    assert_says(&run("eventual", "", lines, "--deny-warnings"), 0, "all: holds");
+    assert_says(&run("eventual", "fails-reads", lines, "--deny-warnings"), 1, "could not read the writes back");
 }
 
 #[needs(python3)]
@@ -82,4 +99,18 @@ fn what_is_left_out_is_named() {
 fn an_early_check_does_not_hide_later_responses() {
     let lines = "put c1 x 1; get c1 x; verify linearizable; crash all; restart all; get c1 x";
     assert_says(&run("consensus", "", lines, "--strict"), 1, "the `linearizable` check found a violation");
+}
+
+#[needs(python3)]
+#[test]
+fn a_grade_and_a_search_warn_of_a_forbidden_response_that_the_script_does_not_check() {
+    let script = "run \"python3 -S copier.py stores-nothing\" agreement consensus\ncluster servers=1 clients=1\n\
+                  nemesis for 100ms\nmust put c1 x 1\nget c1 x\n";
+    let program = include_str!("../programs/copier.py");
+    let project = Project::with_files(&[("hw/s.txt", script), ("eve/copier.py", program), ("copier.py", program)]);
+    let grade = master(&project, "grade --box off --scripts hw --out out --deny-warnings eve");
+    assert_says(&grade, 1, "warning");
+    assert!(project.read("out/eve/report.txt").contains("the `linearizable` check found a violation"));
+    let search = master(&project, "explore --script hw/s.txt --seeds 1..2 --deny-warnings");
+    assert_says(&search, 1, "end it with `verify all`");
 }

@@ -9,7 +9,6 @@ use splitbrain_protocols::Consistency;
 use splitbrain_script::Topic;
 
 use crate::command::Statement;
-use crate::excuses::has_active_fault;
 use crate::judge::CheckOutcome;
 use crate::state::{Experiment, HeldExit, PendingWhen, WorkloadRun};
 use splitbrain_orchestrator::{ConsoleWait, DiskExit, FaultSource, NodeExit, RunError, SimulatedCluster};
@@ -50,7 +49,7 @@ pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(),
         experiment.conclude(name, CheckOutcome::no_evidence(format!("`{name}` ended without checking anything")))?;
     }
     restore_connections(experiment)?;
-    let unused = experiment.cluster.proxy.registry.take_unused();
+    let unused = experiment.cluster.take_unused_link_faults();
     experiment.warn_of_unused(unused)
 }
 
@@ -124,7 +123,7 @@ pub fn idle_time(experiment: &Experiment) -> Span {
 fn run_timed_actions(experiment: &mut Experiment) -> Result<(), RunError> {
     experiment.continue_call_faults()?;
     if experiment.restarts.next_due().is_some_and(|due| due <= experiment.cluster.now()) {
-        experiment.restart_due_servers(has_active_fault(experiment))?;
+        experiment.restart_due_servers(experiment.has_active_fault())?;
     }
     Ok(())
 }
@@ -142,8 +141,8 @@ pub fn advance_or_idle(experiment: &mut Experiment, until: Time) -> Result<bool,
 /// until this instant would leave it.
 fn check_not_cancelled(cluster: &SimulatedCluster, until: Time) -> Result<(), RunError> {
     let is_between_instants = || until > cluster.now() && !cluster.has_events_until(cluster.now());
-    let cancellation = cluster.interruption.cancellation();
-    if cancellation.is_requested() && !cluster.trace.is_muted() && is_between_instants() && cancellation.notice() {
+    let cancellation = cluster.interruption().cancellation();
+    if cancellation.is_requested() && !cluster.is_repeating() && is_between_instants() && cancellation.notice() {
         return Err(RunError::Cancelled);
     }
     Ok(())
@@ -262,7 +261,7 @@ pub fn collect_answers(experiment: &mut Experiment) -> Result<bool, RunError> {
 /// with the nodes. Failed assertions are reported first, because they may explain an exit.
 pub fn handle_node_exits(experiment: &mut Experiment) -> Result<(), RunError> {
     experiment.report_cluster_gaps()?;
-    for failure in std::mem::take(&mut experiment.cluster.assertions.unreported_failures) {
+    for failure in experiment.cluster.take_failed_assertions() {
         // A `!` is meant for the command's own failure, and must not hide a violation that happens meanwhile.
         experiment.on_behalf_of(experiment.current().cloned(), |experiment| experiment.report_finding(&failure))?;
     }
@@ -275,7 +274,7 @@ pub fn handle_node_exits(experiment: &mut Experiment) -> Result<(), RunError> {
 fn handle_exit(experiment: &mut Experiment, exit: NodeExit) -> Result<(), RunError> {
     let NodeExit { node, unused_faults, unreported_writes, disk_exit, surprise, unexpected_end } = exit;
     if let Some(end) = unexpected_end.filter(|end| experiment.has_restart_policy(node, end)) {
-        return experiment.schedule_restart(node, &end, has_active_fault(experiment));
+        return experiment.schedule_restart(node, &end, experiment.has_active_fault());
     }
     // Under consensus a client switches to another server automatically.
     if experiment.consistency() == Consistency::Eventual {
@@ -367,7 +366,7 @@ pub fn run_triggered_commands(experiment: &mut Experiment) -> Result<bool, RunEr
     let mut were_any = false;
     // A triggered command may trigger others at the same instant.
     loop {
-        let seen = std::mem::take(&mut experiment.cluster.watches.triggered);
+        let seen = experiment.cluster.take_triggered_watches();
         if seen.is_empty() {
             return Ok(were_any);
         }
@@ -388,7 +387,9 @@ fn run_triggered(experiment: &mut Experiment, pending: PendingWhen) -> Result<()
     let named_command = command.canonical_in(&experiment.settings.services);
     let display = experiment.render(format_args!("{condition}: {named_command}"));
     experiment.cluster.record(ScriptEvent::ConditionMet { text: &text, display: &display })?;
-    experiment.has_triggered_fault |= is_fault(command);
+    if is_fault(command) {
+        experiment.judge.note_triggered_fault();
+    }
     // The command sees the names of its condition as they were at the `when` line.
     let latest_names = Rc::clone(&experiment.server_names);
     Rc::make_mut(&mut experiment.server_names).extend(names);

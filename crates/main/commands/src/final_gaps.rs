@@ -1,5 +1,5 @@
-//! Reports the gaps that are certain only at the end of a run: stalls that missed, assertions that nobody read, programs
-//! that never started, and files that nodes took from the user.
+//! Reports the gaps that are certain only at the end of a run: stalls that missed, assertions that nobody read, and
+//! programs that never started.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -18,24 +18,14 @@ const MAX_SEARCHED_BYTES_IN_REAL_TIME: u64 = 1 << 26;
 
 /// Reports these gaps for a script that has run to its end.
 pub fn report_final_gaps(experiment: &mut Experiment) -> Result<(), RunError> {
-    let mut gaps = experiment.cluster.stalls.gaps();
-    gaps.extend(experiment.settings.services.describe(|| experiment.cluster.assertions.unflushed_gap()));
+    let mut gaps = experiment.cluster.stalls().gaps();
+    gaps.extend(experiment.settings.services.describe(|| experiment.cluster.assertions().unflushed_gap()));
     gaps.extend(disabled_assertions(experiment));
     gaps.extend(missed_upgrade(experiment));
     for gap in gaps {
         experiment.report_gap(gap)?;
     }
     Ok(())
-}
-
-/// Returns a gap for each node that has moved files of the user. The nodes must have ended.
-pub fn moved_file_gaps(experiment: &Experiment) -> Vec<Gap> {
-    let gap = |node| {
-        let node = experiment.render(node);
-        let message = format!("the next run will not find the files that {node} took away; let it copy them instead");
-        Gap::warning(GapKind::Other, message)
-    };
-    experiment.cluster.spawner.save_all_user_files().into_iter().map(gap).collect()
 }
 
 fn missed_upgrade(experiment: &Experiment) -> Option<Gap> {

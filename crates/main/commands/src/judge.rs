@@ -5,6 +5,7 @@
 //! Deliberately missing: output and the cluster. `state` puts facts into words, and records them in the trace.
 
 mod checks;
+mod excuses;
 mod findings;
 mod gap_list;
 mod responses;
@@ -15,15 +16,18 @@ mod unanswered;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub use checks::{CheckOutcome, CheckViolation, RenderedViolation, UndecidedCause, Visibility};
+pub use excuses::{ActiveFaults, CheckScope, Excuse, FailedAttempts, LinkFilter};
 pub use findings::{FailureDetails, FailureIdentity, ProgramFailure, ScriptFinding};
-pub use responses::find_violation;
 pub use unanswered::UnansweredOperations;
 
+use splitbrain_checker::history::{Call, Moment};
 use splitbrain_core::base::Verdict;
 use splitbrain_core::checks::CheckCounts;
 use splitbrain_core::gap::{Gap, Impact, WarningPolicy, verdict_with};
+use splitbrain_protocols::Consistency;
 
 use crate::judge::gap_list::GapList;
+use crate::judge::responses::find_violation;
 
 /// The owner of a run's verdict.
 ///
@@ -45,6 +49,8 @@ pub struct Judge {
     omissions: BTreeMap<&'static str, String>,
     /// The position in the history up to which the responses to clients need no further check.
     responses_checked_until: Option<u64>,
+    /// A violation among the responses that no command has checked, in words.
+    forbidden_response: Option<String>,
     findings: Vec<ScriptFinding>,
     has_expected_violation: bool,
     gaps: GapList,
@@ -52,9 +58,15 @@ pub struct Judge {
     ignores_gaps: bool,
     /// The lines of operations that were not answered in time although the script did not expect that.
     unanswered_lines: Vec<usize>,
+    /// The lines with a warning that the client of an operation had no server.
+    lines_without_server: BTreeSet<usize>,
     unacknowledged_workloads: u64,
     has_excused_load: bool,
     failures_excused_by_crash: u64,
+    /// Whether a `when` command or an `intercept` has injected a fault during the current check.
+    has_triggered_fault: bool,
+    /// The last point of the history at which the servers had enough intact disks to keep their promises.
+    disks_intact_at: Moment,
 }
 
 impl Judge {
@@ -145,6 +157,16 @@ impl Judge {
     pub fn has_checked_responses(&self, position: u64) -> bool {
         self.responses_checked_until.is_some_and(|checked| checked >= position)
     }
+
+    /// Checks the operations of a run that has ended, because no command has checked all of their responses.
+    pub fn check_responses(&mut self, operations: &[Call], promise: Consistency) {
+        self.forbidden_response = find_violation(operations, promise);
+    }
+
+    /// Returns the violation that [`Self::check_responses`] has found. The user's options decide whether it is a failure.
+    pub fn forbidden_response(&self) -> Option<&str> {
+        self.forbidden_response.as_deref()
+    }
 }
 
 /// Findings and gaps.
@@ -199,6 +221,31 @@ impl Judge {
 
 /// Failures that do not fail the run.
 impl Judge {
+    /// Returns a fault that could explain why something in `scope` did not work.
+    pub fn find_excuse(&self, faults: &ActiveFaults, scope: CheckScope<'_>) -> Option<Excuse> {
+        // Only a check that has waited for many attempts knows that the fault came while it ran.
+        let is_triggered = self.has_triggered_fault && scope.attempts == FailedAttempts::Many;
+        faults.find_excuse(scope).or(is_triggered.then_some(Excuse::TriggeredFault))
+    }
+
+    /// Notes that a check begins, which earlier triggered faults do not excuse.
+    pub fn begin_check(&mut self) {
+        self.has_triggered_fault = false;
+    }
+
+    pub fn note_triggered_fault(&mut self) {
+        self.has_triggered_fault = true;
+    }
+
+    /// Notes how far the history has come with intact disks. Their damage excuses no violation up to there.
+    pub fn note_intact_disks(&mut self, moment: Moment) {
+        self.disks_intact_at = moment;
+    }
+
+    pub fn disks_intact_at(&self) -> Moment {
+        self.disks_intact_at
+    }
+
     pub fn note_unanswered(&mut self, line: usize) {
         self.unanswered_lines.push(line);
     }
@@ -207,6 +254,15 @@ impl Judge {
     pub fn unanswered(&self, script_name: &str) -> Option<UnansweredOperations> {
         let first = format!("{script_name}:{}", self.unanswered_lines.iter().min()?);
         Some(UnansweredOperations { count: self.unanswered_lines.len() as u64, first })
+    }
+
+    /// Notes that this line warns of an operation whose client had no server.
+    pub fn note_missing_server(&mut self, line: usize) {
+        self.lines_without_server.insert(line);
+    }
+
+    pub fn lines_without_server(&self) -> &BTreeSet<usize> {
+        &self.lines_without_server
     }
 
     /// Notes that a workload is undecided only because no write was acknowledged.

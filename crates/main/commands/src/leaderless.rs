@@ -68,7 +68,7 @@ fn obstacle(experiment: &Experiment) -> Option<String> {
     let voters = voters(experiment);
     let all = replicas(experiment).len();
     let reaches_majority = |server: &NodeName| {
-        let is_reached = |other: &&NodeName| *other == server || experiment.cluster.proxy.is_open(*server, **other);
+        let is_reached = |other: &&NodeName| *other == server || experiment.cluster.is_link_open(*server, **other);
         voters.iter().filter(is_reached).count() * 2 > all
     };
     if voters.iter().any(reaches_majority) {

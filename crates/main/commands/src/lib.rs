@@ -3,7 +3,7 @@
 //! The layers, lowest first. Each imports only from layers above it in this list:
 //!
 //! 1. `judge`: the verdict of a run. `state`: all else that commands read and change.
-//! 2. `execution`, `readiness`, `leaderless`, `roles`, `inspection`, `claims`, `excuses`: functions that several commands share.
+//! 2. `execution`, `readiness`, `leaderless`, `roles`, `inspection`, `claims`: functions that several commands share.
 //! 3. `commands`: one file for each subject, which contains its commands completely, and [`TABLE`], which lists them.
 //! 4. `check`, `request_check`, `membership`, `order_parser`, `reference`: checks across commands, and help texts made from the table.
 //! 5. `run`: [`Runner`] executes one command at a time, [`run_script`] a whole script.
@@ -20,7 +20,6 @@ mod judge;
 mod state;
 
 mod claims;
-mod excuses;
 mod execution;
 mod final_gaps;
 mod inspection;

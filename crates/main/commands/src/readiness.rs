@@ -37,7 +37,7 @@ pub fn await_startup(experiment: &mut Experiment, limit: Option<Span>) -> Result
         let Some(&node) = experiment.cluster.unready_nodes().first() else { return Ok(()) };
         if awaited.as_ref().is_none_or(|(known, _)| *known != node) {
             let what = if experiment.cluster.readiness(node).is_some() { "be ready" } else { "respond to `init`" };
-            let waits = experiment.cluster.interruption.waits();
+            let waits = experiment.cluster.interruption().waits();
             awaited = Some((node, waits.begin(|| format!("{node} to {what}; the limit is {limit}"))));
         }
         // In virtual time the limit is reached at once.

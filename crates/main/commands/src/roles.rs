@@ -289,7 +289,7 @@ fn compare_choices(
 
 fn condition_of(experiment: &Experiment, server: NodeName) -> ServerCondition {
     let cluster = &experiment.cluster;
-    let is_cut_off = experiment.servers.iter().any(|other| *other != server && !cluster.proxy.is_open(server, *other));
+    let is_cut_off = experiment.servers.iter().any(|other| *other != server && !cluster.is_link_open(server, *other));
     ServerCondition { is_running: cluster.is_running(server), is_cut_off }
 }
 
@@ -367,7 +367,7 @@ pub fn is_about_replicas(role: Role) -> bool {
 /// Returns all servers, in the random order of this execution of a command.
 fn random_order(experiment: &mut Experiment, command: String) -> Vec<NodeName> {
     // The label is part of the seed's derivation: another one would change every choice.
-    let draw = Draw::of(experiment.cluster.seed).named("cast").named(&command);
+    let draw = Draw::of(experiment.cluster.seed()).named("cast").named(&command);
     let count = experiment.repetitions.role_choices.entry(command).or_default();
     *count += 1;
     let draw = draw.numbered(*count);

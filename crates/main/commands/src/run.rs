@@ -115,12 +115,12 @@ impl Runner {
 
     /// Stops publishing the position of the run. The threads of a search would contend for it at every step.
     pub fn hide_position(&mut self) {
-        self.experiment.cluster.hides_position = true;
+        self.experiment.cluster.hide_position();
     }
 
     /// Adds an observer of the trace.
     pub fn add_observer(&mut self, observer: Box<dyn Observer>) {
-        self.experiment.cluster.trace.add(observer);
+        self.experiment.cluster.add_observer(observer);
     }
 
     /// Collects what must be known before the first command runs: the members, and the largest delay, from which
@@ -138,22 +138,30 @@ impl Runner {
     fn prepare_experiment(experiment: &mut Experiment, statements: &[Statement]) {
         for statement in statements.iter().flat_map(Statement::and_nested) {
             statement.action.prepare(&mut experiment.settings);
+            // Responses are checked at the end of the run, if no command does that.
+            experiment.settings.wants_evidence |= statement.command.phase == Phase::Operation;
         }
         let Experiment { evidence, settings, cluster, .. } = experiment;
-        cluster.may_have_disks = settings.wants_disks;
-        cluster.has_wipe_command = settings.has_wipe_command;
-        if settings.follows_calls {
-            cluster.calls.tracker.get_or_insert_default();
+        if settings.wants_disks {
+            cluster.simulate_disks();
         }
-        cluster.follows_startup_output = settings.compares_outputs;
-        cluster.crashes_at_calls.append(&mut settings.crashes_at_calls);
+        if settings.has_wipe_command {
+            cluster.expect_wipe();
+        }
+        if settings.follows_calls {
+            cluster.follow_calls();
+        }
+        if settings.compares_outputs {
+            cluster.follow_startup_output();
+        }
+        cluster.expect_crashes(std::mem::take(&mut settings.crashes_at_calls));
         // Evidence proves something only if it covers the whole run, so the observers are added before the first node
         // starts or not at all.
         if settings.wants_evidence && evidence.is_none() && cluster.node_names().is_empty() {
             *evidence = Some(Evidence::begin(cluster));
         }
         if settings.counts_messages && cluster.node_names().is_empty() {
-            cluster.sent_messages.get_or_insert_default();
+            cluster.count_messages();
         }
     }
 
@@ -209,14 +217,14 @@ impl Runner {
     /// # Errors
     /// If the run cannot continue.
     pub fn run_until_cancelled(&mut self, statement: &Statement) -> Result<CommandProgress, RunError> {
-        let interruption = self.cluster().interruption.clone();
+        let interruption = self.cluster().interruption().clone();
         let begin = self.cluster().now();
         interruption.waits().reset_notice_delay();
         let _run = interruption.waits().begin_run();
         if statement.and_nested().all(takes_time) {
             interruption.cancellation().allow();
         }
-        self.experiment.cluster.attempts.is_interactive = true;
+        self.experiment.cluster.note_interaction();
         let result = self.perform(statement, |runner, statement| {
             runner.run(statement)?;
             runner.experiment.report_sanitizer_gaps()
@@ -225,7 +233,7 @@ impl Runner {
         if !was_cancelled {
             return result.map(|()| CommandProgress::Finished);
         }
-        self.experiment.cluster.attempts.was_cancelled = true;
+        self.experiment.cluster.note_cancellation();
         // A check that Ctrl-C has ended returns no error: it is undecided.
         if !matches!(result, Err(RunError::Cancelled)) {
             result?;
@@ -270,7 +278,7 @@ impl Runner {
     /// Executes a command whose beginning is recorded. Waits first for the leader that it needs, and afterwards for its
     /// immediate effects.
     fn execute_and_settle(&mut self, statement: &Statement, next: Option<&Statement>) -> Result<(), RunError> {
-        let _wait = self.cluster().interruption.begin_wait(|| {
+        let _wait = self.cluster().interruption().begin_wait(|| {
             let text = statement.canonical();
             format!("`{}` ({}:{})", Quoted::new(text.as_bytes()), self.script_name, statement.place.line)
         });
@@ -333,7 +341,7 @@ impl Runner {
     pub fn expect_disk_faults(&mut self, may_fail_reads: bool) {
         self.configure(&may_fail_reads, |Experiment { settings, cluster, .. }, may_fail_reads| {
             settings.wants_disks = true;
-            cluster.may_have_disks = true;
+            cluster.simulate_disks();
             settings.may_fail_reads |= may_fail_reads;
         });
     }
@@ -347,7 +355,7 @@ impl Runner {
     pub fn log_calls(&mut self) {
         self.configure(&(), |experiment, ()| {
             experiment.settings.follows_calls = true;
-            experiment.cluster.calls.log = Some(Vec::new());
+            experiment.cluster.log_calls();
         });
     }
 

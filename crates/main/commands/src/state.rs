@@ -5,6 +5,7 @@
 //!
 //! Deliberately missing: functions that let time pass. They are in `execution.rs`, a layer above.
 
+mod active_faults;
 mod client_links;
 mod compared_outputs;
 mod conclusions;
@@ -118,10 +119,6 @@ pub struct Experiment {
     pub checks_disk_option: bool,
     /// The last `run` line, until a node starts with its program.
     pub unused_run: Option<UnusedRun>,
-    /// Whether a `when` command has injected a fault since a check last reset this.
-    pub has_triggered_fault: bool,
-    /// The last point of the history at which the servers were known not to have [lost disks](Self::has_lost_disks).
-    pub disks_intact_at: Moment,
     has_begun: bool,
 }
 
@@ -227,7 +224,7 @@ impl Experiment {
             return Ok(());
         }
         self.has_begun = true;
-        self.cluster.record(Event::Begun { seed: self.cluster.seed })
+        self.cluster.record(Event::Begun { seed: self.cluster.seed() })
     }
 
     /// Records in the trace that a command begins.
@@ -299,12 +296,12 @@ impl Experiment {
         }
     }
 
-    /// Notes how far the history has come with intact disks. Their damage excuses no violation up to there.
+    /// Tells the judge if the history has come this far with intact disks.
     pub fn note_intact_disks(&mut self) {
         if let Some(evidence) = &self.evidence
             && !self.has_lost_disks()
         {
-            self.disks_intact_at = Moment { number: evidence.position(), at: self.cluster.now() };
+            self.judge.note_intact_disks(Moment { number: evidence.position(), at: self.cluster.now() });
         }
     }
 
@@ -368,7 +365,7 @@ impl Experiment {
         let was_virtual = !self.cluster.goes_by_wall_clock();
         let started = self.cluster.start(node, program, &config);
         // A fallback may explain why the start has failed.
-        self.report_gaps(self.cluster.spawner.fallbacks())?;
+        self.report_gaps(self.cluster.host_fallbacks())?;
         started?;
         // For a program with a network, real time was either chosen or reported as a fallback above.
         if was_virtual && program.networked().is_none() && self.cluster.goes_by_wall_clock() {
@@ -445,6 +442,6 @@ impl Experiment {
     pub fn fault_id(&mut self, statement: &Statement) -> FaultId {
         let line = statement.place.line;
         let text = statement.canonical();
-        self.cluster.proxy.registry.register(self.cluster.seed, line, statement.typed_name, &text)
+        self.cluster.register_fault(line, statement.typed_name, &text)
     }
 }

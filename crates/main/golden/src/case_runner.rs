@@ -346,6 +346,9 @@ impl CaseRuns<'_> {
             let mut run = self.run(Revision::Latest, Some(seed))?;
             // The first run has these warnings if the fault missed under every seed.
             run.retain_gaps(|gap| !is_miss(gap));
+            if let Some(first) = &outcome.run {
+                run.drop_missing_servers_of(first);
+            }
             outcome.extra_seeds += 1;
             if let Some(executed) = run.executed() {
                 outcome.basis.checks.add(&executed.outcome.checks);

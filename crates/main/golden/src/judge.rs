@@ -98,6 +98,9 @@ impl CaseJudge<'_> {
         if differences.iter().any(|difference| matches!(difference.what, DifferenceKind::Problem(_))) {
             return Ok(failed(differences));
         }
+        if output.kind == GoldenKind::Transcript && differences.is_empty() {
+            script.expect_missing_servers(&script.lines_without_server.clone());
+        }
         let existing = golden_files(&self.case.golden)?;
         script.gaps.extend(self.missing_transcript(output, &existing));
         // Files that are about to be written count, because they will be the evidence of later runs.

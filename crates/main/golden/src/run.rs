@@ -14,6 +14,7 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 
+use splitbrain_commands::ScriptOutcome;
 use splitbrain_core::base::{SystemError, Verdict};
 use splitbrain_core::gap::{Gap, WarningPolicy};
 use splitbrain_core::wire::control::Revision;
@@ -131,8 +132,8 @@ impl RunStarter<'_> {
     /// Returns the arguments of `master run`.
     fn arguments(&self, case: &Case, seed: Option<u64>, record: &Path) -> Vec<OsString> {
         let mut arguments = vec!["--transcript".into(), "--for-test".into(), record.into()];
-        // With several seeds, a single run cannot know which of its warnings count.
-        let is_for_run = |option: &&String| self.suite.seeds.is_none() || *option != "--deny-warnings";
+        // A run cannot know which of its warnings count. That depends on its golden files, and on other seeds.
+        let is_for_run = |option: &&String| *option != "--deny-warnings";
         arguments.extend(self.suite.run_options.iter().filter(is_for_run).map(OsString::from));
         arguments.extend(case.set_options().map(OsString::from));
         if let Some(protocol) = case.protocol {
@@ -194,6 +195,13 @@ impl RunResult {
     pub(super) fn retain_gaps(&mut self, is_kept: impl FnMut(&Gap) -> bool) {
         if let Ok(RunReport::Executed(run)) = &mut self.report {
             run.outcome.gaps.retain(is_kept);
+        }
+    }
+
+    /// Drops the warnings that a client had no server at the same lines as in `first`, which has them or expects them.
+    pub(super) fn drop_missing_servers_of(&mut self, first: &ScriptOutcome) {
+        if let Ok(RunReport::Executed(run)) = &mut self.report {
+            run.outcome.expect_missing_servers(&first.lines_without_server);
         }
     }
 

@@ -40,6 +40,7 @@ mod run_error;
 mod runtime;
 mod simulation;
 
+pub use clock::ClockError;
 pub use console::{ConsoleOutput, OutputView};
 pub use crash::CrashAtCall;
 pub use disk::{FaultSource, NodeFiles};
@@ -62,6 +63,6 @@ pub use run_error::{LimitReached, RunError};
 pub use runtime::{Capabilities, Runtime};
 pub use simulation::{
     Assertions, CallParty, CallTrap, Conduct, ConsoleWait, DiskExit, DurableLog, Interceptor, KnownAssertion,
-    LinkState, MessageStorm, NodeExit, OperationId, PacketAction, SeenCall, SentMessages, SimulatedCluster,
+    LinkState, MessageStorm, NodeExit, OperationId, PacketAction, SeenCall, SentMessages, SimulatedCluster, StallLog,
     StartConfig, WatchId,
 };

@@ -78,20 +78,6 @@ impl RecordFile {
         Sink::new(&self.path, self.clone())
     }
 
-    /// Returns everything that was written, or `None` if a part of it is lost.
-    pub fn text(&self) -> Result<Option<String>, SystemError> {
-        let contents = self.contents.borrow();
-        let mut text =
-            std::fs::read(&*self.path).map_err(SystemError::while_trying(|| format!("read {}", self.path)))?;
-        if contents.omitted > 0 {
-            return Ok(None);
-        }
-        for unwritten in [contents.file.buffer(), &contents.between, &contents.before, &contents.last] {
-            text.extend_from_slice(unwritten);
-        }
-        Ok(Some(String::from_utf8_lossy(&text).into_owned()))
-    }
-
     /// Writes the last lines after the beginning. Returns whether the file is complete.
     pub fn finish(&self) -> Result<bool, SystemError> {
         let written = self.contents.borrow_mut().finish(self.path.ends_with(".jsonl"));

@@ -120,14 +120,6 @@ impl RunRecord {
         self.temporary.as_ref().map(TemporaryDirectory::path)
     }
 
-    /// Returns the history of the clients' operations, or `None` if the record leaves out a part of it.
-    ///
-    /// # Errors
-    /// The file cannot be read.
-    pub fn history(&self) -> Result<Option<String>, SystemError> {
-        self.files[HISTORY].text()
-    }
-
     /// Returns the observers that write all other files of the record.
     ///
     /// # Errors

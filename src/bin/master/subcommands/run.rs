@@ -8,7 +8,6 @@ use std::io::{self, BufWriter, IsTerminal as _};
 use std::path::Path;
 use std::rc::Rc;
 
-use splitbrain_checker::history::read_history;
 use splitbrain_commands::{
     OnFinding, OutputForm, RunOptions, Script, ScriptOutcome, SnapshotOutput, check, own_program, parse_checked,
     run_script_in_revision,
@@ -176,30 +175,18 @@ fn run_parsed(
             observers.extend(reporter.observers());
         }
         let revision = reporter.map_or(Revision::Latest, |reporter| reporter.request.revision);
-        let mut outcome = run_script_in_revision(&script, options, observers, revision);
+        let outcome = run_script_in_revision(&script, options, observers, revision);
         after_run(&recording.record.nodes())?;
-        check_responses(recording, &mut outcome, arguments.strict)?;
+        if let Some(violation) = &outcome.forbidden_response {
+            let label = if arguments.strict { "failed" } else { "warning" };
+            tell(format_args!("{label}: {}", violation.replace('\n', "\n  ")));
+        }
         recording.outcome.set(Some(outcome.clone()));
         if let Some(unanswered) = &outcome.unanswered {
             tell(format_args!("{UNANSWERED}{unanswered}"));
         }
         Ok(conclude(outcome.verdict_under(arguments.strict), &outcome.gaps, arguments.warnings))
     })
-}
-
-/// Checks the responses in the record that the script has not checked, and prints a violation.
-fn check_responses(recording: &Recording, outcome: &mut ScriptOutcome, is_strict: bool) -> Result<(), SystemError> {
-    // Reading the history takes time.
-    if outcome.unjudged_promise.is_none() {
-        return Ok(());
-    }
-    let Some(text) = recording.record.history()? else { return Ok(()) };
-    let Ok(history) = read_history(&text) else { return Ok(()) };
-    if let Some(violation) = outcome.check_responses(&history) {
-        let label = if is_strict { "failed" } else { "warning" };
-        tell(format_args!("{label}: {}", violation.replace('\n', "\n  ")));
-    }
-    Ok(())
 }
 
 /// Returns the protocol that the command line names, if any.

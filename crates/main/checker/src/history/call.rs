@@ -68,7 +68,7 @@ pub enum CallOutcome {
 }
 
 /// The errors by which a compare-and-set says that the key held another value, or none.
-const MISMATCHES: [ErrorCode; 2] = [ErrorCode::KEY_DOES_NOT_EXIST, ErrorCode::PRECONDITION_FAILED];
+pub const MISMATCHES: [ErrorCode; 2] = [ErrorCode::KEY_DOES_NOT_EXIST, ErrorCode::PRECONDITION_FAILED];
 
 /// The response to a request that succeeded.
 #[derive(Clone, Debug, PartialEq)]

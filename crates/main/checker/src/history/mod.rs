@@ -24,7 +24,7 @@ mod saved;
 mod token;
 mod value;
 
-pub use call::{Answer, Call, CallOutcome, Moment, Request, error_code, kind_of_body};
+pub use call::{Answer, Call, CallOutcome, MISMATCHES, Moment, Request, error_code, kind_of_body};
 pub use error::{HISTORY_VERSION, HistoryError};
 pub use export::{for_elle, for_knossos, transactions_for_elle};
 pub use log::{CallLog, History};

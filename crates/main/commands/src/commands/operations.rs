@@ -1,5 +1,6 @@
 //! Operations of clients, from the command to the answer: `put`, `get` and `cas`.
 
+use splitbrain_checker::history::MISMATCHES;
 use splitbrain_core::base::{NodeKind, NodeName, Time, limits};
 use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::store::{Operation, Value};
@@ -313,13 +314,15 @@ pub fn warn_of_error(
     if is_lost_race || command.is_expected_to_time_out && error.code == ErrorCode::TIMEOUT {
         return experiment.note_result(&warning, &details);
     }
+    if error.code == ErrorCode::NO_SERVER {
+        experiment.judge.note_missing_server(experiment.current_line());
+    }
     experiment.warn_with_details(&warning, &details)
 }
 
 /// Returns whether a compare-and-set has found another value, or none.
 fn is_mismatch(operation: &Operation, code: ErrorCode) -> bool {
-    matches!(operation, Operation::Cas { .. })
-        && [ErrorCode::PRECONDITION_FAILED, ErrorCode::KEY_DOES_NOT_EXIST].contains(&code)
+    matches!(operation, Operation::Cas { .. }) && MISMATCHES.contains(&code)
 }
 
 /// Warns of a `get` whose client has no server, unless the command must fail. Only standard error has this warning,
@@ -340,6 +343,7 @@ fn hint_at_reconnection(
     }
     let Some(advice) = how_to_reconnect(experiment, command.client, code) else { return Ok(()) };
     let text = format!("`{}` failed: the client is not connected to any server; {advice}", quoted(&command.text));
+    experiment.judge.note_missing_server(experiment.current_line());
     experiment.report_gap(Gap::warning(GapKind::Other, text))
 }
 

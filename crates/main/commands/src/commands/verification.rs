@@ -14,6 +14,7 @@ mod negation;
 mod recovery;
 mod review;
 
+pub use answers::check_remaining_responses;
 pub use final_reads::read_back;
 
 use splitbrain_checker::consistency::{Guarantee, verdict_word};
@@ -108,7 +109,7 @@ const CHECKS: [RunCheck; 10] = [
         summary: "each client gets read-your-writes, monotonic reads, monotonic writes and writes-follow-reads",
         is_promised: |program| !by_consensus(program),
         needs_disks: true,
-        evaluate: answers::check_sessions,
+        evaluate: |experiment, evidence| Ok(answers::check_sessions(experiment, evidence)),
     },
     RunCheck {
         name: LEADERS,
@@ -276,6 +277,9 @@ fn verify_one(experiment: &mut Experiment, evidence: &Evidence, check: &RunCheck
                 let message = format!("{NO_SUCCESSFUL_READ}; add a `get` that a correct server must answer");
                 experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message))?;
             }
+            if check.name == SESSIONS {
+                answers::warn_of_failed_reads(experiment, evidence)?;
+            }
             if check.name == recovery::CONVERGED && !examined.is_sufficient() {
                 let message = "`verify converged` compared no two servers; heal the network and restart servers first";
                 experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))?;
@@ -293,7 +297,7 @@ fn verify_one(experiment: &mut Experiment, evidence: &Evidence, check: &RunCheck
 impl RunCheck {
     /// Executes the check. A violation becomes undecided if the script has damaged disks, and these can be its cause.
     fn evaluate(&self, experiment: &mut Experiment, evidence: &Evidence) -> Result<PropertyOutcome, RunError> {
-        experiment.has_triggered_fault = false;
+        experiment.judge.begin_check();
         let outcome = (self.evaluate)(experiment, evidence)?;
         answers::note_coverage(experiment, evidence, self.name, &outcome);
         match &outcome {

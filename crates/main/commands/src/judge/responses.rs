@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::collections::BTreeSet;
 
 use splitbrain_checker::consistency::{Budget, HistoryVerdict, Question, judge, judge_sessions};
-use splitbrain_checker::history::{Call, on_keys};
+use splitbrain_checker::history::Call;
 use splitbrain_core::base::Verdict;
 use splitbrain_core::store::Operation;
 use splitbrain_protocols::Consistency;
@@ -17,11 +17,10 @@ const BYTES: usize = 1 << 26;
 
 /// Returns the answers that the servers' consistency forbids, as a string, or `None` if there are none. A violation
 /// that takes long to find is not found.
-pub fn find_violation(history: &[Call], promise: Consistency) -> Option<String> {
-    let calls = on_keys(history);
+pub(super) fn find_violation(calls: &[Call], promise: Consistency) -> Option<String> {
     let (name, judged) = match promise {
-        Consistency::Eventual => ("sessions", judge_sessions(&calls)),
-        Consistency::Consensus => ("linearizable", check_own_keys(&calls)),
+        Consistency::Eventual => ("sessions", judge_sessions(calls)),
+        Consistency::Consensus => ("linearizable", check_own_keys(calls)),
     };
     if judged.verdict != Verdict::Failed {
         return None;

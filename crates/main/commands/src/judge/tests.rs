@@ -1,5 +1,6 @@
 //! Tests how checks, findings and gaps make a verdict.
 
+use splitbrain_core::base::Time;
 use splitbrain_core::gap::GapKind;
 
 use super::*;
@@ -75,4 +76,14 @@ fn a_check_of_responses_covers_only_the_history_so_far() {
     judge.exempt_responses();
     judge.note_checked_responses(7);
     assert!(judge.has_checked_responses(8));
+}
+
+#[test]
+fn a_triggered_fault_excuses_only_the_check_that_it_has_met() {
+    let scope = CheckScope { nodes: &[], links: None, since: Time(0), attempts: FailedAttempts::Many };
+    let mut judge = Judge::default();
+    judge.note_triggered_fault();
+    assert_eq!(judge.find_excuse(&ActiveFaults::default(), scope), Some(Excuse::TriggeredFault));
+    judge.begin_check();
+    assert_eq!(judge.find_excuse(&ActiveFaults::default(), scope), None);
 }

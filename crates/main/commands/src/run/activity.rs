@@ -62,6 +62,6 @@ impl Runner {
     /// Returns the lines whose link faults have had an effect.
     #[must_use]
     pub fn effective_link_faults(&self) -> &BTreeSet<usize> {
-        self.experiment.cluster.proxy.registry.effective_lines()
+        self.experiment.cluster.effective_link_faults()
     }
 }

@@ -7,10 +7,10 @@ use splitbrain_core::wording::NoEffect;
 
 use crate::commands::concurrency::{end_operations, run_block};
 use crate::commands::health::recover_from_intercepts;
-use crate::commands::verification::read_back;
+use crate::commands::verification::{check_remaining_responses, read_back};
 use crate::commands::workloads::finish_workload;
 use crate::execution::{await_compared_outputs, await_consoles, report_held_exits, wait};
-use crate::final_gaps::{moved_file_gaps, report_final_gaps};
+use crate::final_gaps::report_final_gaps;
 use crate::inspection::names;
 use crate::run::Runner;
 use crate::state::{Experiment, PendingWhen, PolicyRestarts};
@@ -27,7 +27,7 @@ impl Runner {
 
     fn end_attempt(&mut self) -> Result<(), RunError> {
         let experiment = &mut self.experiment;
-        let _wait = experiment.cluster.interruption.begin_wait(|| match &experiment.workloads.running {
+        let _wait = experiment.cluster.interruption().begin_wait(|| match &experiment.workloads.running {
             Some(run) => {
                 format!("the workload {}: requests until {} s, final requests, check", run.kind.name, run.until)
             }
@@ -43,13 +43,14 @@ impl Runner {
         experiment.report_gaps(hints)?;
         warn_of_unanswered_init(experiment)?;
         experiment.report_last_gaps()?;
+        check_remaining_responses(experiment);
         read_back(experiment)?;
         // An undecided run has saved no stacks yet, and a process may have crashed since the last finding.
         if self.verdict() != Verdict::Passed {
             self.experiment.print_stacks("", false);
         }
         self.shut_down()?;
-        let moved_files = moved_file_gaps(&self.experiment);
+        let moved_files = self.experiment.cluster.save_moved_files();
         self.experiment.report_gaps(moved_files)?;
         // Programs may have read or written more while they exited.
         self.experiment.report_gaps_of_programs()

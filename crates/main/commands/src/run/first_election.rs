@@ -29,7 +29,7 @@ pub fn await_first_election(experiment: &mut Experiment, statement: &Statement) 
         (Phase::BlockEnd, Some(lines)) => lines.iter().any(waits),
         _ => waits(statement),
     };
-    if !is_needed || experiment.cluster.revision < Revision::Latest {
+    if !is_needed || experiment.cluster.revision() < Revision::Latest {
         return Ok(());
     }
     if statement.command.phase == Phase::BlockEnd && !has_had_leader(experiment) {
@@ -42,7 +42,7 @@ pub fn await_first_election(experiment: &mut Experiment, statement: &Statement) 
     let own_limit = own_limit(statement);
     if own_limit.is_some() {
         experiment.election_wait.began = Some(experiment.cluster.now());
-        experiment.election_wait.earlier_messages.clone_from(&experiment.cluster.sent_messages);
+        experiment.election_wait.earlier_messages = experiment.cluster.sent_messages().cloned();
     }
     let limit = own_limit.unwrap_or_else(|| limits::first_election_limit(experiment.settings.largest_delay()));
     await_leader(experiment, limit)

@@ -3,18 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use splitbrain_checker::history::Call;
 use splitbrain_checker::workload::Service;
 use splitbrain_core::base::{NodeName, Verdict};
 use splitbrain_core::checks::CheckCounts;
 use splitbrain_core::gap::{Gap, GapKind, Impact, WarningPolicy, verdict_with};
 use splitbrain_core::trace::{Event, StopReason};
 use splitbrain_core::wire::supervisor::NOT_STARTED;
-use splitbrain_protocols::Consistency;
 
-use crate::judge::{ScriptFinding, UnansweredOperations, find_violation};
+use crate::judge::{ScriptFinding, UnansweredOperations};
 use crate::run::Runner;
-use crate::state::{Evidence, certificate_hint};
+use crate::state::certificate_hint;
 use splitbrain_orchestrator::{MessageStorm, Quoted, RunError};
 
 /// The result of a run.
@@ -34,12 +32,9 @@ pub struct ScriptOutcome {
     /// The operations that were not answered, and that the script did not expect to fail. `None` if there are none, or
     /// if the run stopped before its end. They do not change the verdict.
     pub unanswered: Option<UnansweredOperations>,
-    /// The consistency that the servers promise to clients, if the script has not checked all answers. `None`
-    /// also if the script damaged too many disks for any promise, or if the run stopped before its end.
-    pub unjudged_promise: Option<Consistency>,
-    /// Whether [`Self::check_responses`] has found a violation.
+    /// A violation among the responses that no command has checked, in words. It is also the first of `gaps`.
     #[serde(skip)]
-    pub has_forbidden_response: bool,
+    pub forbidden_response: Option<String>,
     /// The first storm of messages, if there was one. It comes before whatever has stopped the run.
     pub storm: Option<MessageStorm>,
     /// The checks on which the verdict rests.
@@ -49,6 +44,8 @@ pub struct ScriptOutcome {
     pub omitted_checks: BTreeMap<&'static str, String>,
     /// What the run could not test, and its other warnings.
     pub gaps: Vec<Gap>,
+    /// The lines with a warning that the client of an operation had no server.
+    pub lines_without_server: BTreeSet<usize>,
     /// The number of messages among servers and services.
     pub server_messages: u64,
     /// The built-in services that servers have used, and that implement what clients asked of the servers.
@@ -75,16 +72,6 @@ pub struct ScriptOutcome {
 }
 
 impl ScriptOutcome {
-    /// Checks the responses that no command has checked. Returns a violation in words, and adds a warning for it.
-    pub fn check_responses(&mut self, history: &[Call]) -> Option<String> {
-        let violation = find_violation(history, self.unjudged_promise?)?;
-        let first_lines: Vec<_> = violation.lines().map(str::trim).take(2).collect();
-        // Reports take the first warning as the cause of a failure.
-        self.gaps.insert(0, Gap::warning(GapKind::Other, first_lines.join(" ")));
-        self.has_forbidden_response = true;
-        Some(violation)
-    }
-
     /// Returns the verdict if warnings are allowed. With `is_strict`, every operation must have a response, and
     /// one that the servers' promise allows.
     #[must_use]
@@ -93,10 +80,16 @@ impl ScriptOutcome {
         if is_strict && self.unanswered.is_some() {
             verdict = verdict.max(Verdict::Undecided);
         }
-        if is_strict && self.has_forbidden_response {
+        if is_strict && self.forbidden_response.is_some() {
             verdict = verdict.max(Verdict::Failed);
         }
         verdict
+    }
+
+    /// Drops the warnings that a client had no server at these lines, because a golden transcript expects that result.
+    pub fn expect_missing_servers(&mut self, lines: &BTreeSet<usize>) {
+        let is_expected = |gap: &Gap| gap.kind == GapKind::Other && gap.line.is_some_and(|line| lines.contains(&line));
+        self.gaps.retain(|gap| gap.is_undecided() || !is_expected(gap));
     }
 
     /// Notes that the output is compared with a golden file. Truncated output then makes the run undecided, because
@@ -131,30 +124,32 @@ impl Runner {
             partly_shown_files: Vec::new(),
             stop_reason: result.as_ref().err().map(RunError::stop_reason),
             unanswered: None,
-            unjudged_promise: None,
-            has_forbidden_response: false,
-            storm: self.cluster().conduct.storm.clone(),
+            forbidden_response: self.experiment.judge.forbidden_response().map(str::to_owned),
+            storm: self.cluster().conduct().storm.clone(),
             checks: self.checks().clone(),
             omitted_checks: self.experiment.judge.omissions().clone(),
             gaps: self.gaps().to_vec(),
-            server_messages: self.cluster().endpoints.server_messages,
+            lines_without_server: self.experiment.judge.lines_without_server().clone(),
+            server_messages: self.cluster().server_messages(),
             tested_services: self.tested_services(),
-            depends_on_revision: self.cluster().depends_on_revision && !self.cluster().goes_by_wall_clock(),
+            depends_on_revision: self.cluster().depends_on_revision(),
             has_awaited_election: self.experiment.election_wait.has_waited,
             is_debuggable: self.is_debuggable(result.as_ref().err()),
             uses_real_time: self.cluster().goes_by_wall_clock(),
             unacknowledged_workloads: self.experiment.judge.unacknowledged_workloads(),
             failures_excused_by_crash: self.experiment.judge.failures_excused_by_crash(),
         };
+        if let Some(violation) = &outcome.forbidden_response {
+            let first_lines: Vec<_> = violation.lines().map(str::trim).take(2).collect();
+            // Reports take the first warning as the cause of a failure.
+            outcome.gaps.insert(0, Gap::warning(GapKind::Other, first_lines.join(" ")));
+        }
         match result {
-            Ok(()) => {
-                outcome.unanswered = self.unanswered();
-                outcome.unjudged_promise = self.unjudged_promise();
-            }
+            Ok(()) => outcome.unanswered = self.unanswered(),
             Err(error) => {
                 if let RunError::Node(failure) = error {
                     let log = failure.stderr.iter().map(String::as_str);
-                    outcome.stop_log = self.cluster().conduct.sanitizers.without_legend(log);
+                    outcome.stop_log = self.cluster().conduct().sanitizers.without_legend(log);
                 }
                 outcome.verdict = outcome.verdict.max(error.verdict());
                 // An error is ignored here: if standard output is closed, nobody can be told.
@@ -213,13 +208,13 @@ impl Runner {
         let services = &self.experiment.settings.services;
         let hint = services.describe(|| match error {
             RunError::Limit(_) | RunError::Interrupted | RunError::Cancelled => {
-                cluster.flood().or_else(|| cluster.conduct.storm.as_ref().map(MessageStorm::with_hint))
+                cluster.flood().or_else(|| cluster.conduct().storm.as_ref().map(MessageStorm::with_hint))
             }
             RunError::Node(_) => cluster.node_with_certificate_error().map(|node| certificate_hint(cluster, node)),
             RunError::System(_) | RunError::Abandoned => None,
         });
         let hint = hint.map_or_else(String::new, |hint| format!("\n  {hint}"));
-        let error = services.describe(|| self.experiment.cluster.conduct.sanitizers.explain(&error.to_string()));
+        let error = services.describe(|| self.experiment.cluster.explain_by_sanitizers(&error.to_string()));
         match self.experiment.current() {
             Some((line, text)) => {
                 let text = Quoted::new(text.as_bytes());
@@ -235,18 +230,6 @@ impl Runner {
     #[must_use]
     pub fn unanswered(&self) -> Option<UnansweredOperations> {
         self.experiment.judge.unanswered(&self.script_name)
-    }
-
-    /// Returns the consistency that servers promise to clients, unless commands have checked all answers or the script
-    /// has damaged too many disks for any promise. Servers that use TCP promise nothing, and other clients write there.
-    fn unjudged_promise(&self) -> Option<Consistency> {
-        let experiment = &self.experiment;
-        let has_network = experiment.settings.server_program.networked().is_some();
-        let position = experiment.evidence.as_ref().map_or(0, Evidence::position);
-        if has_network || experiment.judge.has_checked_responses(position) || experiment.has_lost_disks() {
-            return None;
-        }
-        Some(experiment.consistency())
     }
 
     /// Returns the names of the checks and workloads that have held.

@@ -75,7 +75,7 @@ impl Runner {
         let Some(calls) = self.calls.take() else { return call(self) };
         let mut result = call(self);
         let mut reported = None;
-        while self.cluster().attempts.is_abandoned {
+        while self.cluster().is_abandoned() {
             let Experiment { cluster, judge, gap_output, .. } = std::mem::take(&mut self.experiment);
             let settings = Settings::new(self.seed, self.protocol);
             reported = Some(judge);
@@ -87,7 +87,7 @@ impl Runner {
         }
         self.calls = Some(calls);
         // The trace is still muted if the new attempt has not reached the point at which the last one was abandoned.
-        if self.cluster().trace.is_muted()
+        if self.cluster().is_repeating()
             && let Some(judge) = reported
         {
             // The verdict must include the failures that the user has seen.
@@ -99,7 +99,7 @@ impl Runner {
 
     /// Repeats the calls of earlier attempts on new nodes.
     fn replay(&mut self, calls: &[RunnerCall]) -> Result<(), RunError> {
-        self.experiment.cluster.spawner.reset()?;
+        self.experiment.cluster.reset_spawner()?;
         for call in calls {
             call(self)?;
         }

@@ -39,7 +39,7 @@ pub fn run_script_in_revision(
     observers: Vec<Box<dyn Observer>>,
     revision: Revision,
 ) -> ScriptOutcome {
-    run_configured(script, options, observers, |runner| runner.experiment.cluster.revision = revision)
+    run_configured(script, options, observers, |runner| runner.experiment.cluster.set_revision(revision))
 }
 
 fn run_configured(
@@ -58,7 +58,7 @@ fn run_configured(
 }
 
 fn run_to_end(mut runner: Runner, script: &Script, err: &Sink) -> ScriptOutcome {
-    let _run = runner.cluster().interruption.waits().begin_run();
+    let _run = runner.cluster().interruption().waits().begin_run();
     let result = runner.with_reruns(|runner| {
         runner.prepare(&script.statements);
         runner.run_all(script)?;

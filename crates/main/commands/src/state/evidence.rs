@@ -57,8 +57,8 @@ impl Evidence {
     pub fn begin(cluster: &mut SimulatedCluster) -> Self {
         let (writer, log) = History::in_memory();
         let notes = Rc::<RefCell<RunNotes>>::default();
-        cluster.trace.add_for_attempt(Box::new(writer));
-        cluster.trace.add_for_attempt(Box::new(NoteTaker(Rc::clone(&notes))));
+        cluster.add_observer_for_attempt(Box::new(writer));
+        cluster.add_observer_for_attempt(Box::new(NoteTaker(Rc::clone(&notes))));
         Self { log, on_keys: Rc::default(), notes }
     }
 

@@ -48,7 +48,7 @@ impl GapOutput {
 impl Experiment {
     /// Returns standard error and the name of the script, unless an earlier attempt has printed this part of the run.
     pub fn error_output(&self) -> Option<&(Sink, String)> {
-        if self.cluster.trace.is_muted() { None } else { self.gap_output.output.as_ref() }
+        if self.cluster.is_repeating() { None } else { self.gap_output.output.as_ref() }
     }
 
     /// Reports a gap, by default at the current command. A message that names servers is [rendered](Self::render).
@@ -65,7 +65,7 @@ impl Experiment {
                 self.reports.fail_response(format_args!("undecided: {}", gap.message));
             }
             if self.judge.add_gap(&gap) {
-                self.cluster.trace.note_gap(&gap);
+                self.cluster.publish_gap(&gap);
                 if let Some((err, script)) = self.error_output() {
                     err.line(gap.in_script(script))?;
                 }
@@ -79,7 +79,7 @@ impl Experiment {
 
     /// Reports the gaps that the cluster has found since the last call.
     pub fn report_cluster_gaps(&mut self) -> Result<(), RunError> {
-        for gap in std::mem::take(&mut self.cluster.unreported_gaps) {
+        for gap in self.cluster.take_gaps() {
             self.report_gap(gap)?;
         }
         Ok(())
@@ -87,15 +87,14 @@ impl Experiment {
 
     /// Warns of the reports of sanitizers that no failure has shown.
     pub fn report_sanitizer_gaps(&mut self) -> Result<(), RunError> {
-        let gaps = self.settings.services.describe(|| self.cluster.conduct.sanitizers.take_gaps());
+        let gaps = self.settings.services.describe(|| self.cluster.take_sanitizer_gaps());
         self.report_gaps(gaps)
     }
 
     /// Reports the gaps that programs can cause until they have exited.
     pub fn report_gaps_of_programs(&mut self) -> Result<(), RunError> {
-        self.report_gaps(self.cluster.spawner.gaps_after_wipes())?;
-        let suspected = std::mem::take(&mut self.cluster.suspected_gaps);
-        self.report_gaps(suspected.into_values().flatten())?;
+        let gaps = self.cluster.take_file_gaps();
+        self.report_gaps(gaps)?;
         self.report_sanitizer_gaps()
     }
 
@@ -108,11 +107,11 @@ impl Experiment {
     /// Reports all remaining gaps, at the end of the run.
     pub fn report_last_gaps(&mut self) -> Result<(), RunError> {
         // Some fallbacks matter only because of what a node has done since its start.
-        self.report_gaps(self.cluster.spawner.fallbacks())?;
+        self.report_gaps(self.cluster.host_fallbacks())?;
         self.report_gaps_of_programs()?;
         self.report_cluster_gaps()?;
         self.report_checked_gaps()?;
-        let gaps = self.judge.take_unchecked_gaps(self.cluster.assertions.can_fail());
+        let gaps = self.judge.take_unchecked_gaps(self.cluster.assertions().can_fail());
         self.report_gaps(gaps)
     }
 }

@@ -33,7 +33,7 @@ pub fn certificate_hint(cluster: &SimulatedCluster, node: NodeName) -> String {
     format!(
         "{node} reported a certificate that is not valid yet or has expired; the nodes' date starts at {}, so begin \
          the script with `date YYYY-MM-DD`, naming a day after the certificate was made and before it expires",
-        cluster.start_date
+        cluster.start_date()
     )
 }
 
@@ -71,7 +71,7 @@ impl Hints {
         let mut hints = self.take_bug_hints(cluster);
         hints.extend(self.take_parked_loops(cluster));
         hints.extend(self.take_paused_threads(cluster));
-        for (node, lost) in &cluster.conduct.crash_losses {
+        for (node, lost) in &cluster.conduct().crash_losses {
             if self.reported_losses.insert(*node) {
                 hints.push(Hint { text: format!("the crash of {node} lost {lost}, for lack of `fsync`"), cause: None });
             }
@@ -90,7 +90,7 @@ impl Hints {
     /// Returns the hints that no finding has shown, as warnings.
     pub fn take_rest(&mut self, cluster: &SimulatedCluster) -> Vec<Gap> {
         let mut gaps = self.take_urgent(cluster);
-        let hints = cluster.services.describe(|| self.take_bug_hints(cluster));
+        let hints = cluster.services().describe(|| self.take_bug_hints(cluster));
         gaps.extend(hints.into_iter().map(|hint| Gap::warning(GapKind::Other, hint.text)));
         gaps
     }
@@ -100,8 +100,8 @@ impl Hints {
         if self.has_reported_stalls {
             return Vec::new();
         }
-        let scripted = &cluster.stalls.scripted;
-        let random = cluster.stalls.random_count;
+        let scripted = &cluster.stalls().scripted;
+        let random = cluster.stalls().random_count;
         let last = scripted[scripted.len().saturating_sub(MAX_STALLS)..].iter();
         let mut hints: Vec<_> = last.map(|(at, stall)| format!("at {at}, {} {stall}", stall.command.node)).collect();
         if random > 0 {
@@ -116,24 +116,24 @@ impl Hints {
     /// because the run may never reach its end.
     pub fn take_urgent(&mut self, cluster: &SimulatedCluster) -> Vec<Gap> {
         let mut gaps = Vec::new();
-        if let Some(storm) = &cluster.conduct.storm
+        if let Some(storm) = &cluster.conduct().storm
             && !self.has_reported_storm
         {
             self.has_reported_storm = true;
-            gaps.push(Gap::warning(GapKind::Other, cluster.services.describe(|| storm.with_hint())));
+            gaps.push(Gap::warning(GapKind::Other, cluster.services().describe(|| storm.with_hint())));
         }
-        for (found, node) in &cluster.conduct.spin_loops {
+        for (found, node) in &cluster.conduct().spin_loops {
             // The attempt before had no preemption, so the user has not seen this warning.
             if let SpinLoop::Preempted(location) = found
-                && !cluster.trace.is_muted()
+                && !cluster.is_repeating()
                 && self.reported_loops.insert(found.clone())
             {
-                let mut hint = cluster.services.render(format_args!(
+                let mut hint = cluster.services().render(format_args!(
                     "{MAY_NOT_REPEAT}: {node} was preempted in real time, in a loop that never blocks{}; make the \
                      loop block or sleep",
                     after_comma(location.as_deref())
                 ));
-                if let Some(obstacle) = &cluster.attempts.obstacle {
+                if let Some(obstacle) = cluster.rerun_obstacle() {
                     hint = format!("{hint}; the run cannot start again to count the rounds, because {obstacle}");
                 }
                 gaps.push(Gap::warning(GapKind::HostFallback, hint));
@@ -145,14 +145,14 @@ impl Hints {
     /// Returns new hints about logged exceptions, and about a response that matches no request.
     fn take_bug_hints(&mut self, cluster: &SimulatedCluster) -> Vec<Hint> {
         let mut hints = Vec::new();
-        for (server, exception) in cluster.conduct.exceptions() {
+        for (server, exception) in cluster.conduct().exceptions() {
             if self.reported_exceptions.len() < MAX_EXCEPTIONS && self.reported_exceptions.insert(exception.to_string())
             {
                 hints.push(Hint { text: format!("{server} logged an exception: {exception}"), cause: None });
             }
         }
         if !self.has_reported_answer
-            && let Some((text, body)) = cluster.conduct.unmatched_answer()
+            && let Some((text, body)) = cluster.conduct().unmatched_answer()
         {
             self.has_reported_answer = true;
             hints.push(Hint { text: format!("{text}: {body}"), cause: Some(text.clone()) });
@@ -163,7 +163,7 @@ impl Hints {
     /// Returns hints about the loops in which threads have been parked. Such a loop is correct if it ends.
     fn take_parked_loops(&mut self, cluster: &SimulatedCluster) -> Vec<Hint> {
         let mut hints = Vec::new();
-        for (found, node) in &cluster.conduct.spin_loops {
+        for (found, node) in &cluster.conduct().spin_loops {
             if let SpinLoop::Parked(location) = found
                 && self.reported_loops.insert(found.clone())
             {
@@ -177,7 +177,7 @@ impl Hints {
     /// Returns hints about the threads whose imposed pauses are a large part of the run. They may have been working.
     fn take_paused_threads(&mut self, cluster: &SimulatedCluster) -> Vec<Hint> {
         let mut hints = Vec::new();
-        for (node, PausedThread { name, location, paused }) in &cluster.conduct.paused_threads {
+        for (node, PausedThread { name, location, paused }) in &cluster.conduct().paused_threads {
             let is_large_part = paused.0 >= cluster.now().0 / 100 * MIN_PAUSED_PERCENT;
             if is_large_part && self.reported_pauses.insert(*node) {
                 let tenths = paused.0 / 100_000;
@@ -216,7 +216,7 @@ impl Hints {
         let may_buffer = |(server, was_asked): &(NodeName, bool)| {
             cluster.runs_foreign_program(*server) && (*was_asked || unready.contains(server))
         };
-        let silent = cluster.conduct.silent_servers().filter(may_buffer);
+        let silent = cluster.conduct().silent_servers().filter(may_buffer);
         let silent: Vec<_> = silent.map(|(server, _)| server.to_string()).collect();
         if silent.is_empty() {
             return None;

@@ -98,14 +98,14 @@ impl InterceptCommand {
 impl Experiment {
     /// Begins the faults whose calls have just been sent. Returns whether there were any.
     pub fn begin_call_faults(&mut self) -> Result<bool, RunError> {
-        let triggered = std::mem::take(&mut self.cluster.calls.triggered);
+        let triggered = self.cluster.take_trapped_calls();
         let now = self.cluster.now();
         for (id, call) in &triggered {
             let command = self.intercepts.commands[*id];
             let [caller, callee] = [call.caller, call.callee].map(|node| self.render(node));
             let text = &command.fault.describe(&caller, &callee, &call.event.name.text, Some(command.duration));
             self.cluster.record(ScriptEvent::ConditionMet { text, display: text })?;
-            self.has_triggered_fault = true;
+            self.judge.note_triggered_fault();
             self.intercepts.needs_health_check = true;
             self.last_fault = Some(now);
             self.node_commands.may_excuse_load |= self.fault_periods.is_open;
@@ -167,9 +167,8 @@ impl Experiment {
 
     /// Removes the traps whose calls have not come, with a gap for each.
     pub fn cancel_intercepts(&mut self) -> Result<(), RunError> {
-        self.cluster.calls.is_in_period = false;
         let impact = if self.intercepts.may_miss_calls { Impact::Warning } else { Impact::Undecided };
-        for (id, trap) in std::mem::take(&mut self.cluster.calls.traps) {
+        for (id, trap) in self.cluster.end_fault_period() {
             let message = format!(
                 "`intercept` had no effect, because no such call `{}` came; take its name from `master show`, or \
                  sweep again if the program has changed",

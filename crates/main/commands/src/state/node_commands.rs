@@ -128,7 +128,7 @@ impl NodeCommands {
     ) -> Result<Option<CommandTicket>, RunError> {
         // Placeholders stay in the record, because `{data}` is another directory in each run.
         let text = words.join(" ");
-        let words: Vec<_> = words.iter().map(|word| cluster.spawner.fill_in(word, node)).collect();
+        let words: Vec<_> = words.iter().map(|word| cluster.fill_in(word, node)).collect();
         let number = self.started + 1;
         if cluster.capabilities(node).network {
             cluster.record(Event::Node(node, NodeEvent::CommandStarted { number, text: &text }))?;
@@ -234,8 +234,10 @@ impl NodeCommands {
         let end = end.unwrap_or(CommandEnd::Exited(result.code.unwrap_or(1)));
         let code = if let CommandEnd::Exited(code) = end { Some(code) } else { None };
         let output = &(result.output.clone() + &result.errors);
-        cluster.unreported_gaps.extend(cached_test_gap(output).or_else(|| cached_test_gap(&tail.text)));
-        cluster.conduct.sanitizers.scan_command(node, output);
+        if let Some(gap) = cached_test_gap(output).or_else(|| cached_test_gap(&tail.text)) {
+            cluster.defer_gap(gap);
+        }
+        cluster.scan_for_sanitizer_reports(node, output);
         cluster.record(Event::Node(node, NodeEvent::CommandEnded { number: ticket.0, code, output }))?;
         let CommandResult { output, errors, is_truncated, .. } = result;
         let follows_fault = self.may_excuse_load;

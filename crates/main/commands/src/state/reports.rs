@@ -122,9 +122,7 @@ impl Experiment {
 
     /// Makes another command the current one. Returns the one before.
     pub fn set_current(&mut self, command: Option<CommandName>) -> Option<CommandName> {
-        if !self.cluster.hides_position {
-            self.cluster.interruption.waits().note_line(command.as_ref().map_or(0, |(line, _)| *line));
-        }
+        self.cluster.note_line(command.as_ref().map_or(0, |(line, _)| *line));
         std::mem::replace(&mut self.reports.current, command)
     }
 
@@ -318,7 +316,7 @@ impl Experiment {
             return self.fail_as_expected(|| frozen);
         }
         let services = &self.settings.services;
-        let text = services.describe(|| self.cluster.conduct.sanitizers.explain(&text));
+        let text = services.describe(|| self.cluster.explain_by_sanitizers(&text));
         let (hints, cause) = services.describe(|| self.hints.for_finding(&self.cluster, certificate_error));
         let text = &(text + &hints);
         let shown = &problems[..problems.len().min(Problem::MAX_SHOWN)];

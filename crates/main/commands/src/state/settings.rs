@@ -37,7 +37,7 @@ pub struct Settings {
     pub clients: BTreeSet<NodeName>,
     /// The services that the script names. At the prompt, those of later commands are not known yet.
     pub services: NamedServices,
-    /// Whether a command will check the run, so that evidence must be collected from the beginning.
+    /// Whether the run will be checked, so that evidence must be collected from the beginning.
     pub wants_evidence: bool,
     /// Whether a command compares the outputs of programs, so that their start-up output must be told from the rest.
     pub compares_outputs: bool,

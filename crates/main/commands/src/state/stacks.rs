@@ -22,7 +22,7 @@ impl Experiment {
     }
 
     pub(super) fn save_stacks(&self, text: &str, is_hang: bool, stop: Option<&RunError>) -> StackDigest {
-        self.cluster.spawner.save_stacks(&FailureMoment {
+        self.cluster.save_stacks(&FailureMoment {
             now: self.cluster.now(),
             command: self.current().map_or("exit", |(_, command)| command),
             awaited_commands: self.node_commands.awaited_by(self.current()),

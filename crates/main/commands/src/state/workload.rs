@@ -164,7 +164,7 @@ impl WorkloadRun {
         pace: Pace,
     ) -> Self {
         let now = cluster.now();
-        let mut rng = Rng::new(Draw::of(cluster.seed).named("workload").named(kind.name));
+        let mut rng = Rng::new(Draw::of(cluster.seed()).named("workload").named(kind.name));
         let count = pace.clients.max(servers.len());
         let servers = servers.iter().cycle();
         let clients = servers.take(count).map(|server| WorkloadClient::new(cluster.add_caller(reserved), *server));
@@ -185,7 +185,7 @@ impl WorkloadRun {
             command: None,
             wrong_answers: Vec::new(),
             wrong_count: 0,
-            earlier_messages: cluster.endpoints.server_messages,
+            earlier_messages: cluster.server_messages(),
             next,
             own_pace: None,
             loaded: VecDeque::new(),
@@ -384,7 +384,7 @@ impl WorkloadRun {
         };
         self.wrong_count += 1;
         if self.wrong_count <= WRONG_ANSWERS_SHOWN {
-            let server = cluster.services.name_of(call.asked());
+            let server = cluster.services().name_of(call.asked());
             let text = format!("{server} sent an invalid response to {}: {reason}", call.body());
             let frozen = format!("{} answers {} wrongly: {reason}", call.asked(), call.body());
             self.wrong_answers.push(Problem::of([call.event], text).identified_as(frozen));
@@ -461,7 +461,7 @@ impl WorkloadRun {
         body["msg_id"] = msg_id.into();
         self.operations.push(Call {
             is_last,
-            event: cluster.trace.next_event(),
+            event: cluster.next_event_number(),
             ..Call::of_message(name, server, request, begun)
         });
         let tag = WorkloadTag { is_last, timeout: Some(timeout), ..self.tag.clone() };

@@ -1,17 +1,26 @@
 //! Lets commands set up and read what observes a cluster: counters, watches, traps and stalls.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{NamedService, NamedServices, NodeName};
-use splitbrain_core::fault::AwaitedMessage;
-use splitbrain_core::fault::StallCommand;
+use splitbrain_core::fault::{AwaitedMessage, StallCommand};
+use splitbrain_core::wording::CommandFailure;
 
-use crate::simulation::call_traps::CallTrap;
+use crate::hosts::{FailureMoment, StackDigest};
+use crate::simulation::assertions::Assertions;
+use crate::simulation::call_traps::{CallTrap, Interceptor, SeenCall};
+use crate::simulation::conduct::Conduct;
 use crate::simulation::sent_messages::SentMessages;
+use crate::simulation::stall_log::StallLog;
 use crate::simulation::state::SimulatedCluster;
 use crate::simulation::watches::WatchId;
 
 impl SimulatedCluster {
+    /// Counts messages by link and type from now on.
+    pub fn count_messages(&mut self) {
+        self.sent_messages.get_or_insert_default();
+    }
+
     /// Returns the counts of messages by link and type, if a check has asked for them.
     #[must_use]
     pub fn sent_messages(&self) -> Option<&SentMessages> {
@@ -46,6 +55,42 @@ impl SimulatedCluster {
         self.watches.await_death(nodes)
     }
 
+    /// Takes the watches that were triggered since the last call.
+    pub fn take_triggered_watches(&mut self) -> Vec<WatchId> {
+        std::mem::take(&mut self.watches.triggered)
+    }
+
+    /// Notes whether a check reads the state of nodes after every event, so that no node may get an input early.
+    pub fn set_monitored(&mut self, is_monitored: bool) {
+        self.is_monitored = is_monitored;
+    }
+
+    /// Finds out where the start-up output of programs ends.
+    pub fn follow_startup_output(&mut self) {
+        self.follows_startup_output = true;
+    }
+
+    /// Finds the calls in the connections that programs open from now on.
+    pub fn follow_calls(&mut self) {
+        self.calls.tracker.get_or_insert_default();
+    }
+
+    /// Keeps a [log](Interceptor::log) of the calls that are found.
+    pub fn log_calls(&mut self) {
+        self.calls.log = Some(Vec::new());
+    }
+
+    /// Returns the calls between programs, and the traps for them.
+    #[must_use]
+    pub fn calls(&self) -> &Interceptor {
+        &self.calls
+    }
+
+    /// Takes the traps that were triggered in the last step, each with its call.
+    pub fn take_trapped_calls(&mut self) -> Vec<(usize, SeenCall)> {
+        std::mem::take(&mut self.calls.triggered)
+    }
+
     /// Sets the trap of the `intercept` command with this index.
     pub fn set_call_trap(&mut self, index: usize, trap: CallTrap) {
         self.calls.traps.insert(index, trap);
@@ -54,6 +99,12 @@ impl SimulatedCluster {
     /// Notes that a fault period begins, to which traps are limited.
     pub fn begin_fault_period(&mut self) {
         self.calls.is_in_period = true;
+    }
+
+    /// Ends a fault period. Removes and returns the traps whose calls have not come.
+    pub fn end_fault_period(&mut self) -> BTreeMap<usize, CallTrap> {
+        self.calls.is_in_period = false;
+        std::mem::take(&mut self.calls.traps)
     }
 
     /// Returns whether a trap has caught a call.
@@ -65,6 +116,41 @@ impl SimulatedCluster {
     /// Notes that the `stall` of this line waits for its node to start.
     pub fn expect_stall(&mut self, command: StallCommand, line: usize) {
         self.stalls.pending.insert(command, line);
+    }
+
+    /// Returns the stalls of threads so far.
+    #[must_use]
+    pub fn stalls(&self) -> &StallLog {
+        &self.stalls
+    }
+
+    /// Returns the assertions that programs have reported.
+    #[must_use]
+    pub fn assertions(&self) -> &Assertions {
+        &self.assertions
+    }
+
+    /// Takes the assertions that have failed since the last call.
+    pub fn take_failed_assertions(&mut self) -> Vec<CommandFailure> {
+        std::mem::take(&mut self.assertions.unreported_failures)
+    }
+
+    /// Returns the common errors that were noticed in users' programs.
+    #[must_use]
+    pub fn conduct(&self) -> &Conduct {
+        &self.conduct
+    }
+
+    /// Saves the stacks of programs after a failure, and returns those that may explain it.
+    #[must_use]
+    pub fn save_stacks(&self, failure: &FailureMoment<'_>) -> StackDigest {
+        self.spawner.save_stacks(failure)
+    }
+
+    /// Returns a word of a command at a node, with its placeholders filled in.
+    #[must_use]
+    pub fn fill_in(&self, word: &str, node: NodeName) -> String {
+        self.spawner.fill_in(word, node)
     }
 
     /// Returns the services that have started.

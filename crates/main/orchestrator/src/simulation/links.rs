@@ -2,10 +2,10 @@
 //!
 //! The [proxy](splitbrain_proxy::Proxy) decides about all messages that are sent later.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::NodeName;
-use splitbrain_core::fault::{CutLayer, FaultRule, FilterAction, LinkFault, MessageFilter, ProbePurpose};
+use splitbrain_core::fault::{CutLayer, FaultRule, FilterAction, LinkFault, MessageFilter, ProbePurpose, UnusedFault};
 use splitbrain_core::trace::{Event, Interest, LossReason, Measure, MessageEvent};
 use splitbrain_proxy::{FaultId, HoldBypass, LinkEnds, Partition, SendKind, both_ways};
 
@@ -15,6 +15,28 @@ use crate::simulation::state::SimulatedCluster;
 
 /// The state of links.
 impl SimulatedCluster {
+    /// Registers a command as the cause of network faults, and returns the id that these faults carry.
+    pub fn register_fault(&mut self, line: usize, command: &'static str, text: &str) -> FaultId {
+        self.proxy.registry.register(self.seed, line, command, text)
+    }
+
+    /// Takes the faults of links that were cleared before they had an effect.
+    pub fn take_unused_link_faults(&mut self) -> Vec<UnusedFault> {
+        self.proxy.registry.take_unused()
+    }
+
+    /// Returns the lines whose link faults have had an effect.
+    #[must_use]
+    pub fn effective_link_faults(&self) -> &BTreeSet<usize> {
+        self.proxy.registry.effective_lines()
+    }
+
+    /// Returns whether messages can pass between these nodes. Unlike [`Self::probe_link`], this is no effect of a fault.
+    #[must_use]
+    pub fn is_link_open(&self, one: NodeName, other: NodeName) -> bool {
+        self.proxy.is_open(one, other)
+    }
+
     /// Returns whether this direction is cut.
     #[must_use]
     pub fn is_cut_one_way(&self, ends: LinkEnds) -> bool {

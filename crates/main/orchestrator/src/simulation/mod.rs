@@ -3,8 +3,8 @@
 //! A step is one input to one node, with all outputs that the node answers. Everything else in a run follows from steps
 //! and from the commands of the script.
 //!
-//! - `state.rs` has the state of the cluster, and `node.rs` that of a node. `steps.rs` is the event loop, and
-//!   `effects.rs` executes the outputs of steps.
+//! - `state.rs` has the state of the cluster, `settings.rs` its settings, and `node.rs` the state of a node. `steps.rs`
+//!   is the event loop, and `effects.rs` executes the outputs of steps.
 //! - `ahead.rs` gives nodes inputs early, so that several nodes work at the same time. `batches.rs` gives a
 //!   supervisor several messages at once.
 //! - `messages.rs` sends, loses and delivers messages, and `held.rs` has those that are held. `links.rs` sets the
@@ -22,7 +22,7 @@
 //! - `consoles.rs` types lines at programs, and follows their output.
 //! - `assertions.rs` keeps what programs report about their own assertions, and `stall_log.rs` their stalls.
 //!   `sanitizers.rs` collects the reports of sanitizers.
-//! - `conduct.rs` watches user programs for common errors.
+//! - `conduct.rs` watches user programs for common errors. `gaps.rs` hands over what the run could not test.
 //! - `reruns.rs` abandons a run that must start again for a spin loop, and `attempts.rs` has what outlasts that.
 //! - `inspection.rs` reads the state of a node, `recovery.rs` what would be left of it after a crash, and
 //!   `leadership.rs` finds the leader.
@@ -51,6 +51,7 @@ mod deaths;
 mod disk_faults;
 mod effects;
 mod endpoints;
+mod gaps;
 mod held;
 mod inspection;
 mod instruments;
@@ -73,6 +74,7 @@ mod recovery;
 mod reruns;
 mod sanitizers;
 mod sent_messages;
+mod settings;
 mod stall_log;
 mod startup_output;
 mod state;
@@ -92,6 +94,7 @@ pub use node::{DiskExit, NodeExit};
 pub use operations::OperationId;
 pub use recovery::DurableLog;
 pub use sent_messages::SentMessages;
+pub use stall_log::StallLog;
 pub use state::SimulatedCluster;
 pub use watches::WatchId;
 

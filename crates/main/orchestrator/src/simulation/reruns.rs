@@ -71,6 +71,42 @@ impl SimulatedCluster {
         }
     }
 
+    /// Returns whether this attempt has found a spin loop, so that the run must start again.
+    #[must_use]
+    pub fn is_abandoned(&self) -> bool {
+        self.attempts.is_abandoned
+    }
+
+    /// Returns whether this attempt repeats what observers and the user have seen in an earlier one.
+    #[must_use]
+    pub fn is_repeating(&self) -> bool {
+        self.trace.is_muted()
+    }
+
+    /// Returns why the run did not start again for the first loop that was preempted.
+    #[must_use]
+    pub fn rerun_obstacle(&self) -> Option<&str> {
+        self.attempts.obstacle.as_deref()
+    }
+
+    /// Notes that the user has had time to edit files between commands.
+    pub fn note_interaction(&mut self) {
+        self.attempts.is_interactive = true;
+    }
+
+    /// Notes that Ctrl-C has ended a command, at a moment that no attempt can repeat.
+    pub fn note_cancellation(&mut self) {
+        self.attempts.was_cancelled = true;
+    }
+
+    /// Removes what the nodes of the earlier attempt have left.
+    ///
+    /// # Errors
+    /// If their files cannot be reset.
+    pub fn reset_spawner(&mut self) -> Result<(), RunError> {
+        Ok(self.spawner.reset()?)
+    }
+
     /// Ends all nodes, and returns the cluster for the next attempt. Its spawner has yet to be reset.
     pub fn into_next_attempt(self, seed: u64) -> Self {
         let Self { spawner, mut trace, interruption, attempts, hides_position, revision, .. } = self;

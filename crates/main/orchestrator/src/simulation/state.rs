@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{Date, Incarnation, NamedServices, NodeMap, NodeName, Span, SystemError, Time};
 use splitbrain_core::gap::Gap;
-use splitbrain_core::trace::{Connections, Event, Interest, Leader, MessageCounts, PrefixDigest, Trace};
+use splitbrain_core::trace::{Connections, Event, Interest, Leader, MessageCounts, Observer, PrefixDigest, Trace};
 use splitbrain_core::wire::control::Revision;
 use splitbrain_core::wire::{Digest, ServerRole};
 use splitbrain_protocols::node::StepOutput;
@@ -39,40 +39,40 @@ const BATCHING_WINDOW: Span = Span::milliseconds(1);
 #[derive(Default)]
 pub struct SimulatedCluster {
     /// The seed of all randomness in the run.
-    pub seed: u64,
+    pub(super) seed: u64,
     /// The date that supervised nodes see at time 0.
-    pub start_date: Date,
+    pub(super) start_date: Date,
     /// The rules that built-in servers and the roles of the script follow.
-    pub revision: Revision,
+    pub(super) revision: Revision,
     /// Whether a server was started whose behaviour depends on `revision`.
-    pub depends_on_revision: bool,
+    pub(super) depends_on_revision: bool,
     /// Whether the run simulates the disks of supervised programs.
-    pub may_have_disks: bool,
+    pub(super) may_have_disks: bool,
     /// Whether the script wipes a disk.
-    pub has_wipe_command: bool,
+    pub(super) has_wipe_command: bool,
     /// Whether a check must know where the start-up output of programs ends.
-    pub follows_startup_output: bool,
+    pub(super) follows_startup_output: bool,
     /// Whether a check reads the state of nodes after every event, so that no node may get an input early.
-    pub is_monitored: bool,
+    pub(super) is_monitored: bool,
     /// The crashes at disk calls whose commands the script has not reached, in its order.
-    pub crashes_at_calls: Vec<CrashAtCall>,
+    pub(super) crashes_at_calls: Vec<CrashAtCall>,
     /// The services that have started, for the names in messages.
-    pub services: NamedServices,
+    pub(super) services: NamedServices,
     /// Starts the nodes.
-    pub spawner: Box<dyn Spawner>,
+    pub(super) spawner: Box<dyn Spawner>,
     /// Passes the events of the run to its observers.
-    pub trace: Trace,
+    pub(super) trace: Trace,
     /// Ends the run early, after a signal or at the limit of wall time.
-    pub interruption: Interruption,
+    pub(super) interruption: Interruption,
     /// Whether the line and the time are kept from the waits of `interruption`.
-    pub hides_position: bool,
+    pub(super) hides_position: bool,
     /// The time of the last event. In real time, [`SimulatedCluster::present`] may be later.
     pub(super) now: Time,
     /// `None` in virtual time. Set when a program starts that cannot run in virtual time.
     pub(super) wall_clock: Option<WallClockRun>,
     pub(super) queue: EventQueue,
     /// The links between the nodes, with their faults.
-    pub proxy: Proxy,
+    pub(super) proxy: Proxy,
     pub(super) link_usage: LinkUsage,
     pub(super) nodes: NodeMap<SimulatedNode>,
     /// The disks of nodes whose processes [`SimulatedCluster::prepare`] has started, until the nodes start.
@@ -82,22 +82,22 @@ pub struct SimulatedCluster {
     pub(super) members: BTreeSet<NodeName>,
     pub(super) counted: CountedMessages,
     /// `None` unless a check will count messages.
-    pub sent_messages: Option<SentMessages>,
+    pub(super) sent_messages: Option<SentMessages>,
     pub(super) held: HeldMessages,
     /// The clients and services that the master emulates.
-    pub endpoints: Endpoints,
+    pub(super) endpoints: Endpoints,
     /// The common errors that were noticed in users' programs.
-    pub conduct: Conduct,
+    pub(super) conduct: Conduct,
     /// The state that is kept when the run starts again because of a spin loop.
-    pub attempts: Attempts,
+    pub(super) attempts: Attempts,
     /// The assertions that programs have reported.
-    pub assertions: Assertions,
+    pub(super) assertions: Assertions,
     /// The stalls of threads.
-    pub stalls: StallLog,
+    pub(super) stalls: StallLog,
     /// The gaps that the script has yet to report.
-    pub unreported_gaps: Vec<Gap>,
+    pub(super) unreported_gaps: Vec<Gap>,
     /// The gaps that count unless their programs disprove them before the run ends.
-    pub suspected_gaps: BTreeMap<(NodeName, Incarnation), Option<Gap>>,
+    pub(super) suspected_gaps: BTreeMap<(NodeName, Incarnation), Option<Gap>>,
     /// The TCP connections between programs in virtual time.
     pub(super) connections: Connections,
     /// The TCP connections that `reset` can end, in virtual and real time.
@@ -107,9 +107,9 @@ pub struct SimulatedCluster {
     pub(super) orphans: OrphanedConnections,
     pub(super) operations: Operations,
     /// The watches for messages and deaths of nodes.
-    pub watches: Watches,
+    pub(super) watches: Watches,
     /// The calls between programs, and the traps for them.
-    pub calls: Interceptor,
+    pub(super) calls: Interceptor,
     pub(super) numbers: LastNumbers,
     pub(super) steps: StepCounts,
     pub(super) ahead: AheadState,
@@ -216,17 +216,20 @@ impl SimulatedCluster {
             return true;
         }
         // A muted run repeats an earlier attempt, of which it must not skip any part.
-        let is_repeating = self.trace.is_muted();
-        !is_repeating && self.interruption.cancellation().notice()
+        !self.is_repeating() && self.interruption.cancellation().notice()
     }
 
-    /// Sets the seed of all random draws.
-    ///
-    /// # Panics
-    /// If a node was started already, because `init` has told it another seed.
-    pub fn set_seed(&mut self, seed: u64) {
-        assert!(self.nodes.is_empty(), "the seed is chosen before anything is started");
-        self.seed = seed;
+    /// Returns what ends the run early: a signal, or the limit of wall time.
+    #[must_use]
+    pub fn interruption(&self) -> &Interruption {
+        &self.interruption
+    }
+
+    /// Publishes the line of the script at which the run is, unless its position is hidden.
+    pub fn note_line(&self, line: usize) {
+        if !self.hides_position {
+            self.interruption.waits().note_line(line);
+        }
     }
 
     /// Returns the number of steps that nodes have taken. Each message, timer and control message is the input of one
@@ -234,6 +237,16 @@ impl SimulatedCluster {
     #[must_use]
     pub fn step_count(&self) -> u64 {
         self.steps.all
+    }
+
+    /// Adds an observer of all events from now on.
+    pub fn add_observer(&mut self, observer: Box<dyn Observer>) {
+        self.trace.add(observer);
+    }
+
+    /// Adds an observer that each attempt at the run adds again. It gets events while the run repeats.
+    pub fn add_observer_for_attempt(&mut self, observer: Box<dyn Observer>) {
+        self.trace.add_for_attempt(observer);
     }
 
     /// Keeps all that follows out of the trace, except for failures. The trace will end as if the run had ended now.

@@ -75,7 +75,7 @@ fn play(episode: &mut Episode<'_, '_>, scenario: &Scenario) -> Result<(), Halt> 
     stage.run.count("episodes");
     stage.run.count(scenario.name);
     let skipped = stage.rng.weighted(&[(3, Some(0)), (1, Some(1)), (1, Some(3)), (11, None)]);
-    let assertions = stage.run.cluster().assertions.first_reached_at.len();
+    let assertions = stage.run.cluster().assertions().first_reached_at.len();
     stage.trigger = Some(EventTrigger {
         new_event: skipped.map(|skipped| stage.observer.new_events() + skipped),
         assertion: assertions + stage.rng.index(2),

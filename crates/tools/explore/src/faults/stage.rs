@@ -58,7 +58,7 @@ pub struct EventTrigger {
 
 impl EventTrigger {
     fn target(&self, observer: &ActivityObserver, cluster: &SimulatedCluster) -> Option<NodeName> {
-        let asserting = cluster.assertions.first_reached_at.get(self.assertion).copied();
+        let asserting = cluster.assertions().first_reached_at.get(self.assertion).copied();
         asserting.or_else(|| observer.server_of_new_event(self.new_event?))
     }
 }

@@ -58,7 +58,7 @@ impl FaultEffects {
         let mut faults = (1..).zip(lines).filter(|(_, line)| line.origin != Origin::User && line.action.is_fault());
         let has_effect = |(number, line): (usize, &PlanLine)| match &line.action {
             Action::Link(LinkAction::ResetConnections(_)) => self.has_reset_connection,
-            Action::Intercept(_) => !run.cluster().calls.history.is_empty(),
+            Action::Intercept(_) => run.cluster().has_trapped_call(),
             Action::Server(action) => self.hits.iter().any(|hit| {
                 let is_target = action.targets().among(&[hit.node]).contains(&hit.node);
                 is_target && hit.line >= number && !hit.is_caused_by_user(lines)

@@ -116,6 +116,8 @@ impl From<SystemError> for ScheduleOutcome {
 
 const NO_FAULT: &str = "no fault had an effect; choose other --faults, or let the nodes exchange messages meanwhile";
 const NO_DISK_CALL: &str = "no server changed anything in {data}, so a crash could lose nothing; keep the data there";
+const FORBIDDEN_RESPONSE: &str = "a client got a response that the servers' consistency model forbids, but the script \
+                                  does not check for that; end it with `verify all`";
 const NOTHING_TO_CHECK: &str =
     "there was nothing to check during or after the faults; add a check after them, or lengthen the workload";
 
@@ -167,6 +169,7 @@ impl RunConfig {
             mut runner, plan, early_judgments, supports_power_loss, is_supervised, events, may_flood, ..
         } = run;
         let mut is_supervised_timeout = false;
+        let mut has_forbidden_response = false;
         let mut finish = |end| {
             let result = match end {
                 Ok(()) => runner.end(),
@@ -180,7 +183,9 @@ impl RunConfig {
                 let is_timeout = matches!(failure.error, ProtocolError::StepTimeout { .. });
                 is_supervised_timeout = is_timeout && runner.cluster().capabilities(failure.node).supervisor;
             }
-            failure_of(&runner.outcome(&result), recorder.as_ref(), may_flood, interruption)
+            let outcome = runner.outcome(&result);
+            has_forbidden_response = outcome.forbidden_response.is_some();
+            failure_of(&outcome, recorder.as_ref(), may_flood, interruption)
         };
         // Servers still take steps while a run ends, so they may panic there too.
         let finished = end.and_then(|end| catching_panics(protocol, || finish(end)));
@@ -191,12 +196,16 @@ impl RunConfig {
         let checks = runner.passed_checks().map(|name| (name.to_owned(), 1)).collect();
         let steps = runner.events();
         let uses_wall_clock = runner.cluster().goes_by_wall_clock();
-        let assertions = &runner.cluster().assertions;
+        let assertions = runner.cluster().assertions();
         let is_unjudged = failure.is_none() && runner.judgments() <= early_judgments && !assertions.can_fail();
         let mut gaps: Vec<_> = runner.gaps().iter().filter_map(|gap| SearchGap::of_run(gap.clone(), &plan)).collect();
         // With state machines the search also chooses the operations, so a user has no remedy.
         if is_unjudged && protocol.is_none() && runner.verdict() == Verdict::Passed {
             gaps.push(Gap::new(GapKind::NoEvidence, Impact::Undecided, NOTHING_TO_CHECK).into());
+        }
+        if has_forbidden_response && failure.is_none() {
+            // No fault explains this, so it has a kind that counts even if only one schedule has it.
+            gaps.push(Gap::warning(GapKind::Inconclusive, FORBIDDEN_RESPONSE).into());
         }
         let unjudged = u64::from(is_unjudged);
         let evidence = Some(SearchEvidence {

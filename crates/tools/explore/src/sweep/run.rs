@@ -38,7 +38,7 @@ pub fn run_intercepts(
         run.runner.log_calls();
         schedule.begin(run, &unfilled)?;
         let end = run.perform_lines(&filled(&unfilled, faults).lines[unfilled.first_slot().position..]);
-        let seen = &run.cluster().calls;
+        let seen = run.cluster().calls();
         let triggered = seen.history.iter().map(|id| faults[*id].clone()).collect();
         calls.replace(RunCalls {
             log: seen.log.clone().unwrap_or_default(),

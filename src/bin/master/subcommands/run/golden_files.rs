@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use splitbrain_checker::history::History;
 use splitbrain_commands::{
     OnFinding, RunOptions, Script, ScriptOutcome, own_program, run_script_in_revision, snapshot_names,
 };
@@ -164,10 +163,7 @@ impl FinishedRun<'_> {
         };
         let _limit = arguments.limits.limit(interruption)?;
         let taken = TakenSnapshots::default();
-        let (history, log) = History::in_memory();
-        let mut outcome =
-            run_script_in_revision(script, options, vec![Box::new(taken.clone()), Box::new(history)], revision);
-        outcome.check_responses(&log.borrow().calls);
+        let outcome = run_script_in_revision(script, options, vec![Box::new(taken.clone())], revision);
         let verdict = verdict_with(outcome.verdict_under(arguments.strict), &outcome.gaps, arguments.warnings.policy());
         Ok(if verdict == Verdict::Passed { Some(taken) } else { None })
     }

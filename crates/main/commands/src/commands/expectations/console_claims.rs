@@ -216,7 +216,7 @@ fn compare_outputs(cluster: &mut SimulatedCluster, servers: &[NodeName]) -> Resu
             let one = quote_line(expected, same);
             let other = quote_line(text, same);
             let found = cluster
-                .services
+                .services()
                 .render(format_args!("that line {} is {one} on {reference}, but {other} on {server}", same + 1));
             return Ok(CheckResult::new(false, found));
         }

@@ -11,12 +11,13 @@ use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::wording::RunWarning;
 use splitbrain_protocols::Consistency;
 
+use crate::commands::verification::answers::warn_of_failed_reads;
 use crate::commands::verification::final_reads::inspect_writes;
 use crate::commands::verification::recovery::{CONVERGED, PROGRESS};
 use crate::commands::verification::review::review;
 use crate::commands::verification::{
-    ALL, DURABLE, LINEARIZABLE, MESSAGES, PropertyOutcome, RunCheck, cause_in_transcript, conclude, promised_checks,
-    verdict_line,
+    ALL, DURABLE, LINEARIZABLE, MESSAGES, PropertyOutcome, RunCheck, SESSIONS, cause_in_transcript, conclude,
+    promised_checks, verdict_line,
 };
 use crate::judge::{CheckOutcome, UndecidedCause};
 use crate::state::{Evidence, Experiment};
@@ -51,6 +52,10 @@ pub(super) fn verify_all(experiment: &mut Experiment, evidence: &Evidence) -> Re
     }
     if !results.has_problem && promises_final_values(experiment, &checks) {
         results.has_evidence_about_servers |= inspect_writes(experiment, evidence)?;
+    }
+    // The reads after the script show whether the servers respond.
+    if results.held.contains(&SESSIONS) && experiment.final_reads.is_none() {
+        warn_of_failed_reads(experiment, evidence)?;
     }
     if experiment.consistency() == Consistency::Consensus && matches!(program, ServerProgram::User(_)) {
         let reason = "the servers do not show their disks, so only a crash in the script can reveal a lost write";
@@ -128,7 +133,7 @@ fn run_checks(experiment: &mut Experiment, evidence: &Evidence, checks: &[&RunCh
     }
     if let Some(cause) = excused_divergence {
         if results.held.contains(&PROGRESS) {
-            warn_of_late_convergence(experiment, cause)?;
+            note_late_convergence(experiment, cause)?;
         } else {
             results.has_problem = true;
             experiment.conclude(CONVERGED, CheckOutcome::Undecided(cause_in_transcript(CONVERGED, &cause)))?;
@@ -137,10 +142,10 @@ fn run_checks(experiment: &mut Experiment, evidence: &Evidence, checks: &[&RunCh
     Ok(results)
 }
 
-/// Reports that the servers differed while a fault was active, although they converged once it was cleared.
-fn warn_of_late_convergence(experiment: &mut Experiment, cause: UndecidedCause) -> Result<(), RunError> {
-    let message = format!("{CONVERGED}: {}; they converged once `{PROGRESS}` had cleared the faults", cause.text);
-    experiment.report_gap(Gap::warning(cause.kind, message))?;
+/// Notes that the servers differed while a fault was active, although they converged once it was cleared.
+fn note_late_convergence(experiment: &mut Experiment, cause: UndecidedCause) -> Result<(), RunError> {
+    let reason = format!("{}; they converged once `{PROGRESS}` had cleared the faults", cause.text);
+    experiment.judge.note_omission(CONVERGED, &reason);
     experiment.conclude(CONVERGED, CheckOutcome::NotApplicable(cause.text))
 }
 

@@ -62,12 +62,31 @@ pub(super) fn note_coverage(experiment: &mut Experiment, evidence: &Evidence, na
     }
 }
 
+/// At the end of a run, has the responses checked that no command has checked.
+pub fn check_remaining_responses(experiment: &mut Experiment) {
+    let Some(evidence) = &experiment.evidence else { return };
+    let promise = experiment.consistency();
+    let name = match promise {
+        Consistency::Consensus => LINEARIZABLE,
+        Consistency::Eventual => SESSIONS,
+    };
+    let is_switched_off = experiment.settings.promises.get(name) == Some(&false);
+    // Servers that use TCP promise nothing, and other clients write there.
+    let has_network = experiment.settings.server_program.networked().is_some();
+    if is_switched_off || has_network || experiment.has_lost_disks() {
+        return;
+    }
+    if !experiment.judge.has_checked_responses(evidence.position()) {
+        experiment.judge.check_responses(&evidence.operations(), promise);
+    }
+}
+
 /// Returns whether the script has damaged disks, and the history had already failed `check` before that.
 fn fails_before_damage(experiment: &Experiment, calls: &[Call], check: impl Fn(&[Call]) -> HistoryVerdict) -> bool {
     if !experiment.has_lost_disks() {
         return false;
     }
-    let end = experiment.disks_intact_at.number;
+    let end = experiment.judge.disks_intact_at().number;
     let mut earlier: Vec<_> = calls.iter().filter(|call| call.begun.number <= end).cloned().collect();
     for call in &mut earlier {
         if call.ended.is_some_and(|ended| ended.number > end) {
@@ -87,16 +106,25 @@ fn offer_drawing(text: &mut String) {
     *text = text.lines().map(replaced).collect::<Vec<_>>().join("\n");
 }
 
-pub(super) fn check_sessions(experiment: &mut Experiment, evidence: &Evidence) -> Result<PropertyOutcome, RunError> {
+/// Returns whether the script has reads, and none has shown that the servers respond to one.
+pub(super) fn lacks_successful_read(operations: &[Call]) -> bool {
+    has_only_failed_reads(operations) && !has_only_justified_refusals(operations)
+}
+
+/// Warns if `sessions` has held without a read. This is only a warning, because its guarantees promise no response.
+pub(super) fn warn_of_failed_reads(experiment: &mut Experiment, evidence: &Evidence) -> Result<(), RunError> {
+    if !lacks_successful_read(&evidence.operations()) {
+        return Ok(());
+    }
+    let message = format!("{NO_SUCCESSFUL_READ}; add a `get` that a correct server must answer");
+    experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))
+}
+
+pub(super) fn check_sessions(experiment: &Experiment, evidence: &Evidence) -> PropertyOutcome {
     let operations = evidence.operations();
     let HistoryVerdict { verdict, text, problems } = judge_sessions(&operations);
-    Ok(match verdict {
+    match verdict {
         Verdict::Passed => {
-            // This is only a warning, because the guarantees do not promise that a server responds.
-            if has_only_failed_reads(&operations) && !has_only_justified_refusals(&operations) {
-                let message = format!("{NO_SUCCESSFUL_READ}; add a `get` that a correct server must answer");
-                experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))?;
-            }
             let responses = operations.iter().filter(|call| call.succeeded().is_some()).count();
             PropertyOutcome::held_for(responses, "response").described_as(text)
         }
@@ -107,5 +135,5 @@ pub(super) fn check_sessions(experiment: &mut Experiment, evidence: &Evidence) -
         }
         // This check has no limit, so it is undecided only if no response could be checked.
         _ => PropertyOutcome::no_evidence(text),
-    })
+    }
 }

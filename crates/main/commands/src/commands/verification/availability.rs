@@ -12,7 +12,6 @@ use splitbrain_protocols::Consistency;
 
 use crate::commands::verification::recovery::{FailedProbe, probe_clients, progress_limit};
 use crate::commands::verification::{PropertyOutcome, PropertyViolation};
-use crate::excuses::has_late_messages;
 use crate::inspection::names;
 use crate::state::{Evidence, Experiment};
 use splitbrain_orchestrator::{RequestKinds, RunError};
@@ -32,7 +31,7 @@ pub(super) fn check_availability(
     if !experiment.conditions.is_empty() {
         return Ok(PropertyOutcome::no_evidence("a `when` command is still pending and may inject another fault"));
     }
-    if has_late_messages(experiment) {
+    if experiment.active_faults().has_late_messages {
         return Ok(PropertyOutcome::no_evidence("messages are still in flight on slow links"));
     }
     let groups = groups_of_clients(experiment);

@@ -20,7 +20,7 @@ pub(super) fn check_leaders(experiment: &mut Experiment, evidence: &Evidence) ->
     }
     let notes = evidence.notes();
     if let Some(rivals) = notes.rival_leaders() {
-        let precedes_damage = rivals.at.is_some_and(|at| at < experiment.disks_intact_at.at);
+        let precedes_damage = rivals.at.is_some_and(|at| at < experiment.judge.disks_intact_at().at);
         return Ok(PropertyViolation { precedes_damage, ..PropertyViolation::of_problem(rivals) }.into());
     }
     let (terms, servers) = notes.leader_counts();

@@ -15,6 +15,8 @@ use splitbrain_protocols::Consistency;
 
 use crate::commands::operations::{await_answer, submit};
 use crate::commands::stabilization::let_servers_agree;
+use crate::commands::verification::answers::lacks_successful_read;
+use crate::commands::verification::chains::shown_chains;
 use crate::commands::verification::lost_writes::{Store, WrittenKeys, describe_value};
 use crate::commands::verification::recovery::{CONVERGED, clear_faults, progress_limit, unless_excused};
 use crate::commands::verification::{DURABLE, PropertyOutcome, PropertyViolation, conclude};
@@ -23,8 +25,9 @@ use crate::inspection::{quoted, store_entries};
 use crate::state::{Evidence, Experiment, FinalReads, LostWrite};
 use splitbrain_orchestrator::{RequestKinds, RunError};
 
-/// The name of this step in notes.
+/// The names of this step and of its comparison, in notes.
 const READ_BACK: &str = "read-back";
+const EQUAL_STORES: &str = "equal stores";
 /// The time until the stores are examined for the second time. Each further pause is twice as long.
 const FIRST_PAUSE: Span = Span::milliseconds(50);
 
@@ -67,9 +70,9 @@ pub(super) fn inspect_writes(experiment: &mut Experiment, evidence: &Evidence) -
         has_later_fault: false,
     };
     let own = match inspect_stores(experiment, &keys)? {
-        Inspection::Complete => None,
+        Inspection::Complete if !lacks_successful_read(&operations) => None,
         Inspection::Lacking(lost_write) => Some(FinalReads { lost_write: Some(lost_write), ..reads }),
-        Inspection::Different(_) | Inspection::Unclear => Some(reads),
+        Inspection::Complete | Inspection::Different(_) | Inspection::Unclear => Some(reads),
     };
     experiment.final_reads = earlier.or(own);
     Ok(true)
@@ -93,7 +96,7 @@ pub fn read_back(experiment: &mut Experiment) -> Result<(), RunError> {
     experiment.on_behalf_of(command, |experiment| {
         experiment.cluster.conceal_trace();
         experiment.conditions.clear();
-        experiment.has_triggered_fault = false;
+        experiment.judge.begin_check();
         experiment.judge.ignore_gaps(true);
         let begin = experiment.cluster.now();
         let defect = recover_and_read(experiment, &evidence, lost_write);
@@ -140,7 +143,7 @@ fn reader(experiment: &Experiment) -> Option<NodeName> {
 fn recover_and_read(
     experiment: &mut Experiment,
     evidence: &Evidence,
-    suspected: Option<LostWrite>,
+    mut suspected: Option<LostWrite>,
 ) -> Result<Option<Defect>, RunError> {
     let operations = evidence.operations();
     let keys = WrittenKeys::new(&operations, &evidence.operations_of_joined_clients());
@@ -153,13 +156,23 @@ fn recover_and_read(
         let inspection = inspect_stores(experiment, &keys)?;
         if matches!(inspection, Inspection::Complete) {
             // The stores show values as reads return them. So an earlier loss was real, if a later write has hidden it.
-            let hidden = suspected.filter(|lost| keys.count_writes(&lost.key) > lost.writes);
-            return Ok(hidden.map(|lost| Defect::Loss(lost.problem)));
+            if let Some(hidden) = suspected.take().filter(|lost| keys.count_writes(&lost.key) > lost.writes) {
+                return Ok(Some(Defect::Loss(hidden.problem)));
+            }
+            if !lacks_successful_read(&operations) {
+                return Ok(None);
+            }
         }
         let defect = match (read_stores(experiment, &keys)?, inspection) {
             (Some(defect), _) => defect,
-            // Only digests promise equal stores. Without them, each server may hold a part.
-            (None, Inspection::Different(how)) if have_digests(experiment) => Defect::Difference(how),
+            (None, Inspection::Different(how)) => {
+                if !promise_equal_stores(experiment)? {
+                    let reason = format!("without a `digest` or a blockchain, stores may differ, and here {how}");
+                    experiment.judge.note_omission(EQUAL_STORES, &reason);
+                    return Ok(None);
+                }
+                Defect::Difference(how)
+            }
             (None, _) => return Ok(None),
         };
         // Under consensus no later read can make up for a wrong one.
@@ -180,8 +193,16 @@ fn exchange_until(experiment: &mut Experiment, until: Time) -> Result<(), RunErr
     wait(experiment, until.max(now) - now)
 }
 
-fn have_digests(experiment: &Experiment) -> bool {
-    experiment.servers.iter().all(|server| experiment.cluster.digest(*server).is_some())
+/// Returns whether the servers claim to be replicas of one state. Otherwise each may hold a part, as in a quorum register.
+fn promise_equal_stores(experiment: &mut Experiment) -> Result<bool, RunError> {
+    if experiment.servers.iter().all(|server| experiment.cluster.digest(*server).is_some()) {
+        return Ok(true);
+    }
+    if experiment.consistency() == Consistency::Eventual {
+        return Ok(false);
+    }
+    let chains = shown_chains(experiment)?;
+    Ok(chains.len() == experiment.servers.len() && chains.iter().any(|(_, blocks)| !blocks.is_empty()))
 }
 
 fn inspect_stores(experiment: &mut Experiment, keys: &WrittenKeys<'_>) -> Result<Inspection, RunError> {

@@ -15,9 +15,9 @@ use crate::commands::operations::{await_answer_until, printed_value, submit};
 use crate::commands::stabilization::{Component, Stabilized, end_rounds, how_to_report_digest, let_servers_agree};
 use crate::commands::verification::lost_writes::describe_value;
 use crate::commands::verification::{PropertyOutcome, PropertyViolation};
-use crate::excuses::{CheckScope, Excuse, FailedAttempts, find_excuse};
 use crate::execution::{restore_connections, settle};
 use crate::inspection::{Inspected, inspect, quoted};
+use crate::judge::{CheckScope, Excuse, FailedAttempts};
 use crate::state::{Evidence, Experiment};
 use splitbrain_orchestrator::{RequestKinds, RunError, ServerProgram, SimulatedCluster};
 
@@ -250,7 +250,7 @@ pub(super) fn unless_excused(
 ) -> PropertyOutcome {
     let links = |from, to| is_link_needed(&experiment.cluster, nodes, from, to);
     let scope = CheckScope { nodes, links: Some(&links), since: begin, attempts: FailedAttempts::Many };
-    match find_excuse(experiment, scope).or_else(|| unfinished_work(experiment, evidence, begin)) {
+    match experiment.find_excuse(scope).or_else(|| unfinished_work(experiment, evidence, begin)) {
         Some(excuse) => {
             PropertyOutcome::inconclusive(format!("{}; this is inconclusive because {excuse}", violation.text))
         }

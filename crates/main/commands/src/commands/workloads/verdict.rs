@@ -14,8 +14,9 @@ use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wording::RunWarning;
 
 use crate::commands::workloads::access::has_lost_access;
-use crate::excuses::{CheckScope, Excuse, FailedAttempts, LinkFilter, adapter_excuse, damaged_disk, find_excuse};
-use crate::judge::{CheckOutcome, CheckViolation, RenderedViolation, UndecidedCause};
+use crate::judge::{
+    CheckOutcome, CheckScope, CheckViolation, Excuse, FailedAttempts, LinkFilter, RenderedViolation, UndecidedCause,
+};
 use crate::state::{Evidence, Experiment, FinishedWorkload, WorkloadRun};
 use splitbrain_orchestrator::RunError;
 
@@ -109,7 +110,7 @@ fn check_responses(experiment: &Experiment, run: &WorkloadRun) -> WorkloadReport
 
 /// Returns whether requests may never have reached the servers. An adapter that has never responded may be broken itself.
 fn is_silence_unproven(experiment: &Experiment, run: &WorkloadRun) -> bool {
-    adapter_excuse(experiment, &run.client_nodes).is_some()
+    adapter_excuse(experiment, run).is_some()
         || run.clients.iter().any(|client| has_lost_access(experiment, run, client.server))
         || run.has_adapters && run.operations.iter().all(|call| call.outcome == CallOutcome::Unknown)
 }
@@ -121,8 +122,7 @@ fn check_liveness(experiment: &Experiment, run: &WorkloadRun, report: &mut Workl
         return Vec::new();
     }
     let services = &experiment.settings.services;
-    let excuse_of =
-        |server| server_excuse(experiment, run, server).or_else(|| adapter_excuse(experiment, &run.client_nodes));
+    let excuse_of = |server| server_excuse(experiment, run, server).or_else(|| adapter_excuse(experiment, run));
     let is_unproven = is_silence_unproven(experiment, run);
     let is_excused = |server: &NodeName| is_unproven || excuse_of(*server).is_some();
     let never = services.describe(|| what_never_succeeded(&run.operations));
@@ -149,7 +149,11 @@ fn server_excuse(experiment: &Experiment, run: &WorkloadRun, server: NodeName) -
         nodes.extend(&experiment.servers);
         links = Some(&|from, to| from.is_server() && to.is_server());
     }
-    find_excuse(experiment, CheckScope { nodes: &nodes, links, since: run.until, attempts: FailedAttempts::One })
+    experiment.find_excuse(CheckScope { nodes: &nodes, links, since: run.until, attempts: FailedAttempts::One })
+}
+
+fn adapter_excuse(experiment: &Experiment, run: &WorkloadRun) -> Option<Excuse> {
+    experiment.active_faults().adapter_excuse(&run.client_nodes)
 }
 
 fn unexcused_silence(experiment: &Experiment, run: &WorkloadRun, server: NodeName) -> Problem {
@@ -183,13 +187,13 @@ fn remaining_faults(experiment: &Experiment, run: &WorkloadRun) -> Vec<String> {
     let mut servers: Vec<_> = run.clients.iter().map(|client| client.server).collect();
     let mut excuses = servers.iter().filter_map(|server| server_excuse(experiment, run, *server));
     let can_be_cleared = |excuse| !matches!(excuse, Excuse::DamagedDisk(_));
-    if adapter_excuse(experiment, &run.client_nodes).is_some() || excuses.any(can_be_cleared) {
+    if adapter_excuse(experiment, run).is_some() || excuses.any(can_be_cleared) {
         causes.push("faults were still active when the workload ended; clear them earlier, then `wait`".to_owned());
     }
     if !run.workload.is_answered_alone() {
         servers = experiment.servers.iter().copied().collect();
     }
-    if let Some(server) = damaged_disk(experiment, &servers) {
+    if let Some(server) = experiment.active_faults().damaged_disk(&servers) {
         causes.push(experiment.render(format_args!("the script destroyed data on the disk of {server}")));
     }
     causes

@@ -1,0 +1,63 @@
+//! Hands over what a cluster has found that the run could not test.
+
+use splitbrain_core::base::NodeName;
+use splitbrain_core::gap::{Gap, GapKind};
+
+use crate::simulation::state::SimulatedCluster;
+
+impl SimulatedCluster {
+    /// Adds a gap that the script has yet to report.
+    pub fn defer_gap(&mut self, gap: Gap) {
+        self.unreported_gaps.push(gap);
+    }
+
+    /// Takes the gaps that were found since the last call.
+    pub fn take_gaps(&mut self) -> Vec<Gap> {
+        std::mem::take(&mut self.unreported_gaps)
+    }
+
+    /// Passes a gap that is not an event to all observers.
+    pub fn publish_gap(&mut self, gap: &Gap) {
+        self.trace.note_gap(gap);
+    }
+
+    /// Returns a gap for each feature that nodes had to do without on this host.
+    #[must_use]
+    pub fn host_fallbacks(&self) -> Vec<Gap> {
+        self.spawner.fallbacks()
+    }
+
+    /// Takes the gaps about files outside the data directories. Programs can cause or disprove them until they exit.
+    pub fn take_file_gaps(&mut self) -> Vec<Gap> {
+        let mut gaps = self.spawner.gaps_after_wipes();
+        gaps.extend(std::mem::take(&mut self.suspected_gaps).into_values().flatten());
+        gaps
+    }
+
+    /// Saves the user's files that nodes have moved, and returns a gap for each such node. The nodes must have ended.
+    #[must_use]
+    pub fn save_moved_files(&self) -> Vec<Gap> {
+        let gap = |node| {
+            let node = self.services.name_of(node);
+            let message =
+                format!("the next run will not find the files that {node} took away; let it copy them instead");
+            Gap::warning(GapKind::Other, message)
+        };
+        self.spawner.save_all_user_files().into_iter().map(gap).collect()
+    }
+
+    /// Looks for the reports of sanitizers in the output of a command at a node.
+    pub fn scan_for_sanitizer_reports(&mut self, node: NodeName, output: &str) {
+        self.conduct.sanitizers.scan_command(node, output);
+    }
+
+    /// Returns the text of a failure with the sanitizer reports that explain it. These need no gap afterwards.
+    pub fn explain_by_sanitizers(&mut self, failure: &str) -> String {
+        self.conduct.sanitizers.explain(failure)
+    }
+
+    /// Takes a gap for each report of a sanitizer that no failure has shown.
+    pub fn take_sanitizer_gaps(&mut self) -> Vec<Gap> {
+        self.conduct.sanitizers.take_gaps()
+    }
+}
