@@ -11,8 +11,10 @@ steps:
       - 1.50
   - delay: {messages: s1 -> s2, delay: 5ms}
   - cut: [[s1, s2], s3]
+  - put: c1 a 4
   - heal
   - partition: [[s1, s2], [s3]]
+  - put: c1 a 5
   - heal
   - async: {name: late, do: {put: [c2, b, 1]}}
   - await: late

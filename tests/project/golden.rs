@@ -4,6 +4,7 @@
 //! `ACCEPT=1 cargo test --test suite project::golden::` writes the golden files that differ. Read every changed line before you
 //! commit it.
 
+use std::fs;
 use std::num::{NonZeroU32, NonZeroUsize};
 use std::path::{Path, PathBuf};
 use std::thread;
@@ -82,4 +83,16 @@ fn assert_passes(suite: &Suite) {
     let mut reports = Reporters::new(vec![Box::new(HumanReporter::new(Sink::new("memory", text.clone()), usize::MAX))]);
     let verdict = splitbrain_golden::test(suite, &Interruption::default(), &mut reports, None).unwrap();
     assert_eq!(verdict, Verdict::Passed, "{}", text.text());
+    assert_warnings_are_announced(&text.text());
+}
+
+/// A correct test passes `--deny-warnings`. So a script may have a warning only if it says that it shows one.
+fn assert_warnings_are_announced(report: &str) {
+    for line in report.lines() {
+        let Some((_, warning)) = line.split_once("warning: ") else { continue };
+        let path = warning.split(':').next().unwrap();
+        let script = fs::read_to_string(path).unwrap_or_default();
+        let is_announced = script.lines().any(|line| line.starts_with('#') && line.contains("warn"));
+        assert!(is_announced || path.contains("warn"), "fix the script, or mention the warning in a comment:\n{line}");
+    }
 }

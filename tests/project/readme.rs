@@ -5,8 +5,9 @@ use std::path::Path;
 use std::process::Command;
 
 use test_needs::needs;
+use test_series::one_of;
 
-use crate::support::binary::path_with_programs;
+use crate::support::binary::{golden, path_with_programs};
 use crate::support::manual::read_page;
 use crate::support::project::Project;
 
@@ -31,18 +32,34 @@ fn run(command: &str, directory: &Path) -> String {
     String::from_utf8(shell.output().unwrap().stdout).unwrap()
 }
 
+/// Returns the script that the README prints with `cat`.
+fn shown_script(name: &str) -> &'static str {
+    sessions().into_iter().find(|(command, _)| *command == format!("cat {name}")).unwrap().1
+}
+
+#[test]
+fn the_scripts_pass_the_workflow_of_init_under_any_seed() {
+    let project = Project::new();
+    for name in ["input.txt", "minority.txt", SCRIPT] {
+        project.write(Path::new("scripts").join(Path::new(name).file_name().unwrap()), shown_script(name));
+    }
+    let seeds = format!("1..{}", 40 / one_of(10));
+    for options in [&["--accept"][..], &["--seeds", &seeds, "--deny-warnings", "--no-earlier-rules"]] {
+        let output = project.run(&[&["test"], options].concat(), "");
+        assert!(output.status.success(), "{}", golden(&output));
+    }
+}
+
 #[needs(sed)]
 #[test]
 fn the_commands_print_what_the_readme_shows() {
     let directory = Project::new();
-    let sessions = sessions();
     for name in ["input.txt", "minority.txt"] {
-        let (_, script) = sessions.iter().find(|(command, _)| *command == format!("cat {name}")).unwrap();
-        directory.write(name, script);
+        directory.write(name, shown_script(name));
     }
     fs::create_dir(directory.join("scripts")).unwrap();
     fs::copy(Path::new(env!("CARGO_MANIFEST_DIR")).join(SCRIPT), directory.join(SCRIPT)).unwrap();
-    for (command, expected) in sessions {
+    for (command, expected) in sessions() {
         let printed = run(command, directory.path());
         let mut rest = printed.as_str();
         // A line `...` stands for omitted lines.
