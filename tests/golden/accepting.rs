@@ -1,6 +1,6 @@
 //! `--accept`: what is written, and what is left after whatever went wrong on the way.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::os::unix::fs::symlink;
 use std::process::Child;
@@ -168,7 +168,7 @@ fn two_runners_may_accept_at_once() {
 #[test]
 fn accept_continues_after_unwritable_directory() {
     let folder = Project::with_scripts(&[("a.txt", SMALL), ("b.txt", SMALL)]);
-    std::fs::create_dir(folder.join("snapshots")).unwrap();
+    fs::create_dir(folder.join("snapshots")).unwrap();
     // Nobody makes a file there, root neither.
     symlink("/proc/self", folder.join("snapshots/a")).unwrap();
     let output = folder.test(&["--accept"]);
@@ -186,8 +186,8 @@ fn runner_that_waits(folder: &Project) -> (Flock<File>, Child) {
     let runner = folder.test_command(&["--accept"]).spawn().unwrap();
     let descriptors = format!("/proc/{}/fd", runner.id());
     wait_until("the runner wants the lock", || {
-        let mut entries = std::fs::read_dir(&descriptors).unwrap();
-        entries.any(|entry| entry.and_then(|entry| std::fs::read_link(entry.path())).is_ok_and(|target| target == path))
+        let mut entries = fs::read_dir(&descriptors).unwrap();
+        entries.any(|entry| entry.and_then(|entry| fs::read_link(entry.path())).is_ok_and(|target| target == path))
     });
     (lock, runner)
 }
@@ -246,4 +246,15 @@ fn lock_timeout_names_the_directory() {
                     10 s; retry when it has finished";
     assert!(output.out.contains(sentence), "{}", output.out);
     assert_eq!(folder.names("snapshots/a"), [".transcript.txt.begun.partial"]);
+}
+
+#[test]
+fn accept_records_the_revision_of_files_that_already_match() {
+    let folder = Project::accepted(&[("a.txt", SMALL)]);
+    let recorded = folder.read("snapshots/a/.revisions");
+    fs::remove_file(folder.join("snapshots/a/.revisions")).unwrap();
+    assert_eq!(folder.test(&[]).code, 0);
+    assert!(!folder.has("snapshots/a/.revisions"));
+    assert_eq!(folder.test(&["--accept"]).code, 0);
+    assert_eq!(folder.read("snapshots/a/.revisions"), recorded);
 }

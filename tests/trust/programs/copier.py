@@ -29,7 +29,8 @@ def inspect(part):
     if part == "chain" and "shows-chain" in SWITCHES:
         common = {"client": "c1", "request": 1, "nonce": 0, "previous": None, "hash": "0" * 64}
         blocks = [{"height": index + 1, "operation": f"put {k} {v}", **common} for index, (k, v) in enumerate(log)]
-        return {"type": "inspect_ok", "chain": blocks}
+        # The order of later writes differs between servers, which would hide the other bug behind a fork.
+        return {"type": "inspect_ok", "chain": blocks[:1] if "skips-copies" in SWITCHES else blocks}
     return {"type": "error", "code": 10}
 
 
@@ -53,8 +54,10 @@ def respond(body):
         return {"type": "error", "code": 1001}
     if kind == "read" and "fails-reads" in SWITCHES:
         return {"type": "error", "code": 13}
+    if kind == "read" and "lacks-reads" in SWITCHES:
+        return {"type": "error", "code": 10}
     if kind == "read":
-        value = store().get(body["key"])
+        value = None if "has-no-index" in SWITCHES else store().get(body["key"])
         return {"type": "error", "code": 20} if value is None else {"type": "read_ok", "value": value}
     return inspect(body.get("part"))
 

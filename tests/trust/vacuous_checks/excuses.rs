@@ -63,13 +63,13 @@ fn verdict_and_last_gap(script: &str) -> (Verdict, Option<GapKind>) {
 }
 
 #[test]
-fn an_excused_divergence_stays_a_gap_in_verify_all() {
+fn an_excused_divergence_stays_a_gap_in_verify_all_unless_it_ends_with_the_fault() {
     let script = |protocol| {
         format!("cluster servers=3 clients=1 protocol={protocol}\nloss s1,s2 s3 100%\nput c1 a 1\nverify all\n")
     };
     assert_eq!(verdict_and_last_gap(&script("gossip")), (Verdict::Undecided, Some(GapKind::Inconclusive)));
     // `progress` clears the loss, and sees the servers converge.
-    assert_eq!(verdict_and_last_gap(&script("raft")), (Verdict::Passed, Some(GapKind::Inconclusive)));
+    assert_eq!(verdict_and_last_gap(&script("raft")), (Verdict::Passed, None));
 }
 
 #[test]

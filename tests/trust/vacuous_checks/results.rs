@@ -107,3 +107,11 @@ fn a_script_that_gains_a_matrix_misses_its_transcript() {
     let output = project.test(&[]);
     assert!(output.out.contains("the script had one with other parameters"), "{output:?}");
 }
+
+#[test]
+fn a_name_in_a_loop_does_not_seem_to_mean_the_victim_of_the_previous_round() {
+    let round = "let v = random; crash v; must put c1 k 1; restart v; isolate random; must put c2 j 1; heal";
+    let output = run(&format!("repeat 4; {round}; end; verify all"));
+    assert!(output.contains("all: holds") && !output.contains("chosen again"), "{output}");
+    assert_says(&run("repeat 4; isolate random; let v = random; wait 1s; heal; end"), 1, "chosen again");
+}

@@ -12,7 +12,7 @@ fn run(agreement: &str, switches: &str, lines: &str, options: &str) -> String {
     let header = format!("run \"python3 -S copier.py {switches}\" agreement {agreement}\ncluster servers=3 clients=2");
     let project = project_with(&format!("{header}\n{}\n", lines.replace("; ", "\n")));
     project.write("copier.py", include_str!("../programs/copier.py"));
-    master(&project, format!("s.txt {options}").trim_end())
+    master(&project, format!("{options} s.txt").trim_start())
 }
 
 #[needs(python3)]
@@ -32,6 +32,14 @@ fn each_bug_is_named() {
     for (agreement, switches, lines, failure) in [
         ("eventual", "stores-nothing", "put c1 x 1; verify all", LOST),
         ("consensus", "", "put c1 x 1; crash all; verify all; put c1 x 2", LOST),
+        ("eventual", "has-no-index", "put c1 x 1; verify all", LOST),
+        (
+            "eventual",
+            "",
+            "cut s1 s2; put c1 y 1; heal; ! verify converged; put c1 y 1; crash all; verify all",
+            "key `y`",
+        ),
+        ("eventual", "stores-nothing refuses-reads", "clock s3 rate 2; put c1 x 1; verify all", LOST),
         ("eventual", "hides-digest", "cut s1 s3; put c1 x 1; verify all", "on s1, and no value on s3"),
         ("consensus", "constant-digest", "cut s1 s3; put c1 x 1; verify all", "on s1, and no value on s3"),
         ("consensus", "hides-digest shows-chain skips-copies", "put c1 x 1; verify all", "and no value on s3"),
@@ -69,9 +77,30 @@ fn servers_must_respond_to_a_read_if_all_reads_of_the_script_have_failed() {
 
 #[needs(python3)]
 #[test]
-fn a_later_fault_is_not_blamed_on_the_check() {
-    let output = run("consensus", "hides-store", "put c1 x 1; wait 10ms; verify all; kill all", "");
-    assert_says(&output, 0, "make it the last line");
+fn a_loss_after_a_later_fault_is_only_a_warning() {
+    let lines = "put c1 x 1; wait 10ms; verify all; kill all";
+    assert_says(&run("consensus", "hides-store", lines, ""), 0, "make it the last line");
+    assert_says(&run("consensus", "hides-store", lines, "--deny-warnings"), 1, LOST);
+    assert_says(&run("consensus", "", lines, "--deny-warnings"), 0, "all: holds");
+}
+
+#[needs(python3)]
+#[test]
+fn reads_that_fail_after_the_script_count_as_much_as_the_check_depends_on_them() {
+    for (switches, code, part) in [
+        ("lacks-reads", 0, "the servers do not support reads"),
+        ("fails-reads", 1, "could not read the writes back"),
+        ("fails-reads hides-store", 5, "could not read the writes back"),
+    ] {
+        assert_says(&run("eventual", switches, "put c1 x 1; wait 10ms; verify all", "--deny-warnings"), code, part);
+    }
+}
+
+#[needs(python3)]
+#[test]
+fn a_second_check_does_not_hide_what_the_first_could_not_confirm() {
+    let output = run("consensus", "hides-store", "put c1 x 1; crash all; verify all; put c1 x 2; verify all", "");
+    assert_says(&output, 0, "keys that the script writes again are read back only afterwards");
 }
 
 #[needs(python3)]
@@ -92,6 +121,8 @@ fn what_is_left_out_is_named() {
     for check in ["durable", "chains", "read-back"] {
         assert_says(&output, 0, &format!("note: `verify all` skipped `{check}`"));
     }
+    let report = run("consensus", "", "put c1 x 1; call s1 {\"type\": \"compact\"}; verify all", "test --accept");
+    assert_says(&report, 0, "skipped (chains, durable, leaders, read-back)");
 }
 
 #[needs(python3)]
@@ -99,6 +130,8 @@ fn what_is_left_out_is_named() {
 fn an_early_check_does_not_hide_later_responses() {
     let lines = "put c1 x 1; get c1 x; verify linearizable; crash all; restart all; get c1 x";
     assert_says(&run("consensus", "", lines, "--strict"), 1, "the `linearizable` check found a violation");
+    let weaker = lines.replace("linearizable", "sequential");
+    assert_says(&run("consensus", "", &weaker, "--strict"), 1, "the `sequential` check found a violation");
 }
 
 #[needs(python3)]

@@ -18,16 +18,15 @@ use std::collections::{BTreeMap, BTreeSet};
 pub use checks::{CheckOutcome, CheckViolation, RenderedViolation, UndecidedCause, Visibility};
 pub use excuses::{ActiveFaults, CheckScope, Excuse, FailedAttempts, LinkFilter};
 pub use findings::{FailureDetails, FailureIdentity, ProgramFailure, ScriptFinding};
+pub use responses::ResponseCheck;
 pub use unanswered::UnansweredOperations;
 
 use splitbrain_checker::history::{Call, Moment};
 use splitbrain_core::base::Verdict;
 use splitbrain_core::checks::CheckCounts;
 use splitbrain_core::gap::{Gap, Impact, WarningPolicy, verdict_with};
-use splitbrain_protocols::Consistency;
 
 use crate::judge::gap_list::GapList;
-use crate::judge::responses::find_violation;
 
 /// The owner of a run's verdict.
 ///
@@ -49,10 +48,11 @@ pub struct Judge {
     omissions: BTreeMap<&'static str, String>,
     /// The position in the history up to which the responses to clients need no further check.
     responses_checked_until: Option<u64>,
+    relaxed_check: Option<ResponseCheck>,
     /// A violation among the responses that no command has checked, in words.
     forbidden_response: Option<String>,
     findings: Vec<ScriptFinding>,
-    has_expected_violation: bool,
+    expects_wrong_data: bool,
     gaps: GapList,
     /// Whether the commands that run now are not the script's.
     ignores_gaps: bool,
@@ -139,8 +139,17 @@ impl Judge {
         self.omissions.entry(name).or_insert_with(|| reason.to_owned());
     }
 
-    pub fn omissions(&self) -> &BTreeMap<&'static str, String> {
-        &self.omissions
+    /// Notes an omission, and counts it once among the skipped checks, which all reports name.
+    pub fn skip(&mut self, name: &'static str, reason: &str) {
+        self.note_omission(name, reason);
+        self.counts.skipped.entry(name.to_owned()).or_insert(1);
+    }
+
+    /// Returns why checks were skipped, apart from those that have failed in another way.
+    pub fn omissions(&self) -> BTreeMap<&'static str, String> {
+        let mut omissions = self.omissions.clone();
+        omissions.retain(|name, _| self.findings.iter().all(|finding| finding.check != *name));
+        omissions
     }
 
     /// Notes that the responses up to this position in the history keep the servers' promise.
@@ -148,7 +157,12 @@ impl Judge {
         self.responses_checked_until = self.responses_checked_until.max(Some(position));
     }
 
-    /// Notes that the script has its own idea of right responses, or already knows of a wrong one.
+    /// Notes that the script asks for less than the servers promise, so that later responses need only that.
+    pub fn relax_responses(&mut self, check: ResponseCheck) {
+        self.relaxed_check = Some(check);
+    }
+
+    /// Notes that a workload has its own idea of right responses, or that the script already knows of a wrong one.
     pub fn exempt_responses(&mut self) {
         self.note_checked_responses(u64::MAX);
     }
@@ -159,8 +173,8 @@ impl Judge {
     }
 
     /// Checks the operations of a run that has ended, because no command has checked all of their responses.
-    pub fn check_responses(&mut self, operations: &[Call], promise: Consistency) {
-        self.forbidden_response = find_violation(operations, promise);
+    pub fn check_responses(&mut self, operations: &[Call], promised: ResponseCheck) {
+        self.forbidden_response = self.relaxed_check.unwrap_or(promised).find_violation(operations);
     }
 
     /// Returns the violation that [`Self::check_responses`] has found. The user's options decide whether it is a failure.
@@ -179,14 +193,13 @@ impl Judge {
         &self.findings
     }
 
-    /// Notes that a check after `!` has found its violation.
-    pub fn note_expected_violation(&mut self) {
-        self.has_expected_violation = true;
+    /// Notes that a check after `!` has shown that the servers lose or falsify data.
+    pub fn expect_wrong_data(&mut self) {
+        self.expects_wrong_data = true;
     }
 
-    /// Returns whether the run has failed, or the script has shown that the servers break a promise.
-    pub fn knows_of_violation(&self) -> bool {
-        self.has_expected_violation || !self.findings.is_empty()
+    pub fn expects_wrong_data(&self) -> bool {
+        self.expects_wrong_data
     }
 
     /// Takes a gap. Returns whether the user must be told now.

@@ -110,7 +110,7 @@ pub struct Experiment {
     pub reports: Reports,
     pub judge: Judge,
     pub gap_output: GapOutput,
-    /// The last `verify all`, if it has left writes to be read back after the script.
+    /// The `verify all` that has left writes to be read back after the script.
     pub final_reads: Option<FinalReads>,
     /// For the line and text of each repeated or included command: its latest origin, and how often it has run.
     origins: BTreeMap<(usize, String), (Box<str>, usize)>,
@@ -125,12 +125,22 @@ pub struct Experiment {
 /// The part of a `verify all` that runs after the script, where no line can notice it.
 pub struct FinalReads {
     pub command: Option<CommandName>,
-    /// The end of the history at that command.
-    pub position: u64,
-    /// A write that all stores lacked at that command.
-    pub lost_write: Option<LostWrite>,
+    /// What the stores have shown at that command.
+    pub inspected: InspectedWrites,
+    /// The end of the history at the first `verify all` that could not confirm the writes.
+    pub unconfirmed_at: Option<u64>,
     /// Whether a later command has injected a fault or added a server.
     pub has_later_fault: bool,
+}
+
+/// What the stores of the servers say about the acknowledged writes.
+pub enum InspectedWrites {
+    /// All stores have all of them.
+    Present,
+    /// All stores lack this one.
+    Lacking(LostWrite),
+    /// The stores differ, or not all of them could be inspected.
+    Unknown,
 }
 
 /// An acknowledged write that a store lacks.

@@ -29,7 +29,7 @@ use crate::judge::CaseJudge;
 use crate::message_count::explain_count;
 use crate::mode::Mode;
 use crate::outcome::{CaseOutcome, CaseStatus, DifferenceKind, GoldenDifference, text};
-use crate::revisions::has_revision;
+use crate::revisions::{has_revision, record_missing_revision};
 use crate::run::{RunResult, RunStarter, Suite};
 use crate::run_page::{PageDrawer, time_of_line};
 use crate::skipping::SkipComment;
@@ -215,6 +215,10 @@ impl CaseRuns<'_> {
         }
         if let Mode::Accept(_) = suite.mode {
             self.runner.accept(&mut outcome);
+            if matches!(outcome.status, CaseStatus::Passed(_)) {
+                let names = output.files.keys().cloned().collect();
+                record_missing_revision(&self.case.golden, names, &self.runner.starter.processes)?;
+            }
         }
         if matches!(outcome.status, CaseStatus::New | CaseStatus::Differs) {
             // `master test` and not `master run`, because the run itself would pass.

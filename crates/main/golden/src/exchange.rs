@@ -58,7 +58,7 @@ pub(super) enum RunReport {
 /// The results of a script that was executed.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct ExecutedRun {
-    /// The verdict after `--strict` and `--deny-warnings`, which may be worse than that of `outcome`.
+    /// The verdict after `--strict`, which may be worse than that of `outcome`.
     pub(super) verdict: Verdict,
     pub(super) outcome: ScriptOutcome,
     /// What `master -v` prints. `None` if that is too long for a golden file.

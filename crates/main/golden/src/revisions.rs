@@ -8,6 +8,7 @@ use std::path::Path;
 
 use splitbrain_core::base::SystemError;
 use splitbrain_core::wire::control::Revision;
+use splitbrain_os::children::ChildProcesses;
 
 use crate::directory::{LockedDirectory, read};
 
@@ -20,6 +21,18 @@ pub(super) const REVISIONS_FILE: &str = ".revisions";
 pub fn has_revision(directory: &Path, is_meant: impl Fn(&str) -> bool) -> Result<bool, SystemError> {
     let is_earlier = |revision: &str| Revision::EARLIER.iter().any(|earlier| earlier.name() == revision);
     Ok(read_revisions(directory)?.iter().any(|(name, revision)| is_meant(name) && !is_earlier(revision)))
+}
+
+/// Records the revision of golden files that match a run as they are, unless it is known.
+pub(super) fn record_missing_revision(
+    directory: &Path,
+    names: Vec<String>,
+    processes: &ChildProcesses,
+) -> Result<(), SystemError> {
+    if names.is_empty() || has_revision(directory, |name| names.iter().any(|own| own == name))? {
+        return Ok(());
+    }
+    record_revision(&LockedDirectory::acquire(directory, processes)?, names)
 }
 
 /// Records that these files match a run under the current rules.

@@ -17,7 +17,7 @@ use crate::directory::{LockedDirectory, golden_files};
 use crate::header::GoldenKind;
 use crate::outcome::DifferenceKind;
 use crate::packet_counts::with_golden_counts;
-use crate::revisions::{has_revision, record_revision};
+use crate::revisions::{has_revision, record_missing_revision, record_revision};
 
 /// Compares the snapshots with their golden files in `directory`. Returns those that differ, in the order in which
 /// they were taken.
@@ -73,19 +73,22 @@ pub fn unused_snapshots(snapshots: &TakenSnapshots, directory: &Path) -> Result<
 /// If a golden file cannot be read or written, or has malformed wildcards.
 pub fn accept_snapshots(snapshots: &TakenSnapshots, directory: &Path) -> Result<Vec<PathBuf>, SystemError> {
     let mismatches = compare_snapshots(snapshots, directory)?;
+    let texts = snapshots.texts();
+    let names: Vec<_> = texts.keys().map(|name| file_name(name)).collect();
+    // No runs are in progress, so there are no processes whose shutdown must be observed.
+    let processes = ChildProcesses::default();
     if mismatches.is_empty() {
+        record_missing_revision(directory, names, &processes)?;
         return Ok(Vec::new());
     }
-    let texts = snapshots.texts();
-    // No runs are in progress, so there are no processes whose shutdown must be observed.
-    let locked = LockedDirectory::acquire(directory, &ChildProcesses::default())?;
+    let locked = LockedDirectory::acquire(directory, &processes)?;
     for SnapshotMismatch { name, path, .. } in &mismatches {
         let attempt = || format!("accept {}", path.display());
         let accepted = comparison::accepted(&file_name(name), read(path)?.as_deref(), &texts[name]);
         let accepted = accepted.map_err(std::io::Error::other).map_err(SystemError::while_trying(attempt))?;
         locked.write(&file_name(name), &accepted)?;
     }
-    record_revision(&locked, texts.keys().map(|name| file_name(name)))?;
+    record_revision(&locked, names)?;
     Ok(mismatches.into_iter().map(|mismatch| mismatch.path).collect())
 }
 

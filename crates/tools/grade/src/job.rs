@@ -360,7 +360,7 @@ impl<'j> GradedRun<'j> {
         let without_points = |grade| RunResult {
             grade,
             services: self.outcome.tested_services.clone(),
-            gaps: self.gaps(),
+            gaps: self.gaps_of(&self.outcome),
             basis: Basis::default(),
         };
         if let Some(grade) = self.failure()? {
@@ -371,7 +371,13 @@ impl<'j> GradedRun<'j> {
             GoldenComparison::Differs(difference) => return Ok(without_points(failed(&difference))),
         };
         let basis = Basis { checks: self.outcome.checks.clone(), golden_files };
-        let mut gaps = self.gaps();
+        let mut outcome = self.outcome.clone();
+        if let Some(golden) = &self.script.golden
+            && compares_transcript(golden)?
+        {
+            outcome.expect_missing_servers(&self.outcome.lines_without_server);
+        }
+        let mut gaps = self.gaps_of(&outcome);
         gaps.extend(basis.gap());
         Ok(RunResult { grade: RunGrade::Passed, services: self.outcome.tested_services.clone(), gaps, basis })
     }
@@ -416,11 +422,11 @@ impl<'j> GradedRun<'j> {
     }
 
     /// Returns the worst gaps, unless the run has failed. They have no lines, because the teacher's file may be YAML.
-    fn gaps(&self) -> Vec<Gap> {
-        if self.outcome.verdict > Verdict::Undecided {
+    fn gaps_of(&self, outcome: &ScriptOutcome) -> Vec<Gap> {
+        if outcome.verdict > Verdict::Undecided {
             return Vec::new();
         }
-        let mut gaps: Vec<_> = self.outcome.gaps.iter().collect();
+        let mut gaps: Vec<_> = outcome.gaps.iter().collect();
         gaps.sort_by_key(|gap| !gap.is_undecided());
         let shown = |gap: &Gap| Gap::new(gap.kind, gap.impact, visible(&self.without_paths(&gap.message)));
         gaps.into_iter().take(MAX_GAPS).map(shown).collect()

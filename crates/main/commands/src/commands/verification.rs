@@ -18,7 +18,7 @@ pub use answers::check_remaining_responses;
 pub use final_reads::read_back;
 
 use splitbrain_checker::consistency::{Guarantee, verdict_word};
-use splitbrain_checker::workload::{NO_SUCCESSFUL_READ, has_only_failed_reads};
+use splitbrain_checker::workload::has_only_failed_reads;
 use splitbrain_core::base::Verdict;
 use splitbrain_core::gap::{Gap, GapKind, Impact, REMEDIES};
 use splitbrain_core::trace::{FailureKind, Problem};
@@ -26,7 +26,7 @@ use splitbrain_protocols::Consistency;
 use splitbrain_script::{Choice, Choices, CommandInfo, Phase, arguments};
 
 use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
-use crate::judge::{CheckOutcome, CheckViolation, RenderedViolation, UndecidedCause};
+use crate::judge::{CheckOutcome, CheckViolation, RenderedViolation, ResponseCheck, UndecidedCause};
 use crate::state::{Evidence, Experiment, Settings};
 use splitbrain_orchestrator::{RunError, ServerProgram};
 
@@ -142,7 +142,7 @@ const CHECKS: [RunCheck; 10] = [
         evaluate: chains::check_chains,
     },
     RunCheck {
-        name: "available",
+        name: AVAILABLE,
         summary: "each client that can reach a healthy majority can complete a new write and a new read; a majority is \
                   healthy if its servers are running and connected, and neither they nor the links between them have \
                   injected faults",
@@ -169,9 +169,10 @@ const CHECKS: [RunCheck; 10] = [
     },
 ];
 
-const LINEARIZABLE: &str = "linearizable";
-const SEQUENTIAL: &str = "sequential";
-const SESSIONS: &str = "sessions";
+const LINEARIZABLE: &str = ResponseCheck::Linearizable.name();
+const SEQUENTIAL: &str = ResponseCheck::Sequential.name();
+const SESSIONS: &str = ResponseCheck::Sessions.name();
+const AVAILABLE: &str = "available";
 const LEADERS: &str = "leaders";
 const DURABLE: &str = "durable";
 const CHAINS: &str = "chains";
@@ -211,7 +212,7 @@ impl Command for Verify {
     fn info() -> CommandInfo {
         let all = (
             ALL,
-            "checks every property that the protocol guarantees, except `available`, in the order above, and that no acknowledged write is lost",
+            "checks every property that the protocol guarantees, except `available`, in the order above, and that no acknowledged write is lost (`read-back`)",
         );
         CommandInfo {
             name: "verify",
@@ -274,8 +275,7 @@ fn verify_one(experiment: &mut Experiment, evidence: &Evidence, check: &RunCheck
         PropertyOutcome::Held(examined) => {
             let rests_on_reads = [LINEARIZABLE, SEQUENTIAL].contains(&check.name);
             if rests_on_reads && has_only_failed_reads(&evidence.operations()) {
-                let message = format!("{NO_SUCCESSFUL_READ}; add a `get` that a correct server must answer");
-                experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message))?;
+                experiment.report_gap(answers::failed_reads_gap(Impact::Undecided))?;
             }
             if check.name == SESSIONS {
                 answers::warn_of_failed_reads(experiment, evidence)?;
@@ -306,15 +306,19 @@ impl RunCheck {
             }
             PropertyOutcome::Violated(violation) => {
                 if self.needs_disks && experiment.has_lost_disks() && !violation.precedes_damage {
-                    let (first, rest) = violation.text.split_once('\n').unwrap_or((&violation.text, ""));
-                    let text = format!("{first}; this is inconclusive because the script damaged disks\n{rest}");
-                    return Ok(PropertyOutcome::inconclusive(text.trim_end()));
+                    return Ok(excuse_by_damaged_disks(violation));
                 }
             }
             PropertyOutcome::Undecided(_) | PropertyOutcome::NotApplicable(_) => {}
         }
         Ok(outcome)
     }
+}
+
+fn excuse_by_damaged_disks(violation: &PropertyViolation) -> PropertyOutcome {
+    let (first, rest) = violation.text.split_once('\n').unwrap_or((&violation.text, ""));
+    let text = format!("{first}; this is inconclusive because the script damaged disks\n{rest}");
+    PropertyOutcome::inconclusive(text.trim_end())
 }
 
 /// Returns the message of a violation. A `reason` that lists its problems begins with a line that counts what was

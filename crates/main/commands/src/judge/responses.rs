@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::collections::BTreeSet;
 
-use splitbrain_checker::consistency::{Budget, HistoryVerdict, Question, judge, judge_sessions};
+use splitbrain_checker::consistency::{Budget, Guarantee, HistoryVerdict, Question, judge, judge_sessions};
 use splitbrain_checker::history::Call;
 use splitbrain_core::base::Verdict;
 use splitbrain_core::store::Operation;
@@ -15,22 +15,53 @@ const MAX_BUDGET_CHECKS: u32 = 25;
 /// The memory that the search may use, in bytes.
 const BYTES: usize = 1 << 26;
 
-/// Returns the answers that the servers' consistency forbids, as a string, or `None` if there are none. A violation
-/// that takes long to find is not found.
-pub(super) fn find_violation(calls: &[Call], promise: Consistency) -> Option<String> {
-    let (name, judged) = match promise {
-        Consistency::Eventual => ("sessions", judge_sessions(calls)),
-        Consistency::Consensus => ("linearizable", check_own_keys(calls)),
-    };
-    if judged.verdict != Verdict::Failed {
-        return None;
+/// A property of the responses to clients.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ResponseCheck {
+    Linearizable,
+    Sequential,
+    Sessions,
+}
+
+impl ResponseCheck {
+    /// Returns the check that servers with this consistency model must pass.
+    pub fn promised_by(consistency: Consistency) -> Self {
+        match consistency {
+            Consistency::Consensus => Self::Linearizable,
+            Consistency::Eventual => Self::Sessions,
+        }
     }
-    let (summary, evidence) = judged.text.split_at(judged.text.find('\n').unwrap_or(judged.text.len()));
-    Some(format!("the `{name}` check found a violation ({summary}){evidence}"))
+
+    pub fn named(name: &str) -> Option<Self> {
+        [Self::Linearizable, Self::Sequential, Self::Sessions].into_iter().find(|check| check.name() == name)
+    }
+
+    /// Returns the word that follows `verify`.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Linearizable => "linearizable",
+            Self::Sequential => "sequential",
+            Self::Sessions => "sessions",
+        }
+    }
+
+    /// Returns the forbidden responses in words, if there are any. A violation that takes long to find is not found.
+    pub(super) fn find_violation(self, calls: &[Call]) -> Option<String> {
+        let judged = match self {
+            Self::Linearizable => check_own_keys(calls, Guarantee::Linearizable),
+            Self::Sequential => check_own_keys(calls, Guarantee::Sequential),
+            Self::Sessions => judge_sessions(calls),
+        };
+        if judged.verdict != Verdict::Failed {
+            return None;
+        }
+        let (summary, evidence) = judged.text.split_at(judged.text.find('\n').unwrap_or(judged.text.len()));
+        Some(format!("the `{}` check found a violation ({summary}){evidence}", self.name()))
+    }
 }
 
 /// Judges only keys whose values were all written in this run. A user's server may have values from before.
-fn check_own_keys(calls: &[Call]) -> HistoryVerdict {
+fn check_own_keys(calls: &[Call], guarantee: Guarantee) -> HistoryVerdict {
     // Values of refused writes count as written: whether such a value may be read is for the checker to decide.
     let written: BTreeSet<_> =
         calls.iter().filter_map(|call| Some((call.operation().key(), call.written()?))).collect();
@@ -48,6 +79,7 @@ fn check_own_keys(calls: &[Call]) -> HistoryVerdict {
         budget_checks.set(budget_checks.get() + 1);
         budget_checks.get() > MAX_BUDGET_CHECKS
     };
-    let judged = judge(&own, &Question::default(), &Budget { bytes: BYTES, is_over: &is_over });
+    let judged =
+        judge(&own, &Question { guarantee, ..Question::default() }, &Budget { bytes: BYTES, is_over: &is_over });
     judged.expect("all of these are operations on keys")
 }

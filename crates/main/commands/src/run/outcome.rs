@@ -127,7 +127,7 @@ impl Runner {
             forbidden_response: self.experiment.judge.forbidden_response().map(str::to_owned),
             storm: self.cluster().conduct().storm.clone(),
             checks: self.checks().clone(),
-            omitted_checks: self.experiment.judge.omissions().clone(),
+            omitted_checks: self.experiment.judge.omissions(),
             gaps: self.gaps().to_vec(),
             lines_without_server: self.experiment.judge.lines_without_server().clone(),
             server_messages: self.cluster().server_messages(),

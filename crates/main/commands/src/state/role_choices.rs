@@ -109,7 +109,9 @@ fn seem_related(old: &RoleChoice, new: &RoleChoice, condition: impl Fn(NodeName)
         (Fault(_) | Input, Check) => true,
         (Fault(_), Other | Input) => old.role != Role::Random && all_run(old),
         // Once the servers of a name or a fault are down, the role can only mean other ones.
-        (Name(_), Check) | (Fault(_), Name(_)) => all_run(old),
+        (Name(_), Check) => all_run(old),
+        // A fault below the `let` is from the previous round of a loop.
+        (Fault(_), Name(_)) => old.line < new.line && all_run(old),
         (Name(_), Name(_)) => old.role != new.role,
         // Several faults of single servers are meant to hit different ones, and `restart` cannot choose freely.
         (Name(_), Fault(_)) => are_sides && all_run(new),

@@ -1,7 +1,7 @@
 //! `verify all`: checks every property that the servers promise.
 //!
-//! A check that has nothing to examine is skipped, and named in the outcome of the run. A check that has seen a
-//! violation is never skipped: it fails, or it is a gap.
+//! A check that has nothing to examine is skipped, and named in the outcome of the run. A violation fails or is a gap,
+//! except that servers may differ under a fault if they converge once it is cleared.
 //!
 //! The order is the same for all servers: the checks, of which the last lets the servers recover; `review.rs`, which
 //! judges the whole run again; and `final_reads.rs`, which looks for lost writes.
@@ -50,16 +50,16 @@ pub(super) fn verify_all(experiment: &mut Experiment, evidence: &Evidence) -> Re
         results.has_problem = true;
         conclude(experiment, name, outcome)?;
     }
-    if !results.has_problem && promises_final_values(experiment, &checks) {
-        results.has_evidence_about_servers |= inspect_writes(experiment, evidence)?;
-    }
+    let is_read_back =
+        !results.has_problem && promises_final_values(experiment, &checks) && inspect_writes(experiment, evidence)?;
+    results.has_evidence_about_servers |= is_read_back;
     // The reads after the script show whether the servers respond.
-    if results.held.contains(&SESSIONS) && experiment.final_reads.is_none() {
+    if results.held.contains(&SESSIONS) && !is_read_back {
         warn_of_failed_reads(experiment, evidence)?;
     }
     if experiment.consistency() == Consistency::Consensus && matches!(program, ServerProgram::User(_)) {
         let reason = "the servers do not show their disks, so only a crash in the script can reveal a lost write";
-        experiment.judge.note_omission(DURABLE, reason);
+        experiment.judge.skip(DURABLE, reason);
     }
     let has_only_checked_network = wants_servers_checked && !results.has_evidence_about_servers;
     if results.has_problem {
@@ -115,6 +115,9 @@ fn run_checks(experiment: &mut Experiment, evidence: &Evidence, checks: &[&RunCh
             {
                 excused_divergence = Some(cause);
                 continue;
+            }
+            PropertyOutcome::NotApplicable(reason) if check.name == CONVERGED && compares_again => {
+                PropertyOutcome::NotApplicable(format!("{reason}; `{PROGRESS}` compares them after their recovery"))
             }
             other => other,
         };

@@ -7,10 +7,10 @@ use splitbrain_checker::consistency::{
 use splitbrain_checker::history::{Call, CallOutcome};
 use splitbrain_checker::workload::{NO_SUCCESSFUL_READ, has_only_failed_reads};
 use splitbrain_core::base::Verdict;
-use splitbrain_core::gap::{Gap, GapKind};
-use splitbrain_protocols::Consistency;
+use splitbrain_core::gap::{Gap, GapKind, Impact};
 
-use crate::commands::verification::{LINEARIZABLE, PropertyOutcome, PropertyViolation, SEQUENTIAL, SESSIONS};
+use crate::commands::verification::{PropertyOutcome, PropertyViolation};
+use crate::judge::ResponseCheck;
 use crate::state::{Evidence, Experiment};
 use splitbrain_orchestrator::RunError;
 
@@ -51,33 +51,34 @@ pub(super) fn check_history(experiment: &Experiment, evidence: &Evidence, guaran
 
 /// Notes which responses need no check at the end of the run, after the check `name`.
 pub(super) fn note_coverage(experiment: &mut Experiment, evidence: &Evidence, name: &str, outcome: &PropertyOutcome) {
-    let is_violated = matches!(outcome, PropertyOutcome::Violated(_));
-    match (experiment.consistency(), name) {
-        (Consistency::Consensus, LINEARIZABLE) | (Consistency::Eventual, SESSIONS) if !is_violated => {
-            experiment.judge.note_checked_responses(evidence.position());
-        }
-        // The script knows of a violation, or asks for less than the servers promise.
-        (Consistency::Consensus, LINEARIZABLE | SEQUENTIAL) | (_, SESSIONS) => experiment.judge.exempt_responses(),
-        _ => {}
+    let Some(check) = ResponseCheck::named(name) else { return };
+    let promised = ResponseCheck::promised_by(experiment.consistency());
+    // Such a check asks for more than the servers promise, so it says nothing about their promise.
+    if promised == ResponseCheck::Sessions && check != promised {
+        return;
+    }
+    if matches!(outcome, PropertyOutcome::Violated(_)) {
+        experiment.judge.exempt_responses();
+        return;
+    }
+    experiment.judge.note_checked_responses(evidence.position());
+    if check != promised {
+        experiment.judge.relax_responses(check);
     }
 }
 
 /// At the end of a run, has the responses checked that no command has checked.
 pub fn check_remaining_responses(experiment: &mut Experiment) {
     let Some(evidence) = &experiment.evidence else { return };
-    let promise = experiment.consistency();
-    let name = match promise {
-        Consistency::Consensus => LINEARIZABLE,
-        Consistency::Eventual => SESSIONS,
-    };
-    let is_switched_off = experiment.settings.promises.get(name) == Some(&false);
+    let promised = ResponseCheck::promised_by(experiment.consistency());
+    let is_switched_off = experiment.settings.promises.get(promised.name()) == Some(&false);
     // Servers that use TCP promise nothing, and other clients write there.
     let has_network = experiment.settings.server_program.networked().is_some();
     if is_switched_off || has_network || experiment.has_lost_disks() {
         return;
     }
     if !experiment.judge.has_checked_responses(evidence.position()) {
-        experiment.judge.check_responses(&evidence.operations(), promise);
+        experiment.judge.check_responses(&evidence.operations(), promised);
     }
 }
 
@@ -116,8 +117,12 @@ pub(super) fn warn_of_failed_reads(experiment: &mut Experiment, evidence: &Evide
     if !lacks_successful_read(&evidence.operations()) {
         return Ok(());
     }
+    experiment.report_gap(failed_reads_gap(Impact::Warning))
+}
+
+pub(super) fn failed_reads_gap(impact: Impact) -> Gap {
     let message = format!("{NO_SUCCESSFUL_READ}; add a `get` that a correct server must answer");
-    experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))
+    Gap::new(GapKind::NoEvidence, impact, message)
 }
 
 pub(super) fn check_sessions(experiment: &Experiment, evidence: &Evidence) -> PropertyOutcome {

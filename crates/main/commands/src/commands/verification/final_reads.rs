@@ -1,13 +1,13 @@
 //! Reads back what clients have written, once the servers have recovered from all faults.
 //!
-//! `verify all` only inspects the stores, because later lines and golden files would notice a read. If that does not
-//! show all writes on all servers, the rest happens after the script, in a part of the run that its trace conceals.
+//! `verify all` only inspects the stores, because later lines and golden files would notice a read. The reads follow
+//! after the script, in a part of the run that its trace conceals.
 //!
-//! Inspection can confirm a write, but a loss needs a read: a server may show its keys and values in another form.
+//! A loss needs a read, because a server may show its keys and values in another form.
 
 use splitbrain_checker::consistency::Budget;
 use splitbrain_core::base::{NodeKind, NodeName, Span, Time, limits};
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::trace::{FailureKind, Problem};
 use splitbrain_core::wire::{Completion, ErrorCode};
@@ -15,15 +15,15 @@ use splitbrain_protocols::Consistency;
 
 use crate::commands::operations::{await_answer, submit};
 use crate::commands::stabilization::let_servers_agree;
-use crate::commands::verification::answers::lacks_successful_read;
+use crate::commands::verification::answers::{lacks_successful_read, warn_of_failed_reads};
 use crate::commands::verification::chains::shown_chains;
 use crate::commands::verification::lost_writes::{Store, WrittenKeys, describe_value};
 use crate::commands::verification::recovery::{CONVERGED, clear_faults, progress_limit, unless_excused};
 use crate::commands::verification::{DURABLE, PropertyOutcome, PropertyViolation, conclude};
 use crate::execution::{settle, wait};
 use crate::inspection::{quoted, store_entries};
-use crate::state::{Evidence, Experiment, FinalReads, LostWrite};
-use splitbrain_orchestrator::{RequestKinds, RunError};
+use crate::state::{Evidence, Experiment, FinalReads, InspectedWrites, LostWrite};
+use splitbrain_orchestrator::{RequestKinds, RunError, ServerProgram};
 
 /// The names of this step and of its comparison, in notes.
 const READ_BACK: &str = "read-back";
@@ -34,6 +34,8 @@ const FIRST_PAUSE: Span = Span::milliseconds(50);
 /// Explains why the transcript lacks the events that led to a failure.
 const AFTER_THE_SCRIPT: &str = "this happened after the script, when `verify all` had cleared all faults, restarted all \
                                 servers and read the keys; to see such steps, add `heal`, `restart` and `get` before it";
+
+const LATER_FAULTS: &str = "faults after `verify all` may be the cause, so make it the last line";
 
 /// What the servers show of their stores.
 enum Inspection {
@@ -54,66 +56,113 @@ enum Defect {
     FailedRead { text: String, code: ErrorCode },
 }
 
-/// Inspects the stores, and leaves the rest to [`read_back`] unless they have all writes. Returns whether there is an
-/// acknowledged write to check in one of these ways.
+impl Defect {
+    fn text(&self) -> &str {
+        match self {
+            Self::Loss(problem) => &problem.text,
+            Self::Difference(text) | Self::FailedRead { text, .. } => text,
+        }
+    }
+}
+
+/// Inspects the stores, and leaves the rest to [`read_back`]. Returns whether there is an acknowledged write to check in
+/// one of these ways.
 pub(super) fn inspect_writes(experiment: &mut Experiment, evidence: &Evidence) -> Result<bool, RunError> {
     let operations = evidence.operations();
     let keys = WrittenKeys::new(&operations, &evidence.operations_of_joined_clients());
     if !keys.has_acknowledged_write() || is_skipped(experiment, evidence) {
         return Ok(false);
     }
-    let earlier = experiment.final_reads.take().filter(|earlier| earlier.lost_write.is_some());
-    let reads = FinalReads {
-        command: experiment.current().cloned(),
-        position: evidence.position(),
-        lost_write: None,
-        has_later_fault: false,
+    let inspected = match inspect_stores(experiment, &keys)? {
+        Inspection::Complete => InspectedWrites::Present,
+        Inspection::Lacking(lost_write) => InspectedWrites::Lacking(lost_write),
+        Inspection::Different(_) | Inspection::Unclear => InspectedWrites::Unknown,
     };
-    let own = match inspect_stores(experiment, &keys)? {
-        Inspection::Complete if !lacks_successful_read(&operations) => None,
-        Inspection::Lacking(lost_write) => Some(FinalReads { lost_write: Some(lost_write), ..reads }),
-        Inspection::Complete | Inspection::Different(_) | Inspection::Unclear => Some(reads),
-    };
-    experiment.final_reads = earlier.or(own);
+    let mut unconfirmed_at = matches!(inspected, InspectedWrites::Unknown).then(|| evidence.position());
+    if let Some(earlier) = &experiment.final_reads {
+        // A later write may have hidden the loss that an earlier `verify all` has seen.
+        if matches!(earlier.inspected, InspectedWrites::Lacking(_)) {
+            return Ok(true);
+        }
+        unconfirmed_at = earlier.unconfirmed_at.or(unconfirmed_at);
+    }
+    let command = experiment.current().cloned();
+    experiment.final_reads = Some(FinalReads { command, inspected, unconfirmed_at, has_later_fault: false });
     Ok(true)
 }
 
-/// After the script, clears its faults, and reads the writes that `verify all` could not confirm.
+/// After the script, clears its faults, and reads the keys for the last `verify all`.
 pub fn read_back(experiment: &mut Experiment) -> Result<(), RunError> {
     let Some(reads) = experiment.final_reads.take() else { return Ok(()) };
-    let FinalReads { command, position, lost_write, has_later_fault } = reads;
     let evidence = experiment.evidence.clone().expect("`verify` has had evidence");
-    if has_later_fault && lost_write.is_none() {
-        note_skipped(experiment, "the check would be blamed for the faults that follow it; make it the last line");
+    if !experiment.judge.findings().is_empty() {
         return Ok(());
     }
-    if evidence.operations().iter().any(|call| call.written().is_some() && call.begun.number > position) {
-        experiment.judge.note_omission(READ_BACK, "keys that the script writes again are read back only afterwards");
+    let operations = evidence.operations();
+    let has_write_after =
+        |position| operations.iter().any(|call| call.written().is_some() && call.begun.number > position);
+    if reads.unconfirmed_at.is_some_and(has_write_after) {
+        experiment.judge.skip(READ_BACK, "keys that the script writes again are read back only afterwards");
     }
-    if experiment.judge.knows_of_violation() || is_skipped(experiment, &evidence) {
+    let is_confirmed = matches!(reads.inspected, InspectedWrites::Present) && !lacks_successful_read(&operations);
+    if is_confirmed && (reads.has_later_fault || !must_always_read(experiment)) {
         return Ok(());
     }
-    experiment.on_behalf_of(command, |experiment| {
-        experiment.cluster.conceal_trace();
-        experiment.conditions.clear();
-        experiment.judge.begin_check();
-        experiment.judge.ignore_gaps(true);
-        let begin = experiment.cluster.now();
-        let defect = recover_and_read(experiment, &evidence, lost_write);
-        experiment.judge.ignore_gaps(false);
-        if let (Err(RunError::Node(_)), Some((err, _))) = (&defect, experiment.error_output()) {
-            err.line(format_args!("note: {AFTER_THE_SCRIPT}"))?;
+    experiment.on_behalf_of(reads.command.clone(), |experiment| {
+        if is_skipped(experiment, &evidence) {
+            return warn_of_failed_reads(experiment, &evidence);
         }
-        match defect? {
-            Some(defect) => report_defect(experiment, &evidence, begin, defect),
-            None => Ok(()),
-        }
+        read_and_report(experiment, &evidence, reads)
     })
+}
+
+/// Returns whether right stores are not enough. A program may serve reads from other state than it shows, such as an
+/// index. State machines are spared the reads, which would slow down every schedule of a search.
+fn must_always_read(experiment: &Experiment) -> bool {
+    matches!(experiment.settings.server_program, ServerProgram::User(_))
+}
+
+fn read_and_report(experiment: &mut Experiment, evidence: &Evidence, reads: FinalReads) -> Result<(), RunError> {
+    let is_present = matches!(reads.inspected, InspectedWrites::Present);
+    let suspected = match reads.inspected {
+        InspectedWrites::Lacking(lost_write) => Some(lost_write),
+        InspectedWrites::Present | InspectedWrites::Unknown => None,
+    };
+    let may_blame_later_fault = reads.has_later_fault && suspected.is_none();
+    experiment.cluster.conceal_trace();
+    experiment.conditions.clear();
+    experiment.judge.begin_check();
+    experiment.judge.ignore_gaps(true);
+    let begin = experiment.cluster.now();
+    let defect = recover_and_read(experiment, evidence, suspected);
+    experiment.judge.ignore_gaps(false);
+    if let (Err(RunError::Node(_)), Some((err, _))) = (&defect, experiment.error_output()) {
+        err.line(format_args!("note: {AFTER_THE_SCRIPT}"))?;
+    }
+    let Some(defect) = defect? else { return Ok(()) };
+    match defect {
+        Defect::FailedRead { code: ErrorCode::NOT_SUPPORTED, .. } if is_present => {
+            note_skipped(experiment, "the servers do not support reads");
+            Ok(())
+        }
+        _ if may_blame_later_fault => {
+            report_unread_writes(experiment, Impact::Warning, &format!("{}; {LATER_FAULTS}", defect.text()))
+        }
+        // Eventual consistency does not promise a response. But `ERR_DEP` says that the server lacks a write.
+        Defect::FailedRead { text, code }
+            if experiment.consistency() == Consistency::Eventual && code != ErrorCode::DEPENDENCIES_NOT_SATISFIED =>
+        {
+            report_unread_writes(experiment, if is_present { Impact::Warning } else { Impact::Undecided }, &text)
+        }
+        _ => report_defect(experiment, evidence, begin, defect),
+    }
 }
 
 /// Returns whether the final values of keys cannot be judged. Notes the reason for the user.
 fn is_skipped(experiment: &mut Experiment, evidence: &Evidence) -> bool {
-    let obstacle = if experiment.has_lost_disks() {
+    let obstacle = if experiment.judge.expects_wrong_data() {
+        "the script expects a violation"
+    } else if experiment.has_lost_disks() {
         "the script damaged disks"
     } else if experiment.settings.server_program.has_unknown_agreement() {
         "the servers declare no consistency model"
@@ -131,7 +180,7 @@ fn is_skipped(experiment: &mut Experiment, evidence: &Evidence) -> bool {
 }
 
 fn note_skipped(experiment: &mut Experiment, reason: &str) {
-    experiment.judge.note_omission(READ_BACK, &format!("the writes were not read back, because {reason}"));
+    experiment.judge.skip(READ_BACK, &format!("the writes were not read back, because {reason}"));
 }
 
 /// Returns the client that reads the keys.
@@ -149,8 +198,7 @@ fn recover_and_read(
     let keys = WrittenKeys::new(&operations, &evidence.operations_of_joined_clients());
     clear_faults(experiment)?;
     experiment.cluster.reset_pace();
-    let limit = limits::stabilize_limit(experiment.settings.largest_delay()).max(progress_limit(experiment));
-    let deadline = experiment.cluster.now() + limit;
+    let deadline = experiment.cluster.now() + recovery_limit(experiment);
     let mut pause = FIRST_PAUSE;
     loop {
         let inspection = inspect_stores(experiment, &keys)?;
@@ -159,24 +207,33 @@ fn recover_and_read(
             if let Some(hidden) = suspected.take().filter(|lost| keys.count_writes(&lost.key) > lost.writes) {
                 return Ok(Some(Defect::Loss(hidden.problem)));
             }
-            if !lacks_successful_read(&operations) {
+            if !must_always_read(experiment) && !lacks_successful_read(&operations) {
                 return Ok(None);
             }
         }
         let defect = match (read_stores(experiment, &keys)?, inspection) {
+            // The stores show what the server misses, and no fault excuses that.
+            (
+                Some(Defect::FailedRead { code: ErrorCode::DEPENDENCIES_NOT_SATISFIED, .. }),
+                Inspection::Lacking(lost),
+            ) => Defect::Loss(lost.problem),
             (Some(defect), _) => defect,
             (None, Inspection::Different(how)) => {
                 if !promise_equal_stores(experiment)? {
                     let reason = format!("without a `digest` or a blockchain, stores may differ, and here {how}");
-                    experiment.judge.note_omission(EQUAL_STORES, &reason);
+                    experiment.judge.skip(EQUAL_STORES, &reason);
                     return Ok(None);
                 }
                 Defect::Difference(how)
             }
             (None, _) => return Ok(None),
         };
-        // Under consensus no later read can make up for a wrong one.
-        let is_final = matches!(defect, Defect::Loss(_)) && experiment.consistency() == Consistency::Consensus;
+        let is_final = match defect {
+            // Under consensus no later read can make up for a wrong one.
+            Defect::Loss(_) => experiment.consistency() == Consistency::Consensus,
+            Defect::FailedRead { code, .. } => code == ErrorCode::NOT_SUPPORTED,
+            Defect::Difference(_) => false,
+        };
         let now = experiment.cluster.now();
         if is_final || now >= deadline {
             return Ok(Some(defect));
@@ -184,6 +241,11 @@ fn recover_and_read(
         exchange_until(experiment, deadline.min(now + pause))?;
         pause = pause.times(2);
     }
+}
+
+/// Returns the time that servers have to recover and to exchange their data.
+fn recovery_limit(experiment: &Experiment) -> Span {
+    limits::stabilize_limit(experiment.settings.largest_delay()).max(progress_limit(experiment))
 }
 
 /// Lets the servers exchange their data, and lets time pass until `until` even if their digests agree before.
@@ -295,15 +357,14 @@ fn report_defect(
     let is_loss = matches!(defect, Defect::Loss(_));
     let is_eventual = experiment.consistency() == Consistency::Eventual;
     let (name, violation) = match defect {
-        // Eventual consistency does not promise a response. But `ERR_DEP` says that the server lacks a write.
-        Defect::FailedRead { text, code } if is_eventual && code != ErrorCode::DEPENDENCIES_NOT_SATISFIED => {
-            return warn_of_unread_writes(experiment, &text);
-        }
-        Defect::FailedRead { text, .. } => (DURABLE, describe_loss(text.into())),
         Defect::Loss(problem) => (DURABLE, describe_loss(*problem)),
-        Defect::Difference(difference) => {
-            let kind = FailureKind::Divergence { difference: difference.clone() };
-            (CONVERGED, PropertyViolation::of_kind(difference, |_| kind))
+        Defect::FailedRead { text, .. } if !is_eventual => (DURABLE, describe_loss(text.into())),
+        Defect::FailedRead { text, .. } | Defect::Difference(text) => {
+            let kind = FailureKind::Divergence { difference: text.clone() };
+            let limit = recovery_limit(experiment);
+            let text =
+                format!("{text}\nthe servers had {limit}; if they need longer, give `cluster` a larger `timeout=`");
+            (CONVERGED, PropertyViolation::of_kind(text, |_| kind))
         }
     };
     // A wrong clock can delay a response or an exchange, but must not lose a write.
@@ -317,7 +378,7 @@ fn report_defect(
             violation.text += &format!("\n{AFTER_THE_SCRIPT}");
             conclude(experiment, name, violation.into())
         }
-        PropertyOutcome::Undecided(cause) => warn_of_unread_writes(experiment, &cause.text),
+        PropertyOutcome::Undecided(cause) => report_unread_writes(experiment, Impact::Warning, &cause.text),
         PropertyOutcome::Held(_) | PropertyOutcome::NotApplicable(_) => {
             unreachable!("a violation stays, or is excused")
         }
@@ -330,8 +391,8 @@ fn describe_loss(problem: Problem) -> PropertyViolation {
     PropertyViolation { problems: vec![problem], ..PropertyViolation::new(text) }
 }
 
-fn warn_of_unread_writes(experiment: &mut Experiment, reason: &str) -> Result<(), RunError> {
+fn report_unread_writes(experiment: &mut Experiment, impact: Impact, reason: &str) -> Result<(), RunError> {
     let reason = reason.replace('\n', ": ");
     let message = format!("`verify all` could not read the writes back after the script: {reason}");
-    experiment.report_gap(Gap::warning(GapKind::Inconclusive, message))
+    experiment.report_gap(Gap::new(GapKind::Inconclusive, impact, message))
 }

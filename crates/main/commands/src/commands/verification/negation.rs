@@ -9,9 +9,10 @@ use splitbrain_core::wording::CommandFailure;
 use splitbrain_protocols::Consistency;
 
 use crate::command::Statement;
+use crate::commands::verification::recovery::CONVERGED;
 use crate::commands::verification::review::review;
 use crate::commands::verification::{
-    ALL, LINEARIZABLE, NO_HISTORY, PropertyOutcome, SEQUENTIAL, Verify, WantedChecks, conclude, first_line,
+    ALL, AVAILABLE, LINEARIZABLE, NO_HISTORY, PropertyOutcome, SEQUENTIAL, Verify, WantedChecks, conclude, first_line,
     promised_checks, verdict_line,
 };
 use crate::judge::{CheckOutcome, UndecidedCause};
@@ -87,9 +88,8 @@ impl Results {
             PropertyOutcome::Violated(violation) => {
                 // The wording of the evidence is not frozen, so the transcript has only the name.
                 experiment.transcribe(&format!("{name}: violated, as expected"))?;
-                // Eventual consistency does not promise the order of operations.
-                if experiment.consistency() == Consistency::Consensus || ![LINEARIZABLE, SEQUENTIAL].contains(&name) {
-                    experiment.judge.note_expected_violation();
+                if shows_wrong_data(name, experiment.consistency()) {
+                    experiment.judge.expect_wrong_data();
                 }
                 self.violations.push(format!("{name}: {}", first_line(&violation.text)));
             }
@@ -105,5 +105,16 @@ impl Results {
             }
         }
         Ok(())
+    }
+}
+
+/// Returns whether a violation of this check means that the final values of keys may be wrong too.
+fn shows_wrong_data(name: &str, consistency: Consistency) -> bool {
+    match name {
+        // Servers that were unavailable or apart must still have their data after a recovery.
+        AVAILABLE | CONVERGED => false,
+        // Eventual consistency does not promise the order of operations.
+        LINEARIZABLE | SEQUENTIAL => consistency == Consistency::Consensus,
+        _ => true,
     }
 }

@@ -32,6 +32,9 @@ fn are_comparable(experiment: &Experiment) -> bool {
 }
 
 pub(super) fn check_convergence(experiment: &mut Experiment, evidence: &Evidence) -> Result<PropertyOutcome, RunError> {
+    if !experiment.servers.iter().any(|server| experiment.cluster.is_alive(*server)) {
+        return Ok(PropertyOutcome::no_evidence("no server is running"));
+    }
     if !are_comparable(experiment) {
         let how = how_to_report_digest(experiment);
         return Ok(PropertyOutcome::no_evidence(format!(

@@ -7,7 +7,9 @@ use splitbrain_protocols::Consistency;
 
 use crate::commands::verification::chains::{find_fork, shown_chains};
 use crate::commands::verification::recovery::is_probe_key;
-use crate::commands::verification::{CHAINS, LEADERS, LINEARIZABLE, PropertyOutcome, RunCheck, SESSIONS};
+use crate::commands::verification::{
+    CHAINS, LEADERS, LINEARIZABLE, PropertyOutcome, RunCheck, SESSIONS, excuse_by_damaged_disks,
+};
 use crate::judge::CheckOutcome;
 use crate::state::{Evidence, Experiment};
 use splitbrain_core::gap::GapKind;
@@ -54,12 +56,11 @@ fn compare_chains(experiment: &mut Experiment) -> Result<Option<PropertyOutcome>
     }
     let chains = shown_chains(experiment)?;
     if chains.is_empty() {
-        experiment.judge.note_omission(CHAINS, "no server reports its blockchain");
+        experiment.judge.skip(CHAINS, "no server reports its blockchain");
     }
     let Some(fork) = find_fork(&chains) else { return Ok(None) };
     if experiment.has_lost_disks() {
-        experiment.judge.note_omission(CHAINS, "the blockchains differ, but the script damaged disks");
-        return Ok(None);
+        return Ok(Some(excuse_by_damaged_disks(&fork)));
     }
     Ok(Some(fork.into()))
 }
