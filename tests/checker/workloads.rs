@@ -350,6 +350,7 @@ fn takes_the_offer_of_virtual_time(program: &str, workload: &str) {
 #[ignore = "slow"]
 fn rust_library_uses_virtual_time() {
     let program = Path::new(env!("CARGO_BIN_EXE_master")).with_file_name("examples").join("broadcast");
+    assert!(program.exists(), "`cargo test` builds the example, unless `--test` selects a target");
     takes_the_offer_of_virtual_time(&quoted(program), "broadcast");
 }
 

@@ -82,11 +82,17 @@ fn the_files_of_all_records_are_sound() {
 /// What a transcript says was printed. What a grader compares is the transcript's answers, and nothing else.
 fn printed_by(transcript: &str) -> String {
     let (mut is_at_console, mut must_fail) = (false, false);
+    let mut block_has_negation = false;
     let printed = transcript.lines().filter_map(|line| {
         if let Some((_, command)) = line.split_once(' ').filter(|(time, _)| !time.is_empty()) {
             let node = command.split_once(": ").map(|(node, _)| node.trim_start_matches(['s', 'c']));
             is_at_console = node.is_some_and(|number| number.parse::<u32>().is_ok());
             must_fail = command.starts_with("! ");
+            block_has_negation = must_fail || (block_has_negation && command != "par");
+        }
+        // The results of a block follow its `end`, also those of its commands that must fail.
+        if block_has_negation && line.ends_with(", and prints nothing") {
+            return None;
         }
         // A command that must fail prints nothing.
         line.strip_prefix("         | ").filter(|_| !must_fail).map(|text| (is_at_console, text))
