@@ -88,8 +88,8 @@ const ROWS: [Row; 12] = [
     },
     Row {
         kind: GapKind::Other,
-        before: "joinServer 2\njoinServer 3\npartition s1 | s2\nheal",
-        words: "in no group",
+        after: "run \"sleep 1 network=ip\"\nrun \"sleep 1\" network=ip",
+        words: "is passed to the program",
         ..SOUND
     },
 ];
