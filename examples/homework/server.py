@@ -1,6 +1,7 @@
 """A replicated key-value store as courses assign it: one round of Paxos for each block.
 
 Start `python3 server.py 1` to `python3 server.py 5` in five terminals.
+A second argument lists other servers, as in `python3 server.py 1 1,2,3`.
 Commands: printBlockchain, printKVStore, failProcess.
 """
 
@@ -13,7 +14,7 @@ import threading
 import time
 from typing import Any
 
-SERVERS = range(1, 6)
+SERVERS = [int(server) for server in sys.argv[2].split(",")] if sys.argv[2:] else [1, 2, 3, 4, 5]
 MAJORITY = len(SERVERS) // 2 + 1
 ME = int(sys.argv[1])
 FILE = f"state{ME}.json"
@@ -45,7 +46,20 @@ def learn(chain: list[Message]) -> None:
         state.update(chain=chain, promised=[0, 0], voted=[0, 0], vote=None)
         save()
         for block in new:
-            print("decided", block["key"], "=", block["value"])
+            if "value" in block:
+                print("decided", block["key"], "=", block["value"])
+
+
+def store(chain: list[Message]) -> dict[str, str]:
+    """A block without a value is a `get`. It is decided like a `put`, so that it sees all earlier ones."""
+    return {block["key"]: block["value"] for block in chain if "value" in block}
+
+
+def execute(request: Message) -> Message:
+    propose(request)
+    if "value" in request:
+        return {}
+    return {"value": store(state["chain"][: state["chain"].index(request)]).get(request["key"])}
 
 
 def vote(message: Message) -> Message:
@@ -111,9 +125,7 @@ def serve(connection: socket.socket) -> None:
     with connection:
         try:
             message = json.loads(connection.makefile().readline())
-            if "key" in message:
-                propose(message)
-            response = {} if "key" in message else vote(message)
+            response = execute(message) if "key" in message else vote(message)
             connection.sendall(json.dumps(response).encode() + b"\n")
         except (OSError, ValueError):
             return
@@ -131,9 +143,12 @@ def main() -> None:
         command = input()
         if command == "printBlockchain":
             for height, block in enumerate(state["chain"], 1):
-                print(height, "put", block["key"], block["value"])
+                if "value" in block:
+                    print(height, "put", block["key"], block["value"])
+                else:
+                    print(height, "get", block["key"])
         elif command == "printKVStore":
-            print({block["key"]: block["value"] for block in state["chain"]})
+            print(store(state["chain"]))
         elif command == "failProcess":
             return
         else:

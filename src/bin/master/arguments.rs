@@ -24,7 +24,7 @@ pub use grade::GradeArguments;
 pub use maelstrom::{LatencyDistribution, MaelstromArguments, MaelstromCommand, NemesisFault};
 pub use records::{CheckArguments, CompareArguments, HistoryArguments, HistoryChecker, ReplayArguments, ShowArguments};
 pub use run::{FormatArguments, RunArguments, ShownPackets};
-pub use shared::{ReportFormat, TIME_MODES, WallLimits, WarningOptions};
+pub use shared::{ParameterOptions, ReportFormat, TIME_MODES, WallLimits, WarningOptions};
 pub use test::{Format, TestArguments};
 
 /// Test a distributed system: run its nodes as real processes while a short script controls their network, clocks and

@@ -3,7 +3,8 @@
 Such a run must pass without a warning, except where the run itself shows the reason:
 
 - The line is a fault, and no message has met it.
-- The line has an operation that failed while a fault was in force. `--strict` then makes the run undecided.
+- The line has an operation that failed while a fault was in force. `--strict` then makes the run undecided. With
+  sockets, an earlier fault is enough: the client does not repeat a write that a deposed leader has left open.
 - The line is `verify all`, and the script or the servers have given it nothing to examine.
 
 A warning is identified by its line, so its wording may change. A refused `cas` is a result, and justifies nothing.
@@ -19,7 +20,6 @@ from runs import Json, Operation, Run
 
 from scripts import KEYS, Line, Script
 
-FIRST_LINE = 2  # The line `run` precedes those of a Script.
 LOCATION = re.compile(r"warning: script\.txt:(?P<line>\d+):")
 EFFECTS = {"duplicated": "duplicate", "reordered": "reorder", "delayed": "delay", "waits": "pause"}
 CLEARING_COMMANDS = ("heal", "network", "partition", "resume", "verify")
@@ -30,7 +30,7 @@ class Alarms:
         self.script = script
         self.run = run
         self.trace = run.trace()
-        self.lines = dict(enumerate(script.lines(), FIRST_LINE))
+        self.lines = dict(enumerate(script.lines(), run.first_line))
         self.operations = [operation for operation in run.operations if operation.key in KEYS]
 
     def false_alarms(self) -> list[str]:
@@ -75,13 +75,19 @@ class Alarms:
     def failed_under_fault(self, operation: Operation) -> bool:
         if operation.outcome != "unknown" or operation.error in (NO_VALUE, PRECONDITION_FAILED):
             return False
+        if self.script.setup.has_sockets and operation.kind != "get":
+            earlier = [event for event in self.events_of("command") if event["event"] < operation.end]
+            return any(self.line_of(event).under_fault for event in earlier)
         return any(line.under_fault for line in self.lines_during(operation))
+
+    def line_of(self, command: Json) -> Line:
+        return self.lines.get(command["script_line"], Line("run"))
 
     def lines_during(self, operation: Operation) -> list[Line]:
         commands = self.events_of("command")
         before = [event for event in commands if event["event"] < operation.start]
         during = [event for event in commands if operation.start < event["event"] < operation.end]
-        return [self.lines[event["script_line"]] for event in before[-1:] + during]
+        return [self.line_of(event) for event in before[-1:] + during]
 
     def has_struck(self, fault: Fault, number: int) -> bool:
         """Whether a message has met the fault on this line, before any line that may have cleared or replaced it."""

@@ -96,6 +96,9 @@ class ConsensusServer(Node):
             # During an election the server stays silent, or the client would hurry from one server to the next.
             self.respond(client, request, error(UNAVAILABLE))
 
+    def refuses(self, request: Json) -> bool:
+        return self.role != "leader" and not (request["type"] == "read" and self.reads_locally())
+
     def reads_locally(self) -> bool:
         if self.has("leader-reads"):
             return self.role == "leader"

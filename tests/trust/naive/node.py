@@ -74,6 +74,15 @@ class Node:
         """What the blocks of the chain are made from, each with its client."""
         return []
 
+    def chain_as_texts(self) -> list[str]:
+        fields = ("type", "key", "value", "from", "to")
+        requests = [request for _, request in self.committed_requests()]
+        return [" ".join(str(request[field]) for field in fields if field in request) for request in requests]
+
+    def refuses(self, request: Json) -> bool:
+        """Whether this server would not execute a request now."""
+        return False
+
     def handle(self, message: Json) -> None:
         body = message["body"]
         if body["type"] == "init":

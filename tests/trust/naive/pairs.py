@@ -32,9 +32,9 @@ class Result:
     problems: dict[str, str] = field(default_factory=dict)
 
 
-def run_pair(master: str, number: int) -> Result:
+def run_pair(master: str, kind: str, number: int) -> Result:
     with tempfile.TemporaryDirectory(prefix="naive-") as directory:
-        pair = Pair(master, number, Path(directory))
+        pair = Pair(master, kind, number, Path(directory))
         try:
             pair.run_broken()
             pair.run_correct()
@@ -44,10 +44,10 @@ def run_pair(master: str, number: int) -> Result:
 
 
 class Pair:
-    def __init__(self, master: str, number: int, directory: Path) -> None:
+    def __init__(self, master: str, kind: str, number: int, directory: Path) -> None:
         self.master = master
         self.directory = directory
-        self.setup, self.bug = setups.choose(number)
+        self.setup, self.bug = setups.choose(number, kind)
         self.script = Generator(self.setup, number).generate()
         self.result = Result(number, f"{self.setup.store} {self.bug}")
 

@@ -2,7 +2,7 @@
 
     python3 tests/trust/naive/run.py --master target/release/master --pairs 1..5000 --jobs 2
 
-A pair depends only on its number. The exit code is 1 if a pair has a false pass, a false alarm or an error, or if the
+A pair depends only on its number and kind. The exit code is 1 if a pair has a false pass, a false alarm or an error, or if the
 pairs prove too little. Read pairs.py first, and then oracle.py and alarms.py, which define the two failures.
 """
 
@@ -16,6 +16,7 @@ from concurrent.futures import ProcessPoolExecutor
 from functools import partial
 
 from pairs import Result, run_pair
+from setups import KINDS, NODE_PROTOCOL
 
 PROBLEMS = {"false pass": "false passes", "false alarm": "false alarms", "error": "errors"}
 MIN_PAIRS_FOR_SHARES = 60
@@ -28,7 +29,8 @@ def main() -> int:
     results = []
     counts: Counter[str] = Counter()
     with ProcessPoolExecutor(arguments.jobs) as pool:
-        for result in pool.map(partial(run_pair, os.path.abspath(arguments.master)), arguments.pairs):
+        run = partial(run_pair, os.path.abspath(arguments.master), arguments.kind)
+        for result in pool.map(run, arguments.pairs):
             results.append(result)
             counts.update(result.problems.keys())
             for problem, report in result.problems.items():
@@ -46,6 +48,7 @@ def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--master", required=True, metavar="PATH", help="the program to test")
     parser.add_argument("--pairs", required=True, type=pair_range, metavar="A..B", help="an inclusive range, or one")
+    parser.add_argument("--kind", choices=KINDS, default=NODE_PROTOCOL, help="how scripts reach the servers")
     parser.add_argument("--jobs", type=int, default=1, metavar="N", help="how many pairs run at once")
     parser.add_argument("--reports", type=int, default=3, metavar="N", help="how many scripts to print per problem")
     return parser.parse_args()

@@ -10,19 +10,18 @@ import json
 import math
 import shlex
 import subprocess
-import sys
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from node import NO_VALUE, PRECONDITION_FAILED
 from setups import Setup
+from systems import system_file
 
 from scripts import Line
 
 Json = dict[str, Any]
 
-SERVER = Path(__file__).resolve().with_name("server.py")
 WALL_LIMIT_S = 600
 REQUEST_TYPES = {"get": "read", "put": "write", "cas": "cas"}
 
@@ -49,9 +48,10 @@ class Operation:
 
 @dataclass(frozen=True)
 class Run:
-    """`recipe` has the shell commands that repeat the run."""
+    """`recipe` has the shell commands that repeat the run. `first_line` follows those that describe the system."""
 
     recipe: str
+    first_line: int
     exit_code: int
     stderr: str
     records: list[Json]
@@ -68,7 +68,8 @@ class Run:
 def execute(command: list[str], directory: Path, setup: Setup, bug: str | None, lines: list[Line]) -> Run:
     """Runs `master` with its options, as `command` has them, in a new directory."""
     (directory / "records").mkdir(parents=True)
-    script = "".join(f"{text}\n" for text in [run_line(setup, bug), *(line.text for line in lines)])
+    switches = [*sorted(setup.shows), *([bug] if bug else [])]
+    script = system_file(setup.kind, setup.store, switches) + "".join(f"{line.text}\n" for line in lines)
     (directory / "script.txt").write_text(script, encoding="utf-8")
     command = [*command, "--wall-limit", str(WALL_LIMIT_S), "--out", "out", "script.txt"]
     result = subprocess.run(command, cwd=directory, capture_output=True, text=True, check=False)
@@ -76,18 +77,19 @@ def execute(command: list[str], directory: Path, setup: Setup, bug: str | None, 
     if result.returncode not in (0, 1, 5):
         raise HarnessError(f"master exited with {result.returncode}\n{recipe}\n{result.stderr}")
     records = [record for path in sorted((directory / "records").iterdir()) for record in read_json_lines(path)]
+    records = without_earlier_ends(records)
     history = read_json_lines(directory / "out" / "history.jsonl")[1:]
     for entry in history:
         if entry["type"] == "ok" and not any(matches(entry, record) for record in records):
             raise HarnessError(f"no server has recorded the response {entry}\n{recipe}")
-    return Run(recipe, result.returncode, result.stderr, records, operations_of(history), directory)
+    first_line = len(script.splitlines()) - len(lines) + 1
+    return Run(recipe, first_line, result.returncode, result.stderr, records, operations_of(history), directory)
 
 
-def run_line(setup: Setup, bug: str | None) -> str:
-    words = [sys.executable, "-S", str(SERVER), setup.store, "records", *sorted(setup.shows)]
-    if bug is not None:
-        words.append(bug)
-    return f'run "{shlex.join(words)}" agreement {setup.store}'
+def without_earlier_ends(records: list[Json]) -> list[Json]:
+    """A server with sockets records its state after each change."""
+    last_ends = {record["server"]: record for record in records if record["kind"] == "end"}
+    return [record for record in records if record["kind"] != "end"] + list(last_ends.values())
 
 
 def read_json_lines(path: Path) -> list[Json]:
@@ -96,7 +98,10 @@ def read_json_lines(path: Path) -> list[Json]:
 
 def matches(entry: Json, record: Json) -> bool:
     """Whether a server's record is that of a response which the history calls a success."""
-    if record["kind"] != "response" or record["client"] != entry["client"]:
+    if record["kind"] != "response":
+        return False
+    # A server with sockets does not know who sends a request.
+    if record["client"].startswith("c") and record["client"] != entry["client"]:
         return False
     request = record["request"]
     response = record["response"]

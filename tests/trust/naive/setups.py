@@ -10,7 +10,12 @@ from dataclasses import dataclass
 
 import bugs
 
+NODE_PROTOCOL = "node-protocol"
+KINDS = [NODE_PROTOCOL, "adapter", "server-console"]
+
 TURNS = [(store, bug) for store, names in bugs.BY_STORE.items() for bug in names]
+# Servers with sockets show no digests and no stamps.
+SOCKET_TURNS = [(store, bug) for store, bug in TURNS if bug not in {"constant-digest", *bugs.NEED_STAMPS}]
 VIEWS = [{"digest", "inspect"}, {"digest", "inspect"}, {"digest"}, {"inspect"}, set()]
 
 
@@ -18,6 +23,7 @@ VIEWS = [{"digest", "inspect"}, {"digest", "inspect"}, {"digest"}, {"inspect"}, 
 class Setup:
     """All that the author of a script knows about the servers."""
 
+    kind: str
     store: str
     servers: list[str]
     clients: list[str]
@@ -27,11 +33,16 @@ class Setup:
     def is_consensus(self) -> bool:
         return self.store == "consensus"
 
+    @property
+    def has_sockets(self) -> bool:
+        return self.kind != NODE_PROTOCOL
 
-def choose(pair: int) -> tuple[Setup, str]:
+
+def choose(pair: int, kind: str) -> tuple[Setup, str]:
     """Returns the setup and the bug of a pair."""
     rng = random.Random(f"setup {pair}")
-    store, bug = TURNS[pair % len(TURNS)]
+    turns = TURNS if kind == NODE_PROTOCOL else SOCKET_TURNS
+    store, bug = turns[pair % len(turns)]
     shows = set(rng.choice(VIEWS))
     if bug == "constant-digest":
         shows.add("digest")
@@ -39,9 +50,11 @@ def choose(pair: int) -> tuple[Setup, str]:
         shows.add("stamps")
     if store == "consensus" and rng.random() < 0.5:
         shows.add("proof-of-work")
+    if kind != NODE_PROTOCOL:
+        shows = {"inspect"}
     server_count = rng.choices([1, 2, 3, 5], weights=[1, 2, 16, 1])[0]
     client_count = rng.choice([1, 2, 2, 3, 3])
-    return Setup(store, names("s", server_count), names("c", client_count), frozenset(shows)), bug
+    return Setup(kind, store, names("s", server_count), names("c", client_count), frozenset(shows)), bug
 
 
 def names(prefix: str, count: int) -> list[str]:

@@ -157,7 +157,11 @@ impl ScriptCheck {
         if let Some(error) = check_reported_status(statement) {
             return Some(error);
         }
-        if self.has_role_command { None } else { check_leader_command(statement) }
+        if self.has_role_command || self.requests.system.offers_leader() {
+            None
+        } else {
+            check_leader_command(statement)
+        }
     }
 
     /// Returns the error for a command that the nodes cannot take.
@@ -173,7 +177,8 @@ impl ScriptCheck {
     /// Notes the protocols that a line chooses, and checks the line under each protocol in force.
     fn check_protocols(&mut self, statement: &Statement) {
         let listed = statement.action.facts().protocols;
-        if !listed.is_empty() {
+        // A user's program takes the place of the built-in servers, whichever the script names after it.
+        if !listed.is_empty() && self.program.is_none() {
             self.protocols = match self.chosen {
                 Some(chosen) => vec![chosen],
                 None => listed.to_vec(),
@@ -242,10 +247,11 @@ pub(super) fn check_command(statement: &Statement, protocols: &[&'static Protoco
 }
 
 /// Returns the protocols that the script lists, in its order. Servers run the first one. Returns an empty list if the
-/// script lists none.
+/// script lists none before its first `run`.
 #[must_use]
 pub fn listed_protocols(statements: &[Statement]) -> Vec<&'static Protocol> {
-    statements.iter().flat_map(|statement| statement.action.facts().protocols).copied().collect()
+    let before_run = statements.iter().take_while(|statement| statement.action.node_spec().is_none());
+    before_run.flat_map(|statement| statement.action.facts().protocols).copied().collect()
 }
 
 /// Returns the seed of a script, if the command line names none.
@@ -317,7 +323,10 @@ fn check_leader_command(statement: &Statement) -> Option<Diagnostic> {
     let asking = statement.and_nested().find(|one| needs_leader(one))?;
     let diagnostic =
         Diagnostic::new("cannot determine the leader", asking.place).label("these servers do not report their role");
-    Some(diagnostic.help("add `role \"COMMAND\"` before this line; COMMAND must exit with status 0 only on the leader"))
+    Some(diagnostic.help(
+        "add `role \"COMMAND\"` after the `run` line; COMMAND must exit with status 0 only on the leader\nfor a \
+         console, add `console leader \"LINE\" ok=\"REGEX\"` instead",
+    ))
 }
 
 /// Returns whether a command needs to know who leads. The command that is nested in it does not count.

@@ -1,15 +1,13 @@
 //! Checks whether a claim of `expect` holds now, and shows the state that decides it.
 //!
-//! A check changes nothing and takes no time.
+//! A check changes nothing. It takes no time, unless it samples the store or the chain of servers with sockets.
 //!
 //! Deliberately missing: claims about `get` and `exec`, which take time, and counts of messages, which have a
 //! starting point. The modules of `commands/expectations` check them.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use splitbrain_core::base::{NodeName, counted};
-use splitbrain_core::gap::GapKind;
-use splitbrain_core::ledger::BlockRecord;
+use splitbrain_core::gap::{Gap, GapKind};
+
 use splitbrain_core::store::Value;
 use splitbrain_core::trace::Death;
 use splitbrain_core::wire::control::Part;
@@ -17,11 +15,11 @@ use splitbrain_core::wire::{Completion, ErrorCode, ServerRole};
 use splitbrain_protocols::replicated::ReportedStatus;
 use splitbrain_script::{Claim, NumberCondition, without_punctuation};
 
-use crate::inspection::{
-    Inspected, StoreEntries, chain_length, first_lines, group_equal, inspect, inspect_all, names, quoted, store_entries,
-};
+use crate::differences::{blocks, differing_blocks, differing_keys};
+use crate::inspection::{Inspected, first_lines, group_equal, inspect, inspect_all, names, quoted};
 use crate::state::{Experiment, NamedOperation};
-use splitbrain_orchestrator::{RunError, SimulatedCluster};
+use crate::system::{States, read_chain_lengths, read_chains, read_one, read_sorted_stores, read_stores};
+use splitbrain_orchestrator::RunError;
 
 /// What a claim has found if one of its roles matches nobody.
 const NO_SERVER: &str = "no such server";
@@ -107,14 +105,26 @@ pub fn check_claim(
             _ => Ok(CheckResult::unknown(NO_SERVER)),
         },
         Claim::StoresEqual(_) => {
-            let stores = inspect_all(experiment, &servers_of(experiment, named), store_entries)?;
+            let stores = read_sorted_stores(experiment, &servers_of(experiment, named))?;
+            warn_of_empty_dumps(experiment, &stores, "store")?;
             Ok(experiment.settings.services.describe(|| check_equal(stores, "store", differing_keys, "key")))
         }
         Claim::ChainsEqual(_) => {
-            let chains = inspect_all(experiment, &servers_of(experiment, named), SimulatedCluster::inspect_chain)?;
+            let chains = read_chains(experiment, &servers_of(experiment, named))?;
+            warn_of_empty_dumps(experiment, &chains, "chain")?;
             Ok(experiment.settings.services.describe(|| check_equal(chains, "chain", differing_blocks, "line")))
         }
     }
+}
+
+/// Warns if all dumps are equal only because they show nothing, as those of a wrong command do.
+fn warn_of_empty_dumps<T>(experiment: &mut Experiment, dumps: &States<Vec<T>>, part: &str) -> Result<(), RunError> {
+    let is_empty = |dump: &Inspected<Vec<T>>| matches!(dump, Inspected::Shown(entries) if entries.is_empty());
+    if !experiment.settings.is_sampled() || dumps.is_empty() || !dumps.iter().all(|(_, dump)| is_empty(dump)) {
+        return Ok(());
+    }
+    let message = format!("every server has shown an empty {part}; write first, or correct how the {part} is read");
+    experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))
 }
 
 /// Returns whether a claim holds now, or `None` if this cannot be determined. Stores and chains are compared by
@@ -142,12 +152,12 @@ pub fn claim_holds(
 
 /// Returns the servers that a claim is about: those that it names, or all that can show their state now.
 pub fn servers_of(experiment: &Experiment, named: Option<&[NodeName]>) -> Vec<NodeName> {
-    let cluster = &experiment.cluster;
-    let is_running = |server: &NodeName| cluster.is_running(*server) && !cluster.capabilities(*server).network;
-    match named {
-        Some(named) => named.to_vec(),
-        None => experiment.servers.iter().copied().filter(is_running).collect(),
+    if let Some(named) = named {
+        return named.to_vec();
     }
+    let mut servers = experiment.replicas();
+    servers.retain(|server| experiment.cluster.is_running(*server) && experiment.cluster.runs_program(*server));
+    servers
 }
 
 /// Returns the state of all servers that the master knows without a request. While it does not change, no claim about
@@ -172,7 +182,7 @@ pub fn visible_state(experiment: &Experiment) -> Option<impl PartialEq + use<>> 
 /// Returns whether the master would know of a leader. Programs for Maelstrom have no way to report one.
 fn can_see_roles(experiment: &Experiment) -> bool {
     let mut servers = experiment.servers.iter();
-    experiment.settings.leader_command.is_some()
+    experiment.settings.polls_leader()
         || !servers.any(|server| experiment.cluster.runs_foreign_program(*server))
         || experiment.servers.iter().any(|server| experiment.cluster.reported_status(*server).role.is_some())
 }
@@ -205,7 +215,7 @@ fn check_value(
     key: &str,
     wanted: &str,
 ) -> Result<CheckResult, RunError> {
-    let store = match inspect(experiment, server, SimulatedCluster::inspect_store)?.shown() {
+    let store = match read_one(experiment, server, read_stores)?.shown() {
         Ok(store) => store,
         Err(why) => return Ok(CheckResult::unknown(experiment.render(format_args!("{server} {why}")))),
     };
@@ -231,7 +241,7 @@ fn check_length(
     server: NodeName,
     wanted: NumberCondition,
 ) -> Result<CheckResult, RunError> {
-    Ok(match inspect(experiment, server, chain_length)?.shown() {
+    Ok(match read_one(experiment, server, read_chain_lengths)?.shown() {
         Ok(length) => CheckResult::new(wanted.fits(length), format!("{server} has {}", counted(length, "block"))),
         Err(why) => CheckResult::unknown(experiment.render(format_args!("{server} {why}"))),
     })
@@ -331,7 +341,7 @@ fn check_answered(experiment: &Experiment, name: &str) -> CheckResult {
 
 /// Checks whether the blockchain of one server is the beginning of another's.
 fn check_prefix(experiment: &mut Experiment, of: NodeName, whole: NodeName) -> Result<CheckResult, RunError> {
-    let chains = inspect_all(experiment, &[of, whole], SimulatedCluster::inspect_chain)?;
+    let chains = read_chains(experiment, &[of, whole])?;
     let chains = match all_shown(chains.into_iter().map(|(server, chain)| (vec![server], chain))) {
         Ok(chains) => chains,
         Err(unknown) => return Ok(unknown),
@@ -386,57 +396,4 @@ fn all_shown<T>(
         }
     }
     if absent.is_empty() { Ok(shown) } else { Err(CheckResult::unknown(format!("that {}", absent.join(", ")))) }
-}
-
-/// Returns each key that differs, with its values and the servers that have them.
-fn differing_keys(stores: &[(Vec<NodeName>, StoreEntries)]) -> Vec<String> {
-    let by_key = |(servers, store): &'_ (Vec<NodeName>, StoreEntries)| {
-        (servers.clone(), store.iter().cloned().collect::<BTreeMap<_, _>>())
-    };
-    let stores: Vec<_> = stores.iter().map(by_key).collect();
-    let keys: BTreeSet<_> = stores.iter().flat_map(|(_, store)| store.keys()).collect();
-    let mut lines = Vec::new();
-    for key in keys {
-        let mut values = Vec::new();
-        for (servers, store) in &stores {
-            values.extend(servers.iter().map(|server| (*server, store.get(key))));
-        }
-        values.sort_unstable_by_key(|(server, _)| *server);
-        let values = group_equal(values);
-        if values.len() > 1 {
-            let values: Vec<_> = values.iter().map(|(servers, value)| value_on_servers(*value, servers)).collect();
-            lines.push(format!("key `{}` is {}", quoted(key), values.join(" and ")));
-        }
-    }
-    lines
-}
-
-fn value_on_servers(value: Option<&Value>, servers: &[NodeName]) -> String {
-    match value {
-        Some(value) => format!("`{}` on {}", quoted(&value.canonical().to_string()), names(servers)),
-        None => format!("missing on {}", names(servers)),
-    }
-}
-
-/// Returns the length of each chain, and the first block in which the chains differ.
-fn differing_blocks(chains: &[(Vec<NodeName>, Vec<BlockRecord>)]) -> Vec<String> {
-    let mut lines: Vec<_> =
-        chains.iter().map(|(servers, chain)| format!("{}: {}", names(servers), blocks(chain))).collect();
-    let longest = chains.iter().map(|(_, chain)| chain.len()).max().unwrap_or(0);
-    let differs = |index: &usize| chains.windows(2).any(|pair| pair[0].1.get(*index) != pair[1].1.get(*index));
-    let Some(index) = (0..longest).find(differs) else { return lines };
-    for (servers, chain) in chains {
-        lines.push(match chain.get(index) {
-            Some(BlockRecord { height, operation, client, request, .. }) => {
-                format!("block {height} on {}: `{}` ({client}, request {request})", names(servers), quoted(operation))
-            }
-            // Heights count from 1.
-            None => format!("no block {} on {}", index + 1, names(servers)),
-        });
-    }
-    lines
-}
-
-fn blocks(chain: &[BlockRecord]) -> String {
-    counted(chain.len() as u64, "block")
 }

@@ -14,7 +14,7 @@ use splitbrain_script as script;
 use splitbrain_script::{Claim, CommandInfo, Diagnostic, LinkSelector, SourceSpan, Target};
 
 use crate::state::{Experiment, Settings};
-use splitbrain_orchestrator::{NodeSpec, RequestKinds, RunError};
+use splitbrain_orchestrator::{ConsoleLine, NodeSpec, RequestKinds, RunError, SystemPart};
 
 /// A parsed and checked script.
 pub type Script = script::Script<Arc<dyn Command>>;
@@ -121,6 +121,12 @@ pub struct CommandFacts<'c> {
     pub divides_servers: bool,
     /// What it needs of the nodes.
     pub needs: NodeNeeds,
+    /// What it needs of the system under test.
+    pub system_need: SystemNeed,
+    /// Whether released scripts may lack that, and get a warning or another result when the command runs.
+    pub is_need_recent: bool,
+    /// The part of the system that it describes, if it is `console`.
+    pub console_line: Option<(SystemPart, ConsoleLine)>,
     /// The words for which it cannot be part of another command, because it must be certain to run.
     pub needs_own_line: Option<&'static str>,
     /// Whether its arguments make it take time, although its phase does not say so.
@@ -179,7 +185,40 @@ impl NodeNeeds {
     pub(super) const NONE: Self =
         Self { network: false, requests: RequestKinds::Nothing, server: None, client_adapters: false };
     pub(super) const NETWORK: Self = Self { network: true, ..Self::NONE };
-    pub(super) const NODE_PROTOCOL: Self = Self { requests: RequestKinds::NodeProtocol, ..Self::NONE };
+}
+
+/// What a command needs of the system under test. A script whose system lacks it is refused before it runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum SystemNeed {
+    /// It works with every system.
+    #[default]
+    Nothing,
+    /// This part.
+    Part(SystemPart),
+    /// Both the store and the chain.
+    StoreAndChain,
+    /// The store or the chain.
+    State,
+    /// The store, the chain, or what programs print on terminals.
+    StateOrOutput,
+    /// A way to write or to read.
+    Operations,
+    /// A declared `agreement`, and anything to check.
+    Promises,
+    /// The node protocol. The text says what programs with sockets do not do.
+    NodeProtocol(&'static str),
+}
+
+impl SystemNeed {
+    /// Returns the facts of a command that has no others.
+    pub(super) fn facts(self) -> CommandFacts<'static> {
+        CommandFacts { system_need: self, ..CommandFacts::default() }
+    }
+
+    /// Returns those facts for a command that released scripts may use although their system lacks this.
+    pub(super) fn recent_facts(self) -> CommandFacts<'static> {
+        CommandFacts { is_need_recent: true, ..self.facts() }
+    }
 }
 
 /// A request that a line at a console makes to a standalone server or client.

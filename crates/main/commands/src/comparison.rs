@@ -26,8 +26,8 @@ pub struct Comparison {
 /// The result of a script under one protocol.
 #[derive(Clone, Debug)]
 pub struct ProtocolResult {
-    /// The protocol.
-    pub protocol: &'static Protocol,
+    /// What the servers ran.
+    pub system: ComparedSystem,
     /// How the run ended.
     pub verdict: Verdict,
     /// What the run could not test.
@@ -37,9 +37,34 @@ pub struct ProtocolResult {
 }
 
 impl ProtocolResult {
-    /// Returns whether servers of this protocol elect a leader.
+    /// Returns whether the servers are known to elect a leader, and to report each change of it.
     fn has_leaders(&self) -> bool {
-        self.protocol.consistency == Consistency::Consensus
+        matches!(self.system, ComparedSystem::BuiltIn(protocol) if protocol.consistency == Consistency::Consensus)
+    }
+}
+
+/// What the servers of one run of a comparison run.
+#[derive(Clone, Debug)]
+pub enum ComparedSystem {
+    /// A built-in protocol.
+    BuiltIn(&'static Protocol),
+    /// The program of the system file with this path.
+    File(String),
+}
+
+impl ComparedSystem {
+    /// Returns the name of its column.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        match self {
+            Self::BuiltIn(protocol) => protocol.name,
+            Self::File(path) => path,
+        }
+    }
+
+    /// Returns whether it is known to have this type of messages.
+    fn has_message_type(&self, kind: &str) -> bool {
+        matches!(self, Self::BuiltIn(protocol) if protocol.all_message_types().any(|known| known == kind))
     }
 }
 
@@ -87,7 +112,7 @@ pub fn check_comparable(statements: &[Statement]) -> Option<Diagnostic> {
     own_program(statements).map(|run| {
         Diagnostic::new("cannot compare the built-in protocols: this script runs its own server program", run.place)
             .label("this command replaces the built-in servers")
-            .help("remove this line to compare protocols, or use `master run` to run the script once")
+            .help("move this line into a file, and name that with --system; or use `master run` to run the script once")
     })
 }
 

@@ -33,6 +33,10 @@ pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(),
     if let Some(reads) = &mut experiment.final_reads {
         reads.has_later_fault |= is_fault && !only_heals(statement) && statement.command.name != "restart";
     }
+    if is_fault {
+        experiment.sessions.note_fault();
+    }
+    experiment.has_other_writers |= facts.needs.network && !statement.command.describes_system;
     if facts.types_line {
         experiment.differing_exec = None;
     }
@@ -102,12 +106,18 @@ pub fn advance(experiment: &mut Experiment, until: Time) -> Result<bool, RunErro
 
 /// Returns when the script must next act without an event.
 fn next_action(experiment: &Experiment) -> Option<Time> {
-    let Experiment { workloads, node_commands, intercepts, restarts, .. } = experiment;
+    let Experiment { workloads, node_commands, intercepts, restarts, sessions, cluster, .. } = experiment;
     let workload_due = workloads.running.as_ref().and_then(WorkloadRun::next_due);
-    [workload_due, node_commands.next_deadline(), intercepts.next_due(), restarts.next_due()]
-        .into_iter()
-        .flatten()
-        .min()
+    [
+        workload_due,
+        node_commands.next_deadline(),
+        intercepts.next_due(),
+        restarts.next_due(),
+        sessions.next_due(cluster),
+    ]
+    .into_iter()
+    .flatten()
+    .min()
 }
 
 /// Returns for how long nothing can happen, after [`advance`] has found nothing to run.
@@ -154,8 +164,9 @@ pub fn with_nodes_ahead<T>(
     experiment: &mut Experiment,
     wait: impl FnOnce(&mut Experiment) -> Result<T, RunError>,
 ) -> Result<T, RunError> {
-    // Compared outputs are read after each event.
-    let before = experiment.cluster.let_nodes_work_ahead(experiment.compared_outputs.is_none());
+    // Compared outputs are read after each event, and an operation may be typed at a console after any.
+    let may_work_ahead = experiment.compared_outputs.is_none() && !experiment.settings.has_console_lines;
+    let before = experiment.cluster.let_nodes_work_ahead(may_work_ahead);
     let result = wait(experiment);
     experiment.cluster.let_nodes_work_ahead(before);
     result
@@ -173,9 +184,10 @@ fn react(experiment: &mut Experiment) -> Result<bool, RunError> {
     experiment.report_gaps(hints)?;
     experiment.follow_compared_outputs()?;
     let has_ended = experiment.node_commands.update(&mut experiment.cluster)?;
+    let has_continued = experiment.continue_sessions()?;
     if !experiment.cluster.has_news() && experiment.client_links.lost_servers.is_empty() {
         let has_acted = continue_workload(experiment)?;
-        return Ok(has_acted || has_ended);
+        return Ok(has_acted || has_ended || has_continued);
     }
     handle_node_exits(experiment)?;
     let has_triggered = run_triggered_commands(experiment)?;
@@ -184,7 +196,7 @@ fn react(experiment: &mut Experiment) -> Result<bool, RunError> {
     }
     let has_collected = collect_answers(experiment)?;
     let has_acted = continue_workload(experiment)?;
-    Ok(has_triggered || has_collected || has_acted || has_ended)
+    Ok(has_triggered || has_collected || has_acted || has_ended || has_continued)
 }
 
 /// Lets the workload take its answers and begin its next requests. Returns whether there was anything to do.
@@ -253,7 +265,7 @@ pub fn wait_until(experiment: &mut Experiment, longest: Span, is_reached: &mut W
 
 /// Collects answers that have arrived, and starts the next operations of their clients. Returns whether there were any.
 pub fn collect_answers(experiment: &mut Experiment) -> Result<bool, RunError> {
-    let limit = limits::operation_limit(experiment.settings.largest_delay());
+    let limit = experiment.settings.operation_limit();
     experiment.operations.collect(&mut experiment.cluster, limit)
 }
 

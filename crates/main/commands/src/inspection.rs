@@ -3,10 +3,9 @@
 use splitbrain_core::base::{NodeName, counted, limits};
 use splitbrain_core::ledger::BlockRecord;
 use splitbrain_core::store::Value;
-use splitbrain_core::wire::control::Part;
 
 use crate::state::Experiment;
-use splitbrain_orchestrator::{Quoted, RunError, SimulatedCluster};
+use splitbrain_orchestrator::{Quoted, RunError, ShownBlock, SimulatedCluster};
 
 /// A part of a server's state, or the reason why it cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -16,16 +15,35 @@ pub enum Inspected<T> {
     NotShown,
     Paused,
     Dead,
+    /// A server with sockets was asked, and did not show the part. The text says why.
+    Failed(String),
 }
 
 impl<T> Inspected<T> {
     /// Returns the part, or in words why it cannot be read.
-    pub fn shown(self) -> Result<T, &'static str> {
+    pub fn shown(self) -> Result<T, String> {
         match self {
             Self::Shown(part) => Ok(part),
-            Self::NotShown => Err("does not report this state"),
-            Self::Paused => Err("is paused"),
-            Self::Dead => Err("is dead"),
+            Self::NotShown => Err("does not report this state".to_owned()),
+            Self::Paused => Err("is paused".to_owned()),
+            Self::Dead => Err("is dead".to_owned()),
+            Self::Failed(reason) => Err(format!("could not show this state: {reason}")),
+        }
+    }
+
+    /// Converts the part, if it was read.
+    pub fn map<U>(self, convert: impl FnOnce(T) -> U) -> Inspected<U> {
+        self.and_then(|part| Inspected::Shown(convert(part)))
+    }
+
+    /// Replaces the part by another result, if it was read.
+    pub fn and_then<U>(self, convert: impl FnOnce(T) -> Inspected<U>) -> Inspected<U> {
+        match self {
+            Self::Shown(part) => convert(part),
+            Self::NotShown => Inspected::NotShown,
+            Self::Paused => Inspected::Paused,
+            Self::Dead => Inspected::Dead,
+            Self::Failed(reason) => Inspected::Failed(reason),
         }
     }
 }
@@ -61,24 +79,6 @@ pub fn inspect_all<T>(
     servers.iter().map(|&server| Ok((server, inspect(experiment, server, &part)?))).collect()
 }
 
-/// Reads a server's store, sorted by key. Returns `None` if the server does not show its store.
-pub fn store_entries(cluster: &mut SimulatedCluster, server: NodeName) -> Result<Option<StoreEntries>, RunError> {
-    let Some(store) = cluster.inspect_store(server)? else { return Ok(None) };
-    let entry = |(key, value): (Value, Value)| (key.canonical().to_string(), value);
-    let mut entries: StoreEntries = store.into_iter().map(entry).collect();
-    entries.sort_by(|(one, _), (other, _)| one.cmp(other));
-    Ok(Some(entries))
-}
-
-/// Reads the number of a server's committed blocks. Returns `None` if the server does not show its chain.
-pub fn chain_length(cluster: &mut SimulatedCluster, server: NodeName) -> Result<Option<u64>, RunError> {
-    Ok(match cluster.summarize(server, Part::Chain)? {
-        Some(summary) => Some(summary.entries),
-        // Without a summary, the whole chain must be read.
-        None => cluster.inspect_chain(server)?.map(|blocks| blocks.len() as u64),
-    })
-}
-
 /// Groups servers with equal state. The groups are in the order of their first servers.
 pub fn group_equal<T: PartialEq>(holdings: Vec<(NodeName, T)>) -> Vec<(Vec<NodeName>, T)> {
     let mut groups: Vec<(Vec<NodeName>, T)> = Vec::new();
@@ -96,9 +96,14 @@ pub fn names(servers: &[NodeName]) -> String {
     servers.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }
 
-/// Returns a block in words: `1 put color blue (c1, request 1)`.
-pub fn describe_block(BlockRecord { height, operation, client, request, .. }: &BlockRecord) -> String {
-    format!("{height} {operation} ({client}, request {request})")
+/// Returns the block with this index in words: `1 put color blue (c1, request 1)`.
+pub fn describe_block(index: usize, block: &ShownBlock) -> String {
+    match block {
+        ShownBlock::Record(BlockRecord { height, operation, client, request, .. }) => {
+            format!("{height} {operation} ({client}, request {request})")
+        }
+        ShownBlock::Text(text) => format!("{} {text}", block.height(index)),
+    }
 }
 
 /// Returns the first lines of a list, and a last line with the number of lines that are left out. `count` is the length

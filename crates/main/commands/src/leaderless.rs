@@ -1,6 +1,6 @@
 //! Explains why a role such as `leader` finds no server, and what would help.
 
-use splitbrain_core::base::{NodeName, limits};
+use splitbrain_core::base::NodeName;
 use splitbrain_core::wire::ServerRole;
 use splitbrain_core::wording::RunWarning;
 use splitbrain_script::Role;
@@ -23,7 +23,7 @@ pub fn refuse_without_leader(experiment: &mut Experiment, role: Role) -> Result<
     let advice = obstacle(experiment).unwrap_or_else(|| match expired {
         Some(_) => why_none_was_elected(experiment).to_owned(),
         None => {
-            let limit = limits::first_election_limit(experiment.settings.largest_delay());
+            let limit = experiment.settings.operation_limit();
             format!("to wait for the next one, put `expect leader count == 1 within {limit}` before this line")
         }
     });
@@ -79,8 +79,10 @@ fn obstacle(experiment: &Experiment) -> Option<String> {
 
 fn why_none_was_elected(experiment: &Experiment) -> &'static str {
     let has_reported = |server: NodeName| experiment.cluster.reported_status(server).role.is_some();
-    if experiment.settings.leader_command.is_some() {
+    if experiment.settings.leader_command.is_some() && !experiment.settings.asks_adapter_for_role() {
         "the command of `role` has succeeded on no server; try it with `exec`, or `wait` first if the servers need longer"
+    } else if experiment.settings.polls_leader() {
+        "every server was asked, and none has said that it leads; `wait` first if the servers need longer"
     } else if replicas(experiment).into_iter().any(has_reported) {
         "a majority is running, so look for faults that stop its messages, or for a bug in the election"
     } else {

@@ -3,9 +3,11 @@
 //! The layers, lowest first. Each imports only from layers above it in this list:
 //!
 //! 1. `judge`: the verdict of a run. `state`: all else that commands read and change.
-//! 2. `execution`, `readiness`, `leaderless`, `roles`, `inspection`, `claims`: functions that several commands share.
+//! 2. `execution`, `readiness`, `leaderless`, `roles`, `inspection`, `system`, `claims`: functions that several commands
+//!    share. `system` is the one interface to the state of all kinds of servers.
 //! 3. `commands`: one file for each subject, which contains its commands completely, and [`TABLE`], which lists them.
-//! 4. `check`, `request_check`, `membership`, `order_parser`, `reference`: checks across commands, and help texts made from the table.
+//! 4. `check`, `request_check`, `system_check`, `membership`, `order_parser`, `reference`: checks across commands, and
+//!    help texts made from the table.
 //! 5. `run`: [`Runner`] executes one command at a time, [`run_script`] a whole script.
 //!
 //! Observers of the run's trace write the output. [`PlainOutput`] prints only the output of commands, so that graders
@@ -20,6 +22,7 @@ mod judge;
 mod state;
 
 mod claims;
+mod differences;
 mod execution;
 mod final_gaps;
 mod inspection;
@@ -27,6 +30,7 @@ mod leaderless;
 mod placeholders;
 mod readiness;
 mod roles;
+mod system;
 
 mod commands;
 
@@ -39,10 +43,12 @@ mod output;
 mod printing;
 mod reference;
 mod request_check;
+mod results;
 mod run;
 mod service_check;
 mod statistics;
 mod summary;
+mod system_check;
 mod transcript;
 
 pub use check::{
@@ -51,12 +57,13 @@ pub use check::{
 };
 pub use command::{
     Command, CommandFacts, ConsoleRequest, FaultMark, NodeNeeds, Script, ScriptedFault, ShownState, Statement,
+    SystemNeed,
 };
 pub use commands::TABLE;
 pub use commands::clusters::clear_seed;
 pub use commands::run::set_threads;
 pub use commands::stalls::ThreadMode;
-pub use comparison::{Comparison, ProtocolResult, check_comparable, protocols_to_compare};
+pub use comparison::{ComparedSystem, Comparison, ProtocolResult, check_comparable, protocols_to_compare};
 pub use execution::WaitEnd;
 pub use intercept_fault::InterceptFault;
 pub use judge::{FailureDetails, FailureIdentity, ProgramFailure, ScriptFinding, UnansweredOperations};
@@ -66,6 +73,7 @@ pub use reference::{
     reference_of_topic, reference_of_yaml, reference_sections,
 };
 pub use request_check::RequestCheck;
+pub use results::{ResultsOutput, describes_system};
 pub use run::options::{OnFinding, OutputForm, RunOptions};
 pub use run::outcome::ScriptOutcome;
 pub use run::scripts::{run_script, run_script_in_revision, run_script_with_promises};

@@ -6,6 +6,8 @@ use std::rc::Rc;
 use splitbrain_core::base::{NamedServices, SystemError};
 use splitbrain_core::trace::{Event, EventHeader, NodeEvent, Observer, ScriptEvent, Sink};
 
+use crate::command::Statement;
+use crate::results::describes_system;
 use crate::state::{MessageSource, MessageTally};
 
 /// Where snapshots are shown.
@@ -22,13 +24,23 @@ pub struct PlainOutput {
     sink: Sink,
     snapshots: SnapshotOutput,
     services: NamedServices,
+    /// Whether it prints what programs print on their terminals.
+    shows_terminals: bool,
 }
 
 impl PlainOutput {
     /// Creates an observer that prints to `sink`.
     #[must_use]
     pub fn new(sink: Sink, snapshots: SnapshotOutput) -> Self {
-        Self { sink, snapshots, services: NamedServices::default() }
+        Self { sink, snapshots, services: NamedServices::default(), shows_terminals: true }
+    }
+
+    /// Creates an observer for a script. If that describes a system, its output does not depend on what the programs
+    /// print, unless the script types lines itself.
+    #[must_use]
+    pub fn for_script(sink: Sink, snapshots: SnapshotOutput, statements: &[Statement]) -> Self {
+        let types_line = statements.iter().flat_map(Statement::and_nested).any(|it| it.action.facts().types_line);
+        Self { shows_terminals: types_line || !describes_system(statements), ..Self::new(sink, snapshots) }
     }
 }
 
@@ -36,7 +48,7 @@ impl Observer for PlainOutput {
     fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         match event {
             Event::Script(ScriptEvent::Printed { text }) => self.sink.line(text),
-            Event::Node(node, NodeEvent::Printed { text }) => {
+            Event::Node(node, NodeEvent::Printed { text }) if self.shows_terminals => {
                 self.sink.line(console_line(&self.services.name_of(*node), text))
             }
             Event::Script(ScriptEvent::Snapshot { text, .. }) => match self.snapshots {

@@ -11,6 +11,7 @@ use splitbrain_script::{Diagnostic, Target};
 
 use crate::command::Statement;
 use crate::state::Settings;
+use crate::system_check::SystemCheck;
 use splitbrain_orchestrator::RequestKinds;
 
 /// The requests that each node takes after the lines so far.
@@ -26,6 +27,7 @@ pub struct RequestCheck {
     next_access: Option<Access>,
     adapters: BTreeMap<NodeName, Access>,
     services: NamedServices,
+    pub(super) system: SystemCheck,
 }
 
 impl Default for RequestCheck {
@@ -38,6 +40,7 @@ impl Default for RequestCheck {
             next_access: None,
             adapters: BTreeMap::new(),
             services: NamedServices::default(),
+            system: SystemCheck::default(),
         }
     }
 }
@@ -45,6 +48,7 @@ impl Default for RequestCheck {
 impl RequestCheck {
     /// Notes the program that a line chooses, and the nodes that it starts.
     pub fn note(&mut self, statement: &Statement) {
+        self.system.note(statement);
         let mut joined = Settings::default();
         for one in statement.and_nested() {
             if let Some(spec) = one.action.node_spec() {
@@ -80,7 +84,8 @@ impl RequestCheck {
     /// Returns the error in the next line, if it has one.
     #[must_use]
     pub fn check(&self, statement: &Statement) -> Option<Diagnostic> {
-        statement.and_nested().find_map(|one| self.check_join(one).or_else(|| self.check_requests(one)))
+        let error = statement.and_nested().find_map(|one| self.check_join(one).or_else(|| self.check_requests(one)));
+        error.or_else(|| self.system.check(statement))
     }
 
     fn has_client_adapters(&self) -> bool {
@@ -99,14 +104,12 @@ impl RequestCheck {
 
     fn check_requests(&self, statement: &Statement) -> Option<Diagnostic> {
         let needs = statement.action.facts().needs;
-        match needs.requests {
-            RequestKinds::Nothing => return None,
-            RequestKinds::NodeProtocol => return self.check_node_protocol(statement),
-            RequestKinds::KeyValue | RequestKinds::Any => {}
+        if needs.requests == RequestKinds::Nothing {
+            return None;
         }
         let best = self.best_of_servers();
         if best < needs.requests && !(needs.client_adapters && self.has_client_adapters()) {
-            return Some(refuse_command(statement, best));
+            return Some(refuse_command(statement));
         }
         if let Some(server) = needs.server
             && self.servers.get(&server).is_some_and(|kinds| *kinds < needs.requests)
@@ -119,16 +122,6 @@ impl RequestCheck {
     /// Returns the widest range of requests that any server takes.
     fn best_of_servers(&self) -> RequestKinds {
         self.servers.values().copied().max().unwrap_or(self.next)
-    }
-
-    /// Checks a command such as `put` or `verify`, which also takes its consistency model from the last `run`.
-    fn check_node_protocol(&self, statement: &Statement) -> Option<Diagnostic> {
-        let offered = match statement.action.operation() {
-            Some((client, _)) => *self.clients.get(&client)?,
-            None => self.best_of_servers(),
-        };
-        let offered = offered.min(self.next);
-        if offered < RequestKinds::NodeProtocol { Some(refuse_command(statement, offered)) } else { None }
     }
 
     /// Returns the servers to which a workload is limited, if they are known before the run.
@@ -184,23 +177,13 @@ fn refuse_server(statement: &Statement, server: &str) -> Diagnostic {
         .help("name another server, or add `adapter=`, `gateway=`, or both `read=` and `write=` to its `run` line")
 }
 
-/// Returns the error for a command that needs more than the `offered` requests.
-fn refuse_command(statement: &Statement, offered: RequestKinds) -> Diagnostic {
-    let help = match statement.action.facts().needs.requests {
-        RequestKinds::Any => "add `adapter=\"COMMAND\"` to the `run` line; see `master help manual adapters`",
-        RequestKinds::KeyValue => {
-            "specify how requests reach your servers: on the `run` line, add `adapter=`, `gateway=`, or both `read=` \
-             and `write=`; see `master help manual any-program`"
-        }
-        RequestKinds::NodeProtocol if offered > RequestKinds::Nothing => {
-            "send requests with `call`, `workload lin-kv` or `workload durable`, or run your program's own client: \
-             exec c1 \"COMMAND\""
-        }
-        RequestKinds::NodeProtocol | RequestKinds::Nothing => {
-            "run your program's own client instead, with `exec c1 \"COMMAND\"`; `master help manual any-program` \
-             explains how to check the client's output\nif the client reads commands, add `client=\"COMMAND\"` to the \
-             `run` line"
-        }
+/// Returns the error for a command whose requests no server takes.
+fn refuse_command(statement: &Statement) -> Diagnostic {
+    let help = if statement.action.facts().needs.requests == RequestKinds::Any {
+        "add `adapter=\"COMMAND\"` to the `run` line; see `master help manual adapters`"
+    } else {
+        "specify how requests reach your servers: on the `run` line, add `adapter=`, `gateway=`, or both `read=` and \
+         `write=`; see `master help manual any-program`"
     };
     let message = format!("this `{}` command cannot be used with `network=ip` servers", statement.typed_name);
     Diagnostic::new(message, statement.place).label("the servers in this script use TCP or UDP").help(help)

@@ -23,8 +23,8 @@ use splitbrain_script::{Diagnostic, Nested, Phase};
 
 use crate::check::{check_arguments, check_command, needs_leader};
 use crate::command::Statement;
+use crate::commands::leaders::detect_leader;
 use crate::commands::load::await_service;
-use crate::commands::programs::detect_leader;
 use crate::commands::stalls::check_stalled_node;
 use crate::commands::workloads::check_so_far;
 use crate::execution::{await_consoles, execute, report_held_exits, settle};
@@ -76,6 +76,11 @@ impl Runner {
     /// Creates a runner for a run that has not begun.
     #[must_use]
     pub fn new(options: RunOptions, script_name: &str) -> Self {
+        Self::for_statements(options, script_name, &[])
+    }
+
+    /// Creates a runner whose output suits these statements.
+    fn for_statements(options: RunOptions, script_name: &str, statements: &[Statement]) -> Self {
         let RunOptions { seed, protocol, form, snapshots, on_finding, spawner, interruption, out, err } = options;
         let mut trace = Trace::default();
         let mut gap_output = GapOutput::new(err.clone(), script_name);
@@ -85,7 +90,7 @@ impl Runner {
             trace.add(Box::new(Warnings::new(err, script_name, gap_output.source.clone())));
         }
         match form {
-            OutputForm::Plain => trace.add(Box::new(PlainOutput::new(out.clone(), snapshots))),
+            OutputForm::Plain => trace.add(Box::new(PlainOutput::for_script(out.clone(), snapshots, statements))),
             OutputForm::Transcript => trace.add(Box::new(Transcript::new(out.clone(), snapshots))),
         }
         // An earlier run may have left its position.
@@ -138,6 +143,10 @@ impl Runner {
     fn prepare_experiment(experiment: &mut Experiment, statements: &[Statement]) {
         for statement in statements.iter().flat_map(Statement::and_nested) {
             statement.action.prepare(&mut experiment.settings);
+            // A `run` line may precede the seed, and the trace begins with both.
+            if let Some(seed) = statement.action.facts().seed {
+                experiment.set_seed(seed);
+            }
             // Responses are checked at the end of the run, if no command does that.
             experiment.settings.wants_evidence |= statement.command.phase == Phase::Operation;
         }
@@ -285,7 +294,7 @@ impl Runner {
         self.warn_of_absent_majority(statement)?;
         // Servers that use TCP or UDP do not report their roles, so the leader is determined again for each command
         // that needs it.
-        if self.experiment.settings.leader_command.is_some() && statement.and_nested().any(needs_leader) {
+        if self.experiment.settings.polls_leader() && statement.and_nested().any(needs_leader) {
             detect_leader(&mut self.experiment)?;
         }
         await_first_election(&mut self.experiment, statement)?;

@@ -22,10 +22,12 @@ mod operations;
 mod origins;
 mod output_tails;
 mod read_back;
+mod replicas;
 mod reports;
 mod restarts;
 mod role_choices;
 mod service;
+mod sessions;
 mod settings;
 mod stacks;
 mod workload;
@@ -48,6 +50,7 @@ pub use reports::{BufferedOutput, CommandName, CommandOutput, ExpectedFailure};
 pub use restarts::PolicyRestarts;
 pub use role_choices::{ChoicePurpose, Contradiction, RoleChoice, RoleChoices, ServerCondition, is_random};
 pub use service::{EachServes, MissingService, ServiceGoal};
+pub use sessions::{Sessions, fill_in_pattern};
 pub use settings::{DEFAULT_SEED, DELAYS_IN_A_TIMEOUT, Settings};
 pub use workload::{FinishedWorkload, Pace, WorkloadClient, WorkloadRun, Workloads};
 
@@ -82,6 +85,9 @@ pub struct Experiment {
     pub election_wait: ElectionWait,
     pub client_links: ClientLinks,
     pub operations: PendingOperations,
+    pub sessions: Sessions,
+    /// Whether the script has run a command or typed a line, which may have written what the history does not show.
+    pub has_other_writers: bool,
     pub node_commands: NodeCommands,
     /// The line of the last `exec`, if it printed different output on different servers, and nothing was typed since.
     pub differing_exec: Option<usize>,
@@ -112,6 +118,8 @@ pub struct Experiment {
     pub gap_output: GapOutput,
     /// The `verify all` that has left writes to be read back after the script.
     pub final_reads: Option<FinalReads>,
+    /// The `verify all` that has left it to the end of the script to compare the recovered servers.
+    pub final_comparison: Option<CommandName>,
     /// For the line and text of each repeated or included command: its latest origin, and how often it has run.
     origins: BTreeMap<(usize, String), (Box<str>, usize)>,
     pub hints: Hints,
@@ -247,9 +255,11 @@ impl Experiment {
         Ok(())
     }
 
-    /// Sets the seed that the script chooses, unless the command line has one.
+    /// Sets the seed that the script chooses, unless the command line has one or the run has begun.
     pub fn set_seed(&mut self, seed: u64) {
-        self.cluster.set_seed(self.settings.chosen_seed.unwrap_or(seed));
+        if !self.has_begun {
+            self.cluster.set_seed(self.settings.chosen_seed.unwrap_or(seed));
+        }
     }
 }
 
@@ -429,7 +439,7 @@ impl Experiment {
             Consistency::Eventual => self.client_links.servers_of(client),
             Consistency::Consensus => {
                 let mut members = self.members();
-                members.retain(|member| self.takes(*member, RequestKinds::KeyValue));
+                members.retain(|member| self.takes_operations(*member));
                 self.client_links.members_of(client, &members)
             }
         }
@@ -438,6 +448,7 @@ impl Experiment {
     /// Joins a client to a server, and tells the client.
     pub fn join(&mut self, client: NodeName, server: NodeName) -> Result<(), RunError> {
         self.client_links.join(client, server);
+        self.sessions.forget_server_of(client);
         self.send_servers(client)
     }
 

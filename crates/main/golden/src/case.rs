@@ -5,12 +5,13 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use splitbrain_commands::{Statement, TABLE, check, joined_nodes, listed_protocols, own_program};
+use splitbrain_commands::{Statement, TABLE, check, describes_system, joined_nodes, listed_protocols, own_program};
 use splitbrain_protocols::{PROTOCOLS, Protocol};
 use splitbrain_script as script;
-use splitbrain_script::{Assignment, CommandInfo, Source};
+use splitbrain_script::{Assignment, CommandInfo, Phase, Source};
 
 use crate::recognition::looks_like_script;
+use crate::system_file::{SystemFile, as_file_name};
 
 /// The default directory of scripts, and the name of the option that changes it.
 pub const SCRIPTS: &str = "scripts";
@@ -38,6 +39,8 @@ pub struct Case {
     pub protocol: Option<&'static Protocol>,
     /// The values of the parameters that list several. In the name and the directory they precede the protocol.
     pub assignments: Vec<Assignment>,
+    /// The file of `--system`.
+    pub(super) system: Option<PathBuf>,
     /// Whether the script is known to be valid, and to run none of the user's programs.
     pub(super) has_only_built_in_nodes: bool,
 }
@@ -55,8 +58,15 @@ impl Case {
             golden,
             protocol: None,
             assignments: Vec::new(),
+            system: None,
             has_only_built_in_nodes: false,
         }
+    }
+
+    /// Returns the case of the script on the servers of a system file, if there is one.
+    pub(super) fn on(self, system: Option<&SystemFile>) -> Self {
+        let Some(system) = system else { return self };
+        Self { golden: system.golden_directory(&self.golden), system: Some(system.path.clone()), ..self }
     }
 
     /// Returns the case of the script under `protocol`, which is one of several.
@@ -87,9 +97,10 @@ impl Case {
         if values.is_empty() { String::new() } else { format!(" ({})", values.join(", ")) }
     }
 
-    /// Returns the arguments of `master` that set the parameters.
+    /// Returns the arguments of `master` that set the parameters and the system.
     pub(super) fn set_options(&self) -> impl Iterator<Item = String> {
-        Assignment::options(&self.assignments)
+        let system = self.system.iter().map(|path| format!("--system={}", path.display()));
+        Assignment::options(&self.assignments).chain(system)
     }
 
     /// Returns the path of the script, followed by its values, and by its protocol if the script is for several.
@@ -114,14 +125,9 @@ impl Case {
     }
 }
 
-/// Returns the name of the golden directory for these values: `servers=3,loss=5%25`. Bytes that are unsafe in file
-/// names are escaped as in URLs.
+/// Returns the name of the golden directory for these values: `servers=3,loss=5%25`.
 fn directory_name(assignments: &[Assignment]) -> String {
-    let escape = |byte: u8| {
-        let is_safe = byte.is_ascii_alphanumeric() || b"=-_.+".contains(&byte);
-        if is_safe { char::from(byte).to_string() } else { format!("%{byte:02X}") }
-    };
-    let names: Vec<String> = assignments.iter().map(|one| one.to_string().bytes().map(escape).collect()).collect();
+    let names: Vec<_> = assignments.iter().map(|one| as_file_name(&one.to_string())).collect();
     names.join(",")
 }
 
@@ -235,6 +241,17 @@ impl ScriptCases {
             || source(&self.base).is_some_and(|source| looks_like_script(source.text()))
     }
 
+    /// Returns whether the file only describes a system, so that it is meant for `--system`.
+    pub(super) fn is_system_file(&self) -> bool {
+        let describes = |it: &Statement| it.command.describes_system || it.command.phase == Phase::Setting;
+        let is_system = |all: Vec<Statement>| own_program(&all).is_some() && all.iter().all(describes);
+        // Most scripts have no `run`, and are spared the parser.
+        let mentions_run = source(&self.base).is_some_and(|source| source.text().contains("run"));
+        mentions_run
+            && statements(&Case { system: None, ..self.base.clone() }).is_some_and(is_system)
+            && !self.has_golden()
+    }
+
     /// Returns whether a transcript was accepted for one of the script's cases.
     pub(super) fn has_golden(&self) -> bool {
         self.goldens().iter().any(|golden| golden.join(TRANSCRIPT).is_file())
@@ -284,6 +301,16 @@ pub(super) fn runs_program(case: &Case) -> bool {
     statements(case).is_some_and(|statements| own_program(&statements).is_some())
 }
 
+/// Returns whether a case has a system file, although its script has a `run` line of its own.
+pub(super) fn conflicts_with_system(case: &Case) -> bool {
+    case.system.is_some() && runs_program(&Case { system: None, ..case.clone() })
+}
+
+/// Returns whether a case has a system file or `console` lines.
+pub(super) fn has_system(case: &Case) -> bool {
+    statements(case).is_some_and(|statements| describes_system(&statements))
+}
+
 /// Returns whether servers of a script communicate over TCP or UDP.
 pub(super) fn has_network(case: &Case) -> bool {
     statements(case).is_some_and(|statements| {
@@ -310,6 +337,7 @@ fn statements(case: &Case) -> Option<Vec<Statement>> {
 fn source(case: &Case) -> Option<Source> {
     let mut source = Source::from_file(&case.script).ok()?;
     source.assignments.clone_from(&case.assignments);
+    source.system.clone_from(&case.system);
     Some(source)
 }
 

@@ -2,7 +2,7 @@
 
 use splitbrain_core::base::SystemError;
 
-use crate::case::{Case, TRANSCRIPT, can_fail, has_checks, has_drive, has_network, runs_program};
+use crate::case::{Case, TRANSCRIPT, can_fail, has_checks, has_drive, has_network, has_system, runs_program};
 use crate::comparison::{compare, compare_transcript, kind_of};
 use crate::directory::{golden_files, read};
 use crate::exchange::ExecutedRun;
@@ -28,6 +28,7 @@ impl CaseOutput {
         let kind = match (&golden, suite.new_goldens) {
             (Some(golden), _) => kind_of(golden),
             (None, Some(kind)) => kind,
+            (None, None) if has_system(case) => GoldenKind::Results,
             // On a machine without a supervisor, the times in a transcript are those of the wall clock. But `drive`
             // always has a supervisor, and only a transcript shows its orders.
             (None, None) if has_network(case) && !has_drive(case) => GoldenKind::Printed,
@@ -42,6 +43,7 @@ impl CaseOutput {
         let content = match kind {
             GoldenKind::Transcript => run.transcript.clone(),
             GoldenKind::Printed => run.printed.clone(),
+            GoldenKind::Results => run.results.clone(),
             GoldenKind::Expectations => Some(String::new()),
         };
         let content = match (golden, kind) {
@@ -51,7 +53,7 @@ impl CaseOutput {
             (Some(golden), _) if has_network(case) => {
                 content.map(|content| with_golden_counts(&content, &golden).into_owned())
             }
-            (Some(_), GoldenKind::Transcript | GoldenKind::Printed) => content,
+            (Some(_), GoldenKind::Transcript | GoldenKind::Printed | GoldenKind::Results) => content,
         };
         files.insert(TRANSCRIPT.to_owned(), content);
         Ok(Self { kind, files })
@@ -89,7 +91,7 @@ impl CaseOutput {
 
     fn prints_nothing(&self) -> bool {
         // A new golden file already has its header.
-        let is_empty = |printed: &str| printed.is_empty() || printed == GoldenKind::Printed.golden("");
+        let is_empty = |printed: &str| printed.is_empty() || printed == self.kind.golden("");
         self.files.get(TRANSCRIPT).is_some_and(|printed| text(printed).is_ok_and(is_empty))
     }
 
@@ -98,10 +100,10 @@ impl CaseOutput {
         let differs = differences.iter().any(|difference| difference.what.diff().is_some());
         let fault = match self.kind {
             GoldenKind::Expectations => GoldenFault::ChecksNothing,
-            GoldenKind::Printed if self.prints_nothing() && !differs && !runs_program(case) => {
+            GoldenKind::Printed | GoldenKind::Results if self.prints_nothing() && !differs && !runs_program(case) => {
                 GoldenFault::PrintsNothing
             }
-            GoldenKind::Printed | GoldenKind::Transcript => return None,
+            GoldenKind::Printed | GoldenKind::Results | GoldenKind::Transcript => return None,
         };
         if can_fail(case) { None } else { Some(fault) }
     }

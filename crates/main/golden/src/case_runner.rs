@@ -78,7 +78,7 @@ impl CaseRunner<'_> {
         let without_run = |status| CaseOutcome::new(case, status, run_command(self.suite, case, None));
         let judge = CaseJudge { suite: self.suite, case, accepted_scripts: self.accepted_scripts };
         let mut runs = CaseRuns { runner: self, case, judge, wall: WallTime::default(), notices: Vec::new() };
-        match SkipComment::of(&case.script) {
+        match SkipComment::of_case(case) {
             SkipComment::Reason(reason) => {
                 return CaseOutcome { skipped: Some(reason), ..without_run(CaseStatus::Skipped) };
             }

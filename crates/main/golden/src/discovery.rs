@@ -20,6 +20,7 @@ use crate::matrix::narrow;
 use crate::named_paths::NamedPaths;
 use crate::script_files::{FoundFiles, all_scripts};
 use crate::skipping::SkipComment;
+use crate::system_file::SystemFile;
 
 /// Which scripts to run.
 pub struct ScriptSelection {
@@ -37,6 +38,8 @@ pub struct ScriptSelection {
     pub protocol: Option<&'static Protocol>,
     /// Selects only the cases with these values of parameters.
     pub assignments: Vec<Assignment>,
+    /// The system on which the scripts run.
+    pub system: Option<SystemFile>,
     /// Selects only the cases of this shard.
     pub shard: Option<Shard>,
 }
@@ -74,12 +77,12 @@ pub(super) struct FoundScripts {
 /// A path is absent or not a script; two scripts share a directory of golden files;
 /// or a directory cannot be read.
 pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, ToolError> {
-    let ScriptSelection { scripts, snapshots, paths, filters, protocol, assignments, shard, .. } = selection;
-    let NamedPaths { inside, named, outside } = NamedPaths::of(paths, scripts, snapshots)?;
+    let ScriptSelection { scripts, snapshots, paths, filters, protocol, assignments, system, shard, .. } = selection;
+    let NamedPaths { inside, named, outside } = NamedPaths::of(paths, scripts, snapshots, system.as_ref())?;
     // The scripts directory need not exist then.
     let is_all_outside = named.is_empty() && !outside.is_empty();
     let found = if is_all_outside { FoundFiles::default() } else { all_scripts(scripts, snapshots)? };
-    let case = |script: &PathBuf| Case::new(scripts, snapshots, script);
+    let case = |script: &PathBuf| Case::new(scripts, snapshots, script).on(system.as_ref());
     let (all, left_out) = with_usual_names(found.scripts, &named, case);
     let no_script = |path: &Path, relative: &Path| no_script_error(path, relative, &found.ignored, &left_out);
     if all.is_empty() && !is_all_outside {
@@ -99,13 +102,19 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Tool
     let script_cases: Vec<_> = all.iter().map(|script| ScriptCases::of(case(script))).collect();
     let mut selected = Vec::new();
     for (script, cases) in all.iter().zip(&script_cases) {
-        if is_named(script) && matches_filters(&cases.base, filters) {
+        if is_named(script)
+            && matches_filters(&cases.base, filters)
+            && (named.contains(script) || !cases.is_system_file())
+        {
             selected.push(cases);
         }
     }
     let accepted = selected.iter().filter(|script| script.has_golden());
     let accepted_scripts = accepted.map(|script| script.base.script.clone()).collect();
     selected.extend(outside.values().filter(|script| matches_filters(&script.base, filters)));
+    if selected.is_empty() && filters.is_empty() {
+        return Err(ToolError::usage(format!("{}: no scripts found; it has only system files", scripts.display())));
+    }
     if selected.is_empty() {
         let filters: Vec<_> = filters.iter().map(|filter| format!("`{filter}`")).collect();
         return Err(ToolError::usage(format!("no script has {} in its path", filters.join(" or "))));
@@ -123,7 +132,7 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Tool
     gaps.extend(ignored.iter().filter_map(|(case, entry)| ignored_test_warning(case, entry)));
     narrow(&mut cases, script_cases.iter().chain(selected), assignments)?;
     // A shard may have only skipped cases, so it cannot tell from its own that the suite tests nothing.
-    if shard.is_some() && cases.iter().all(|case| matches!(SkipComment::of(&case.script), SkipComment::Reason(_))) {
+    if shard.is_some() && cases.iter().all(|case| matches!(SkipComment::of_case(case), SkipComment::Reason(_))) {
         gaps.push(Gap::warning(GapKind::NoEvidence, "the cases of all shards are skipped, so nothing is tested"));
     }
     if let Some(shard) = shard {

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use splitbrain_commands::{PlainOutput, ScriptOutcome, SnapshotOutput};
+use splitbrain_commands::{PlainOutput, ResultsOutput, ScriptOutcome, SnapshotOutput, Statement};
 use splitbrain_core::base::{SystemError, ToolError, Verdict};
 use splitbrain_core::trace::{Memory, Observer, Sink, TakenSnapshots};
 use splitbrain_core::wire::control::Revision;
@@ -65,6 +65,8 @@ pub(super) struct ExecutedRun {
     pub(super) transcript: Option<String>,
     /// What `master` prints without `-v`. `None` if that is too long for a golden file.
     pub(super) printed: Option<String>,
+    /// The results of its commands. `None` if they are too long for a golden file.
+    pub(super) results: Option<String>,
     /// The text of each snapshot, by its name.
     pub(super) snapshots: BTreeMap<String, String>,
     pub(super) sent: TypeCounts,
@@ -95,6 +97,7 @@ pub struct RunReporter {
     pub directory: PathBuf,
     transcript: BoundedOutput,
     printed: BoundedOutput,
+    results: BoundedOutput,
     snapshots: TakenSnapshots,
     sent: SentTypes,
 }
@@ -112,6 +115,7 @@ impl RunReporter {
             directory: directory.to_owned(),
             transcript: BoundedOutput::default(),
             printed: BoundedOutput::default(),
+            results: BoundedOutput::default(),
             snapshots: TakenSnapshots::default(),
             sent: SentTypes::default(),
         })
@@ -125,9 +129,11 @@ impl RunReporter {
 
     /// Returns the observers that collect the rest of the report.
     #[must_use]
-    pub fn observers(&self) -> Vec<Box<dyn Observer>> {
-        let printed = PlainOutput::new(Sink::new("the output", self.printed.clone()), SnapshotOutput::Separate);
-        vec![Box::new(printed), Box::new(self.snapshots.clone()), Box::new(self.sent.clone())]
+    pub fn observers(&self, statements: &[Statement]) -> Vec<Box<dyn Observer>> {
+        let printed = Sink::new("the output", self.printed.clone());
+        let printed = PlainOutput::for_script(printed, SnapshotOutput::Separate, statements);
+        let results = ResultsOutput::new(Sink::new("the results", self.results.clone()), statements);
+        vec![Box::new(printed), Box::new(results), Box::new(self.snapshots.clone()), Box::new(self.sent.clone())]
     }
 
     /// Reports that the script was executed.
@@ -145,6 +151,7 @@ impl RunReporter {
             outcome,
             transcript: self.transcript.text(),
             printed: self.printed.text(),
+            results: self.results.text(),
             snapshots: self.snapshots.texts(),
             sent: self.sent.counts(),
             debug_command,

@@ -1,7 +1,7 @@
 //! Parses the first lines of a golden file, which state what part of a run it contains, and whether it has wildcards.
 //!
-//! These lines are `# printed lines only` or `# expectations only`, and `# with holes`, in any order. A golden file
-//! without them is a transcript that is compared byte for byte.
+//! These lines are `# printed lines only`, `# results only` or `# expectations only`, and `# with holes`, in any order. A
+//! golden file without them is a transcript that is compared byte for byte.
 
 use std::borrow::Cow;
 
@@ -19,13 +19,15 @@ pub enum GoldenKind {
     Transcript,
     /// What `master` prints without `-v`. A program that sends other messages passes, too.
     Printed,
+    /// The results of operations and what commands print, without times, logs or the output of checks.
+    Results,
     /// Nothing. Only the expectations in the script decide.
     Expectations,
 }
 
 impl GoldenKind {
     /// All kinds.
-    pub const ALL: [Self; 3] = [Self::Transcript, Self::Printed, Self::Expectations];
+    pub const ALL: [Self; 4] = [Self::Transcript, Self::Printed, Self::Results, Self::Expectations];
 
     /// Returns the name of the kind on the command line and in JSON reports.
     #[must_use]
@@ -33,6 +35,7 @@ impl GoldenKind {
         match self {
             Self::Transcript => "transcript",
             Self::Printed => "printed",
+            Self::Results => "results",
             Self::Expectations => "expectations",
         }
     }
@@ -42,6 +45,7 @@ impl GoldenKind {
         match self {
             Self::Transcript => "",
             Self::Printed => "# printed lines only",
+            Self::Results => "# results only",
             Self::Expectations => "# expectations only",
         }
     }

@@ -57,6 +57,7 @@ mod script_files;
 mod skipping;
 mod snapshots;
 mod suite;
+mod system_file;
 mod time_shift;
 mod variation;
 mod wall_time;
@@ -86,3 +87,4 @@ pub use snapshots::{
     compares_transcript, snapshots_have_revision, unused_snapshots,
 };
 pub use suite::test;
+pub use system_file::SystemFile;

@@ -15,7 +15,7 @@ use crate::skipping::SkipComment;
 pub fn list(selection: &ScriptSelection) -> Result<Vec<ListedCase>, ToolError> {
     let mut listed = Vec::new();
     for case in discover(selection)?.cases {
-        let skipped = match SkipComment::of(&case.script) {
+        let skipped = match SkipComment::of_case(&case) {
             SkipComment::Reason(reason) => Some(reason),
             SkipComment::Absent | SkipComment::NearMiss(_) => None,
         };

@@ -8,6 +8,7 @@ use splitbrain_core::base::ToolError;
 
 use crate::case::ScriptCases;
 use crate::outside::outside_case;
+use crate::system_file::SystemFile;
 
 /// The paths on the command line.
 #[derive(Default)]
@@ -21,14 +22,20 @@ pub(super) struct NamedPaths {
 }
 
 impl NamedPaths {
-    pub(super) fn of(paths: &[PathBuf], scripts: &Path, snapshots: &Path) -> Result<Self, ToolError> {
+    pub(super) fn of(
+        paths: &[PathBuf],
+        scripts: &Path,
+        snapshots: &Path,
+        system: Option<&SystemFile>,
+    ) -> Result<Self, ToolError> {
         let mut sorted = Self::default();
         for path in paths {
             if let Some(relative) = relative_path(path, scripts)? {
                 sorted.inside.push(path.clone());
                 sorted.named.push(relative);
             } else {
-                sorted.outside.insert(absolute(path), ScriptCases::of(outside_case(path, scripts, snapshots)?));
+                let case = outside_case(path, scripts, snapshots)?.on(system);
+                sorted.outside.insert(absolute(path), ScriptCases::of(case));
             }
         }
         Ok(sorted)

@@ -7,6 +7,7 @@ use std::path::Path;
 
 use splitbrain_script::Source;
 
+use crate::case::{Case, conflicts_with_system};
 use crate::difference::visible;
 
 const DIRECTIVE: &str = "master test: skip";
@@ -22,8 +23,16 @@ pub(super) enum SkipComment {
 }
 
 impl SkipComment {
+    /// Returns whether a case is skipped: by a comment, or because its script has its own servers despite `--system`.
+    pub(super) fn of_case(case: &Case) -> Self {
+        if conflicts_with_system(case) {
+            return Self::Reason("it has its own `run` line, so --system does not apply".to_owned());
+        }
+        Self::of(&case.script)
+    }
+
     /// Reads a script. One that cannot be read is not skipped, so that its run reports the error.
-    pub(super) fn of(script: &Path) -> Self {
+    fn of(script: &Path) -> Self {
         Source::from_file(script).map_or(Self::Absent, |source| Self::in_source(&source))
     }
 

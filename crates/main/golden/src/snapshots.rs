@@ -106,6 +106,8 @@ pub struct RunOutput<'a> {
     pub transcript: &'a str,
     /// What `master` prints without `-v`.
     pub printed: &'a str,
+    /// The results of its commands.
+    pub results: &'a str,
     /// Whether a program of the run uses sockets.
     pub has_network: bool,
     /// The snapshots that the run has taken.
@@ -136,6 +138,7 @@ pub fn compare_run(directory: &Path, run: &RunOutput<'_>) -> Result<GoldenCompar
         let output = match comparison::kind_of(&golden) {
             GoldenKind::Transcript => Some(run.transcript),
             GoldenKind::Printed => Some(run.printed),
+            GoldenKind::Results => Some(run.results),
             GoldenKind::Expectations => None,
         };
         if let Some(output) = output {

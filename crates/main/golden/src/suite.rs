@@ -23,12 +23,13 @@ use crate::case::Case;
 use crate::case_runner::{CaseRunner, Progress};
 use crate::difference::visible;
 use crate::directory::unreferenced;
-use crate::discovery::{FoundScripts, discover};
+use crate::discovery::{FoundScripts, ScriptSelection, discover};
 use crate::outcome::{CaseOutcome, CaseStatus};
 use crate::report::Reporters;
 use crate::review::Review;
 use crate::run::{RunStarter, Suite};
 use crate::run_page::PageDrawer;
+use crate::system_file::belongs_to;
 use crate::wall_time::{EXIT_TIMEOUT, POLL_INTERVAL, WallTime, now};
 
 /// The totals of a suite.
@@ -175,7 +176,9 @@ pub fn test(
     if interruption.happened() {
         summary.is_interrupted = true;
     } else if let Some(goldens) = &found.goldens {
-        summary.unreferenced = unreferenced(&suite.selection.scripts, &suite.selection.snapshots, goldens)?;
+        let ScriptSelection { scripts, snapshots, system, .. } = &suite.selection;
+        summary.unreferenced = unreferenced(scripts, snapshots, goldens)?;
+        summary.unreferenced.retain(|path| belongs_to(path.strip_prefix(snapshots).unwrap_or(path), system.as_ref()));
     }
     summary.wall = start.elapsed();
     reports.end(&summary)?;

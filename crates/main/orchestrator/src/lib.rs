@@ -38,7 +38,9 @@ mod queue;
 mod replay;
 mod run_error;
 mod runtime;
+mod shown_block;
 mod simulation;
+mod system_parts;
 
 pub use clock::ClockError;
 pub use console::{ConsoleOutput, OutputView};
@@ -52,7 +54,7 @@ pub use hosts::{
     WallClockProgram, fill_in_with_network, how_it_died, is_service_list,
 };
 pub use node_spec::{
-    ImageSpec, NodeSpec, OptionRequirement, ProgramNetwork, RequestKinds, RestartPolicy, ServerProgram,
+    DumpSource, ImageSpec, NodeSpec, OptionRequirement, ProgramNetwork, RequestKinds, RestartPolicy, ServerProgram,
     WorkingDirectory,
 };
 pub use protocol_error::{Activity, LineProblem, NodeFailure, ProtocolError, QUOTABLE_BYTES, Quoted, Transport};
@@ -61,8 +63,10 @@ pub use replay::{
 };
 pub use run_error::{LimitReached, RunError};
 pub use runtime::{Capabilities, Runtime};
+pub use shown_block::{InspectedPage, ShownBlock};
 pub use simulation::{
     Assertions, CallParty, CallTrap, Conduct, ConsoleWait, DiskExit, DurableLog, Interceptor, KnownAssertion,
-    LinkState, MessageStorm, NodeExit, OperationId, PacketAction, SeenCall, SentMessages, SimulatedCluster, StallLog,
-    StartConfig, WatchId,
+    LinkState, MessageStorm, NodeExit, OperationId, PacketAction, RelayNews, SeenCall, SentMessages, SimulatedCluster,
+    StallLog, StartConfig, WatchId,
 };
+pub use system_parts::{ConsoleLine, PartSource, SystemPart};

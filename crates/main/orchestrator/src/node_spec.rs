@@ -4,15 +4,18 @@
 //!
 //! Deliberately missing: the syntax and validation of options, which belong to the command `run`.
 
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use splitbrain_core::base::{NamedServices, NodeKind, NodeName, OutsideService, ServerPort};
+use splitbrain_core::base::{NamedServices, NodeKind, NodeName, OutsideService, ServerPort, Span};
 use splitbrain_core::fault::ThreadPlan;
 use splitbrain_core::gateway::Access;
 use splitbrain_core::node_options::{ConsoleKind, NodeOptions};
 use splitbrain_core::trace::NodeProgram;
 use splitbrain_core::wire::program_disk::DiskModel;
 use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
+
+use crate::system_parts::{ConsoleLine, SystemPart};
 
 /// A `run` line, with its defaults resolved. Placeholders such as `{name}` are not expanded yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -23,7 +26,7 @@ pub struct NodeSpec {
     pub image: Option<ImageSpec>,
     /// The command line of clients. Empty if they are built in, or only run commands.
     pub client: Vec<String>,
-    /// How servers without a network agree, if the script or their `init_ok` has said so.
+    /// How servers agree, if the script or their `init_ok` has said so.
     pub agreement: Option<Consistency>,
     /// The network of a program that uses TCP or UDP. Without one, it exchanges JSON on stdin and stdout.
     pub network: Option<ProgramNetwork>,
@@ -37,8 +40,20 @@ pub struct NodeSpec {
     pub ready: Option<String>,
     /// The external services that the program may use.
     pub outside: Vec<OutsideService>,
-    /// How requests of workloads reach the program, if they do.
+    /// How requests reach the program, if they do.
     pub access: Option<Access>,
+    /// Whether its servers have no compare-and-set.
+    pub lacks_cas: bool,
+    /// The regular expression for the errors which prove that a request had no effect.
+    pub refusal: Option<String>,
+    /// The time limit of an operation, if it is not the usual one.
+    pub operation_limit: Option<Span>,
+    /// How a server with a network shows its store.
+    pub store: Option<DumpSource>,
+    /// How a server with a network shows its chain.
+    pub chain: Option<DumpSource>,
+    /// The `console` lines that follow the `run` line.
+    pub consoles: BTreeMap<SystemPart, ConsoleLine>,
     /// Additional hostnames of its servers.
     pub names: Vec<String>,
     /// The named services of the run, to which placeholders refer.
@@ -53,6 +68,23 @@ pub struct NodeSpec {
     pub options: NodeOptions,
     /// The given options that do not work everywhere, each with what it requires.
     pub requirements: Vec<(&'static str, OptionRequirement)>,
+}
+
+/// How a server with a network shows a part of its state.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum DumpSource {
+    /// This command prints it.
+    Command(Vec<String>),
+    /// Its adapter responds to `inspect`.
+    Adapter,
+}
+
+impl DumpSource {
+    /// Returns the source that a script means by a command line.
+    #[must_use]
+    pub fn of(words: &[String]) -> Self {
+        if words == ["adapter"] { Self::Adapter } else { Self::Command(words.to_vec()) }
+    }
 }
 
 /// The options of `run` that concern a container image.

@@ -20,7 +20,9 @@ fn describe_last_output(last: Option<&Quoted>, activity: Activity) -> String {
     match (last, activity) {
         (None, Activity::Waits) => "it wrote no output; does it flush its standard output?".to_owned(),
         (None, Activity::Computes) => {
-            "it wrote no output and is busy on the CPU; is it in an infinite loop?".to_owned()
+            "it wrote no output and is busy on the CPU; is it in an infinite loop? Computing takes no virtual time, so \
+             a miner must sleep between its attempts"
+                .to_owned()
         }
         (None, Activity::Unknown) => "it wrote no output; does it flush its standard output, is it in a busy loop, or \
                                       does it use sockets, which needs Linux and the `run` option `network`?"

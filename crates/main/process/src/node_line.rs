@@ -13,7 +13,7 @@ use splitbrain_core::wire::envelope::{
 };
 use splitbrain_core::wire::json::split_near;
 use splitbrain_core::wire::{Completion, ErrorBody};
-use splitbrain_orchestrator::{LineProblem, ProtocolError, Quoted};
+use splitbrain_orchestrator::{InspectedPage, LineProblem, ProtocolError, Quoted, ShownBlock};
 use splitbrain_protocols::node::NodeOutput;
 
 /// A line of a node, parsed.
@@ -202,6 +202,33 @@ fn parse_for_master(kind: &str, body: &str) -> Result<NodeLine, String> {
         "error" => parse_body::<ErrorBody>(body).map(|error| completed(Completion::Error(error))),
         _ => Err(format!("a message to `master` must have type `init_ok`, `invoke_ok` or `error`, not `{kind}`")),
     }
+}
+
+/// The response to a question about the chain, from a server whose blocks are strings.
+#[derive(serde::Deserialize)]
+struct ChainOfTexts {
+    in_reply_to: u64,
+    chain: Vec<String>,
+    #[serde(default)]
+    more: bool,
+}
+
+/// Parses the answer of the node `name` to a question about its chain. Returns `None` if the node does not show that.
+pub(super) fn parse_chain(
+    name: &str,
+    line: &[u8],
+    question: &Inspect,
+) -> Result<Option<InspectedPage<ShownBlock>>, ProtocolError> {
+    let (envelope, kind) = parse_envelope(Some(name), line)?;
+    if envelope.dest == MASTER
+        && kind == "inspect_ok"
+        && let Ok(ChainOfTexts { in_reply_to, chain, more }) = serde_json::from_str(envelope.body.get())
+        && in_reply_to == question.msg_id
+    {
+        let entries = Some(chain.into_iter().map(ShownBlock::Text).collect());
+        return Ok(Some(InspectedPage { entries, has_more: more }));
+    }
+    Ok(parse_inspection(name, line, question)?.map(InspectedPage::of_chain))
 }
 
 /// Parses the answer of the node `name` to a question about its state. Returns `None` if the node does not show that

@@ -11,8 +11,8 @@ use splitbrain_core::wire::ports::{LastPacket, PORTS, PortOrder};
 use splitbrain_core::wire::program_disk::DiskOrder;
 use splitbrain_core::wire::supervisor::{BACKLOG, BATCH_MARK, Observation, PAUSED, SupervisorEvent};
 use splitbrain_orchestrator::{
-    DiskAnswer, Host, HostedProcess, LineCapture, LineProblem, ProtocolError, Quoted, Runtime, Startup, SteppedProcess,
-    SupervisorMailbox,
+    DiskAnswer, Host, HostedProcess, InspectedPage, LineCapture, LineProblem, ProtocolError, Quoted, Runtime,
+    ShownBlock, Startup, SteppedProcess, SupervisorMailbox,
 };
 use splitbrain_protocols::Consistency;
 use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput};
@@ -20,7 +20,7 @@ use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput};
 use crate::batch::Batch;
 use crate::idle::IdleSlot;
 use crate::launcher::Launcher;
-use crate::node_line::{AllowedSource, NodeLine, malformed, parse, parse_inspection};
+use crate::node_line::{AllowedSource, NodeLine, malformed, parse, parse_chain, parse_inspection};
 use crate::pipes::NodePipes;
 
 /// The most bytes of inputs that a node may have ahead of its steps.
@@ -137,6 +137,23 @@ impl ProcessHost {
         let mut line = Vec::new();
         write_line(&mut line, PORTS, self.name, |out| write_json(out, order));
         line
+    }
+
+    /// Asks the node for a piece of its state.
+    fn ask<T>(
+        &mut self,
+        question: &Inspect,
+        parse: impl FnOnce(&str, &[u8], &Inspect) -> Result<Option<T>, ProtocolError>,
+    ) -> Result<Option<T>, ProtocolError> {
+        if self.runtime == Runtime::SupervisedSockets {
+            return Ok(None);
+        }
+        let mut line = Vec::new();
+        write_line(&mut line, MASTER, self.name, |out| write_json(out, question));
+        self.pipes.send(&line)?;
+        let answer = parse(&self.text, self.pipes.receive()?, question)?;
+        self.pipes.finish()?;
+        Ok(answer)
     }
 
     /// Returns whether a shim or a supervisor speaks for the program.
@@ -395,15 +412,11 @@ impl Host for ProcessHost {
     }
 
     fn inspect(&mut self, question: &Inspect) -> Result<Option<InspectOk>, ProtocolError> {
-        if self.runtime == Runtime::SupervisedSockets {
-            return Ok(None);
-        }
-        let mut line = Vec::new();
-        write_line(&mut line, MASTER, self.name, |out| write_json(out, question));
-        self.pipes.send(&line)?;
-        let answer = parse_inspection(&self.text, self.pipes.receive()?, question)?;
-        self.pipes.finish()?;
-        Ok(answer)
+        self.ask(question, parse_inspection)
+    }
+
+    fn inspect_chain(&mut self, question: &Inspect) -> Result<Option<InspectedPage<ShownBlock>>, ProtocolError> {
+        self.ask(question, parse_chain)
     }
 
     fn startup(&self) -> Startup {

@@ -10,12 +10,14 @@
 //! | with a shim | in steps, if its interpreter loads the shim | the program answers as under Maelstrom |
 //! | in real time | whenever it wants to | |
 //!
-//! Servers that are named as in Maelstrom (n0, n1, …) leave out the first way.
+//! Servers that are named as in Maelstrom (n0, n1, …) take the first way only if they die under the supervisor.
 //!
 //! All other nodes with this program start at once in the way that has worked.
 //!
 //! Deliberately missing: programs with a network of their own. The script names them (`network=ip`), and they never get
 //! `init`.
+
+use std::collections::VecDeque;
 
 use splitbrain_core::base::log_target::PROCESSES;
 use splitbrain_core::base::{NodeKind, SystemError};
@@ -136,7 +138,9 @@ impl Host for FirstStart {
         let cannot_start =
             |error: SystemError, line: &[u8]| ProtocolError::Died { how: error.to_string(), line: Quoted::new(line) };
         let mut reported: Option<FailedStart> = None;
-        for runtime in candidate_runtimes(&self.launcher) {
+        let mut candidates = VecDeque::from(candidate_runtimes(&self.launcher));
+        let has_maelstrom_name = self.launcher.name.kind == NodeKind::Node;
+        while let Some(runtime) = candidates.pop_front() {
             if runtime == Runtime::RealTime {
                 self.launcher.remember_runtime(runtime);
                 let host = self.launcher.start_in_real_time().map_err(|error| cannot_start(error, &output.line))?;
@@ -159,7 +163,17 @@ impl Host for FirstStart {
                 }
                 Err(error) => error,
             };
-            let may_retry = next_may_work(runtime, &error, &mut host, output);
+            let may_retry = match (runtime, &error) {
+                // Maelstrom's `init` lacks fields that a server for the node protocol may need.
+                (Runtime::Supervised, ProtocolError::Died { .. })
+                    if has_maelstrom_name && self.launcher.supervisor_option().is_none() =>
+                {
+                    candidates.push_front(Runtime::Lockstep);
+                    may_die_of_fields(&mut host, output)
+                }
+                (Runtime::Lockstep, _) if has_maelstrom_name => false,
+                _ => next_may_work(runtime, &error, &mut host, output),
+            };
             host.kill();
             if !may_retry {
                 self.successor = Some(Box::new(host));
@@ -193,20 +207,21 @@ impl Host for FirstStart {
 
 /// Returns whether the next runtime is worth trying after this one has failed with `error`.
 fn next_may_work(runtime: Runtime, error: &ProtocolError, host: &mut ProcessHost, output: &StepOutput) -> bool {
-    // A strict program exits without output if `init` has fields that it does not know.
-    let may_die_of_fields = |host: &mut ProcessHost| {
-        let lines = host.last_stderr_lines();
-        output.lines.is_empty()
-            && !lines.iter().any(|line| line.starts_with(NOT_STARTED))
-            && !host.pipes.was_killed_from_outside()
-    };
     match (runtime, error) {
         (_, ProtocolError::NoVirtualTime) => true,
         (Runtime::Supervised, ProtocolError::GaveUp(why)) => why.may_run_otherwise,
         (Runtime::Lockstep, ProtocolError::Line { problem: LineProblem::NoLockstep, .. }) => true,
-        (Runtime::Lockstep | Runtime::Shim, ProtocolError::Died { .. }) => may_die_of_fields(host),
+        (Runtime::Lockstep | Runtime::Shim, ProtocolError::Died { .. }) => may_die_of_fields(host, output),
         _ => false,
     }
+}
+
+/// Returns whether the fields of `init` may be why a program has died. It then exits without output.
+fn may_die_of_fields(host: &mut ProcessHost, output: &StepOutput) -> bool {
+    let lines = host.last_stderr_lines();
+    output.lines.is_empty()
+        && !lines.iter().any(|line| line.starts_with(NOT_STARTED))
+        && !host.pipes.was_killed_from_outside()
 }
 
 impl Launcher {

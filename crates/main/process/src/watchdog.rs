@@ -16,6 +16,10 @@ use crate::activity::activity_below;
 use crate::node_process::NodeProcess;
 use crate::timer_thread::TimerThread;
 
+/// What helps a supervised program whose step is slow.
+const BUSY_STEP: &str = "; computing takes no virtual time, so if the program computes until its clock has advanced, \
+                         give `run` the option `cost=100us`, and let a miner sleep between its attempts";
+
 /// The least number of ticks in the limit of a step.
 const TICKS: u32 = 20;
 /// The longest tick. With a longer one the user would hear late of a node that hangs.
@@ -135,7 +139,10 @@ impl WatchState {
         };
         if seen.lasted < limit {
             log::debug!(target: PROCESSES, "{name} is silent: {:?}", activity());
-            let awaited = || format!("{name} to finish a step; the limit is {} s (--step-limit)", limit.as_secs());
+            let awaited = || {
+                let advice = if matches!(process, NodeProcess::Guard(_)) { BUSY_STEP } else { "" };
+                format!("{name} to finish a step; the limit is {} s (--step-limit){advice}", limit.as_secs())
+            };
             // The step began up to a tick before it was first seen.
             if !seen.is_reported {
                 seen.is_reported = interruption.waits().tell_if_long(seen.lasted + tick, awaited);

@@ -43,6 +43,7 @@ pub use nodes::{
 pub use numbers::{
     Actions, CalendarDate, CallNumber, Count, Decimal, Duration, Factor, Jump, Number, Percent, Port, Rate, Seed,
 };
+pub use pattern::OutputPattern;
 pub(super) use phrases::expected_one_of;
 pub use reader::ArgumentReader;
 pub(super) use reader::ParsedLine;

@@ -22,6 +22,8 @@ pub struct CommandInfo {
     pub nested: Option<Nested>,
     /// The part of a script in which the command is allowed.
     pub phase: Phase,
+    /// Whether the command only describes the servers' program. Settings may still follow it in a script.
+    pub describes_system: bool,
     /// Whether the command is a check. A check states itself what must hold, so that `!` cannot state that it must
     /// fail, unless it [can be negated](Self::can_be_negated).
     pub is_check: bool,

@@ -8,7 +8,12 @@ use crate::words::SPACES;
 /// The top-level keys of a script in YAML, in the order in which their commands are executed.
 pub(super) const SECTIONS: [&str; 3] = ["cluster", "network", "steps"];
 
-/// An example of a script in YAML with all top-level keys.
+/// The commands that may be top-level keys too, because they describe a system. They are executed before the sections.
+pub(super) const HEADER: [&str; 4] = ["date", RUN, "role", CONSOLE];
+pub(super) const RUN: &str = "run";
+pub(super) const CONSOLE: &str = "console";
+
+/// An example of a script in YAML with all sections.
 pub const SKELETON: &str = "cluster: {servers: 3, clients: 1}\n\
                             network:\n  - delay: [s1, s2, 50ms]\n\
                             steps:\n  - put: [c1, color, blue]";

@@ -63,7 +63,8 @@ pub fn parse_with<A>(
     source: &Source,
     check: impl FnOnce(&[Statement<A>]) -> Vec<Diagnostic>,
 ) -> Result<Script<A>, DiagnosticReport> {
-    let mut script = if !source.assignments.is_empty() || expansion::has_directives(table, source) {
+    let has_options = !source.assignments.is_empty() || source.system.is_some();
+    let mut script = if has_options || expansion::has_directives(table, source) {
         expansion::parse(table, source, check)?
     } else {
         let script = parse_without_directives(table, source)?;
@@ -392,6 +393,7 @@ impl<A> LineParser<A> {
             console,
             is_typed_line: false,
             origin: None,
+            is_of_system: false,
             template: None,
             arguments: arguments.into(),
             selectors: selectors.into(),

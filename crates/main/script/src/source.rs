@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, Read as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use splitbrain_core::base::input_text::{byte_before_typing, decode, first_disguised, is_binary, typed};
 use splitbrain_core::base::limits;
@@ -28,6 +28,8 @@ pub struct Source {
     pub notation: Notation,
     /// The values that override the defaults of its parameters.
     pub assignments: Vec<Assignment>,
+    /// The file of `--system`, whose lines precede those of the script.
+    pub system: Option<PathBuf>,
     pub(super) text: String,
     /// Whether the script was read from standard input. It then includes files from the working directory.
     pub(super) is_standard_input: bool,
@@ -103,6 +105,7 @@ impl Source {
             name: name.into(),
             notation: Notation::Lines,
             assignments: Vec::new(),
+            system: None,
             text: String::new(),
             is_standard_input: false,
         }
@@ -116,7 +119,13 @@ impl Source {
 
     /// Returns the same file with another text.
     pub(super) fn with_text(&self, text: String) -> Self {
-        Self { name: self.name.clone(), assignments: self.assignments.clone(), text, ..*self }
+        Self {
+            name: self.name.clone(),
+            assignments: self.assignments.clone(),
+            system: self.system.clone(),
+            text,
+            ..*self
+        }
     }
 
     /// Appends a line, which is given without its line end.

@@ -201,6 +201,8 @@ pub struct ParsedCommand<A> {
     pub is_typed_line: bool,
     /// The file, line and round of a repeated or included command, in words.
     pub origin: Option<Box<str>>,
+    /// Whether the command comes from the file of `--system`.
+    pub is_of_system: bool,
     /// The line with the names of its parameters in place of their values, if it uses any.
     pub template: Option<Box<str>>,
     /// The canonical text for each parameter except a nested command. `None` if the argument was absent.

@@ -1,4 +1,4 @@
-//! The ways in which a workload's requests can reach a server that has its own protocol over TCP, such as Redis.
+//! The ways in which requests can reach a server that has its own protocol over TCP, such as Redis.
 //!
 //! Scripts choose one, and splitbrain-supervisor implements them.
 
@@ -18,6 +18,9 @@ pub enum Access<A = Vec<String>> {
 
 /// The field of a request that names its server, if the adapter runs at a client node.
 pub const SERVER_FIELD: &str = "adapter_server";
+
+/// The field that marks a request of `put`, `get` or `cas`. Its keys and values are texts, which servers keep unchanged.
+pub const TEXT_FIELD: &str = "as_text";
 
 /// The commands that read and write a key. In them `{key}` and `{value}` stand for those of the request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

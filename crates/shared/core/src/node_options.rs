@@ -5,6 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::base::Span;
 use crate::fault::ThreadPlan;
 
 /// The options of `run` that a supervisor applies.
@@ -16,6 +17,8 @@ pub struct NodeOptions {
     pub console: ConsoleKind,
     /// The stalls of the program's threads, if it may have any.
     pub threads: Option<ThreadPlan>,
+    /// The virtual time that each clock read and syscall takes, if they take any.
+    pub cost: Option<Span>,
 }
 
 /// What the standard streams of a program are. Either way, its output is in its log, and a script can type lines.

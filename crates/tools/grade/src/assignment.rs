@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use splitbrain_commands::{Script, Statement, TABLE, check, client_programs, joined_nodes, parse_checked};
 use splitbrain_core::base::{SystemError, ToolError, parse_decimal};
 use splitbrain_core::gap::{Gap, GapKind};
-use splitbrain_golden::{compares_output, is_script};
+use splitbrain_golden::{SystemFile, compares_output, is_script};
 use splitbrain_script as script;
 use splitbrain_script::{DiagnosticReport, Source};
 
@@ -39,7 +39,8 @@ pub(super) fn usage_error<T>(text: impl std::fmt::Display) -> Result<T, ToolErro
 }
 
 /// Reads the scripts in a directory, in the order of their names. `goldens` is the directory with a directory of golden
-/// files for each script that has any, and `program` the command in place of that after `run`.
+/// files for each script that has any, and `program` the command in place of that after `run`. `system` precedes each
+/// script.
 ///
 /// # Errors
 /// There is no script, or one has an error, runs no program or checks nothing.
@@ -47,12 +48,14 @@ pub fn read_scripts(
     folder: &Path,
     goldens: Option<&Path>,
     program: Option<&str>,
+    system: Option<&SystemFile>,
 ) -> Result<Vec<GradedScript>, ToolError> {
     let Ok(entries) = fs::read_dir(folder) else {
         return usage_error(format!("--scripts: no such directory: {}", folder.display()));
     };
     let mut paths: Vec<_> =
         entries.flatten().map(|entry| entry.path()).filter(|path| is_script(path) && path.is_file()).collect();
+    paths.retain(|path| !system.is_some_and(|system| system.is_at(path)));
     // `10-kafka` comes after `9-counter`.
     paths.sort_by_cached_key(|path| {
         let name = path.file_stem().unwrap_or_default().display().to_string();
@@ -68,7 +71,7 @@ pub fn read_scripts(
             other.display()
         ));
     }
-    let read = |path: &PathBuf| match read_script(path, goldens, program) {
+    let read = |path: &PathBuf| match read_script(path, goldens, program, system) {
         Err(ToolError::Invalid(text)) if paths.iter().any(|other| includes(other, path)) => {
             let help = "if it is only meant to be included, move it to a subdirectory";
             Err(ToolError::Invalid(format!("{text}\nhelp: {} is also graded on its own; {help}", path.display())))
@@ -90,7 +93,12 @@ fn includes(path: &Path, other: &Path) -> bool {
     script::expand_each(&TABLE, &source, |_, _| {}).is_some_and(|included| included.contains(&other))
 }
 
-fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Result<GradedScript, ToolError> {
+fn read_script(
+    path: &Path,
+    goldens: Option<&Path>,
+    program: Option<&str>,
+    system: Option<&SystemFile>,
+) -> Result<GradedScript, ToolError> {
     let (shown, name) = (path.display().to_string(), path.file_stem().unwrap_or_default().display().to_string());
     // The name is that of a directory among the reports of each submission.
     let reports = submission_files(&SubmissionMarks { name: String::new(), scripts: Vec::new() });
@@ -98,8 +106,11 @@ fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Re
         return usage_error(format!("{shown}: the name `{name}` is already used in the results; rename the script"));
     }
     let bytes = fs::read(path).map_err(SystemError::while_trying(|| format!("read the script {shown}")))?;
-    let source = Source::from_bytes(&shown, bytes.clone())?;
-    let mut script = script::parse(&TABLE, &source)?;
+    let mut source = Source::from_bytes(&shown, bytes.clone())?;
+    source.system = system.map(|system| system.path.clone());
+    // The text that is graded no longer shows which lines come from the system file, so these are checked here.
+    let mut script =
+        parse_checked(&source, |statements| if system.is_some() { check(statements, None) } else { Vec::new() })?;
     if let Some(listed) = script::matrix(&TABLE, &source).iter().flatten().next() {
         return usage_error(format!(
             "{shown} lists several values for `{}`, but only the first would be graded; write one script for each value, and `include` the common lines",
@@ -128,7 +139,8 @@ fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Re
             "{shown} starts no server after `run`, so it would not run the submission; put `run` before `nodes` or `cluster`"
         ));
     }
-    let golden = goldens.map(|goldens| goldens.join(&name)).filter(|golden| golden.is_dir());
+    let of_system = |golden: PathBuf| system.map_or_else(|| golden.clone(), |system| system.golden_directory(&golden));
+    let golden = goldens.map(|goldens| of_system(goldens.join(&name))).filter(|golden| golden.is_dir());
     let statements = || script.statements.iter().flat_map(Statement::and_nested);
     // A snapshot checks something only with a golden file.
     let is_snapshot = |statement: &Statement| statement.action.facts().snapshot_name.is_some();

@@ -15,8 +15,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use splitbrain_commands::{
-    OnFinding, OutputForm, PlainOutput, RunOptions, Script, ScriptOutcome, SnapshotOutput, networked_program,
-    run_script_in_revision, snapshot_names,
+    OnFinding, OutputForm, PlainOutput, ResultsOutput, RunOptions, Script, ScriptOutcome, SnapshotOutput,
+    networked_program, run_script_in_revision, snapshot_names,
 };
 use splitbrain_container::{
     ExceededLimit, GuardConfig, Guarded, NOBODY, Orphans, ResourceLimits, SandboxReport, encode_config,
@@ -301,6 +301,7 @@ struct GradedRun<'j> {
     /// The transcript, with warnings and findings, and what commands have printed.
     transcript: Memory,
     printed: Memory,
+    results: Memory,
     errors: Memory,
     snapshots: TakenSnapshots,
     monitor: NodeMonitor,
@@ -325,7 +326,7 @@ impl<'j> GradedRun<'j> {
             step_limit,
             interruption.clone(),
         );
-        let [transcript, printed, errors] = [(); 3].map(|()| Memory::default());
+        let [transcript, printed, results, errors] = [(); 4].map(|()| Memory::default());
         let options = RunOptions {
             seed: Some(seed),
             protocol: None,
@@ -344,7 +345,12 @@ impl<'j> GradedRun<'j> {
         let monitor = NodeMonitor { max_bytes: limits.output_bytes, ..NodeMonitor::default() };
         let observers: Vec<Box<dyn Observer>> = vec![
             Box::new(TraceLines::new(Sink::new("the trace", BufWriter::new(file)))?),
-            Box::new(PlainOutput::new(Sink::new("memory", printed.clone()), SnapshotOutput::Separate)),
+            Box::new(PlainOutput::for_script(
+                Sink::new("memory", printed.clone()),
+                SnapshotOutput::Separate,
+                &parsed.statements,
+            )),
+            Box::new(ResultsOutput::new(Sink::new("memory", results.clone()), &parsed.statements)),
             Box::new(snapshots.clone()),
             Box::new(monitor.clone()),
         ];
@@ -352,7 +358,8 @@ impl<'j> GradedRun<'j> {
         if script.golden.is_some() {
             outcome.note_golden_file();
         }
-        let run = Self { script, parsed, boxes, outcome, transcript, printed, errors, snapshots, monitor, trace };
+        let run =
+            Self { script, parsed, boxes, outcome, transcript, printed, results, errors, snapshots, monitor, trace };
         Ok(if interruption.happened() { None } else { Some(run) })
     }
 
@@ -387,6 +394,7 @@ impl<'j> GradedRun<'j> {
         let output = RunOutput {
             transcript: &self.transcript.text(),
             printed: &self.printed.text(),
+            results: &self.results.text(),
             has_network: networked_program(&self.parsed.statements).is_some(),
             snapshots: &self.snapshots,
             snapshot_names: &snapshot_names(&self.parsed.statements),

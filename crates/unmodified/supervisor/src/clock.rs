@@ -34,6 +34,8 @@ pub(crate) struct Clock {
     /// The last value of the CPU's counter.
     counter: u64,
     pub polls: PollCounts,
+    /// Whether each read takes time, under the option `cost`.
+    pub has_cost: bool,
 }
 
 /// The counters that detect busy-waiting.
@@ -161,6 +163,7 @@ impl Clock {
             node_offset: self.node_offset,
             blocks: self.polls.blocks,
             date_origin: self.date_origin,
+            has_cost: self.has_cost,
         }
     }
 

@@ -23,7 +23,7 @@ impl Supervisor {
         let after = instruction.emulate(before, || {
             // The launcher reads the counter an unpredictable number of times, which must leave no trace.
             let counter = if has_execed { self.clock.tick_counter() } else { self.clock.last_counter() };
-            pause = if has_execed { self.pace_counter_polling(tid, &before) } else { None };
+            pause = if has_execed { self.pace_counter_polling(tid, &before).max(self.end_of_cost()) } else { None };
             self.count_stop(tid, STOP_COST);
             counter
         });

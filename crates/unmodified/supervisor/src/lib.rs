@@ -118,6 +118,7 @@ mod state;
 mod stops;
 mod streams;
 mod syscall_buffer;
+mod syscall_cost;
 mod syscall_log;
 mod syscalls;
 mod tasks;

@@ -233,6 +233,7 @@ fn start(config: &SupervisorConfig, argv: &[String], rng_seed: Draw) -> io::Resu
     let shown_name = config.network.as_ref().map_or_else(|| name.to_string(), |it| it.services.name_of(name));
     supervisor.assertions.node_name.clone_from(&shown_name);
     supervisor.options = config.options.clone();
+    supervisor.clock.has_cost = config.options.cost.is_some();
     supervisor.credentials = config.user_ids.clone().map(Credentials::new);
     supervisor.is_in_image = config.image.is_some();
     supervisor.spin.start(config.loops.clone());

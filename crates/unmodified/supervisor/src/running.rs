@@ -101,11 +101,14 @@ impl Supervisor {
         if syscall.number() == libc::SYS_clock_gettime && !self.tasks.process_of(tid).has_execed() {
             return Ok(Some(Sequel::Resume));
         }
-        if let Some(repeated) = self.sampled_read(tid, syscall) {
-            return self.on_sampled_read(tid, repeated).map(Some);
-        }
-        if let Some(sequel) = self.buy_clock_reads(tid, syscall)? {
-            return Ok(Some(sequel));
+        // A read that has a cost is always a syscall, so the vDSO must not be given it back.
+        if !self.clock.has_cost {
+            if let Some(repeated) = self.sampled_read(tid, syscall) {
+                return self.on_sampled_read(tid, repeated).map(Some);
+            }
+            if let Some(sequel) = self.buy_clock_reads(tid, syscall)? {
+                return Ok(Some(sequel));
+            }
         }
         Ok(self.handle_if_uncounted(tid, syscall)?.then_some(Sequel::Resume))
     }

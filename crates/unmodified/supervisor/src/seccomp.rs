@@ -27,6 +27,10 @@ fn compile(profile: Profile) -> BpfProgram {
     let mut ranges: Vec<(u32, BpfProgram)> = Vec::new();
     for number in 0..=LAST_SYSCALL + 1 {
         let mut code = code_for(class_of(number), profile);
+        // Only some hosts have stops of their own for mappings.
+        if profile.has_cost && matches!(class_of(number), Some(Class::Pass)) && !MAPPING_SYSCALLS.contains(&number) {
+            code = code_for_trap(&Trap::Always, profile);
+        }
         if profile.places_mappings && MAPPING_SYSCALLS.contains(&number) {
             // The last instruction is the one that lets the syscall pass.
             code.pop();
@@ -124,6 +128,7 @@ mod tests {
         has_terminal: false,
         notes_refusals: false,
         has_stalls: false,
+        has_cost: false,
         emulates_namespaces: false,
         emulates_ids: false,
         is_in_image: false,

@@ -187,6 +187,7 @@ impl Supervisor {
             has_terminal: self.terminal.is_some(),
             notes_refusals: self.stacks.is_some(),
             has_stalls: self.stalls.is_some(),
+            has_cost: self.options.cost.is_some(),
             disk: match &self.disk {
                 Some(disk) if disk.may_fail_reads() => DiskStops::Reads,
                 Some(_) => DiskStops::Changes,

@@ -140,7 +140,7 @@ impl Supervisor {
             original.store(tid)?;
             syscall = original;
         }
-        if self.stall_before_syscall(tid, syscall)? {
+        if self.charge_for_syscall(tid, &syscall) || self.stall_before_syscall(tid, syscall)? {
             return Ok(None);
         }
         self.note_stop_in_period(tid, &syscall);

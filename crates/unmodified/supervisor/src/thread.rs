@@ -23,6 +23,8 @@ pub struct Thread {
     pub robust_list: Address,
     /// The wait that has ended without a result, until the restarted syscall returns or blocks.
     pub interrupted: Option<Wait>,
+    /// Whether it has waited for the `cost` of the syscall that it makes next.
+    pub has_paid_for_syscall: bool,
     /// Whether a `poll` has just shown that its next syscall, a read, will not block.
     pub read_is_ready: bool,
     /// The number of the last syscall at which it has stopped.
@@ -55,6 +57,7 @@ impl Thread {
             clear_child_tid: NULL,
             robust_list: NULL,
             interrupted: None,
+            has_paid_for_syscall: false,
             read_is_ready: false,
             last_syscall: -1,
             last_syscall_address: NULL,

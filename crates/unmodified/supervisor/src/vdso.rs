@@ -86,6 +86,8 @@ pub struct VdsoClock {
     pub blocks: u64,
     /// `CLOCK_REALTIME` minus `now`.
     pub date_origin: Nanoseconds,
+    /// Whether each read is a syscall, because it has a cost.
+    pub has_cost: bool,
 }
 
 impl VdsoClock {
@@ -106,7 +108,7 @@ impl VdsoClock {
             monotonic_seconds: self.now / SECOND + UPTIME_SECONDS,
             monotonic_nanoseconds: self.now % SECOND,
             reads: self.reads,
-            max_reads: self.max_reads.min(self.next_sample),
+            max_reads: if self.has_cost { 0 } else { self.max_reads.min(self.next_sample) },
             node_offset: self.node_offset,
             realtime_seconds: date / SECOND,
             realtime_nanoseconds: date % SECOND,

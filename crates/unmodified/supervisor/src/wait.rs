@@ -52,6 +52,8 @@ pub(crate) enum WaitReason {
     Spinning { since: Nanoseconds, has_changed_memory: bool },
     /// The end of a sync on a slow disk, which no signal interrupts. Its syscall then returns `result`.
     Disk { result: i64 },
+    /// The end of the time that its next syscall costs, which no signal interrupts. `result` restores a register.
+    Cost { result: i64 },
     /// The end of a stall, which no signal interrupts. See `stalls/`.
     Stall,
     /// The acknowledgement of all data of a socket that it has closed with `SO_LINGER`.
@@ -133,7 +135,7 @@ impl WaitReason {
             Self::Linger(socket) => visit(&[Channel::Linger(*socket)]),
             Self::Event(watch) => visit(&watch.channels),
             Self::Vfork { child } => visit(&[Channel::Vfork(*child)]),
-            Self::Sleep | Self::GroupStop | Self::Disk { .. } | Self::Stall => {}
+            Self::Sleep | Self::GroupStop | Self::Disk { .. } | Self::Cost { .. } | Self::Stall => {}
         }
     }
 }

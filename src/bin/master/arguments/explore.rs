@@ -62,6 +62,9 @@ pub struct ExploreArguments {
     /// Override the default of a `param` in the --script. May be repeated.
     #[arg(long, value_name = "NAME=VALUE", requires = "script", conflicts_with_all = ["protocol", "plant", "run", "scope"])]
     pub set: Vec<Assignment>,
+    /// Run the --script on the servers that this file describes (see `master help manual own-system`).
+    #[arg(long, value_name = "FILE", requires = "script", conflicts_with_all = ["protocol", "plant", "run", "scope"])]
+    pub system: Option<PathBuf>,
     #[arg(long, help = faults_help(), value_parser = fault_kinds(), value_delimiter = ',', default_value = FaultKind::DEFAULT.name, conflicts_with_all = ["protocol", "plant"])]
     pub faults: Vec<&'static FaultKind>,
     /// Sweep the calls between the servers, instead of trying random schedules: run without faults, and then try each

@@ -37,6 +37,10 @@ pub struct GradeArguments {
     /// Command that starts a submission's server. Overrides the server command on the `run` line of each test script.
     #[arg(long, value_name = "COMMAND")]
     pub program: Option<String>,
+    /// File that describes how a submission is started and used. Its lines precede each test script (see `master help
+    /// manual own-system`).
+    #[arg(long, value_name = "FILE")]
+    pub system: Option<PathBuf>,
     /// Shell command that builds a submission. The command runs in the sandbox, before the submission is tested.
     #[arg(long, value_name = "COMMAND")]
     pub build: Option<String>,

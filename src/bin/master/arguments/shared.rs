@@ -1,5 +1,7 @@
 //! Options and value parsers that several subcommands share.
 
+use std::path::PathBuf;
+
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 use splitbrain_checker::workload::{ConsistencyModel, WORKLOADS};
@@ -40,12 +42,24 @@ pub(super) fn possible_model(model: &ConsistencyModel) -> PossibleValue {
     PossibleValue::new(model.name).hide(!model.is_level())
 }
 
-// The values of a script's parameters.
+// The values of a script's parameters, and its system.
 #[derive(Args, Default)]
 pub struct ParameterOptions {
     /// Override the default of a `param` in the script. May be repeated.
     #[arg(long, value_name = "NAME=VALUE")]
     pub set: Vec<Assignment>,
+    /// Run the script on the servers that this file describes, in place of the built-in ones (see `master help manual
+    /// own-system`).
+    #[arg(long, value_name = "FILE")]
+    pub system: Option<PathBuf>,
+}
+
+impl ParameterOptions {
+    /// Returns the arguments of a command line with these options.
+    pub fn arguments(&self) -> impl Iterator<Item = String> {
+        let system = self.system.iter().flat_map(|path| ["--system".to_owned(), path.display().to_string()]);
+        Assignment::options(&self.set).chain(system)
+    }
 }
 
 // What warnings mean for the exit code.

@@ -46,8 +46,9 @@ pub struct TestArguments {
     #[arg(long, conflicts_with_all = ["writing", "golden"])]
     pub fail_fast: bool,
     /// Kind of golden file to create: `transcript` (every command and its result), `printed` (only what the script
-    /// prints) or `expectations` (no output; only the script's own checks apply). Existing golden files keep their kind
-    /// [default: `transcript`, or `printed` for a script that uses `network=ip`].
+    /// prints), `results` (the results of operations, without times or logs) or `expectations` (no output; only the
+    /// script's own checks apply). Existing golden files keep their kind [default: `transcript`; `results` with --system
+    /// or `console` lines; `printed` for other scripts that use `network=ip`].
     #[arg(long, value_name = "KIND", requires = "writing", value_parser = golden_kinds())]
     pub golden: Option<GoldenKind>,
     /// Number of scripts to run in parallel [default: number of CPUs].
@@ -62,6 +63,10 @@ pub struct TestArguments {
     /// Run only the cases with this value of a `param` that lists several. May be repeated.
     #[arg(long, value_name = "NAME=VALUE")]
     pub set: Vec<Assignment>,
+    /// Run the scripts on the servers that this file describes, in place of the built-in ones. Each system has its own
+    /// golden files (see `master help manual own-system`).
+    #[arg(long, value_name = "FILE", conflicts_with = "protocol")]
+    pub system: Option<PathBuf>,
     /// Run each script N times and require identical results.
     #[arg(long, value_name = "N", default_value = "1", allow_negative_numbers = true, value_parser = whole_number::<NonZeroU32>(1..=u32::MAX.into()))]
     pub repeat: NonZeroU32,

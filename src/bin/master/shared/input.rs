@@ -10,12 +10,12 @@ use rustix::io::ioctl_fionread;
 use splitbrain_commands::TABLE;
 use splitbrain_core::base::input_text::without_mark;
 use splitbrain_core::base::{ShellCommand, SystemError, ToolError, limits};
-use splitbrain_golden::SCRIPTS;
+use splitbrain_golden::{SCRIPTS, SystemFile};
 use splitbrain_orchestrator::Waits;
 use splitbrain_record::TRACE;
-use splitbrain_script::{Assignment, DivertedInclude, Notation, Source, diverted_includes, nearest};
+use splitbrain_script::{DivertedInclude, Notation, Source, diverted_includes, nearest};
 
-use crate::arguments::MasterArguments;
+use crate::arguments::{MasterArguments, ParameterOptions};
 use crate::shared::output::tell;
 use crate::shared::repeat::{can_be_read_again, standard_input_path};
 use crate::shared::waiting::announce;
@@ -43,7 +43,7 @@ pub fn read_source(
     path: Option<&Path>,
     notation: Option<Notation>,
     extent: Extent,
-    assignments: &[Assignment],
+    parameters: &ParameterOptions,
 ) -> Result<(Source, Vec<u8>), ToolError> {
     let name = name_of(path);
     let extent = if can_be_read_again(path) { Extent::Whole } else { extent };
@@ -66,9 +66,15 @@ pub fn read_source(
         source = source.on_standard_input();
     }
     source.notation = notation.unwrap_or(source.notation);
-    source.assignments = assignments.to_vec();
+    source.assignments.clone_from(&parameters.set);
+    source.system = system_file(parameters.system.as_deref())?.map(|system| system.path);
     note_diverted_includes(&source);
     Ok((source, bytes))
+}
+
+/// Finds the file of `--system`, if that option is given.
+pub fn system_file(path: Option<&Path>) -> Result<Option<SystemFile>, ToolError> {
+    path.map(SystemFile::find).transpose()
 }
 
 /// Returns whether a missing path or `-` stands for standard input.

@@ -4,11 +4,11 @@
 
 use std::path::{Path, PathBuf};
 
-use splitbrain_commands::Script;
+use splitbrain_commands::{ComparedSystem, Script};
 use splitbrain_core::base::{ShellCommand, Span, limits};
 use splitbrain_os::platform::platform;
 use splitbrain_process::TimeMode;
-use splitbrain_protocols::Protocol;
+
 use splitbrain_record::SCRIPT;
 use splitbrain_script::Assignment;
 
@@ -60,7 +60,7 @@ fn run_line(arguments: &RunArguments, with_out: impl FnOnce(ShellCommand) -> She
     let command = ShellCommand::new("master")
         .optional("--seed", seed.as_ref())
         .optional("--protocol", protocol.as_ref())
-        .arguments(Assignment::options(&parameters.set))
+        .arguments(parameters.arguments())
         .flag("--transcript", *transcript)
         .flag("--trace-hash", *trace_hash)
         .flag("--in-process", *in_process)
@@ -103,22 +103,21 @@ pub fn debug_line(
         .optional("--seed", arguments.seed.as_ref());
     // A record has an expanded script as plain lines.
     if file.is_some() || !script.is_expanded {
-        command = command
-            .arguments(Assignment::options(&arguments.parameters.set))
-            .optional("--format", arguments.format.as_ref());
+        command = command.arguments(arguments.parameters.arguments()).optional("--format", arguments.format.as_ref());
     }
     // `master debug` has no limit for the whole run.
     let limits = WallLimits { step: arguments.limits.step, run: None };
     Some(command.arguments(limit_options(&limits)).to_string())
 }
 
-/// Returns the command line that runs the script of a comparison under one protocol.
-pub fn repeat_under_line(arguments: &CompareArguments, protocol: &Protocol) -> String {
+/// Returns the command line that runs the script of a comparison on one of its systems.
+pub fn repeat_under_line(arguments: &CompareArguments, system: &ComparedSystem) -> String {
     let CompareArguments { script, protocols: _, seed, parameters, in_process, format: _, limits, warnings } =
         arguments;
+    let option = if matches!(system, ComparedSystem::BuiltIn(_)) { "--protocol" } else { "--system" };
     let command = ShellCommand::new("master")
         .optional("--seed", seed.as_ref())
-        .option("--protocol", protocol.name)
+        .option(option, system.name())
         .arguments(Assignment::options(&parameters.set))
         .flag("--in-process", *in_process)
         .flag("--deny-warnings", warnings.deny_warnings);

@@ -1,7 +1,7 @@
 //! `master compare`: runs one script under several protocols, and prints their metrics side by side.
 
 use splitbrain_commands::{
-    Comparison, ProtocolResult, RunOptions, Script, Statistics, check, check_comparable, parse_checked,
+    ComparedSystem, Comparison, ProtocolResult, RunOptions, Script, Statistics, check, check_comparable, parse_checked,
     protocols_to_compare, run_script,
 };
 use splitbrain_container::Orphans;
@@ -30,7 +30,9 @@ pub fn compare(arguments: &CompareArguments) -> Result<Verdict, ToolError> {
             return Err(ToolError::usage(format!("`{name}` appears twice in --protocols; list each protocol once")));
         }
     }
-    let (source, _) = read_source(arguments.script.as_deref(), None, Extent::UpToExit, &arguments.parameters.set)?;
+    let (mut source, _) = read_source(arguments.script.as_deref(), None, Extent::UpToExit, &arguments.parameters)?;
+    let own = own_run(arguments, &source)?;
+    source.system = None;
     let script = parse_checked(&source, |statements| check_comparable(statements).into_iter().collect())?;
     let protocols = match names.as_slice() {
         [] => protocols_to_compare(&script.statements),
@@ -38,7 +40,9 @@ pub fn compare(arguments: &CompareArguments) -> Result<Verdict, ToolError> {
     };
     refuse_impossible(&source, &script, &protocols)?;
     note_first_values(&source);
-    let comparison = run_under(arguments, &script, &protocols)?;
+    let built_in = protocols.iter().map(|protocol| (ComparedSystem::BuiltIn(protocol), &script));
+    let runs = built_in.chain(own.iter().map(|(system, script)| (system.clone(), script)));
+    let comparison = run_each(arguments, runs)?;
     let verdict = comparison.verdict();
     if verdict != Verdict::Interrupted {
         print(match arguments.format {
@@ -47,6 +51,16 @@ pub fn compare(arguments: &CompareArguments) -> Result<Verdict, ToolError> {
         })?;
     }
     Ok(verdict)
+}
+
+/// Returns the system of `--system` with the script for it, if that option is given.
+fn own_run(arguments: &CompareArguments, source: &Source) -> Result<Option<(ComparedSystem, Script)>, ToolError> {
+    let Some(path) = &source.system else { return Ok(None) };
+    if arguments.in_process {
+        return Err(ToolError::usage("--system starts separate processes, so it cannot be used with --in-process"));
+    }
+    let script = parse_checked(source, |statements| check(statements, None))?;
+    Ok(Some((ComparedSystem::File(path.display().to_string()), script)))
 }
 
 /// Refuses a script that cannot run under one of these protocols, and names those under which it can.
@@ -71,18 +85,17 @@ fn refuse_impossible(source: &Source, script: &Script, protocols: &[&'static Pro
     Err(ToolError::Invalid(texts.join("\n")))
 }
 
-/// Runs the script under one protocol after the other, until a signal interrupts it.
-fn run_under(
+/// Runs the script on one system after the other, until a signal interrupts it.
+fn run_each<'s>(
     arguments: &CompareArguments,
-    script: &Script,
-    protocols: &[&'static Protocol],
+    runs: impl Iterator<Item = (ComparedSystem, &'s Script)>,
 ) -> Result<Comparison, SystemError> {
     let _orphans = if arguments.in_process { None } else { Some(Orphans::adopt()?) };
     // The signal handlers come before the first temporary directory, so that a signal does not leave one behind.
     let interruption = listen()?;
     let mut comparison = Comparison::default();
-    for protocol in protocols {
-        let result = run_once(arguments, script, protocol, &interruption)?;
+    for (system, script) in runs {
+        let result = run_once(arguments, script, system, &interruption)?;
         comparison.results.push(result);
         if interruption.happened() {
             break;
@@ -95,7 +108,7 @@ fn run_under(
 fn run_once(
     arguments: &CompareArguments,
     script: &Script,
-    protocol: &'static Protocol,
+    system: ComparedSystem,
     interruption: &Interruption,
 ) -> Result<ProtocolResult, SystemError> {
     let (nodes, _removal) = scratch_directory(interruption)?;
@@ -106,7 +119,7 @@ fn run_once(
         spawner(arguments.in_process, || processes(nodes, &arguments.limits, interruption).with_time(TimeMode::Auto));
     let options = RunOptions {
         seed: arguments.seed,
-        protocol: Some(protocol),
+        protocol: if let ComparedSystem::BuiltIn(protocol) = system { Some(protocol) } else { None },
         err: Sink::new("memory", stderr.clone()),
         ..RunOptions::silent(spawner, interruption)
     };
@@ -116,11 +129,11 @@ fn run_once(
     let stderr = stderr.text();
     // Warnings and failures were collected in memory, so that they follow the name of the protocol.
     if !stderr.is_empty() {
-        tell(format_args!("under {}:\n{}", protocol.name, stderr.trim_end()));
+        tell(format_args!("under {}:\n{}", system.name(), stderr.trim_end()));
     }
     let verdict = conclude(outcome.verdict, &outcome.gaps, arguments.warnings);
     if !matches!(verdict, Verdict::Passed | Verdict::Interrupted) {
-        tell(format_args!("repeat: {}", repeat_under_line(arguments, protocol)));
+        tell(format_args!("repeat: {}", repeat_under_line(arguments, &system)));
     }
-    Ok(ProtocolResult { protocol, verdict, gaps: outcome.gaps, figures: statistics.figures() })
+    Ok(ProtocolResult { system, verdict, gaps: outcome.gaps, figures: statistics.figures() })
 }

@@ -27,7 +27,7 @@ use crate::shared::waiting::announce;
 /// Tests the crash points of a script.
 pub fn crashes(arguments: &CrashesArguments) -> Result<Verdict, ToolError> {
     check_out(&arguments.out)?;
-    let (source, _) = read_source(Some(&arguments.script), None, Extent::Whole, &arguments.parameters.set)?;
+    let (source, _) = read_source(Some(&arguments.script), None, Extent::Whole, &arguments.parameters)?;
     let script = parse_checked(&source, |statements| check(statements, None))?;
     note_first_values(&source);
     let name = script.source_name.clone();

@@ -33,7 +33,7 @@ pub fn debug(arguments: DebugArguments) -> Result<Verdict, ToolError> {
         trace_hash,
         arguments,
     } = arguments;
-    let (source, _) = read_source(Some(&script), format, Extent::Whole, &parameters.set)?;
+    let (source, _) = read_source(Some(&script), format, Extent::Whole, &parameters)?;
     let loops = recorded_loops(&script)?;
     let script = Arc::new(parse_checked(&source, |statements| check(statements, None))?);
     let tool = match (core, listen) {

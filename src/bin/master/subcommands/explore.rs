@@ -15,9 +15,8 @@ use splitbrain_explore::{
     SearchedPart, SeedRange,
 };
 use splitbrain_process::{WallLimit, listen_for_signals};
-use splitbrain_script::Assignment;
 
-use crate::arguments::{ExploreArguments, ExploreCommand, WallLimits};
+use crate::arguments::{ExploreArguments, ExploreCommand, ParameterOptions, WallLimits};
 use crate::shared::findings::{check_out, print_report, verdict_of};
 use crate::shared::input::{Extent, read_source};
 use crate::shared::notes::note_first_values;
@@ -50,7 +49,7 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, ToolError> {
     }
     let _limit = arguments.wall_limit.map(|seconds| WallLimit::start(seconds, &interruption)).transpose()?;
     let (directory, removal) = scratch_directory(&interruption)?;
-    let script = arguments.script.as_deref().map(|path| read_script(path, &arguments.set)).transpose()?;
+    let script = arguments.script.as_deref().map(|path| read_script(path, &parameters_of(arguments))).transpose()?;
     let subject = subject_of(arguments, script.as_ref()).map_err(SearchError::from)?;
     warn_of_useless(arguments, &subject);
     let part = searched_part(arguments, &subject, script.as_ref());
@@ -131,8 +130,12 @@ fn warn_of_useless(arguments: &ExploreArguments, subject: &SearchSubject) {
     }
 }
 
-fn read_script(path: &Path, assignments: &[Assignment]) -> Result<Script, ToolError> {
-    let (source, _) = read_source(Some(path), None, Extent::Whole, assignments)?;
+fn parameters_of(arguments: &ExploreArguments) -> ParameterOptions {
+    ParameterOptions { set: arguments.set.clone(), system: arguments.system.clone() }
+}
+
+fn read_script(path: &Path, parameters: &ParameterOptions) -> Result<Script, ToolError> {
+    let (source, _) = read_source(Some(path), None, Extent::Whole, parameters)?;
     let script = parse_checked(&source, |statements| check(statements, None))?;
     note_first_values(&source);
     Ok(script)
@@ -184,7 +187,7 @@ fn search_line(arguments: &ExploreArguments, subject: &SearchSubject) -> String 
             Some(bug) => explore.option("--plant", bug.name),
             None => explore.option("--protocol", servers.protocol.name),
         },
-        (_, Some(script), _) => explore.option("--script", script).arguments(Assignment::options(&arguments.set)),
+        (_, Some(script), _) => explore.option("--script", script).arguments(parameters_of(arguments).arguments()),
         (_, None, run) => explore
             .optional("--run", run.as_ref())
             .optional("--gateway", gateway.as_ref())

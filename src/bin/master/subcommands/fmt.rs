@@ -14,6 +14,7 @@ use splitbrain_os::whole_file::write_whole;
 use splitbrain_script::{self as script, Notation, Source};
 
 use crate::arguments::FormatArguments;
+use crate::arguments::ParameterOptions;
 use crate::shared::input::{Extent, is_standard_input, read_source};
 use crate::shared::output::{is_standard_output, print, print_for_reader, tell};
 use crate::shared::verdicts::report_error;
@@ -93,7 +94,8 @@ impl ScriptFile {
         if path.is_none() && arguments.write {
             return Err(ToolError::usage("--write needs the path of a script"));
         }
-        let (source, bytes) = read_source(path.as_deref(), arguments.format, Extent::Whole, &[])?;
+        let (source, bytes) =
+            read_source(path.as_deref(), arguments.format, Extent::Whole, &ParameterOptions::default())?;
         match &path {
             Some(path) if bytes.is_empty() => refuse_truncated(path)?,
             None if arguments.check && bytes.trim_ascii().is_empty() => {

@@ -10,6 +10,7 @@ use splitbrain_os::workers;
 use splitbrain_process::listen_for_signals;
 
 use crate::arguments::GradeArguments;
+use crate::shared::input::system_file;
 use crate::shared::output::{print_for_reader, prose, tell};
 use crate::shared::search_progress::ProgressLine;
 use crate::shared::verdicts::conclude;
@@ -105,6 +106,7 @@ fn course(arguments: &GradeArguments) -> Result<Course, ToolError> {
     let shared = arguments.share.iter().map(|directory| existing("--share", directory)).collect::<Result<_, _>>()?;
     let goldens = snapshots.as_deref().map(|directory| existing("--snapshots", directory)).transpose()?;
     let hidden = goldens.iter().cloned().chain([existing("--scripts", scripts)?]).collect();
+    let system = system_file(arguments.system.as_deref())?;
     let limits = ResourceLimits {
         processor_seconds: arguments.cpu_limit,
         memory_bytes: arguments.memory_limit << 20,
@@ -115,7 +117,7 @@ fn course(arguments: &GradeArguments) -> Result<Course, ToolError> {
     };
     Ok(Course {
         submissions: arguments.submissions.clone(),
-        scripts: read_scripts(scripts, goldens.as_deref(), program.as_deref())?,
+        scripts: read_scripts(scripts, goldens.as_deref(), program.as_deref(), system.as_ref())?,
         seeds: (first..=last).collect(),
         build: arguments.build.clone(),
         rules: BoxRules { kind: sandbox_kind(arguments)?, limits, shared, hidden },

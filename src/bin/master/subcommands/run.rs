@@ -28,7 +28,7 @@ use splitbrain_script::Source;
 
 use crate::arguments::{RunArguments, ShownPackets};
 use crate::shared::golden_mode::mode;
-use crate::shared::input::{Extent, is_standard_input, read_source};
+use crate::shared::input::{Extent, is_standard_input, read_source, system_file};
 use crate::shared::memory::MemoryMonitor;
 use crate::shared::notes::{note_first_protocol, note_first_values};
 use crate::shared::output::{are_outputs_merged, tell};
@@ -83,7 +83,7 @@ fn run_source(
         return run_prompt(invocation);
     }
     let (source, bytes) =
-        read_source(arguments.script.as_deref(), arguments.format, Extent::UpToExit, &arguments.parameters.set)?;
+        read_source(arguments.script.as_deref(), arguments.format, Extent::UpToExit, &arguments.parameters)?;
     let is_repeatable = can_be_read_again(arguments.script.as_deref());
     run_parsed(invocation, &source, &bytes, RunSource::Script { is_repeatable }, &|_| Ok(()))
 }
@@ -95,6 +95,7 @@ fn run_prompt(invocation: Invocation<'_>) -> Result<Verdict, ToolError> {
         ("--wall-limit", arguments.limits.run.is_some()),
         ("--strict", arguments.strict),
         ("--set", !arguments.parameters.set.is_empty()),
+        ("--system", arguments.parameters.system.is_some()),
     ];
     if let Some((option, _)) = for_scripts.iter().find(|(_, is_given)| *is_given) {
         return Err(ToolError::usage(format!("{option} cannot be used at the interactive prompt")));
@@ -130,6 +131,9 @@ fn run_parsed(
     after_run: &dyn Fn(&Path) -> Result<(), SystemError>,
 ) -> Result<Verdict, ToolError> {
     let Invocation { arguments, reporter, .. } = invocation;
+    if source.system.is_some() && arguments.protocol.is_some() {
+        return Err(ToolError::usage("--system conflicts with --protocol: both choose the servers"));
+    }
     let script = parse_checked(source, |statements| check(statements, chosen_protocol(arguments)))?;
     let own_program = own_program(&script.statements);
     if arguments.in_process
@@ -172,7 +176,7 @@ fn run_parsed(
         }
         let mut observers = recording.observers(arguments.packets)?;
         if let Some(reporter) = reporter {
-            observers.extend(reporter.observers());
+            observers.extend(reporter.observers(&script.statements));
         }
         let revision = reporter.map_or(Revision::Latest, |reporter| reporter.request.revision);
         let outcome = run_script_in_revision(&script, options, observers, revision);
@@ -285,6 +289,7 @@ fn recorded(
             inherit_backup_cutoff(cutoff);
         }
     }
+    let system = system_file(arguments.parameters.system.as_deref())?;
     // Built-in nodes start no processes.
     let orphans = if arguments.in_process || resident.is_some() { None } else { Some(Orphans::adopt()?) };
     // The signal handlers come before the temporary directory, so that a signal does not leave it behind.
@@ -329,7 +334,8 @@ fn recorded(
     let verdict = result.unwrap_or_else(explain);
     let pass = outcome.as_ref().and_then(pass_in_words);
     let partly_shown_files = outcome.as_ref().map(|outcome| outcome.partly_shown_files.clone()).unwrap_or_default();
-    let finished = FinishedRun { arguments, script, verdict, snapshots, outcome, interruption };
+    let finished =
+        FinishedRun { arguments, system: system.as_ref(), script, verdict, snapshots, outcome, interruption };
     let verdict = finished.conclude_snapshots(mode).unwrap_or_else(|error| verdict.max(explain(error)));
     // This ends all processes of the run.
     drop((removal, orphans));

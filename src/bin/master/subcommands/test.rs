@@ -11,7 +11,7 @@ use splitbrain_core::base::{ToolError, Verdict};
 use splitbrain_core::trace::Sink;
 use splitbrain_golden::{
     EarlierRules, HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, Mode, Reporter,
-    Reporters, Review, SNAPSHOTS, ScriptSelection, Suite, WorkflowReporter,
+    Reporters, Review, SNAPSHOTS, ScriptSelection, Suite, SystemFile, WorkflowReporter,
 };
 use splitbrain_os::platform::platform;
 use splitbrain_os::whole_file::make_folder_of;
@@ -21,6 +21,7 @@ use splitbrain_protocols::Protocol;
 
 use crate::arguments::{Format, TestArguments};
 use crate::shared::golden_mode::mode;
+use crate::shared::input::system_file;
 use crate::shared::output::{print, tell};
 use crate::shared::repeat::limit_options;
 
@@ -30,7 +31,7 @@ const STEP_SUMMARY: &str = "GITHUB_STEP_SUMMARY";
 /// Compares scripts with their golden files, or writes the golden files.
 pub fn test(arguments: &TestArguments) -> Result<Verdict, ToolError> {
     let mode = mode(arguments.accept)?;
-    let suite = suite(arguments, mode);
+    let suite = suite(arguments, mode, system_file(arguments.system.as_deref())?);
     if arguments.list {
         return list(&suite.selection, arguments.format);
     }
@@ -56,7 +57,7 @@ fn list(selection: &ScriptSelection, format: Format) -> Result<Verdict, ToolErro
     print(text)
 }
 
-fn suite(arguments: &TestArguments, mode: Mode) -> Suite {
+fn suite(arguments: &TestArguments, mode: Mode, system: Option<SystemFile>) -> Suite {
     let mut run_options = Vec::new();
     if arguments.strict {
         run_options.push("--strict".to_owned());
@@ -74,6 +75,7 @@ fn suite(arguments: &TestArguments, mode: Mode) -> Suite {
             filters: arguments.filter.clone(),
             protocol: arguments.protocol.as_deref().and_then(Protocol::named),
             assignments: arguments.set.clone(),
+            system,
             shard: arguments.shard,
         },
         program: platform().own_program(),

@@ -53,6 +53,8 @@ pub struct History {
     /// The servers that run a built-in protocol. They execute each request once, and give its response again if the
     /// request is repeated. Not every program of a user does.
     builtin_servers: BTreeSet<NodeName>,
+    /// The clients that are nodes. Their messages belong to their operations, and are no calls of their own.
+    client_nodes: BTreeSet<NodeName>,
     /// The operations of each client that timed out, in the order of their invocations: a response may still come.
     timed_out: BTreeMap<NodeName, VecDeque<Call>>,
 }
@@ -361,6 +363,11 @@ impl Observer for History {
             {
                 Ok(())
             }
+            Event::Outside { message, .. }
+                if self.client_nodes.contains(&message.from) || self.client_nodes.contains(&message.to) =>
+            {
+                Ok(())
+            }
             Event::Outside { message: MessageName { from, to, .. }, end, body, workload, .. } => {
                 // A body that cannot be parsed, such as one with a number out of range, becomes `null`, which answers
                 // no request.
@@ -375,6 +382,9 @@ impl Observer for History {
                 }
             }
             Event::Node(node, NodeEvent::Started { program, .. }) => {
+                if !node.is_server() {
+                    self.client_nodes.insert(*node);
+                }
                 match program {
                     NodeProgram::Protocol(_) => self.builtin_servers.insert(*node),
                     NodeProgram::Command(_) | NodeProgram::Session(_) => self.builtin_servers.remove(node),

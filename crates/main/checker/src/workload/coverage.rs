@@ -104,7 +104,10 @@ fn explain_failure<'c>(what: &str, calls: impl Iterator<Item = &'c Call>) -> Pro
             let server = operation.asked();
             let request = operation.body();
             let error = format!("error {} ({})", code.0, code.name());
-            let text = format!("no {what} succeeded; {server} rejected {request} with {error}");
+            let mut text = format!("no {what} succeeded; {server} rejected {request} with {error}");
+            if code == ErrorCode::NOT_SUPPORTED && what == "`cas`" {
+                text += "; for a store without it, give `run` the option `cas=no`";
+            }
             let frozen = format!("no {what} succeeded; {} answered {request} with {error}", server.id());
             return Problem::from(text).identified_as(frozen);
         }

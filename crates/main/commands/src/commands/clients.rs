@@ -9,7 +9,7 @@ use splitbrain_script::{Client, CommandInfo, ConsoleForm, ConsoleShape, NewClien
 use crate::command::{Command, CommandFacts, ConsoleRequest, NodeNeeds, Statement};
 use crate::roles::resolve_roles;
 use crate::state::{Experiment, Settings};
-use splitbrain_orchestrator::{RunError, SimulatedCluster};
+use splitbrain_orchestrator::{RunError, SimulatedCluster, SystemPart};
 
 arguments! {
     /// `joinClient CLIENT SERVER`
@@ -44,11 +44,18 @@ impl Command for JoinClient {
         if experiment.cluster.is_caller(client) {
             return experiment.refuse(&RunWarning::ClientIdInUse(client));
         }
-        if !experiment.cluster.runs_program(client) {
+        let is_new = !experiment.cluster.runs_program(client);
+        if is_new {
             experiment.start(client)?;
         }
         let roles = resolve_roles(experiment, statement, SimulatedCluster::is_alive)?;
         let Some(server) = roles.node_of(&self.server) else { return Ok(()) };
+        let is_moved = !is_new && experiment.client_links.last_servers.get(&client) != Some(&server);
+        if is_moved && has_typed_operations(experiment, client) {
+            let message =
+                format!("`joinClient` cannot move {client}, whose program chooses its server; type a line at it");
+            experiment.report_gap(Gap::warning(GapKind::NoEffect, message))?;
+        }
         // The cut is cleared even if the server is dead, so that the link is open when the server restarts.
         let was_cut = experiment.cluster.mend_both_ways(client, server);
         if !experiment.cluster.is_alive(server) {
@@ -75,6 +82,15 @@ impl Command for JoinClient {
             ..CommandFacts::default()
         }
     }
+}
+
+/// Returns whether the master chooses the server for the operations of a client with a network.
+fn has_session(experiment: &Experiment, client: NodeName) -> bool {
+    experiment.takes_operations(client) && !has_typed_operations(experiment, client)
+}
+
+fn has_typed_operations(experiment: &Experiment, client: NodeName) -> bool {
+    [SystemPart::Put, SystemPart::Get].into_iter().any(|part| experiment.has_client_console(client, part))
 }
 
 /// Handles `joinClient` with a dead server. Under gossip the client would have no other server, so it is not joined.
@@ -118,7 +134,7 @@ impl Command for Leave {
         if experiment.servers_of(self.client).is_empty() {
             return experiment.refuse(&RunWarning::NothingToLeave(self.client));
         }
-        if experiment.cluster.capabilities(self.client).network {
+        if experiment.cluster.capabilities(self.client).network && !has_session(experiment, self.client) {
             let client = self.client;
             let message =
                 format!("`leave` had no effect: {client} opens its own connections; use `isolate {client}` instead");

@@ -14,7 +14,7 @@ use splitbrain_script::{
     Seed, SourceSpan, arguments,
 };
 
-use crate::command::{Command, CommandFacts, LeaderUse, Statement};
+use crate::command::{Command, CommandFacts, LeaderUse, Statement, SystemNeed};
 use crate::commands::settings::ProtocolChoice;
 use crate::execution::await_consoles;
 use crate::placeholders::check_placeholder_spelling;
@@ -218,8 +218,10 @@ impl Command for Cluster {
         // All servers are registered before the first one starts, so that each learns about all others when it starts.
         experiment.servers.extend(&servers);
         let clients: Vec<_> = self.client_numbers().map(NodeName::client).collect();
-        for names in [&servers, &clients] {
-            experiment.cluster.prepare(names, &experiment.settings.server_program)?;
+        experiment.cluster.prepare(&servers, &experiment.settings.server_program)?;
+        // The process of a client gets the consistency model as an argument, so that must be known by now.
+        if !experiment.settings.server_program.has_unknown_agreement() {
+            experiment.cluster.prepare(&clients, &experiment.settings.server_program)?;
         }
         for &server in &servers {
             experiment.start(server)?;
@@ -270,13 +272,16 @@ impl Command for Cluster {
     }
 
     fn facts(&self) -> CommandFacts<'_> {
+        let has_options = self.reads.is_some() || self.prevote.is_some();
+        let need =
+            if has_options { SystemNeed::NodeProtocol("get no `reads` or `prevote`") } else { SystemNeed::Nothing };
         CommandFacts {
             service: self.named_service(),
             starts_no_server: self.servers == 0,
             seed: self.seed,
             protocols: self.protocols.as_deref().unwrap_or_default(),
-            leader_use: (self.reads.is_some() || self.prevote.is_some()).then_some(LeaderUse::ClusterOptions),
-            ..CommandFacts::default()
+            leader_use: has_options.then_some(LeaderUse::ClusterOptions),
+            ..need.recent_facts()
         }
     }
 }

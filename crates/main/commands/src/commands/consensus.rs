@@ -7,8 +7,9 @@ use splitbrain_core::wording::RunWarning;
 use splitbrain_protocols::replicated::ReportedStatus;
 use splitbrain_script::{CommandInfo, ConsoleForm, ConsoleShape, Servers, arguments};
 
-use crate::command::{Command, CommandFacts, ConsoleRequest, LeaderUse, ShownState, Statement};
-use crate::commands::servers::inspect_or_refuse;
+use crate::command::{Command, CommandFacts, ConsoleRequest, LeaderUse, ShownState, Statement, SystemNeed};
+use crate::commands::servers::shown_or_refuse;
+use crate::inspection::inspect;
 use crate::printing::{print_each, print_lines};
 use crate::roles::resolve_targets;
 use crate::state::Experiment;
@@ -69,7 +70,8 @@ impl Command for Nominate {
     }
 
     fn facts(&self) -> CommandFacts<'_> {
-        CommandFacts { leader_use: Some(LeaderUse::WholeCommand), ..CommandFacts::default() }
+        let need = SystemNeed::NodeProtocol("cannot be asked to become leader");
+        CommandFacts { leader_use: Some(LeaderUse::WholeCommand), ..need.recent_facts() }
     }
 }
 
@@ -154,7 +156,8 @@ impl Command for PrintRole {
     }
 
     fn facts(&self) -> CommandFacts<'_> {
-        CommandFacts { leader_use: Some(LeaderUse::WholeCommand), ..CommandFacts::default() }
+        let need = SystemNeed::NodeProtocol("report no term and no queue; use `printLeader`");
+        CommandFacts { leader_use: Some(LeaderUse::WholeCommand), ..need.recent_facts() }
     }
 }
 
@@ -188,13 +191,18 @@ impl Command for PrintLog {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         print_each(experiment, statement, &self.server, SimulatedCluster::is_alive, |experiment, server, margin| {
-            let log = inspect_or_refuse(experiment, server, "log", SimulatedCluster::inspect_log)?;
+            let log = inspect(experiment, server, SimulatedCluster::inspect_log)?;
+            let log = shown_or_refuse(experiment, server, "log", log)?;
             print_lines(experiment, margin, log.iter().flatten())
         })
     }
 
     fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {
         Some(ConsoleRequest::Show(ShownState::Log))
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        SystemNeed::NodeProtocol("do not show what is uncommitted").recent_facts()
     }
 }
 
@@ -228,12 +236,17 @@ impl Command for PrintQueue {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         print_each(experiment, statement, &self.server, SimulatedCluster::is_alive, |experiment, server, margin| {
-            let queue = inspect_or_refuse(experiment, server, "queue", SimulatedCluster::inspect_queue)?;
+            let queue = inspect(experiment, server, SimulatedCluster::inspect_queue)?;
+            let queue = shown_or_refuse(experiment, server, "queue", queue)?;
             print_lines(experiment, margin, queue.iter().flatten())
         })
     }
 
     fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {
         Some(ConsoleRequest::Show(ShownState::Queue))
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        SystemNeed::NodeProtocol("do not show what is uncommitted").recent_facts()
     }
 }

@@ -17,8 +17,8 @@ use splitbrain_script::{
     Claim, ClaimSense, CommandInfo, Diagnostic, Duration, Expectation, Phase, Role, SourceSpan, Target, Text, arguments,
 };
 
-use crate::command::{Command, CommandFacts, LeaderUse, NodeNeeds, Statement};
-use crate::commands::expectations::state_claims::is_about_each;
+use crate::command::{Command, CommandFacts, LeaderUse, NodeNeeds, Statement, SystemNeed};
+use crate::commands::expectations::state_claims::{is_about_each, part_of};
 use crate::placeholders::check_placeholder_spelling;
 use crate::state::{Experiment, Settings};
 use splitbrain_orchestrator::RunError;
@@ -75,6 +75,11 @@ impl Expect {
         let is_lasting =
             self.that.sense == ClaimSense::HoldsNot && matches!(self.that.claim, Claim::Output(..) | Claim::Exit(_));
         if is_lasting { None } else { self.time }
+    }
+
+    /// Returns whether the condition must hold for a time.
+    pub fn is_lasting(&self) -> bool {
+        self.duration.is_some()
     }
 
     /// Returns whether a count of messages must hold for a time.
@@ -188,21 +193,8 @@ impl Command for Expect {
 
     fn facts(&self) -> CommandFacts<'_> {
         let needs = match self.that.claim {
-            Claim::Get { .. }
-            | Claim::StoresEqual(_)
-            | Claim::ChainsEqual(_)
-            | Claim::Prefix(_)
-            | Claim::Store { .. }
-            | Claim::ChainLength(..) => NodeNeeds::NODE_PROTOCOL,
-            Claim::Messages(_)
-            | Claim::Term(..)
-            | Claim::LeaderTerm(_)
-            | Claim::LeaderCount(_)
-            | Claim::Leader(_)
-            | Claim::OtherLeader(_)
-            | Claim::Alive(_)
-            | Claim::Answered(_) => NodeNeeds::NONE,
             Claim::Exec { .. } | Claim::Output(..) | Claim::OutputsEqual(_) | Claim::Exit(_) => NodeNeeds::NETWORK,
+            _ => NodeNeeds::NONE,
         };
         let leader_use = match &self.that.claim {
             Claim::Term(..) | Claim::LeaderTerm(_) => Some(LeaderUse::Term),
@@ -212,6 +204,7 @@ impl Command for Expect {
         };
         CommandFacts {
             needs,
+            system_need: part_of(&self.that.claim).map_or(SystemNeed::Nothing, SystemNeed::Part),
             claim: Some(&self.that.claim),
             may_precede_expected_exit: true,
             leader_use,

@@ -1,7 +1,7 @@
 //! Operations of clients, from the command to the answer: `put`, `get` and `cas`.
 
 use splitbrain_checker::history::MISMATCHES;
-use splitbrain_core::base::{NodeKind, NodeName, Time, limits};
+use splitbrain_core::base::{NodeKind, NodeName, Time};
 use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::wire::control::InvokeOk;
@@ -10,7 +10,7 @@ use splitbrain_core::wording::RunWarning;
 use splitbrain_protocols::Consistency;
 use splitbrain_script::{Client, CommandInfo, ConsoleForm, ConsoleShape, Datum, Phase, arguments, without_punctuation};
 
-use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
+use crate::command::{Command, Statement};
 use crate::execution::{advance, advance_or_idle, collect_answers, with_nodes_ahead};
 use crate::inspection::quoted;
 use crate::state::{BufferedOutput, Experiment, OperationCommand, OperationTicket};
@@ -54,10 +54,6 @@ impl Command for Put {
     fn operation(&self) -> Option<(NodeName, Operation)> {
         Some((self.client, Operation::Put { key: self.key.clone(), value: self.value.clone() }))
     }
-
-    fn facts(&self) -> CommandFacts<'_> {
-        CommandFacts { needs: NodeNeeds::NODE_PROTOCOL, ..CommandFacts::default() }
-    }
 }
 
 arguments! {
@@ -96,10 +92,6 @@ impl Command for Get {
 
     fn operation(&self) -> Option<(NodeName, Operation)> {
         Some((self.client, Operation::Get { key: self.key.clone() }))
-    }
-
-    fn facts(&self) -> CommandFacts<'_> {
-        CommandFacts { needs: NodeNeeds::NODE_PROTOCOL, ..CommandFacts::default() }
     }
 }
 
@@ -140,10 +132,6 @@ impl Command for CompareAndSwap {
         let Self { client, key, from, to } = self;
         Some((*client, Operation::Cas { key: key.clone(), from: from.clone(), to: to.clone() }))
     }
-
-    fn facts(&self) -> CommandFacts<'_> {
-        CommandFacts { needs: NodeNeeds::NODE_PROTOCOL, ..CommandFacts::default() }
-    }
 }
 
 /// Executes an operation and prints its answer. In a `par` block the answer is awaited only after all lines have
@@ -178,7 +166,7 @@ pub fn submit(
     client: NodeName,
     operation: Operation,
 ) -> Result<OperationTicket, RunError> {
-    let limit = limits::operation_limit(experiment.settings.largest_delay());
+    let limit = experiment.settings.operation_limit();
     experiment.reports.tested_workloads.insert("lin-kv");
     if experiment.expects_failure()
         && let Some(word) = misquoted_word(experiment, &operation)
@@ -189,7 +177,20 @@ pub fn submit(
         );
         experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message))?;
     }
-    experiment.operations.submit(&mut experiment.cluster, client, operation, limit)
+    let operation = if experiment.cluster.capabilities(client).network { with_texts(&operation) } else { operation };
+    let ticket = experiment.operations.submit(&mut experiment.cluster, client, operation, limit)?;
+    experiment.continue_sessions()?;
+    Ok(ticket)
+}
+
+/// Returns an operation for servers with sockets, which keep only texts.
+fn with_texts(operation: &Operation) -> Operation {
+    let text = |value: &Value| Value::text(&value.to_string());
+    match operation {
+        Operation::Get { key } => Operation::Get { key: text(key) },
+        Operation::Put { key, value } => Operation::Put { key: text(key), value: text(value) },
+        Operation::Cas { key, from, to } => Operation::Cas { key: text(key), from: text(from), to: text(to) },
+    }
 }
 
 /// Returns the key or value that an operation looks for, if the script has written that only without its punctuation.
@@ -263,7 +264,7 @@ pub fn report_answer(
     }
     match completion {
         Completion::Error(error) if !command.is_get() => warn_of_error(experiment, command, error),
-        Completion::Error(error) => hint_at_reconnection(experiment, command, error.code),
+        Completion::Error(error) => hint_at_reconnection(experiment, command, error),
         Completion::Ok(_) => {
             experiment.operations.written.note(&command.operation);
             Ok(())
@@ -330,13 +331,15 @@ fn is_mismatch(operation: &Operation, code: ErrorCode) -> bool {
 fn hint_at_reconnection(
     experiment: &mut Experiment,
     command: &OperationCommand,
-    code: ErrorCode,
+    error: &ErrorBody,
 ) -> Result<(), RunError> {
     if experiment.expects_failure() {
         return Ok(());
     }
+    let code = error.code;
     // A script may print a timeout on purpose, so this is not a warning.
-    if let Some(reason) = explain_cut_off(experiment, command.client, code)
+    if let Some(reason) =
+        explain_cut_off(experiment, command.client, code).or_else(|| explain_error(experiment, command.client, error))
         && let Some((err, script)) = experiment.error_output()
     {
         err.line(format_args!("note: {script}:{}: {reason}", command.line))?;
@@ -347,9 +350,16 @@ fn hint_at_reconnection(
     experiment.report_gap(Gap::warning(GapKind::Other, text))
 }
 
+/// Returns what a server with sockets has said about a read that failed. `get` prints only a code.
+pub fn explain_error(experiment: &Experiment, client: NodeName, error: &ErrorBody) -> Option<String> {
+    let has_text = error.code != ErrorCode::KEY_DOES_NOT_EXIST && !error.text.is_empty();
+    (has_text && experiment.cluster.capabilities(client).network).then(|| quoted(&error.text))
+}
+
 /// Explains a timeout of a client that is cut off from all servers that it may use. Under gossip that is usually one.
 fn explain_cut_off(experiment: &Experiment, client: NodeName, code: ErrorCode) -> Option<String> {
-    if code != ErrorCode::TIMEOUT || experiment.consistency() != Consistency::Eventual {
+    let may_fail_over = experiment.cluster.spec_of(client).is_some_and(|spec| spec.agreement.is_none());
+    if code != ErrorCode::TIMEOUT || experiment.consistency() != Consistency::Eventual || may_fail_over {
         return None;
     }
     let is_cut = |server: &NodeName| experiment.cluster.is_cut_either_way(client, *server);

@@ -1,15 +1,14 @@
-//! `exec`, `log` and `role`: run commands at nodes with a network of their own, show the output of programs, and find
-//! the leader.
+//! `exec` and `log`: run commands at nodes with a network of their own, and show the output of programs.
 
 use std::collections::BTreeSet;
 
 use splitbrain_core::base::{NodeName, Span, limits};
 use splitbrain_core::gap::{Gap, GapKind, Impact};
-use splitbrain_core::wire::ServerRole;
+
 use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_logs::last_output;
 use splitbrain_script::{
-    CommandInfo, CommandLine, Diagnostic, Duration, Nodes, Phase, Role, Servers, SourceSpan, Target, arguments,
+    CommandInfo, CommandLine, Diagnostic, Duration, Nodes, Phase, Role, SourceSpan, Target, arguments,
 };
 
 use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
@@ -18,9 +17,9 @@ use crate::inspection::quoted;
 use crate::judge::{CheckOutcome, FailureDetails};
 use crate::placeholders::check_placeholder_spelling;
 use crate::printing::print_lines;
-use crate::roles::{resolve_option, resolve_targets};
+use crate::roles::resolve_targets;
 use crate::state::{BufferedOutput, CommandEnd, CommandSpec, CommandTicket, EndedCommand, Experiment, StartedCommands};
-use splitbrain_orchestrator::{CommandKind, RequestKinds, RunError, ServerProgram, SimulatedCluster};
+use splitbrain_orchestrator::{CommandKind, RunError, ServerProgram, SimulatedCluster};
 
 /// The remedy for a command that prints too much.
 pub const SHORTEN_OUTPUT: &str = "filter the output in the command, for example with `grep` or `sha256sum`";
@@ -178,7 +177,8 @@ fn warn_of_excused_load(experiment: &mut Experiment, failure: &CommandFailure, l
     experiment.report_gap(Gap::warning(GapKind::NoEvidence, message).at(line))
 }
 
-fn not_found(command: &str, impact: Impact) -> Gap {
+/// Returns the gap of a command that could not be started.
+pub fn not_found(command: &str, impact: Impact) -> Gap {
     let message = format!(
         "`{}` failed only because a program or script could not be started; check its name, path and imports",
         quoted(command)
@@ -234,91 +234,6 @@ impl Command for PrintLog {
             err.line(format_args!("note: {script}:{}: {note}", statement.place.line))?;
         }
         Ok(())
-    }
-}
-
-arguments! {
-    /// `role "COMMAND" [of=SERVERS]`
-    pub struct FindLeader { command: CommandLine, servers: Option<Servers> => key_and_name("of", "SERVERS") }
-}
-
-impl Command for FindLeader {
-    fn info() -> CommandInfo {
-        CommandInfo {
-            name: "role",
-            summary: "Set the command that detects the leader among `network=ip` servers.",
-            details: "Whenever the script refers to the leader, COMMAND runs on each running server. COMMAND must exit \
-                      with code 0 on the leader and with a nonzero code on the other servers. Placeholders such as \
-                      `{name}` and `{address}` refer to the server, as in `run`.\n\n\
-                      `of=db` limits COMMAND, the predefined partitions, and all roles except `all` and `random` to \
-                      these servers, until the next `role`. A script with several services needs it for these.",
-            example: "role \"sh -c 'redis-cli role | grep -q master'\"",
-            ..CommandInfo::default()
-        }
-    }
-
-    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        experiment.settings.role_servers = resolve_option(experiment, statement, self.servers.as_deref())?;
-        experiment.settings.leader_command = Some(self.command.clone());
-        Ok(())
-    }
-
-    fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
-        check_placeholder_spelling(&self.command, place)
-    }
-
-    fn facts(&self) -> CommandFacts<'_> {
-        CommandFacts {
-            needs: NodeNeeds::NETWORK,
-            tells_leader: true,
-            limited_to: self.servers.as_deref(),
-            needs_own_line: self.servers.is_some().then_some("of="),
-            ..CommandFacts::default()
-        }
-    }
-}
-
-/// Finds out which servers lead, by the command that `role` has set: runs it at every server that is alive and not
-/// paused. Does nothing if the script has no `role` command.
-pub fn detect_leader(experiment: &mut Experiment) -> Result<(), RunError> {
-    let Some(command) = experiment.settings.leader_command.clone() else { return Ok(()) };
-    for server in experiment.servers() {
-        if !experiment.settings.has_role(server) {
-            // An earlier `role` may have found the leader of another service.
-            if experiment.cluster.reported_status(server).role == Some(ServerRole::Leader) {
-                experiment.cluster.note_role(server, ServerRole::Follower);
-            }
-            continue;
-        }
-        if !experiment.cluster.runs_program(server) || experiment.cluster.is_paused(server) {
-            continue;
-        }
-        let spec = CommandSpec { words: &command, kind: CommandKind::Plain, limit: limits::COMMAND };
-        let ended = run_at(experiment, server, spec)?;
-        if ended.as_ref().is_some_and(EndedCommand::was_not_found) {
-            experiment.report_gap(not_found(&command.join(" "), Impact::Undecided))?;
-        }
-        let leads = ended.is_some_and(|ended| ended.end == CommandEnd::Exited(0));
-        // Time has passed while the command ran, so the server may have died.
-        if experiment.cluster.runs_program(server) {
-            experiment.cluster.note_role(server, if leads { ServerRole::Leader } else { ServerRole::Follower });
-        }
-    }
-    prefer_addressed_leader(experiment);
-    Ok(())
-}
-
-/// Lets only servers that take requests lead, if one of them does. The command may succeed by accident beside another
-/// program. Those servers are asked all the same, because they may be the database behind a proxy.
-fn prefer_addressed_leader(experiment: &mut Experiment) {
-    let mut leaders = experiment.servers();
-    leaders.retain(|server| experiment.cluster.reported_status(*server).role == Some(ServerRole::Leader));
-    let (addressed, others): (Vec<_>, Vec<_>) =
-        leaders.into_iter().partition(|server| experiment.takes(*server, RequestKinds::KeyValue));
-    if !addressed.is_empty() {
-        for server in others {
-            experiment.cluster.note_role(server, ServerRole::Follower);
-        }
     }
 }
 

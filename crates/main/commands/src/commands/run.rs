@@ -3,6 +3,7 @@
 mod image;
 mod validation;
 
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -13,15 +14,15 @@ use splitbrain_core::node_options::{ConsoleKind, NodeOptions};
 use splitbrain_core::wire::program_disk::DiskModel;
 use splitbrain_protocols::Consistency;
 use splitbrain_script::{
-    Choice, Choices, CommandInfo, CommandLine, CommandLineOrEmpty, Consoles, Diagnostic, LineReader, OutsideServices,
-    Port, SourceSpan, Text, Variables, arguments,
+    Choice, Choices, CommandInfo, CommandLine, CommandLineOrEmpty, Consoles, Diagnostic, Duration, LineReader,
+    OutsideServices, Port, SourceSpan, Text, Variables, arguments,
 };
 
 use crate::command::{Command, Statement};
 use crate::commands::stalls::ThreadMode;
 use crate::state::{Experiment, Settings, UnusedRun};
 use splitbrain_orchestrator::{
-    NodeSpec, OptionRequirement, ProgramNetwork, RestartPolicy, RunError, ServerProgram, WorkingDirectory,
+    DumpSource, NodeSpec, OptionRequirement, ProgramNetwork, RestartPolicy, RunError, ServerProgram, WorkingDirectory,
 };
 
 /// The name of the command.
@@ -54,6 +55,12 @@ arguments! {
         image: Option<Text> => key_and_name("image", "FILE"),
         entrypoint: Option<CommandLine> => key_and_name("entrypoint", "COMMAND"),
         volumes: Option<CommandLine> => key_and_name("volumes", "[SOURCE:]PATH..."),
+        store: Option<CommandLine> => key_and_name("store", "COMMAND"),
+        chain: Option<CommandLine> => key_and_name("chain", "COMMAND"),
+        cas: Option<YesOrNo> => key_and_name("cas", "CAS"),
+        refused: Option<Text> => key_and_name("refused", "REGEX"),
+        timeout: Option<Duration> => key_and_name("timeout", "TIMEOUT"),
+        cost: Option<Duration> => key_and_name("cost", "COST"),
     }
 }
 
@@ -167,6 +174,11 @@ impl RunProgram {
             ("threads", self.threads.is_some(), &[Supervisor]),
             ("dependency", self.dependency.is_some(), &[Network]),
             ("restart", self.restart.is_some(), &[Network]),
+            ("store", self.store.is_some(), &[Network]),
+            ("chain", self.chain.is_some(), &[Network]),
+            ("refused", self.refused.is_some(), &[Network]),
+            ("timeout", self.timeout.is_some(), &[Network]),
+            ("cost", self.cost.is_some(), &[Supervisor]),
         ];
         let mut requirements = Vec::new();
         for &(option, is_given, needed) in table {
@@ -189,7 +201,7 @@ impl RunProgram {
             words: self.command.clone(),
             image: self.image_spec(),
             client: self.client.clone().unwrap_or_default(),
-            agreement: if network.is_none() { self.agreement } else { None },
+            agreement: self.agreement,
             network,
             environment: self.environment.clone().unwrap_or_default(),
             folder: self.working_directory(),
@@ -197,6 +209,12 @@ impl RunProgram {
             ready: self.ready.clone(),
             outside: self.outside.clone().unwrap_or_default(),
             access: self.access(),
+            lacks_cas: self.cas == Some(false),
+            refusal: self.refused.clone(),
+            operation_limit: self.timeout,
+            store: self.store.as_deref().map(DumpSource::of),
+            chain: self.chain.as_deref().map(DumpSource::of),
+            consoles: BTreeMap::new(),
             names: self.names.iter().flat_map(|names| names.split_whitespace()).map(str::to_owned).collect(),
             services: NamedServices::default(),
             disk: self.disk.unwrap_or_default(),
@@ -206,6 +224,7 @@ impl RunProgram {
                 user: if self.image.is_some() { None } else { self.user.clone() },
                 console: self.console.unwrap_or(if is_interactive { ConsoleKind::Terminal } else { ConsoleKind::Log }),
                 threads: self.threads.map(ThreadMode::plan),
+                cost: self.cost,
             },
             requirements: self.requirements(),
         }
@@ -292,14 +311,24 @@ impl Command for RunProgram {
                       `client` gives each client a program, too. With `console=terminal`, which `client` and \
                       `network=localhost` imply, programs run on a terminal, and `master` prints their output; see \
                       `master help manual consoles`.\n\n\
-                      The `adapter` option connects any workload to the servers: it names a program that reads \
-                      requests as JSON lines and performs them with the system's own driver; see \
-                      `master help manual adapters`. For `call` and the workloads lin-kv, register and durable there are two more ways. You can \
+                      `store` and `chain` name commands that print a server's own keys and values, or its blocks, one \
+                      per line. The word `adapter` in place of a command asks the adapter. `cas=no` says that the \
+                      servers have no compare-and-set. `timeout` limits each operation and each such command (10s by \
+                      default). A write is sent again only if it was refused, and `refused` matches the error messages \
+                      that say so; see `master help manual own-system`.\n\n\
+                      `cost` gives each clock read and syscall a duration in virtual time, such as 100us. Use it for a \
+                      program that computes until its clock has advanced.\n\n\
+                      The `adapter` option connects `put`, `get`, `cas` and any workload to the servers: it names a \
+                      program that reads requests as JSON lines and performs them with the system's own driver; see \
+                      `master help manual adapters`. For these operations, `call` and the workloads lin-kv, register \
+                      and durable there are two more ways. You can \
                       supply a command that reads a key (the `read` option) and one that writes a key (the `write` \
                       option), in which `{key}` and `{value}` expand to the request's key and value. Or the `gateway` \
-                      option selects built-in code that speaks the servers' own protocol. It accepts these values:",
+                      option selects built-in code that speaks the servers' own protocol, and also reads their stores \
+                      and roles. It accepts these values:",
             glossary: GATEWAYS.iter().map(|gateway| (gateway.name(), gateway.summary())).collect(),
             example: "run \"python3 server.py\"",
+            describes_system: true,
             ..CommandInfo::default()
         }
     }
@@ -316,11 +345,6 @@ impl Command for RunProgram {
                  or in YAML `- run: {{command: COMMAND, network: {network}}}`"
             );
             experiment.report_gap(Gap::warning(GapKind::Other, message))?;
-        }
-        if self.agreement.is_some() && spec.network.is_some() {
-            let message = "`agreement` has no effect on a program with a `network`; remove it, and check consistency \
-                           with `workload lin-kv`";
-            experiment.report_gap(Gap::warning(GapKind::NoEffect, message))?;
         }
         experiment.settings.server_program = ServerProgram::User(Rc::new(spec));
         experiment.checks_disk_option = self.disk.is_some();

@@ -10,15 +10,16 @@ use splitbrain_script::{
     SourceSpan, arguments,
 };
 
-use crate::command::{Command, CommandFacts, ConsoleRequest, ShownState, Statement};
+use crate::command::{Command, CommandFacts, ConsoleRequest, ShownState, Statement, SystemNeed};
 use crate::commands::workloads::introduce_again;
 use crate::execution::handle_node_exits;
-use crate::inspection::{Inspected, chain_length, inspect};
+use crate::inspection::Inspected;
 use crate::printing::{print_each, print_lines};
 use crate::readiness::await_readiness;
 use crate::roles::resolve_targets;
 use crate::state::{Experiment, Settings};
-use splitbrain_orchestrator::{RunError, ServerProgram, SimulatedCluster};
+use crate::system::{read_chain_lengths, read_chains, read_one, read_stores};
+use splitbrain_orchestrator::{RunError, ServerProgram, SimulatedCluster, SystemPart};
 
 arguments! {
     /// `joinServer ID [within TIME]`
@@ -249,7 +250,8 @@ impl Command for PrintStore {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         print_each(experiment, statement, &self.id, SimulatedCluster::is_alive, |experiment, server, margin| {
-            let Some(store) = inspect_or_refuse(experiment, server, "store", SimulatedCluster::inspect_store)? else {
+            let store = read_one(experiment, server, read_stores)?;
+            let Some(store) = shown_or_refuse(experiment, server, "store", store)? else {
                 return Ok(());
             };
             let lines = printed::store(store.iter().map(|(key, value)| (key, value)));
@@ -259,6 +261,10 @@ impl Command for PrintStore {
 
     fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {
         Some(ConsoleRequest::Show(ShownState::Store))
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        SystemNeed::Part(SystemPart::Store).recent_facts()
     }
 }
 
@@ -293,8 +299,8 @@ impl Command for PrintBlockchain {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         print_each(experiment, statement, &self.id, SimulatedCluster::is_alive, |experiment, server, margin| {
-            let Some(blocks) = inspect_or_refuse(experiment, server, "blockchain", SimulatedCluster::inspect_chain)?
-            else {
+            let chain = read_one(experiment, server, read_chains)?;
+            let Some(blocks) = shown_or_refuse(experiment, server, "blockchain", chain)? else {
                 return Ok(());
             };
             print_lines(experiment, margin, &blocks)?;
@@ -304,6 +310,10 @@ impl Command for PrintBlockchain {
 
     fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {
         Some(ConsoleRequest::Show(ShownState::Blockchain))
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        SystemNeed::Part(SystemPart::Chain).recent_facts()
     }
 }
 
@@ -333,7 +343,8 @@ impl Command for PrintDepth {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         print_each(experiment, statement, &self.id, SimulatedCluster::is_alive, |experiment, server, margin| {
-            let depth = inspect_or_refuse(experiment, server, "blockchain", chain_length)?;
+            let length = read_one(experiment, server, read_chain_lengths)?;
+            let depth = shown_or_refuse(experiment, server, "blockchain", length)?;
             print_lines(experiment, margin, depth)
         })
     }
@@ -341,20 +352,29 @@ impl Command for PrintDepth {
     fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {
         Some(ConsoleRequest::Show(ShownState::Depth))
     }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        SystemNeed::Part(SystemPart::Chain).recent_facts()
+    }
 }
 
-/// Reads a part of a server's state. Warns and returns `None` if the server is dead or paused, or shows no such part.
-pub(super) fn inspect_or_refuse<T>(
+/// Returns a part of a server's state. If it could not be read, reports why and returns `None`.
+pub(super) fn shown_or_refuse<T>(
     experiment: &mut Experiment,
     server: NodeName,
     part: &str,
-    read: impl FnOnce(&mut SimulatedCluster, NodeName) -> Result<Option<T>, RunError>,
+    state: Inspected<T>,
 ) -> Result<Option<T>, RunError> {
-    let why = match inspect(experiment, server, read)? {
+    let why = match state {
         Inspected::Shown(shown) => return Ok(Some(shown)),
         Inspected::NotShown => RunWarning::StateNotShown(server, part.to_owned()),
         Inspected::Paused => RunWarning::StateOfPaused(server),
         Inspected::Dead => RunWarning::StateOfDead(server),
+        Inspected::Failed(reason) => {
+            experiment.note_failure();
+            experiment.report_finding(&CommandFailure::DumpFailed(server, part.to_owned(), reason))?;
+            return Ok(None);
+        }
     };
     experiment.refuse(&why)?;
     Ok(None)

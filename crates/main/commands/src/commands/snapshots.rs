@@ -19,20 +19,21 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{NamedServices, NodeName, counted};
 use splitbrain_core::gap::{Gap, GapKind, Impact};
-use splitbrain_core::ledger::BlockRecord;
+
 use splitbrain_core::wire::printed;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_script::{
     Choice, Choices, CommandInfo, CommandLine, Diagnostic, NewSnapshot, Programs, SourceSpan, arguments,
 };
 
-use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
+use crate::command::{Command, CommandFacts, NodeNeeds, Statement, SystemNeed};
 use crate::commands::dumps::dump_all;
-use crate::inspection::{Inspected, StoreEntries, describe_block, group_equal, inspect_all, names, store_entries};
+use crate::inspection::{Inspected, StoreEntries, describe_block, group_equal, names};
 use crate::placeholders::check_placeholder_spelling;
 use crate::roles::resolve_targets;
 use crate::state::{CommandOutput, Experiment};
-use splitbrain_orchestrator::{RunError, SimulatedCluster};
+use crate::system::{States, WholeStates, read_chains, read_sorted_stores, read_whole_states};
+use splitbrain_orchestrator::{NodeSpec, RunError, ShownBlock, SystemPart};
 
 arguments! {
     /// `snapshot NAME [of=SERVERS] [parts=PARTS] [exec="COMMAND"]`
@@ -62,8 +63,8 @@ impl Command for Snapshot {
                       capture, as a comma-separated list of `chain` (the blockchain), `store` (the keys and values) \
                       and `hashes`. `hashes` is like `chain`, but also shows each block's nonce, hash and previous \
                       hash. `output` is what each program with a `network` has printed since the last line that was \
-                      typed at it. PARTS defaults to `output` for programs on terminals, and otherwise to \
-                      `chain,store`. By default, the snapshot is printed. With --snapshots \
+                      typed at it. PARTS defaults to `chain,store`, as far as programs with a `network` \
+                      show them, and to `output` for programs on terminals that show neither. By default, the snapshot is printed. With --snapshots \
                       DIR, the snapshot is compared with DIR/NAME.txt instead. If --accept is also given, the snapshot \
                       is written to that file. NAME must be unique within the script.\n\n\
                       For programs with a `network`, `exec=\"COMMAND\"` captures the standard output of a command that \
@@ -100,7 +101,7 @@ impl Command for Snapshot {
     fn facts(&self) -> CommandFacts<'_> {
         let facts = CommandFacts { is_decided_later: true, snapshot_name: Some(&self.name), ..CommandFacts::default() };
         if self.command.is_none() {
-            return facts;
+            return CommandFacts { system_need: self.system_need(), is_need_recent: true, ..facts };
         }
         CommandFacts { needs: NodeNeeds::NETWORK, needs_own_line: Some("exec="), takes_time: true, ..facts }
     }
@@ -115,22 +116,28 @@ impl Command for Snapshot {
 }
 
 impl Snapshot {
+    fn system_need(&self) -> SystemNeed {
+        let Some(parts) = &self.parts else { return SystemNeed::StateOrOutput };
+        let has_chain = parts.contains(&SnapshotPart::Chain) || parts.contains(&SnapshotPart::Hashes);
+        match (parts.contains(&SnapshotPart::Store), has_chain) {
+            (true, true) => SystemNeed::StoreAndChain,
+            (true, false) => SystemNeed::Part(SystemPart::Store),
+            (false, true) => SystemNeed::Part(SystemPart::Chain),
+            (false, false) => SystemNeed::Nothing,
+        }
+    }
+
     /// Captures what the servers report or have printed, and reports a gap if that is nothing.
     fn capture_parts(&self, experiment: &mut Experiment, servers: &[NodeName]) -> Result<SnapshotText, RunError> {
-        let has_terminal = servers.iter().any(|server| experiment.cluster.has_terminal(*server));
-        let usual: &[_] =
-            if has_terminal { &[SnapshotPart::Output] } else { &[SnapshotPart::Chain, SnapshotPart::Store] };
-        let mut parts = self.parts.clone().unwrap_or_else(|| usual.iter().copied().collect());
-        if parts.contains(&SnapshotPart::Hashes) {
-            parts.remove(&SnapshotPart::Chain);
-        }
-        let text = snapshot_of(experiment, servers, parts.iter().copied())?;
+        let parts = self.parts.clone().unwrap_or_else(|| usual_parts(experiment, servers));
+
+        let text = snapshot_of(experiment, servers, &parts)?;
         let gap = if text.has_state {
             None
         } else if parts.contains(&SnapshotPart::Output) && !servers.is_empty() {
             missing_output(experiment, servers)?
         } else {
-            missing_state(&experiment.cluster, servers, &text)
+            missing_state(experiment, servers, &text)
         };
         if let Some(gap) = gap {
             experiment.report_gap(gap)?;
@@ -139,17 +146,34 @@ impl Snapshot {
     }
 }
 
+/// Returns the parts of a snapshot without the option `parts`.
+fn usual_parts(experiment: &Experiment, servers: &[NodeName]) -> BTreeSet<SnapshotPart> {
+    let cluster = &experiment.cluster;
+    let has_terminal = servers.iter().any(|server| cluster.has_terminal(*server));
+    let describes_state = servers.iter().any(|server| cluster.spec_of(*server).is_some_and(NodeSpec::describes_state));
+    if has_terminal && !describes_state {
+        return BTreeSet::from([SnapshotPart::Output]);
+    }
+    let is_offered = |part| servers.iter().any(|server| experiment.offers(*server, part));
+    match (is_offered(SystemPart::Chain), is_offered(SystemPart::Store)) {
+        (true, false) => BTreeSet::from([SnapshotPart::Chain]),
+        (false, true) => BTreeSet::from([SnapshotPart::Store]),
+        (true, true) | (false, false) => BTreeSet::from([SnapshotPart::Chain, SnapshotPart::Store]),
+    }
+}
+
 /// Returns the gap of a snapshot that has no store and no chain. That servers are dead or paused is a result, if they
 /// would show their state otherwise.
-fn missing_state(cluster: &SimulatedCluster, servers: &[NodeName], text: &SnapshotText) -> Option<Gap> {
-    let could_show = |server: &NodeName| !cluster.capabilities(*server).network;
-    if text.absent.keys().any(could_show) && text.lines.is_empty() {
+fn missing_state(experiment: &Experiment, servers: &[NodeName], text: &SnapshotText) -> Option<Gap> {
+    let could_show =
+        |server: &NodeName| [SystemPart::Store, SystemPart::Chain].iter().any(|it| experiment.offers(*server, *it));
+    if text.has_failed || text.absent.keys().any(could_show) && text.lines.is_empty() {
         return None;
     }
     let why = if servers.is_empty() {
         "it covers no server; take it later, or change `of=`"
     } else {
-        "no server reports these parts; use `exec=\"COMMAND\"` or `parts=output`, or print the state with `call`"
+        "no server reports these parts; give `run` the option `store=\"COMMAND\"`, or use `parts=output`"
     };
     Some(Gap::new(GapKind::NoEvidence, Impact::Undecided, format!("the snapshot captures nothing, because {why}")))
 }
@@ -207,38 +231,70 @@ impl SnapshotPart {
 fn snapshot_of(
     experiment: &mut Experiment,
     servers: &[NodeName],
-    parts: impl IntoIterator<Item = SnapshotPart>,
+    parts: &BTreeSet<SnapshotPart>,
 ) -> Result<SnapshotText, RunError> {
     let mut text = SnapshotText::new(experiment);
-    for part in parts {
-        match part {
-            SnapshotPart::Chain | SnapshotPart::Hashes => add_chains(experiment, servers, part, &mut text)?,
-            SnapshotPart::Store => {
-                let stores = inspect_all(experiment, servers, store_entries)?;
-                text.add(part, "key", stores, describe_entries);
-            }
-            SnapshotPart::Output => {
-                let mut outputs = Vec::new();
-                for &server in servers {
-                    outputs.push((server, output_lines(experiment, server)?));
-                }
-                text.add(part, "line", outputs, Vec::clone);
-                let dead = servers.iter().filter(|server| !experiment.cluster.runs_program(**server));
-                text.absent.extend(dead.map(|server| (*server, "dead")));
-            }
+    let chain_part = [SnapshotPart::Hashes, SnapshotPart::Chain].into_iter().find(|part| parts.contains(part));
+    match (chain_part, parts.contains(&SnapshotPart::Store)) {
+        (Some(part), true) => {
+            let WholeStates { chains, stores } = read_whole_states(experiment, servers)?;
+            add_chains(experiment, chains, part, &mut text)?;
+            add_stores(experiment, stores, &mut text)?;
         }
+        (Some(part), false) => {
+            let chains = read_chains(experiment, servers)?;
+            add_chains(experiment, chains, part, &mut text)?;
+        }
+        (None, true) => {
+            let stores = read_sorted_stores(experiment, servers)?;
+            add_stores(experiment, stores, &mut text)?;
+        }
+        (None, false) => {}
+    }
+    if parts.contains(&SnapshotPart::Output) {
+        add_outputs(experiment, servers, &mut text)?;
     }
     Ok(text)
+}
+
+fn add_stores(
+    experiment: &mut Experiment,
+    stores: States<StoreEntries>,
+    text: &mut SnapshotText,
+) -> Result<(), RunError> {
+    report_failed_dumps(experiment, &stores, SnapshotPart::Store)?;
+    text.add(SnapshotPart::Store, "key", stores, describe_entries);
+    Ok(())
+}
+
+fn add_outputs(experiment: &mut Experiment, servers: &[NodeName], text: &mut SnapshotText) -> Result<(), RunError> {
+    let mut outputs = Vec::new();
+    for &server in servers {
+        outputs.push((server, output_lines(experiment, server)?));
+    }
+    text.add(SnapshotPart::Output, "line", outputs, Vec::clone);
+    let dead = servers.iter().filter(|server| !experiment.cluster.runs_program(**server));
+    text.absent.extend(dead.map(|server| (*server, "dead")));
+    Ok(())
+}
+
+fn report_failed_dumps<T>(experiment: &mut Experiment, states: &States<T>, part: SnapshotPart) -> Result<(), RunError> {
+    for (server, state) in states {
+        if let Inspected::Failed(reason) = state {
+            experiment.report_finding(&CommandFailure::DumpFailed(*server, part.word().to_owned(), reason.clone()))?;
+        }
+    }
+    Ok(())
 }
 
 /// Adds the blockchains of servers to a snapshot, and verifies them. `part` says whether hashes are shown.
 fn add_chains(
     experiment: &mut Experiment,
-    servers: &[NodeName],
+    chains: States<Vec<ShownBlock>>,
     part: SnapshotPart,
     text: &mut SnapshotText,
 ) -> Result<(), RunError> {
-    let chains = inspect_all(experiment, servers, SimulatedCluster::inspect_chain)?;
+    report_failed_dumps(experiment, &chains, SnapshotPart::Chain)?;
     let has_hashes = part == SnapshotPart::Hashes;
     let without = chains.iter().filter(|(_, chain)| has_hashes && matches!(chain, Inspected::NotShown));
     let without: Vec<_> = without.map(|(server, _)| *server).collect();
@@ -246,7 +302,7 @@ fn add_chains(
         experiment.report_finding(&CommandFailure::NoBlockchain(without))?;
     }
     let line = if has_hashes { block_with_hashes } else { describe_block };
-    let blocks = |chain: &Vec<BlockRecord>| chain.iter().map(line).collect();
+    let blocks = |chain: &Vec<ShownBlock>| chain.iter().enumerate().map(|(index, block)| line(index, block)).collect();
     for (servers, chain) in text.add(SnapshotPart::Chain, "block", chains, blocks) {
         // These servers all have this chain, so one finding is enough.
         experiment.verify_chain(servers[0], &chain)?;
@@ -269,9 +325,11 @@ fn output_lines(experiment: &mut Experiment, node: NodeName) -> Result<Inspected
     Ok(Inspected::Shown(output.text.trim_end().lines().map(|line| line.trim_end().replace('\t', "    ")).collect()))
 }
 
-fn block_with_hashes(block: &BlockRecord) -> String {
-    let previous = block.previous.as_ref().map_or_else(|| "None".to_owned(), ToString::to_string);
-    format!("{} nonce={} previous={previous} hash={}", describe_block(block), block.nonce, block.hash)
+fn block_with_hashes(index: usize, block: &ShownBlock) -> String {
+    let text = describe_block(index, block);
+    let ShownBlock::Record(record) = block else { return text };
+    let previous = record.previous.as_ref().map_or_else(|| "None".to_owned(), ToString::to_string);
+    format!("{text} nonce={} previous={previous} hash={}", record.nonce, record.hash)
 }
 
 fn describe_entries(store: &StoreEntries) -> Vec<String> {
@@ -285,6 +343,8 @@ struct SnapshotText {
     lines: Vec<String>,
     /// Whether a server has shown its store or its chain, even an empty one.
     has_state: bool,
+    /// Whether a dump has failed, which was reported.
+    has_failed: bool,
     /// Servers whose state cannot be read, with the reason.
     absent: BTreeMap<NodeName, &'static str>,
 }
@@ -322,6 +382,10 @@ impl SnapshotText {
                     shown.push((servers, held));
                 }
                 Inspected::NotShown => self.lines.push(format!("{names}: no {} is shown", part.word())),
+                Inspected::Failed(_) => {
+                    self.has_failed = true;
+                    self.lines.push(format!("{names}: the {} could not be read", part.word()));
+                }
                 Inspected::Paused => self.absent.extend(servers.into_iter().map(|server| (server, "paused"))),
                 Inspected::Dead => self.absent.extend(servers.into_iter().map(|server| (server, "dead"))),
             }

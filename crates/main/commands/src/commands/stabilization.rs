@@ -5,11 +5,14 @@
 //! that servers report agree, or the time limit is reached. Messages that were in flight between servers before could
 //! still change a store, so this also waits for their arrival.
 //!
-//! Under consensus servers make their chains equal by themselves, and `stabilize` only waits for it.
+//! Under consensus servers make their chains equal by themselves, and `stabilize` only waits for it. So do all servers
+//! with sockets, which `dumps.rs` compares.
+
+mod dumps;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use splitbrain_core::base::{NodeName, Span, Time, limits};
+use splitbrain_core::base::{NodeName, Span, Time};
 use splitbrain_core::fault::ProbePurpose;
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::wire::ServerRole;
@@ -18,11 +21,12 @@ use splitbrain_core::wording::{CommandFailure, Disagreement};
 use splitbrain_protocols::Consistency;
 use splitbrain_script::{CommandInfo, Phase, arguments};
 
-use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
+use crate::command::{Command, CommandFacts, Statement, SystemNeed};
 use crate::execution::{advance, run_triggered_commands, settle, wait};
 use crate::judge::CheckOutcome;
 use crate::state::Experiment;
-use splitbrain_orchestrator::{RequestKinds, RunError, SimulatedCluster};
+pub use dumps::await_equal_dumps;
+use splitbrain_orchestrator::{RunError, SimulatedCluster};
 
 arguments! {
     /// `stabilize`
@@ -40,7 +44,10 @@ impl Command for Stabilize {
                       If the servers still differ at that limit, the run fails (exit code 1). Under a consensus \
                       protocol, the command considers only the servers that can reach a majority. It waits until those \
                       servers have the same blockchain (committed log) and hold no uncommitted requests. The command \
-                      fails if no majority of the servers is connected.",
+                      fails if no majority of the servers is connected.\n\n\
+                      Servers with sockets must show the same store and the same chain. They get three times the \
+                      `timeout` of `run`, plus the duration of the run so far (at most 2 min), because TCP may wait that \
+                      long after a partition.",
             example: "stabilize",
             scripts: &["gossip/stabilize-reaches-everyone-in-a-row", "consensus/a-server-that-was-cut-off-catches-up"],
             ..CommandInfo::default()
@@ -48,8 +55,12 @@ impl Command for Stabilize {
     }
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        let limit = limits::stabilize_limit(experiment.settings.largest_delay());
-        let Stabilized { components, difference } = let_servers_agree(experiment, limit)?;
+        let limit = experiment.convergence_limit();
+        let Stabilized { components, difference, are_dumps_empty } = let_servers_agree(experiment, limit)?;
+        if are_dumps_empty && !experiment.operations.written.is_empty() {
+            let message = "`stabilize` found every server empty, although a write was acknowledged; correct how the state is read";
+            experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))?;
+        }
         let outcome = match difference {
             Some(difference) => describe_failure(experiment, &components, limit, difference).into(),
             None => describe_agreement(experiment, &components),
@@ -64,7 +75,7 @@ impl Command for Stabilize {
     }
 
     fn facts(&self) -> CommandFacts<'_> {
-        CommandFacts { needs: NodeNeeds::NODE_PROTOCOL, ..CommandFacts::default() }
+        SystemNeed::State.facts()
     }
 }
 
@@ -110,10 +121,21 @@ pub struct Stabilized {
     pub components: Vec<Component>,
     /// Why the servers do not agree at the time limit. `None` if they agree.
     pub difference: Option<Disagreement>,
+    /// Whether the servers were compared by their dumps, and none of those had an entry.
+    pub are_dumps_empty: bool,
+}
+
+impl Stabilized {
+    fn new(components: Vec<Component>, difference: Option<Disagreement>) -> Self {
+        Self { components, difference, are_dumps_empty: false }
+    }
 }
 
 /// Lets time pass until connected servers have the same state, at most `limit`. The caller then calls [`end_rounds`].
 pub fn let_servers_agree(experiment: &mut Experiment, limit: Span) -> Result<Stabilized, RunError> {
+    if experiment.settings.is_sampled() {
+        return await_equal_dumps(experiment, limit);
+    }
     match experiment.consistency() {
         Consistency::Eventual => spread_stores(experiment, limit),
         Consistency::Consensus => await_equal_chains(experiment, limit),
@@ -124,8 +146,8 @@ pub fn let_servers_agree(experiment: &mut Experiment, limit: Span) -> Result<Sta
 /// decide.
 fn await_equal_chains(experiment: &mut Experiment, limit: Span) -> Result<Stabilized, RunError> {
     let deadline = experiment.cluster.now() + limit;
-    let majority = experiment.members().len() / 2 + 1;
-    let servers = experiment.servers_taking(RequestKinds::NodeProtocol);
+    let majority = experiment.majority();
+    let servers = experiment.replicas();
     loop {
         let mut components = components(&mut experiment.cluster, &servers, ProbePurpose::Comparison);
         // A minority can decide nothing, and may lack what the others have decided.
@@ -134,7 +156,7 @@ fn await_equal_chains(experiment: &mut Experiment, limit: Span) -> Result<Stabil
             !components.is_empty() && components.iter().all(|component| component.is_settled(cluster))
         };
         if is_over(&experiment.cluster) {
-            return Ok(Stabilized { components, difference: None });
+            return Ok(Stabilized::new(components, None));
         }
         if experiment.cluster.now() >= deadline {
             let difference = if components.is_empty() {
@@ -142,7 +164,7 @@ fn await_equal_chains(experiment: &mut Experiment, limit: Span) -> Result<Stabil
             } else {
                 describe_unsettled(&components, &experiment.cluster)
             };
-            return Ok(Stabilized { components, difference: Some(difference) });
+            return Ok(Stabilized::new(components, Some(difference)));
         }
         let until = deadline.min(experiment.cluster.now() + MINIMUM_ROUND);
         wait_until(is_over, experiment, until)?;
@@ -152,7 +174,7 @@ fn await_equal_chains(experiment: &mut Experiment, limit: Span) -> Result<Stabil
 /// Under gossip: runs rounds until the stores of each component are equal.
 fn spread_stores(experiment: &mut Experiment, limit: Span) -> Result<Stabilized, RunError> {
     let deadline = experiment.cluster.now() + limit;
-    let servers = experiment.servers_taking(RequestKinds::NodeProtocol);
+    let servers = experiment.replicas();
     let last_arrival = experiment.cluster.last_arrival_between_servers().unwrap_or_default();
     loop {
         // Computed again for each round, because servers may crash while time passes.
@@ -161,7 +183,7 @@ fn spread_stores(experiment: &mut Experiment, limit: Span) -> Result<Stabilized,
         let agree = |cluster: &SimulatedCluster| components.iter().all(|component| component.agrees(cluster));
         let is_over = |cluster: &SimulatedCluster| !cluster.has_events_until(last_arrival) && agree(cluster);
         if is_over(&experiment.cluster) {
-            return Ok(Stabilized { components, difference: None });
+            return Ok(Stabilized::new(components, None));
         }
         if experiment.cluster.now() >= deadline {
             let difference = if agree(&experiment.cluster) {
@@ -169,7 +191,7 @@ fn spread_stores(experiment: &mut Experiment, limit: Span) -> Result<Stabilized,
             } else {
                 describe_difference(&components, &experiment.cluster)
             };
-            return Ok(Stabilized { components, difference: Some(difference) });
+            return Ok(Stabilized::new(components, Some(difference)));
         }
         let until = if agree(&experiment.cluster) {
             last_arrival
@@ -227,10 +249,10 @@ fn begin_round(experiment: &mut Experiment, components: &[Component]) -> Result<
 /// slow disk. A server that gets such a message later would pass on its whole store, with writes that it took since. So
 /// every server is told that it is the only one in its tree.
 ///
-/// Servers with consensus have no rounds.
+/// Servers with consensus or with sockets have no rounds.
 pub fn end_rounds(experiment: &mut Experiment, components: &[Component]) -> Result<(), RunError> {
     settle(experiment)?;
-    if experiment.consistency() == Consistency::Consensus {
+    if experiment.consistency() == Consistency::Consensus || experiment.settings.is_sampled() {
         return Ok(());
     }
     let cluster = &experiment.cluster;

@@ -5,10 +5,10 @@ use std::sync::{Arc, LazyLock};
 use splitbrain_script::{Arguments, CommandInfo, Entry, LineTyping, Table, Topic};
 
 use super::{
-    clients, clusters, concurrency, connections, consensus, consoles, crashes, delays, disks, drive, expectations,
-    expected_results, fault_periods, health, intercepts, links, load, messages, networks, operations, partitions,
-    pauses, programs, resets, run, server_names, servers, services, settings, snapshots, stabilization, stalls, stops,
-    time, verification, workloads,
+    clients, clusters, concurrency, connections, consensus, console_lines, consoles, crashes, delays, disks, drive,
+    expectations, expected_results, fault_periods, health, intercepts, leaders, links, load, messages, networks,
+    operations, partitions, pauses, programs, resets, run, server_names, servers, services, settings, snapshots,
+    stabilization, stalls, stops, time, verification, workloads,
 };
 use crate::command::Command;
 
@@ -31,7 +31,8 @@ pub static TABLE: LazyLock<Table<Arc<dyn Command>>> = LazyLock::new(|| {
         entry::<programs::Exec>(Topic::Clients),
         entry::<drive::Drive>(Topic::Clients),
         entry::<programs::PrintLog>(Topic::State),
-        entry::<programs::FindLeader>(Topic::Start),
+        entry::<leaders::FindLeader>(Topic::Start),
+        entry::<console_lines::DescribeConsole>(Topic::Start),
         entry::<pauses::Pause>(Topic::Servers),
         entry::<pauses::Resume>(Topic::Servers),
         entry::<stalls::StallThread>(Topic::Servers),

@@ -8,6 +8,7 @@ mod availability;
 mod chains;
 mod durability;
 mod events;
+mod final_comparison;
 mod final_reads;
 mod lost_writes;
 mod negation;
@@ -15,6 +16,7 @@ mod recovery;
 mod review;
 
 pub use answers::check_remaining_responses;
+pub use final_comparison::compare_recovered_servers;
 pub use final_reads::read_back;
 
 use splitbrain_checker::consistency::{Guarantee, verdict_word};
@@ -25,10 +27,10 @@ use splitbrain_core::trace::{FailureKind, Problem};
 use splitbrain_protocols::Consistency;
 use splitbrain_script::{Choice, Choices, CommandInfo, Phase, arguments};
 
-use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
+use crate::command::{Command, CommandFacts, Statement, SystemNeed};
 use crate::judge::{CheckOutcome, CheckViolation, RenderedViolation, ResponseCheck, UndecidedCause};
 use crate::state::{Evidence, Experiment, Settings};
-use splitbrain_orchestrator::{RunError, ServerProgram};
+use splitbrain_orchestrator::{RunError, ServerProgram, SystemPart};
 
 /// A property that a run must have.
 #[derive(Clone, Copy, Debug)]
@@ -40,6 +42,8 @@ pub struct RunCheck {
     is_promised: fn(&ServerProgram) -> bool,
     /// Whether damaged disks can be the cause of a violation.
     needs_disks: bool,
+    /// What a system must offer for a `verify` with the name of this check.
+    system_need: SystemNeed,
     evaluate: fn(&mut Experiment, &Evidence) -> Result<PropertyOutcome, RunError>,
 }
 
@@ -94,6 +98,7 @@ const CHECKS: [RunCheck; 10] = [
         summary: "each operation appears to take effect atomically between its invocation and its completion",
         is_promised: by_consensus,
         needs_disks: true,
+        system_need: SystemNeed::Operations,
         evaluate: |experiment, evidence| Ok(answers::check_history(experiment, evidence, Guarantee::Linearizable)),
     },
     RunCheck {
@@ -102,13 +107,15 @@ const CHECKS: [RunCheck; 10] = [
         // This is not promised by itself: servers with consensus promise `linearizable`, which implies it.
         is_promised: |_| false,
         needs_disks: true,
+        system_need: SystemNeed::Operations,
         evaluate: |experiment, evidence| Ok(answers::check_history(experiment, evidence, Guarantee::Sequential)),
     },
     RunCheck {
         name: SESSIONS,
         summary: "each client gets read-your-writes, monotonic reads, monotonic writes and writes-follow-reads",
-        is_promised: |program| !by_consensus(program),
+        is_promised: |program| !by_consensus(program) && program.networked().is_none(),
         needs_disks: true,
+        system_need: SystemNeed::NodeProtocol("do not stamp their writes"),
         evaluate: |experiment, evidence| Ok(answers::check_sessions(experiment, evidence)),
     },
     RunCheck {
@@ -116,14 +123,16 @@ const CHECKS: [RunCheck; 10] = [
         summary: "no two servers were leader in the same term",
         is_promised: |program| by_consensus(program) && events::has_exclusive_terms(program),
         needs_disks: true,
+        system_need: SystemNeed::NodeProtocol("do not report their terms"),
         evaluate: events::check_leaders,
     },
     RunCheck {
         name: MESSAGES,
         summary: "no message was delivered without being sent, and each sent message is accounted for as delivered, \
                   dropped or still pending",
-        is_promised: |_| true,
+        is_promised: |program| program.networked().is_none(),
         needs_disks: false,
+        system_need: SystemNeed::NodeProtocol("exchange packets, which this check does not count"),
         evaluate: events::check_message_counts,
     },
     RunCheck {
@@ -131,14 +140,21 @@ const CHECKS: [RunCheck; 10] = [
         summary: "every acknowledged write is on a majority of the disks, and no log contains a request twice",
         is_promised: |program| by_consensus(program) && matches!(program, ServerProgram::Protocol(_)),
         needs_disks: true,
+        system_need: SystemNeed::NodeProtocol(
+            "do not show their logs; use `crash all`, `restart all` and `verify all`",
+        ),
         evaluate: durability::check_durability,
     },
     RunCheck {
         name: CHAINS,
         summary: "each block contains the previous block's hash and a valid proof of work; under a consensus protocol, \
                   no two servers have different blocks at the same position",
-        is_promised: |program| matches!(program, ServerProgram::Protocol(_)),
+        is_promised: |program| {
+            let shows_chain = program.networked().is_some_and(|spec| spec.offers(SystemPart::Chain));
+            matches!(program, ServerProgram::Protocol(_)) || shows_chain && by_consensus(program)
+        },
         needs_disks: true,
+        system_need: SystemNeed::Part(SystemPart::Chain),
         evaluate: chains::check_chains,
     },
     RunCheck {
@@ -150,6 +166,7 @@ const CHECKS: [RunCheck; 10] = [
         // message does.
         is_promised: |_| false,
         needs_disks: true,
+        system_need: SystemNeed::Part(SystemPart::Put),
         evaluate: availability::check_availability,
     },
     RunCheck {
@@ -158,6 +175,7 @@ const CHECKS: [RunCheck; 10] = [
                   hold the newest value of each key",
         is_promised: |_| true,
         needs_disks: true,
+        system_need: SystemNeed::State,
         evaluate: recovery::check_convergence,
     },
     RunCheck {
@@ -165,6 +183,7 @@ const CHECKS: [RunCheck; 10] = [
         summary: "once all faults are cleared and all servers run, each client completes a new write and a new read",
         is_promised: by_consensus,
         needs_disks: true,
+        system_need: SystemNeed::Part(SystemPart::Put),
         evaluate: recovery::check_progress,
     },
 ];
@@ -258,7 +277,10 @@ impl Command for Verify {
     }
 
     fn facts(&self) -> CommandFacts<'_> {
-        CommandFacts { needs: NodeNeeds::NODE_PROTOCOL, ..CommandFacts::default() }
+        match self.check {
+            WantedChecks::One(check) => check.system_need.facts(),
+            WantedChecks::All => SystemNeed::Promises.facts(),
+        }
     }
 }
 

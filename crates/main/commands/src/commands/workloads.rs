@@ -310,7 +310,7 @@ fn ask(experiment: &mut Experiment, server: NodeName, request: &Json) -> Result<
 
 /// Waits for the answer to a message of the master. Returns `None` if the answer does not arrive in time.
 fn await_answer(experiment: &mut Experiment, client: NodeName, msg_id: u64) -> Result<Option<Json>, RunError> {
-    let deadline = experiment.cluster.now() + limits::operation_limit(experiment.settings.largest_delay());
+    let deadline = experiment.cluster.now() + experiment.settings.operation_limit();
     loop {
         let answers = experiment.cluster.take_answers(client);
         let answer = answers.into_iter().map(|(_, body)| body).find(|body| body["in_reply_to"] == msg_id);

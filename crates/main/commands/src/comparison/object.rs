@@ -21,7 +21,7 @@ struct Object<'a> {
 
 #[derive(Serialize)]
 struct ProtocolObject<'a> {
-    protocol: &'static str,
+    protocol: &'a str,
     verdict: &'static str,
     exit_code: u8,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
@@ -66,10 +66,10 @@ pub(super) fn render(results: &[ProtocolResult]) -> String {
 }
 
 fn protocol(result: &ProtocolResult) -> ProtocolObject<'_> {
-    let ProtocolResult { protocol, verdict, gaps, figures } = result;
+    let ProtocolResult { system, verdict, gaps, figures } = result;
     let has_leaders = result.has_leaders();
     ProtocolObject {
-        protocol: protocol.name,
+        protocol: system.name(),
         verdict: verdict.name(),
         exit_code: verdict.exit_code(),
         gaps,

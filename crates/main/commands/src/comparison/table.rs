@@ -13,7 +13,7 @@ const PERCENTILES: [(&str, u64); 4] = [("p50", 50), ("p90", 90), ("p99", 99), ("
 /// Returns the comparison as a table.
 pub(super) fn render(results: &[ProtocolResult]) -> String {
     let mut table = Table { results, rows: Vec::new() };
-    table.add("protocol", &|result| Some(result.protocol.name.to_owned()));
+    table.add("protocol", &|result| Some(result.system.name().to_owned()));
     table.add("verdict", &|result| Some(result.verdict.name().to_owned()));
     table.add("operations answered", &|result| Some(result.figures.answered.to_string()));
     table.add("operations unknown", &|result| Some(result.figures.unknown.to_string()));
@@ -62,7 +62,7 @@ impl Table<'_> {
                 // A protocol that has this type and sent none of it shows 0, and any other protocol `-`.
                 let sent = match result.figures.traffic.get(kind) {
                     Some(sent) => *sent,
-                    None if result.protocol.all_message_types().any(|known| known == kind) => Traffic::default(),
+                    None if result.system.has_message_type(kind) => Traffic::default(),
                     None => return None,
                 };
                 Some(amount(sent).to_string())

@@ -7,7 +7,7 @@ use splitbrain_core::wording::NoEffect;
 
 use crate::commands::concurrency::{end_operations, run_block};
 use crate::commands::health::recover_from_intercepts;
-use crate::commands::verification::{check_remaining_responses, read_back};
+use crate::commands::verification::{check_remaining_responses, compare_recovered_servers, read_back};
 use crate::commands::workloads::finish_workload;
 use crate::execution::{await_compared_outputs, await_consoles, report_held_exits, wait};
 use crate::final_gaps::report_final_gaps;
@@ -45,6 +45,7 @@ impl Runner {
         experiment.report_last_gaps()?;
         check_remaining_responses(experiment);
         read_back(experiment)?;
+        compare_recovered_servers(experiment)?;
         // An undecided run has saved no stacks yet, and a process may have crashed since the last finding.
         if self.verdict() != Verdict::Passed {
             self.experiment.print_stacks("", false);

@@ -13,7 +13,7 @@ use splitbrain_script::{Nested, Phase, Role};
 use crate::command::Statement;
 use crate::commands::expectations::Expect;
 use crate::commands::expected_results::MustFail;
-use crate::commands::programs::detect_leader;
+use crate::commands::leaders::detect_leader;
 use crate::execution::{settle, wait, wait_until};
 use crate::leaderless::{has_had_leader, running_minority};
 use crate::state::Experiment;
@@ -44,7 +44,7 @@ pub fn await_first_election(experiment: &mut Experiment, statement: &Statement) 
         experiment.election_wait.began = Some(experiment.cluster.now());
         experiment.election_wait.earlier_messages = experiment.cluster.sent_messages().cloned();
     }
-    let limit = own_limit.unwrap_or_else(|| limits::first_election_limit(experiment.settings.largest_delay()));
+    let limit = own_limit.unwrap_or_else(|| experiment.settings.operation_limit());
     await_leader(experiment, limit)
 }
 
@@ -57,7 +57,7 @@ fn await_leader(experiment: &mut Experiment, limit: Span) -> Result<(), RunError
             experiment.election_wait.expired = Some((now, limit));
             break;
         }
-        if experiment.settings.leader_command.is_some() {
+        if experiment.settings.polls_leader() {
             // These servers do not report their role, so they are polled.
             wait(experiment, limits::EXPECTED_GET_AGAIN.min(deadline - now))?;
             detect_leader(experiment)?;

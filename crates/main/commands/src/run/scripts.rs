@@ -49,7 +49,7 @@ fn run_configured(
     configure: impl FnOnce(&mut Runner),
 ) -> ScriptOutcome {
     let err = options.err.clone();
-    let mut runner = Runner::new(options, &script.source_name);
+    let mut runner = Runner::for_statements(options, &script.source_name, &script.statements);
     configure(&mut runner);
     for observer in observers {
         runner.add_observer(observer);

@@ -7,8 +7,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use splitbrain_core::base::{NodeName, limits};
-use splitbrain_core::ledger::BlockRecord;
-use splitbrain_core::ledger::chain::verify;
+use splitbrain_core::ledger::chain::{verify, verify_links};
 use splitbrain_core::trace::{FailureKind, Problem, ScriptEvent};
 use splitbrain_core::wire::drive::{DriveResponse, DriveStatus};
 use splitbrain_core::wire::{Completion, printed};
@@ -17,7 +16,7 @@ use splitbrain_script::Phase;
 
 use crate::judge::{FailureDetails, ProgramFailure, RenderedViolation, ScriptFinding};
 use crate::state::{Experiment, OperationCommand, OperationTicket, StartedCommands};
-use splitbrain_orchestrator::{RunError, StackDigest};
+use splitbrain_orchestrator::{RunError, ShownBlock, StackDigest};
 use splitbrain_proxy::FaultId;
 
 /// A command, by its line number and its text.
@@ -368,9 +367,12 @@ impl Experiment {
         details
     }
 
-    /// Reports a failure if the blockchain of a server is broken.
-    pub fn verify_chain(&mut self, server: NodeName, blocks: &[BlockRecord]) -> Result<(), RunError> {
-        match verify(blocks) {
+    /// Reports a failure if the blockchain of a server is broken. A user's blocks may have any proof of work.
+    pub fn verify_chain(&mut self, server: NodeName, blocks: &[ShownBlock]) -> Result<(), RunError> {
+        let is_built_in = self.cluster.spec_of(server).is_none() && !self.settings.has_own_machine();
+        let records = ShownBlock::records(blocks);
+        let result = if is_built_in { verify(&records) } else { verify_links(&records) };
+        match result {
             Ok(()) => Ok(()),
             Err(violation) => self.report_finding(&CommandFailure::BrokenChain(server, violation.to_string())),
         }

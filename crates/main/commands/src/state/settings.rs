@@ -6,7 +6,8 @@ use splitbrain_core::base::{NamedServices, NodeName, Span, limits};
 use splitbrain_core::wire::control::{ProtocolOptions, Timeouts};
 use splitbrain_protocols::{PROTOCOLS, Protocol};
 
-use splitbrain_orchestrator::{CrashAtCall, ServerProgram};
+use splitbrain_core::gateway::Access;
+use splitbrain_orchestrator::{CrashAtCall, DumpSource, ServerProgram, SystemPart};
 
 /// The seed if neither the command line nor the script chooses one.
 pub const DEFAULT_SEED: u64 = 1;
@@ -41,6 +42,8 @@ pub struct Settings {
     pub wants_evidence: bool,
     /// Whether a command compares the outputs of programs, so that their start-up output must be told from the rest.
     pub compares_outputs: bool,
+    /// Whether the script has `console` lines, which are typed at programs while time passes.
+    pub has_console_lines: bool,
     /// Whether a command counts messages, so that they must be counted from the beginning.
     pub counts_messages: bool,
     /// Whether a command counts messages since an operation, so that each `async` must keep the counts.
@@ -87,9 +90,34 @@ impl Settings {
         self.counts_since_operations = true;
     }
 
-    /// Sets the protocols that the script lists. Has no effect if it lists none, or if the command line has one.
+    /// Returns whether servers do not report their role, but can be asked for it.
+    pub fn polls_leader(&self) -> bool {
+        self.leader_command.is_some() || self.server_program.networked().is_some_and(|it| it.offers(SystemPart::Leader))
+    }
+
+    /// Returns whether the script has `role "adapter"`, and its servers have an adapter.
+    pub fn asks_adapter_for_role(&self) -> bool {
+        let has_adapter =
+            self.server_program.spec().is_some_and(|spec| matches!(spec.access, Some(Access::Adapter(_))));
+        has_adapter && self.leader_command.as_deref().map(DumpSource::of) == Some(DumpSource::Adapter)
+    }
+
+    /// Returns whether servers use sockets. Reading their state takes time, so it can only be sampled.
+    pub fn is_sampled(&self) -> bool {
+        self.server_program.networked().is_some()
+    }
+
+    /// Returns the time limit of an operation, and of a question about a server's state.
+    pub fn operation_limit(&self) -> Span {
+        let chosen = self.server_program.spec().and_then(|spec| spec.operation_limit);
+        chosen.unwrap_or(limits::operation_limit(self.largest_delay()))
+    }
+
+    /// Sets the protocols that the script lists. Has no effect if it lists none, or if the command line or `run` has
+    /// chosen the servers.
     pub fn set_protocols(&mut self, listed: &[&'static Protocol]) {
         if self.chosen_protocol.is_none()
+            && self.server_program.spec().is_none()
             && let Some(first) = listed.first()
         {
             self.server_program = ServerProgram::Protocol(first);

@@ -20,6 +20,8 @@ pub struct ConsoleOutput {
     old: usize,
     /// The incomplete line before the first typed line. `None` until a line is typed.
     prompt: Option<String>,
+    /// The first incomplete line after which the line of a `console` command was typed.
+    query_prompt: String,
     /// The offset at which an action of the script first reached the program: see `simulation/startup_output.rs`.
     startup_end: Option<usize>,
     /// The offset at which a command began on the program's node, unless the program printed nothing while that ran.
@@ -118,11 +120,34 @@ impl ConsoleOutput {
     /// Records that a line is typed at the program.
     pub fn note_own_line(&mut self) {
         if self.prompt.is_none() {
-            let incomplete_line = self.text.rsplit('\n').next().unwrap_or_default();
-            self.prompt = Some(incomplete_line.trim().to_owned());
+            self.prompt = Some(self.incomplete_line().trim().to_owned());
         }
         self.typed = self.end;
         self.end_startup();
+    }
+
+    /// Records that the line of a `console` command is typed at the program. Returns the offset of further output.
+    pub(crate) fn note_query(&mut self) -> usize {
+        // After a line that the program has ignored, its prompt stands twice. The first one is the better guide.
+        if self.query_prompt.is_empty() {
+            self.query_prompt = self.incomplete_line().trim().to_owned();
+        }
+        self.end
+    }
+
+    /// Returns a line of output without the prompts before it.
+    #[must_use]
+    pub fn without_prompts<'l>(&self, mut line: &'l str) -> &'l str {
+        while !self.query_prompt.is_empty()
+            && let Some(rest) = line.strip_prefix(&self.query_prompt)
+        {
+            line = rest.trim_start();
+        }
+        line
+    }
+
+    fn incomplete_line(&self) -> &str {
+        self.text.rsplit('\n').next().unwrap_or_default()
     }
 
     /// Records that a line is typed at any program, which makes the checked output old.
@@ -130,7 +155,9 @@ impl ConsoleOutput {
         self.old = self.checked;
     }
 
-    fn since(&self, offset: usize) -> OutputView<'_> {
+    /// Returns the output after its first `offset` bytes.
+    #[must_use]
+    pub fn since(&self, offset: usize) -> OutputView<'_> {
         let length = self.end - offset;
         let text = last_bytes(&self.text, length.min(CONSOLE_BYTES));
         OutputView { text, is_truncated: length > CONSOLE_BYTES, end: self.end }

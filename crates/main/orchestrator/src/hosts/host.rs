@@ -12,6 +12,7 @@ use crate::hosts::control::{SteppedProcess, WallClockProgram};
 use crate::hosts::networked::Startup;
 use crate::protocol_error::{ProtocolError, Transport};
 use crate::runtime::Runtime;
+use crate::shown_block::{InspectedPage, ShownBlock};
 
 /// A node from its start to its end. `kill`, `close` and `wait` do nothing by default, because a node in memory ends
 /// when it is dropped.
@@ -38,6 +39,14 @@ pub trait Host {
     /// The node broke the protocol, or died.
     fn inspect(&mut self, _question: &Inspect) -> Result<Option<InspectOk>, ProtocolError> {
         Ok(None)
+    }
+
+    /// Returns a piece of the node's chain, or `None` if the node does not show that.
+    ///
+    /// # Errors
+    /// The node broke the protocol, or died.
+    fn inspect_chain(&mut self, question: &Inspect) -> Result<Option<InspectedPage<ShownBlock>>, ProtocolError> {
+        Ok(self.inspect(question)?.map(InspectedPage::of_chain))
     }
 
     /// Returns the machine of a server in memory: see [`AnyMachine::as_any`](splitbrain_core::machine::AnyMachine::as_any).

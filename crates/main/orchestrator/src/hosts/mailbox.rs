@@ -31,6 +31,8 @@ pub struct SupervisorMailbox {
     pub(crate) console_status: ConsoleStatus,
     /// The requests of a test under `drive` that wait for their turns.
     pub(crate) drive_requests: VecDeque<DriveRequest>,
+    /// The responses of the gateway or the adapter to questions about the server's state.
+    pub(crate) inspections: Vec<String>,
     /// The directory for the output of commands.
     pub output_directory: PathBuf,
     /// The commands that have not exited, by their numbers.
@@ -61,6 +63,7 @@ impl SupervisorMailbox {
             SupervisorEvent::PortsChanged(changes) => self.own_ports.extend(changes),
             SupervisorEvent::Console(status) => self.console_status = status,
             SupervisorEvent::DriveRequest(request) => self.drive_requests.push_back(request),
+            SupervisorEvent::Inspected(body) => self.inspections.push(body),
             // The host takes these.
             SupervisorEvent::DiskCall(_)
             | SupervisorEvent::DiskLoss(_)

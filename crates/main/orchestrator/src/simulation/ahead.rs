@@ -121,7 +121,7 @@ impl SimulatedCluster {
             QueuedEvent::Message(message) => {
                 let payload = &message.payload;
                 let is_held = self.proxy.would_hold(message.link(), payload.kind(), message.hold_bypass);
-                if is_held || self.loss_reason(message).is_some() {
+                if is_held || self.loss_reason(message).is_some() || self.relay.receives(message) {
                     return None;
                 }
                 let from = payload.speaker().unwrap_or(message.from);

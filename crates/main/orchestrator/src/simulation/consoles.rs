@@ -6,7 +6,7 @@ use splitbrain_core::base::{NodeName, Time};
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::node_options::ConsoleKind;
 use splitbrain_core::trace::{Event, NodeEvent};
-use splitbrain_core::wire::supervisor::SupervisorOrder;
+use splitbrain_core::wire::supervisor::{ConsoleStatus, SupervisorOrder};
 
 use crate::console::{AwaitedResponse, ConsoleOutput, NodeConsole, ResponseCause};
 use crate::run_error::RunError;
@@ -61,6 +61,30 @@ impl SimulatedCluster {
         self.awaited_consoles.insert(name);
         self.order(name, &SupervisorOrder::Input { text: text.to_owned() })?;
         Ok(true)
+    }
+
+    /// Types a line at a running program on a terminal, without making the script wait for the response. Returns the
+    /// offset at which the program's further output begins.
+    ///
+    /// # Errors
+    /// If the node broke the protocol, or its log cannot be read.
+    ///
+    /// # Panics
+    /// If the node has no console.
+    pub fn type_query(&mut self, name: NodeName, text: &str) -> Result<usize, RunError> {
+        let now = self.now;
+        let console = self.console_mut(name).expect("a `console` line requires a terminal");
+        console.is_affected = true;
+        console.last_activity = now;
+        let offset = console.output.note_query();
+        self.order(name, &SupervisorOrder::Input { text: text.to_owned() })?;
+        Ok(offset)
+    }
+
+    /// Returns what a program does with typed lines, and when it last printed, read a line or was busy.
+    #[must_use]
+    pub fn console_activity(&self, name: NodeName) -> Option<(ConsoleStatus, Time)> {
+        self.console_of(name).map(|console| (console.status, console.last_activity))
     }
 
     /// Returns what the last program of a node has printed lately, or `None` if the node has no console.

@@ -1,13 +1,14 @@
 //! Reads the state of a node by asking it. Questions are no events, and change nothing in the node.
 
 use splitbrain_core::base::{NodeName, limits};
-use splitbrain_core::ledger::{BlockRecord, EntryRecord, RequestRecord};
+use splitbrain_core::ledger::{EntryRecord, RequestRecord};
 use splitbrain_core::store::Value;
 use splitbrain_core::wire::control::{Inspect, InspectOk, Part, PartSummary};
 
 use crate::hosts::Host;
 use crate::protocol_error::ProtocolError;
 use crate::run_error::RunError;
+use crate::shown_block::{InspectedPage, ShownBlock};
 use crate::simulation::state::SimulatedCluster;
 
 impl SimulatedCluster {
@@ -24,8 +25,8 @@ impl SimulatedCluster {
     ///
     /// # Errors
     /// If the node broke the protocol, or died.
-    pub fn inspect_chain(&mut self, name: NodeName) -> Result<Option<Vec<BlockRecord>>, RunError> {
-        self.inspect(name, Part::Chain, |answer| answer.chain)
+    pub fn inspect_chain(&mut self, name: NodeName) -> Result<Option<Vec<ShownBlock>>, RunError> {
+        self.with_host(name, |cluster, host| cluster.read_pages(Part::Chain, |question| host.inspect_chain(question)))
     }
 
     /// Returns all blocks of a server's log, decided or not, or `None` if the server does not show them.
@@ -66,29 +67,44 @@ impl SimulatedCluster {
         part: Part,
         entries_of: fn(InspectOk) -> Option<Vec<T>>,
     ) -> Result<Option<Vec<T>>, RunError> {
-        // The host is taken out of the node, because `read_part` needs the cluster as well, for the number of the
-        // question.
+        self.with_host(name, |cluster, host| cluster.read_part(host, part, entries_of))
+    }
+
+    /// Takes the host out of a node while `read` runs, which needs the cluster for the numbers of its questions.
+    fn with_host<T>(
+        &mut self,
+        name: NodeName,
+        read: impl FnOnce(&mut Self, &mut dyn Host) -> Result<T, ProtocolError>,
+    ) -> Result<T, RunError> {
         let mut host = self.node(name).host.take().expect("only nodes that are alive are asked");
-        let read = self.read_part(&mut *host, part, entries_of);
+        let read = read(self, &mut *host);
         self.node(name).host = Some(host);
         read.map_err(|error| self.node_failure(name, error))
     }
 
-    /// Reads a part of a node's state page by page, because a large part does not fit into one line. Returns `None`
-    /// if the node does not show that part.
+    /// Reads a part of a node's state. Returns `None` if the node does not show that part.
     pub(super) fn read_part<T>(
         &mut self,
         host: &mut dyn Host,
         part: Part,
         entries_of: fn(InspectOk) -> Option<Vec<T>>,
     ) -> Result<Option<Vec<T>>, ProtocolError> {
+        let page_of = |answer: InspectOk| InspectedPage { has_more: answer.more, entries: entries_of(answer) };
+        self.read_pages(part, |question| Ok(host.inspect(question)?.map(page_of)))
+    }
+
+    /// Reads a part page by page, because a large part does not fit into one line.
+    fn read_pages<T>(
+        &mut self,
+        part: Part,
+        mut ask: impl FnMut(&Inspect) -> Result<Option<InspectedPage<T>>, ProtocolError>,
+    ) -> Result<Option<Vec<T>>, ProtocolError> {
         let mut all = Vec::new();
         loop {
             self.numbers.question += 1;
             let question = Inspect { msg_id: self.numbers.question, part, skip: all.len() as u64 };
-            let Some(answer) = host.inspect(&question)? else { return Ok(None) };
-            let more = answer.more;
-            let page = entries_of(answer).ok_or(ProtocolError::MissingPart { part })?;
+            let Some(InspectedPage { entries, has_more: more }) = ask(&question)? else { return Ok(None) };
+            let page = entries.ok_or(ProtocolError::MissingPart { part })?;
             // A node that always announces more without sending anything would be asked in an endless loop.
             let is_stuck = more && page.is_empty();
             all.extend(page);

@@ -134,7 +134,9 @@ impl SimulatedCluster {
             self.record_message(&message, MessageEvent::LetThrough)?;
         }
         self.record_arrival(&message, arrival)?;
-        if let Some(copy_arrival) = copy {
+        if let Some(copy_arrival) = copy
+            && !self.relay.carries(&message)
+        {
             let copy = self.duplicate(&message, copy_arrival)?;
             self.queue.add_message(arrival.at, message);
             self.queue.add_message(copy_arrival.at, copy);
@@ -244,6 +246,9 @@ impl SimulatedCluster {
         if self.endpoints.contains(to) {
             return self.arrive_at_endpoint(name, payload);
         }
+        if self.relay.receives(message) {
+            return self.receive_response(name, payload);
+        }
         self.note_packet(message, PacketFate::Arrived)?;
         if self.answer_for_dead(message)? {
             return Ok(());
@@ -272,6 +277,7 @@ impl SimulatedCluster {
 
     pub(super) fn lose(&mut self, message: &MessageDue, reason: LossReason) -> Result<(), RunError> {
         self.count(message, |counts| &mut counts.lost);
+        self.relay.note_loss(message);
         self.note_packet(message, PacketFate::Lost(reason))?;
         self.record_message(message, MessageEvent::Lost(reason))
     }

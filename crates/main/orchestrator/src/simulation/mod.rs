@@ -16,7 +16,7 @@
 //!   in them. `watches.rs` triggers the commands of `when`.
 //! - `disk_faults.rs` sets the faults of disks, and `program_disks.rs` drives the disks of supervised programs.
 //! - `operations.rs` has the operations of clients. `endpoints.rs` has the clients and services that the master
-//!   emulates.
+//!   emulates. `relay.rs` carries the requests of client nodes to servers with sockets.
 //! - `sent_messages.rs` counts messages by link and type. `instruments.rs` gives commands the counters, watches and
 //!   traps.
 //! - `consoles.rs` types lines at programs, and follows their output.
@@ -71,6 +71,7 @@ mod program_disks;
 mod program_ends;
 mod real_time;
 mod recovery;
+mod relay;
 mod reruns;
 mod sanitizers;
 mod sent_messages;
@@ -93,6 +94,7 @@ pub use links::LinkState;
 pub use node::{DiskExit, NodeExit};
 pub use operations::OperationId;
 pub use recovery::DurableLog;
+pub use relay::RelayNews;
 pub use sent_messages::SentMessages;
 pub use stall_log::StallLog;
 pub use state::SimulatedCluster;

@@ -1,9 +1,10 @@
 //! Runs commands inside nodes with a network, and sends control messages to their supervisors.
 
+use serde_json::Value as Json;
 use splitbrain_core::base::NodeName;
 use splitbrain_core::machine::{AnyInput, Payload};
 use splitbrain_core::wire::drive::{DriveRequest, DriveResponse};
-use splitbrain_core::wire::supervisor::SupervisorOrder;
+use splitbrain_core::wire::supervisor::{StatePart, SupervisorOrder};
 use splitbrain_protocols::node::StepInput;
 
 use crate::hosts::{CommandKind, CommandResult, NodeCommand};
@@ -43,6 +44,24 @@ impl SimulatedCluster {
         let command = device.start_command(number, words, kind)?;
         self.numbers.control = number;
         Ok(Some(command))
+    }
+
+    /// Asks the gateway or the adapter of a supervised server for a part of its state. Returns the number of the question.
+    ///
+    /// # Errors
+    /// If the run cannot continue.
+    pub fn begin_inspection(&mut self, name: NodeName, part: StatePart) -> Result<u64, RunError> {
+        self.numbers.control += 1;
+        let number = self.numbers.control;
+        self.order(name, &SupervisorOrder::Inspect { number, part })?;
+        Ok(number)
+    }
+
+    /// Takes the response to that question if it has arrived, and drops the responses to earlier ones.
+    pub fn take_inspection(&mut self, name: NodeName, number: u64) -> Option<Json> {
+        let bodies = std::mem::take(&mut self.node(name).supervisor()?.inspections);
+        let mut responses = bodies.iter().filter_map(|body| serde_json::from_str::<Json>(body).ok());
+        responses.find(|response| response["in_reply_to"] == number)
     }
 
     /// Takes the oldest request of the test that `drive` runs on a node.

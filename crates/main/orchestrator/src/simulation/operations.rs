@@ -34,6 +34,22 @@ pub(super) struct Operations {
     open: BTreeMap<(NodeName, u64), ClientOperation>,
     /// The number of operations that have ended and whose results were not taken yet.
     ended: usize,
+    /// The new operations of clients with a network, which the script has to perform for them.
+    unassigned: Vec<(OperationId, Operation)>,
+}
+
+impl OperationId {
+    /// Returns the client of the operation.
+    #[must_use]
+    pub fn client(self) -> NodeName {
+        self.client
+    }
+
+    /// Returns the number that the operation's result must have as `in_reply_to`.
+    #[must_use]
+    pub fn msg_id(self) -> u64 {
+        self.msg_id
+    }
 }
 
 struct ClientOperation {
@@ -124,6 +140,11 @@ impl SimulatedCluster {
             requests: Requests::default(),
         };
         self.operations.open.insert((client, msg_id), invoked);
+        let id = OperationId { client, msg_id, deadline };
+        if self.capabilities(client).network {
+            self.operations.unassigned.push((id, operation));
+            return Ok(id);
+        }
         let control = Control::Invoke(Invoke { msg_id, limit, operation });
         if self.wall_clock.is_some() {
             // The operation goes through the event queue, so that several clients can get theirs together.
@@ -132,7 +153,35 @@ impl SimulatedCluster {
         } else {
             self.control(client, &control)?;
         }
-        Ok(OperationId { client, msg_id, deadline })
+        Ok(id)
+    }
+
+    /// Returns the operations that clients with a network have got since the last call. The caller performs each, and
+    /// ends it with [`SimulatedCluster::end_operation`].
+    pub fn take_unassigned_operations(&mut self) -> Vec<(OperationId, Operation)> {
+        std::mem::take(&mut self.operations.unassigned)
+    }
+
+    /// Returns whether there are such operations.
+    #[must_use]
+    pub fn has_unassigned_operations(&self) -> bool {
+        !self.operations.unassigned.is_empty()
+    }
+
+    /// Ends such an operation. At most one of its requests may have had an effect, and that went to `server`.
+    ///
+    /// # Errors
+    /// If an observer fails.
+    pub fn end_operation(
+        &mut self,
+        id: OperationId,
+        completion: Completion,
+        server: Option<NodeName>,
+    ) -> Result<(), RunError> {
+        if let Some(open) = self.operations.open.get_mut(&(id.client, id.msg_id)) {
+            open.requests = Requests { count: 1, server };
+        }
+        self.complete(id.client, completion).map(|_| ())
     }
 
     /// Returns whether any operation has ended whose result was not taken yet.
@@ -190,11 +239,20 @@ impl SimulatedCluster {
     /// If the operation is not one of this cluster's.
     #[must_use]
     pub fn operation_deadline(&self, id: OperationId) -> Time {
-        let client = self.nodes.get(id.client).expect("only nodes that were started carry out operations");
         // A client that keeps the limit may report a timeout exactly at the deadline, so it counts as late only after
         // that. In real time, many other events may be due before the client gets its turn.
         let slack = if self.wall_clock.is_some() { LATENESS_IN_REAL_TIME } else { limits::DEFAULT_DELAY };
-        client.clock.when(id.deadline) + slack
+        self.operation_timeout(id) + slack
+    }
+
+    /// Returns when an operation times out, by the master's clock.
+    ///
+    /// # Panics
+    /// If the operation is not one of this cluster's.
+    #[must_use]
+    pub fn operation_timeout(&self, id: OperationId) -> Time {
+        let client = self.nodes.get(id.client).expect("only nodes that were started carry out operations");
+        client.clock.when(id.deadline)
     }
 
     /// Returns the error for a client that has not ended an operation by its deadline.

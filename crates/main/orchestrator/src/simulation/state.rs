@@ -27,6 +27,7 @@ use crate::simulation::link_usage::LinkUsage;
 use crate::simulation::node::{NodeExit, SimulatedNode};
 use crate::simulation::operations::Operations;
 use crate::simulation::real_time::WallClockRun;
+use crate::simulation::relay::Relay;
 use crate::simulation::sent_messages::SentMessages;
 use crate::simulation::stall_log::StallLog;
 use crate::simulation::watches::Watches;
@@ -106,6 +107,7 @@ pub struct SimulatedCluster {
     pub(super) ports: PortTable,
     pub(super) orphans: OrphanedConnections,
     pub(super) operations: Operations,
+    pub(super) relay: Relay,
     /// The watches for messages and deaths of nodes.
     pub(super) watches: Watches,
     /// The calls between programs, and the traps for them.
@@ -119,6 +121,8 @@ pub struct SimulatedCluster {
     pub(super) awaited_consoles: BTreeSet<NodeName>,
     /// The leader at the last measurement.
     pub(super) measured_leader: Option<Leader>,
+    /// The server that counts as the leader if several claim to lead, and their terms do not tell them apart.
+    pub(super) preferred_leader: Option<NodeName>,
     /// The output of the last step, whose buffers the next step uses again. `None` while a node takes a step.
     pub(super) step_output: Option<Box<StepOutput>>,
 }
@@ -251,6 +255,9 @@ impl SimulatedCluster {
 
     /// Keeps all that follows out of the trace, except for failures. The trace will end as if the run had ended now.
     pub fn conceal_trace(&mut self) {
+        if self.counted.last_shown.is_some() {
+            return;
+        }
         self.measure_leader();
         self.counted.last_shown = Some(self.message_counts_without_heartbeats());
         self.trace.conceal(self.now);
@@ -300,8 +307,10 @@ impl SimulatedCluster {
     }
 
     /// Records the role of a server that does not report it, as far as the script has found it out.
-    pub fn note_role(&mut self, name: NodeName, role: ServerRole) {
-        self.node(name).note_role(role);
+    pub fn note_role(&mut self, name: NodeName, role: ServerRole, term: Option<u64>) {
+        let node = self.node(name);
+        node.note_role(role);
+        node.status.term = term.or(node.status.term);
     }
 
     /// Returns whether a server is known to have led at any time.
@@ -321,8 +330,14 @@ impl SimulatedCluster {
     #[must_use]
     pub fn leader(&self) -> Option<NodeName> {
         let leaders = self.nodes.iter().filter(|(_, node)| node.status.role == Some(ServerRole::Leader));
-        let (_, leader) = leaders.map(|(name, node)| (node.status.term, name)).max()?;
+        let (.., leader) =
+            leaders.map(|(name, node)| (node.status.term, self.preferred_leader == Some(name), name)).max()?;
         Some(leader)
+    }
+
+    /// Chooses among servers that claim to lead without telling their terms.
+    pub fn prefer_leader(&mut self, server: Option<NodeName>) {
+        self.preferred_leader = server;
     }
 
     /// Returns a node that was started at least once.

@@ -1,4 +1,4 @@
-//! The regular expression of `expect exec … matches`.
+//! The regular expressions of `expect … matches` and `console`.
 //!
 //! Only nodes that are processes run commands. So the library without the feature `programs` keeps the text of an
 //! expression, and needs no crate to match it.
@@ -27,8 +27,11 @@ impl OutputPattern {
 
 #[cfg(feature = "regex")]
 impl OutputPattern {
-    /// Compiles an expression, or returns why the text is none.
-    pub(super) fn new(text: &str) -> Result<Self, String> {
+    /// Compiles an expression.
+    ///
+    /// # Errors
+    /// Why the text is none.
+    pub fn new(text: &str) -> Result<Self, String> {
         // `crlf` lets `$` match before CRLF too, with which some programs end their lines.
         let compiled = regex::RegexBuilder::new(text).multi_line(true).crlf(true).build().map_err(|error| {
             // The error's lines before the last one repeat the expression.
@@ -37,8 +40,30 @@ impl OutputPattern {
         Ok(Self { text: text.to_owned(), compiled })
     }
 
-    pub(super) fn is_match(&self, output: &str) -> bool {
+    /// Returns an expression that matches exactly this text.
+    #[must_use]
+    pub fn escape(text: &str) -> String {
+        regex::escape(text)
+    }
+
+    /// Returns whether the expression matches anywhere in the output.
+    #[must_use]
+    pub fn is_match(&self, output: &str) -> bool {
         self.compiled.is_match(output)
+    }
+
+    /// Returns whether the expression has a capturing group.
+    #[must_use]
+    pub fn has_group(&self) -> bool {
+        self.compiled.captures_len() > 1
+    }
+
+    /// Returns, for each match, the groups that took part in it. Without groups, that is the whole match.
+    #[must_use]
+    pub fn captures<'o>(&self, output: &'o str) -> Vec<Vec<&'o str>> {
+        let skipped = usize::from(self.has_group());
+        let groups = |found: regex::Captures<'o>| found.iter().skip(skipped).flatten().map(|it| it.as_str()).collect();
+        self.compiled.captures_iter(output).map(groups).collect()
     }
 
     /// Returns whether there is a match that no continuation of the output can undo, as it could one that ends in `$`.
@@ -48,14 +73,27 @@ impl OutputPattern {
 }
 
 #[cfg(not(feature = "regex"))]
+#[allow(missing_docs, clippy::missing_errors_doc, clippy::must_use_candidate, reason = "the methods are those above")]
 impl OutputPattern {
-    pub(super) fn new(text: &str) -> Result<Self, String> {
+    pub fn new(text: &str) -> Result<Self, String> {
         Ok(Self { text: text.to_owned() })
     }
 
+    pub fn escape(text: &str) -> String {
+        text.to_owned()
+    }
+
     /// Nodes in memory run no commands, so there is no output that could match.
-    pub(super) fn is_match(&self, _output: &str) -> bool {
+    pub fn is_match(&self, _output: &str) -> bool {
         false
+    }
+
+    pub fn has_group(&self) -> bool {
+        self.text.contains('(')
+    }
+
+    pub fn captures<'o>(&self, _output: &'o str) -> Vec<Vec<&'o str>> {
+        Vec::new()
     }
 
     pub(super) fn matches_before_end(&self, output: &str) -> bool {

@@ -19,9 +19,9 @@ use crate::excerpt::in_backquotes;
 use crate::expansion::bindings::{Bindings, Reference};
 use crate::expansion::origins::{ExpansionFrame, Origins};
 use crate::expansion::parameters::references;
-use crate::expansion::template::{ItemKind, Template, TemplateItem};
+use crate::expansion::template::{ItemKind, Template, TemplateItem, has_directives};
 use crate::nearest::nearest;
-use crate::notation::Notation;
+use crate::notation::{Notation, RUN};
 use crate::parser::{LineParser, comment_text};
 use crate::reference::SourceSpan;
 use crate::remarks::LineRemarks;
@@ -169,7 +169,10 @@ impl<A> Expander<A> {
             bytes: 0,
         };
         expander.parser.known.has_parameters = true;
-        let result = expander.expand_file(&frame, errors).and_then(|()| expander.check_parameters(&frame));
+        let result = expander
+            .include_system(&frame)
+            .and_then(|()| expander.expand_file(&frame, errors))
+            .and_then(|()| expander.check_parameters(&frame));
         if let Err(errors) = result {
             for error in errors {
                 expander.parser.diagnostics.add(|| error);
@@ -234,7 +237,9 @@ impl<A> Expander<A> {
         let mut line = item.line.clone();
         line.change_places(|place| self.origins.add(frame, place));
         let mut references = Vec::new();
-        let line = line.with_replacements(|text, place| self.bindings.replacements(text, place, &mut references));
+        if self.parser.known.has_parameters {
+            line = line.with_replacements(|text, place| self.bindings.replacements(text, place, &mut references));
+        }
         let earlier_errors = self.parser.diagnostics.count();
         let statement = self.parse(&line, frame, index);
         // YAML has removed its own comments.
@@ -464,6 +469,46 @@ impl<A> Expander<A> {
         self.open_files.push(canonical);
         self.expand_file(&inner, errors)?;
         self.open_files.pop();
+        Ok(())
+    }
+
+    /// Expands the file of `--system`, if there is one, as if the first line included it.
+    fn include_system(&mut self, frame: &ExpansionFrame) -> Expanded {
+        let Some(path) = &frame.file.source.system else { return Ok(()) };
+        let place = self.origins.add(frame, FIRST_LINE);
+        let unreadable = |error| vec![Diagnostic::new(format!("--system {}: {error}", path.display()), place)];
+        let canonical = fs::canonicalize(path).map_err(unreadable)?;
+        let (file, errors) = self.load(path, &canonical).map_err(unreadable)?;
+        self.files.insert(path.clone(), Rc::clone(&file));
+        let inner = ExpansionFrame { file, include: Some(FIRST_LINE), ..frame.inside("in the system file") };
+        self.open_files.push(canonical);
+        self.expand_file(&inner, errors)?;
+        self.open_files.pop();
+        if self.parser.diagnostics.count() == 0 {
+            self.check_system(path, place)?;
+        }
+        for statement in &mut self.statements {
+            Arc::get_mut(&mut statement.parsed).expect("expanded lines share nothing").is_of_system = true;
+        }
+        // A `$` must mean in the script what it means without a system file.
+        let source = &frame.file.source;
+        self.parser.known.has_parameters = has_directives(self.parser.table, source);
+        Ok(())
+    }
+
+    /// Refuses a system file that does more than describe a system, or less.
+    fn check_system(&self, path: &Path, place: SourceSpan) -> Expanded {
+        let is_allowed = |it: &&Statement<A>| it.command.describes_system || it.command.phase == Phase::Setting;
+        if let Some(other) = self.statements.iter().find(|statement| !is_allowed(statement)) {
+            let message = format!("`{}` is not allowed in a system file", other.typed_name);
+            let help =
+                "a system file has `run`, `role`, `console` and settings such as `date`; move this line to the script";
+            return refuse(message, other.place, help);
+        }
+        if !self.statements.iter().any(|statement| statement.command.name == RUN) {
+            let message = format!("the system file {} has no `run` line", path.display());
+            return refuse(message, place, "add `run \"COMMAND\"` to it; see `master help manual own-system`");
+        }
         Ok(())
     }
 

@@ -58,7 +58,9 @@ impl ScriptOrder {
             Phase::ClusterSetup => self.note_cluster_setup(placed, first_node, diagnostics),
             Phase::Step | Phase::Operation | Phase::TakesTime => {}
         }
-        let allows_later_settings = matches!(command.phase, Phase::Setting | Phase::BlockEnd | Phase::End);
+        // At the prompt the run has begun, so it is too late for a seed.
+        let is_header = command.describes_system && !placed.line.is_at_prompt();
+        let allows_later_settings = is_header || matches!(command.phase, Phase::Setting | Phase::BlockEnd | Phase::End);
         if !allows_later_settings {
             self.first_step.get_or_insert(place);
         }

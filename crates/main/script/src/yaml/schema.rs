@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 
 use crate::command::{CommandInfo, Phase};
 use crate::directives::{DIRECTIVES, INCLUDE, PARAM, REPEAT, REPEAT_KEYS};
-use crate::notation::SECTIONS;
+use crate::notation::{CONSOLE, HEADER, SECTIONS};
 use crate::parameter::{Parameter, Syntax};
 use crate::reference::Role;
 use crate::table::Table;
@@ -44,11 +44,17 @@ pub fn schema<A>(table: &Table<A>) -> Value {
     define_steps(table, "", &mut definitions);
     define_steps(table, WITH_NAMES, &mut definitions);
     let command = |name: &str| reference(&format!("command/properties/{name}"));
+    let mut properties =
+        json!({PARAM: command(PARAM), cluster: command(cluster), network: step_list(""), steps: step_list(WITH_NAMES)});
+    for name in HEADER.into_iter().filter(|name| table.find(name).is_some()) {
+        let list = json!({"type": "array", "items": command(name)});
+        properties[name] = if name == CONSOLE { json!({"anyOf": [list, command(name)]}) } else { command(name) };
+    }
     json!({
         "$schema": "http://json-schema.org/draft-07/schema#",
         "title": "splitbrain script",
         "type": "object",
-        "properties": {PARAM: command(PARAM), cluster: command(cluster), network: step_list(""), steps: step_list(WITH_NAMES)},
+        "properties": properties,
         "additionalProperties": false,
         "if": {"not": has(steps, naming_steps())},
         "then": {"properties": {steps: step_list("")}},

@@ -26,7 +26,7 @@ use crate::directives::{NAMES, PARAM, directive_in_yaml, meant_directive};
 use crate::excerpt::in_backquotes;
 use crate::names::name_given_by;
 use crate::nearest::nearest;
-use crate::notation::{SECTIONS, SKELETON};
+use crate::notation::{CONSOLE, HEADER, SECTIONS, SKELETON};
 use crate::parameter::{Parameter, Syntax};
 use crate::reference::SourceSpan;
 use crate::source_line::MappedLine;
@@ -73,8 +73,8 @@ struct StepWriter<'w, A> {
 }
 
 impl<A> StepWriter<'_, A> {
-    /// Converts a whole script: first `param`, then `cluster`, then `network`, then `steps`, in whichever order the document has
-    /// them.
+    /// Converts a whole script: first `param`, then the [`HEADER`], `cluster`, `network` and `steps`, in whichever order
+    /// the document has them.
     fn script(&mut self, root: &Node) {
         let entries = match &root.content {
             Content::Map { entries, .. } => entries,
@@ -87,8 +87,13 @@ impl<A> StepWriter<'_, A> {
         for Entry { key, value } in entries.iter().filter(|entry| !SECTIONS.contains(&entry.key.text.as_str())) {
             if key.text == PARAM {
                 self.directive(key, value);
-            } else {
+            } else if !HEADER.contains(&key.text.as_str()) {
                 self.refuse_section(key);
+            }
+        }
+        for name in HEADER {
+            if let Some(Entry { key, value }) = entries.iter().find(|entry| entry.key.text == name) {
+                self.header(key, value);
             }
         }
         let [cluster, network, steps] = SECTIONS.map(|name| entries.iter().find(|entry| entry.key.text == name));
@@ -101,6 +106,14 @@ impl<A> StepWriter<'_, A> {
         }
         if let Some(Entry { key, value }) = steps {
             self.list(key, value);
+        }
+    }
+
+    /// Converts a command of the header. A system has several `console` lines, so that key has a list of them.
+    fn header(&mut self, key: &Text, value: &Node) {
+        match &value.content {
+            Content::List(nodes) if key.text == CONSOLE => nodes.iter().for_each(|node| self.step(key, Some(node))),
+            _ => self.step(key, Some(value)),
         }
     }
 

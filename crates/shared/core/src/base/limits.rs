@@ -153,14 +153,18 @@ pub fn operation_limit(largest_delay: Span) -> Span {
     Span::seconds(10).max(largest_delay.times(30))
 }
 
-/// Returns how long a role such as `leader` waits for the first election: as long as an operation would.
-pub fn first_election_limit(largest_delay: Span) -> Span {
-    operation_limit(largest_delay)
-}
-
 /// Returns the time limit of `stabilize`: max(5 s, 20 times the largest delay).
 pub fn stabilize_limit(largest_delay: Span) -> Span {
     Span::seconds(5).max(largest_delay.times(20))
+}
+
+/// Returns how long servers with sockets may take to agree, in a run that has lasted for `elapsed`.
+///
+/// After a partition, TCP waits for up to as long as the partition has lasted before it retransmits (RFC 6298, 5.5).
+pub fn convergence_limit(operation_limit: Span, elapsed: Span) -> Span {
+    const LONGEST_RETRANSMISSION_TIMEOUT: Span = Span::seconds(120);
+    let whole_seconds = Span(elapsed.0.next_multiple_of(Span::seconds(1).0));
+    operation_limit.times(3) + whole_seconds.min(LONGEST_RETRANSMISSION_TIMEOUT)
 }
 
 /// Returns the first of `items`, as many as take at most [`CHUNK_BYTES`] encoded but at least one, and whether there

@@ -286,6 +286,20 @@ fn or_none(hash: &Option<Hash>) -> String {
 /// # Errors
 /// The first [`ChainError`] from the bottom.
 pub fn verify(records: &[BlockRecord]) -> Result<(), ChainError> {
+    verify_each(records, |record| {
+        check_proof(record.height, &record.operation, record.nonce, record.previous, record.hash)
+    })
+}
+
+/// Checks only the heights and the links of a chain, whose blocks may have any proof of work.
+///
+/// # Errors
+/// The first block that does not follow the one before it.
+pub fn verify_links(records: &[BlockRecord]) -> Result<(), ChainError> {
+    verify_each(records, |_| Ok(()))
+}
+
+fn verify_each(records: &[BlockRecord], check: fn(&BlockRecord) -> Result<(), ChainError>) -> Result<(), ChainError> {
     let mut previous = None;
     for (expected, record) in (1..).zip(records) {
         let height = record.height;
@@ -295,7 +309,7 @@ pub fn verify(records: &[BlockRecord]) -> Result<(), ChainError> {
         if record.previous != previous {
             return Err(ChainError::Link { height, expected: previous, found: record.previous });
         }
-        check_proof(height, &record.operation, record.nonce, previous, record.hash)?;
+        check(record)?;
         previous = Some(record.hash);
     }
     Ok(())

@@ -12,6 +12,11 @@ use crate::store::{Operation, Value};
 pub struct WrittenValues(BTreeSet<(Value, Value)>);
 
 impl WrittenValues {
+    /// Returns whether nothing was written.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Notes the key and the value that an operation writes.
     pub fn note(&mut self, operation: &Operation) {
         if let Operation::Put { key, value } | Operation::Cas { key, to: value, .. } = operation {

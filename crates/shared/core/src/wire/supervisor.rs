@@ -90,6 +90,25 @@ pub enum SupervisorOrder {
         /// The line.
         text: String,
     },
+    /// Ask the gateway or the adapter for a part of the server's own state.
+    Inspect {
+        /// Identifies the question. It is greater than that of each earlier one.
+        number: u64,
+        /// What to ask for.
+        part: StatePart,
+    },
+}
+
+/// What a server with sockets can be asked about itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum StatePart {
+    /// Its keys with their values.
+    Store,
+    /// Its blocks.
+    Chain,
+    /// Whether it leads.
+    Role,
 }
 
 impl SupervisorOrder {
@@ -125,6 +144,9 @@ pub enum SupervisorEvent {
         /// is repeated.
         crash_signal: Option<i32>,
     },
+    /// The body of the response to [`SupervisorOrder::Inspect`]: `inspect_ok` or `error`, with the order's number as
+    /// `in_reply_to`.
+    Inspected(String),
     /// The endpoint of `drive` has received a request.
     DriveRequest(DriveRequest),
     /// The program cannot continue on this host. The text has the cause and the remedy.

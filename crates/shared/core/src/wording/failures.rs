@@ -21,6 +21,9 @@ two_texts! {
             ),
         BrokenChain(server: NodeName, flaw: String) =>
             frozen("the blockchain of {} is broken: {flaw}", server.in_words()),
+        DumpFailed(server: NodeName, part: String, reason: String) =>
+            frozen("{server} could not show its {part}")
+            message("{server} could not show its {part}: {reason}"),
         NoBlockchain(servers: Vec<NodeName>) =>
             frozen("`parts=hashes` needs a blockchain, and there is none on {}", listed(servers))
             message("`parts=hashes` requires a blockchain, but there is none on {}", listed(servers)),
@@ -182,6 +185,12 @@ two_texts! {
             message("operations are still uncommitted on {}", listed(servers)),
         Digests(components: Vec<DigestGroups>) =>
             frozen("{}", joined(components)),
+        Dumps(components: Vec<DigestGroups>, differences: Vec<String>) =>
+            frozen("{}", joined(components))
+            message("{}\n  {}", joined(components), differences.join("\n  ")),
+        DumpFailed(server: NodeName, reason: String) =>
+            frozen("{server} could not show its state")
+            message("{server} {reason}"),
     }
 }
 
@@ -192,7 +201,7 @@ impl Disagreement {
     /// Returns whether connected servers report different states.
     #[must_use]
     pub fn has_different_states(&self) -> bool {
-        matches!(self, Self::Digests(components) if components.iter().any(|groups| groups.len() > 1))
+        matches!(self, Self::Digests(components) | Self::Dumps(components, _) if components.iter().any(|groups| groups.len() > 1))
     }
 }
 

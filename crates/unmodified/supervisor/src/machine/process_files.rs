@@ -164,7 +164,10 @@ fn children_line(tasks: &Tasks, task: Task) -> String {
 fn state_of(tasks: &Tasks, task: Task) -> &'static str {
     match tasks.wait(task.tid).map(|wait| &wait.reason) {
         None if tasks.thread(task.tid).is_none() => "Z (zombie)",
-        None | Some(WaitReason::Throttled { .. } | WaitReason::Spinning { .. } | WaitReason::Stall) => "R (running)",
+        None
+        | Some(
+            WaitReason::Throttled { .. } | WaitReason::Spinning { .. } | WaitReason::Cost { .. } | WaitReason::Stall,
+        ) => "R (running)",
         Some(WaitReason::GroupStop) => "T (stopped)",
         Some(WaitReason::Disk { .. }) => "D (disk sleep)",
         Some(_) => "S (sleeping)",

@@ -12,12 +12,14 @@ use splitbrain_core::wire::supervisor::SupervisorOrder;
 
 use crate::network::Network;
 use crate::network::adapters::AdapterRequest;
+use crate::network::gateway::Encoding;
+use crate::network::requests::encoding_of;
 
 /// What the supervisor has to do about a message.
 pub(super) enum Reaction {
     Execute(SupervisorOrder),
     /// Start a client's request, through the gateway or a command.
-    StartRequest(Request),
+    StartRequest(Request, Encoding),
     AskAdapter(AdapterRequest),
     /// Send this body to the master.
     Reply(String),
@@ -34,7 +36,9 @@ impl Network {
         // The user chooses the type and fields of a request, so only the sender tells it from a control message.
         Ok(match sender.parse::<NodeName>() {
             Ok(_) if sender == self.node => Some(Reaction::Execute(serde_json::from_str(body)?)),
-            Ok(_) if self.adapters.commands.is_empty() => self.parse_request(sender, body).map(Reaction::StartRequest),
+            Ok(_) if self.adapters.commands.is_empty() => {
+                self.parse_request(sender, body).map(|request| Reaction::StartRequest(request, encoding_of(body)))
+            }
             Ok(_) => self.adapters.accept(sender, &self.node, body).map(Reaction::AskAdapter),
             Err(_) if kind == "init" => {
                 let Init { msg_id, .. } = serde_json::from_str(body)?;

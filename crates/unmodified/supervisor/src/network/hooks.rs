@@ -13,7 +13,7 @@ use splitbrain_core::wire::Request;
 use splitbrain_core::wire::drive::URL_VARIABLE;
 use splitbrain_core::wire::envelope::{self, GiveUp, MASTER};
 use splitbrain_core::wire::json::write_json;
-use splitbrain_core::wire::supervisor::SupervisorOrder;
+use splitbrain_core::wire::supervisor::{StatePart, SupervisorEvent, SupervisorOrder};
 use splitbrain_disk::HostInode;
 use splitbrain_tcpip::{SocketId, Stack};
 
@@ -29,6 +29,7 @@ use crate::network::adapters::AdapterRequest;
 use crate::network::commands::EndedCommand;
 use crate::network::control::Reaction;
 use crate::network::endpoint::Endpoint;
+use crate::network::gateway::Encoding;
 use crate::network::socket_table::{SocketLister, UnixSocketRow, shows_unix_sockets};
 use crate::network::{hop_of, is_script_command, kind_of};
 use crate::state::{ExitReason, Supervisor};
@@ -113,7 +114,7 @@ impl Supervisor {
     pub fn on_control_message(&mut self, sender: &str, body: &str, output: &mut Output) -> io::Result<()> {
         match self.network_mut().on_message(sender, body)? {
             Some(Reaction::Execute(order)) => self.on_order(order)?,
-            Some(Reaction::StartRequest(request)) => self.on_request(sender, &request)?,
+            Some(Reaction::StartRequest(request, encoding)) => self.on_request(sender, &request, encoding)?,
             Some(Reaction::AskAdapter(request)) => self.on_adapter_request(&request)?,
             Some(Reaction::Reply(body)) => output.line(MASTER, &body),
             None => {}
@@ -144,8 +145,23 @@ impl Supervisor {
             }
             SupervisorOrder::Signal { number } => self.signal_program(Signal(number))?,
             SupervisorOrder::Input { text } => self.type_line(&text),
+            SupervisorOrder::Inspect { number, part } => self.on_inspection(number, part)?,
         }
         Ok(())
+    }
+
+    /// Asks the adapter or the gateway for a part of the server's state.
+    fn on_inspection(&mut self, number: u64, part: StatePart) -> io::Result<()> {
+        let network = self.network_mut();
+        if network.adapters.commands.is_empty() {
+            network.begin_inspection(number, part);
+            return Ok(());
+        }
+        let body = serde_json::json!({"type": "inspect", "msg_id": number, "part": part});
+        match network.adapters.accept(MASTER, &network.node, &body.to_string()) {
+            Some(request) => self.on_adapter_request(&request),
+            None => Ok(()),
+        }
     }
 
     /// Starts a test, with an endpoint for its orders.
@@ -162,11 +178,11 @@ impl Supervisor {
     }
 
     /// Starts a client's request, in place of its previous one.
-    fn on_request(&mut self, client: &str, request: &Request) -> io::Result<()> {
+    fn on_request(&mut self, client: &str, request: &Request, encoding: Encoding) -> io::Result<()> {
         if let Some(number) = self.network_mut().abandon_request(client) {
             self.kill_command(number)?;
         }
-        match self.network_mut().begin_request(client, request) {
+        match self.network_mut().begin_request(client, request, encoding) {
             Some((number, words)) => self.execute(number, true, &words, &[], empty_input()?),
             None => Ok(()),
         }
@@ -329,8 +345,12 @@ impl Output {
     /// Sends clients the replies of their adapters.
     pub fn send_adapter_replies(&mut self, supervisor: &mut Supervisor) -> Result<(), GiveUp> {
         let Some(network) = &mut supervisor.network else { return Ok(()) };
-        for (client, body) in &network.adapters.take_replies()? {
-            self.line(client.as_str(), body);
+        for (client, body) in network.adapters.take_replies()? {
+            if client == MASTER {
+                network.events.push(SupervisorEvent::Inspected(body));
+            } else {
+                self.line(client.as_str(), &body);
+            }
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! Executes the requests of workloads against a program that uses TCP: either through a gateway,
+//! Executes the requests of clients against a program that uses TCP: either through a gateway,
 //! which speaks the program's protocol over a local connection, or by running a user-defined command.
 
 use std::collections::BTreeMap;
@@ -6,17 +6,17 @@ use std::fs;
 use std::net::Ipv4Addr;
 
 use rustix::event::PollFlags;
-use splitbrain_core::gateway::Access;
+use splitbrain_core::gateway::{Access, Gateway, TEXT_FIELD};
 use splitbrain_core::store::Operation;
 use splitbrain_core::wire::assertion::without_sdk_banner;
-use splitbrain_core::wire::envelope::kind_of;
-use splitbrain_core::wire::supervisor::output_files;
+use splitbrain_core::wire::envelope::{MASTER, kind_of};
+use splitbrain_core::wire::supervisor::{StatePart, SupervisorEvent, output_files};
 use splitbrain_core::wire::{ErrorBody, ErrorCode, Request, Response};
 use splitbrain_tcpip::{Family, SocketId, SocketProtocol, sockaddr_of};
 
 use crate::network::Network;
 use crate::network::exchange::Exchange;
-use crate::network::gateway::{self, Failure, Received, response};
+use crate::network::gateway::{self, Encoding, Failure, Received, response};
 
 /// The id of the first command for a request. The master's own commands count from 1.
 const FIRST_COMMAND_ID: u64 = 1 << 32;
@@ -43,8 +43,51 @@ pub(super) struct Requests {
 
 struct OpenRequest {
     msg_id: u64,
-    operation: Operation,
+    query: Query,
     transport: Transport,
+}
+
+/// What a request asks for.
+enum Query {
+    Operation(Operation, Encoding),
+    /// Only the master asks for this.
+    State(StatePart),
+}
+
+/// The response to a [`Query`].
+enum Reply {
+    ToClient(Response),
+    ToMaster(String),
+}
+
+impl Query {
+    /// Returns the reply if the response of the server is complete. Otherwise returns `interruption`, if there is one.
+    fn reply(
+        &self,
+        gateway: Gateway,
+        received: Received<'_>,
+        interruption: Option<Failure>,
+        msg_id: u64,
+    ) -> Option<Reply> {
+        match self {
+            Self::Operation(operation, encoding) => {
+                let answer = gateway::answer(gateway, operation, *encoding, received).or(interruption.map(Err))?;
+                Some(Reply::ToClient(response(operation, answer, msg_id)))
+            }
+            Self::State(part) => {
+                let answer = gateway::state_answer(gateway, *part, received).or(interruption.map(Err))?;
+                Some(Reply::ToMaster(gateway::state_response(answer, msg_id)))
+            }
+        }
+    }
+}
+
+/// Returns how the server keeps the key and the values of a request.
+pub(super) fn encoding_of(body: &str) -> Encoding {
+    // The requests of workloads are spared a second parse.
+    let is_text = body.contains(TEXT_FIELD)
+        && serde_json::from_str::<serde_json::Value>(body).is_ok_and(|it| it[TEXT_FIELD] == true);
+    if is_text { Encoding::Text } else { Encoding::Json }
 }
 
 /// How a request is executed.
@@ -94,12 +137,18 @@ impl Network {
     }
 
     /// Starts a request. Returns the id and argv of a command, if the caller has to run one for it.
-    pub(super) fn begin_request(&mut self, client: &str, request: &Request) -> Option<(u64, Vec<String>)> {
+    pub(super) fn begin_request(
+        &mut self,
+        client: &str,
+        request: &Request,
+        encoding: Encoding,
+    ) -> Option<(u64, Vec<String>)> {
         let msg_id = request.msg_id();
         let operation = request.operation();
         let (transport, command) = match self.config.access.clone()? {
             Access::Gateway(gateway, _) => {
-                let exchange = Exchange { unsent: gateway::request(gateway, &operation), received: Vec::new() };
+                let exchange =
+                    Exchange { unsent: gateway::request(gateway, &operation, encoding), received: Vec::new() };
                 (Transport::Connection(None, exchange), None)
             }
             Access::Commands(commands) => {
@@ -110,8 +159,21 @@ impl Network {
             Access::Adapter(_) => return None,
         };
         self.requests.is_settled = false;
-        self.requests.open.insert(client.to_owned(), OpenRequest { msg_id, operation, transport });
+        self.requests
+            .open
+            .insert(client.to_owned(), OpenRequest { msg_id, query: Query::Operation(operation, encoding), transport });
         command
+    }
+
+    /// Asks the gateway for a part of the server's state, in place of the previous question.
+    pub(super) fn begin_inspection(&mut self, msg_id: u64, part: StatePart) {
+        let Some(Access::Gateway(gateway, _)) = self.config.access else { return };
+        self.abandon_request(MASTER);
+        let exchange = Exchange { unsent: gateway::state_request(gateway, part), received: Vec::new() };
+        let request =
+            OpenRequest { msg_id, query: Query::State(part), transport: Transport::Connection(None, exchange) };
+        self.requests.is_settled = false;
+        self.requests.open.insert(MASTER.to_owned(), request);
     }
 
     /// Notes that something has happened to a socket.
@@ -134,7 +196,7 @@ impl Network {
         // On localhost a connection may lead to another node, so the gateway polls in every step.
         self.requests.is_settled = !self.config.is_on_localhost();
         let address = if self.config.is_on_localhost() { Ipv4Addr::LOCALHOST } else { self.config.address };
-        let stack = &mut self.stack;
+        let Self { stack, events, .. } = self;
         let Requests { open, idle, responses, is_settled, .. } = &mut self.requests;
         // The program has closed these, or has sent something that answers no request.
         idle.retain(|_, socket| {
@@ -144,7 +206,7 @@ impl Network {
             }
             !is_stale
         });
-        open.retain(|client, OpenRequest { msg_id, operation, transport }| {
+        open.retain(|client, OpenRequest { msg_id, query, transport }| {
             let Transport::Connection(socket, exchange) = transport else { return true };
             let socket = *socket.get_or_insert_with(|| {
                 idle.remove(client).unwrap_or_else(|| {
@@ -157,17 +219,22 @@ impl Network {
             let is_open = exchange.proceed(stack, socket);
             // Only much room causes a wakeup.
             *is_settled &= exchange.unsent.is_empty();
-            let answer = gateway::answer(gateway, operation, Received { bytes: &exchange.received, is_all: !is_open });
-            let answer = match answer {
-                Some(answer) => answer,
-                None if is_open => return true,
-                None if exchange.unsent.is_empty() => Err(Failure::unknown("the server has closed the connection")),
-                None => Err(Failure::refused("the server takes no connection")),
+            let interruption = if is_open {
+                None
+            } else if exchange.unsent.is_empty() {
+                Some(Failure::unknown("the server has closed the connection"))
+            } else {
+                Some(Failure::refused("the server takes no connection"))
             };
+            let received = Received { bytes: &exchange.received, is_all: !is_open };
+            let Some(reply) = query.reply(gateway, received, interruption, *msg_id) else { return true };
             // The connection may be stale already.
             *is_settled = false;
             idle.insert(client.clone(), socket);
-            responses.push((client.clone(), response(operation, answer, *msg_id)));
+            match reply {
+                Reply::ToClient(response) => responses.push((client.clone(), response)),
+                Reply::ToMaster(body) => events.push(SupervisorEvent::Inspected(body)),
+            }
             false
         });
     }
@@ -180,12 +247,13 @@ impl Network {
             return;
         };
         let client = client.clone();
-        let OpenRequest { msg_id, operation, .. } = self.requests.open.remove(&client).expect("the request is open");
+        let OpenRequest { msg_id, query, .. } = self.requests.open.remove(&client).expect("the request is open");
+        let Query::Operation(operation, encoding) = query else { unreachable!("only a gateway is asked for state") };
         // A failed command explains itself on stderr.
         let [stdout, stderr] = output_files(id);
         let file = if code == 0 { stdout } else { stderr };
         let output = fs::read(self.config.output_directory.join(file)).unwrap_or_default();
-        let answer = gateway::command_answer(code, &without_sdk_banner(&String::from_utf8_lossy(&output)));
+        let answer = gateway::command_answer(code, &without_sdk_banner(&String::from_utf8_lossy(&output)), encoding);
         self.requests.responses.push((client, response(&operation, answer, msg_id)));
     }
 }

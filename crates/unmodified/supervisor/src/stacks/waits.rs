@@ -62,6 +62,7 @@ impl Supervisor {
             WaitReason::Throttled { .. } => "busy-waits".to_owned(),
             WaitReason::Spinning { .. } => "spins in a loop".to_owned(),
             WaitReason::Disk { .. } => format!("waits in {syscall} for the slow disk"),
+            WaitReason::Cost { .. } => "spends the `cost` of a syscall".to_owned(),
             WaitReason::Stall => "is held by a stall".to_owned(),
             WaitReason::Linger(_) => format!("waits in {syscall} for the peer to acknowledge its data"),
             WaitReason::GroupStop => "is stopped by a signal".to_owned(),

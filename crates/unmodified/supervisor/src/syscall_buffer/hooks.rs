@@ -61,7 +61,7 @@ impl Supervisor {
     pub fn note_bufferable(&mut self, tid: Tid, syscall: &Registers, result: i64) {
         // These tools observe every syscall.
         let is_observed = self.debugger.is_some() || self.syscall_log.is_some() || self.stalls.is_some();
-        if is_observed || !self.buffering.could_answer(syscall.number(), result) {
+        if is_observed || self.options.cost.is_some() || !self.buffering.could_answer(syscall.number(), result) {
             return;
         }
         let Some(file) = self.tasks.process_of(tid).descriptors.get(syscall.fd()) else { return };

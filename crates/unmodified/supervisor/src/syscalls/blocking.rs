@@ -144,7 +144,9 @@ impl Supervisor {
             complete_aio(&mut self.tasks, tid, request);
         }
         let result = match (reason, syscall.number()) {
-            (WaitReason::Throttled { result, .. } | WaitReason::Disk { result }, _) => Ok(result),
+            (WaitReason::Throttled { result, .. } | WaitReason::Disk { result } | WaitReason::Cost { result }, _) => {
+                Ok(result)
+            }
             _ if transferred > 0 => Ok(transferred.cast_signed()),
             (WaitReason::Sleep | WaitReason::Linger(_) | WaitReason::Spinning { .. } | WaitReason::Stall, _) => Ok(0),
             (WaitReason::Event(watch), libc::SYS_connect) if !watch.files.is_empty() => Err(Errno::INPROGRESS),

@@ -105,6 +105,8 @@ pub struct Profile {
     pub notes_refusals: bool,
     /// Whether threads can be held, also before they use the standard streams.
     pub has_stalls: bool,
+    /// Whether syscalls take time, so that those of [`Class::Pass`] stop too.
+    pub has_cost: bool,
     /// Whether the supervisor stands in for the node's namespaces.
     pub emulates_namespaces: bool,
     /// Whether it emulates the uids and gids of processes.

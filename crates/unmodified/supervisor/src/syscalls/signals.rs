@@ -250,7 +250,11 @@ impl Supervisor {
         let Some(wait) = self.tasks.wait(tid) else { return };
         match wait.reason {
             // These are uninterruptible.
-            WaitReason::Vfork { .. } | WaitReason::GroupStop | WaitReason::Disk { .. } | WaitReason::Stall => {}
+            WaitReason::Vfork { .. }
+            | WaitReason::GroupStop
+            | WaitReason::Disk { .. }
+            | WaitReason::Cost { .. }
+            | WaitReason::Stall => {}
             WaitReason::Throttled { result, .. } => self.wake(tid, result),
             WaitReason::Linger(_) | WaitReason::Spinning { .. } => self.wake(tid, 0),
             _ => self.restart(tid),

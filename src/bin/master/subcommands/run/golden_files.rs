@@ -9,7 +9,7 @@ use splitbrain_core::base::{SystemError, Verdict};
 use splitbrain_core::gap::{Gap, GapKind, verdict_with};
 use splitbrain_core::trace::TakenSnapshots;
 use splitbrain_core::wire::control::Revision;
-use splitbrain_golden::{ComparedRun, EarlierRules, Mode};
+use splitbrain_golden::{ComparedRun, EarlierRules, Mode, SystemFile};
 use splitbrain_orchestrator::Interruption;
 use splitbrain_os::temporary::TemporaryDirectory;
 use splitbrain_protocols::Protocol;
@@ -23,6 +23,7 @@ use crate::shared::verdicts::conclude;
 /// A run that has ended.
 pub struct FinishedRun<'a> {
     pub arguments: &'a RunArguments,
+    pub system: Option<&'a SystemFile>,
     /// `None` at the prompt.
     pub script: Option<&'a Script>,
     pub verdict: Verdict,
@@ -45,7 +46,8 @@ impl FinishedRun<'_> {
     /// Compares the snapshots with their golden files, or accepts them if the run has passed. Returns the final
     /// verdict.
     pub fn conclude_snapshots(&self, mode: Mode) -> Result<Verdict, SystemError> {
-        let Some(directory) = &self.arguments.snapshots else { return Ok(self.verdict) };
+        let Some(named) = &self.arguments.snapshots else { return Ok(self.verdict) };
+        let directory = &self.system.map_or_else(|| named.clone(), |system| system.golden_directory(named));
         match mode {
             Mode::Accept(_) => self.accept(directory).map(|()| self.verdict),
             Mode::Compare => self.compare(directory),

@@ -77,6 +77,9 @@ impl Viewer<'_> {
             Some(_) if arguments.warnings.deny_warnings => {
                 return Err(ToolError::usage("--deny-warnings needs a script; a saved run is only shown"));
             }
+            Some(_) if arguments.parameters.system.is_some() => {
+                return Err(ToolError::usage("--system needs a script; a saved run is only shown"));
+            }
             Some(_) if !arguments.parameters.set.is_empty() => {
                 return Err(ToolError::usage("--set needs a script; a saved run is only shown"));
             }
@@ -139,7 +142,7 @@ impl Viewer<'_> {
         trace: &Path,
     ) -> Result<TracedRun, ToolError> {
         let Self { arguments, interruption, .. } = *self;
-        let (source, _) = read_source(Some(run.source), None, Extent::UpToExit, &arguments.parameters.set)?;
+        let (source, _) = read_source(Some(run.source), None, Extent::UpToExit, &arguments.parameters)?;
         let script = parse_checked(&source, |statements| check(statements, run.protocol))?;
         // Nodes in memory are faster, and behave like processes. Only the user's programs need processes.
         let in_process = own_program(&script.statements).is_none();

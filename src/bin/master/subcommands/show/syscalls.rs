@@ -130,6 +130,9 @@ fn show_command(arguments: &ShowArguments) -> ShellCommand {
 fn with_script(command: ShellCommand, arguments: &ShowArguments) -> ShellCommand {
     let command = command.script(&arguments.source).optional("--seed", arguments.seed.first());
     let mut command = command.optional("--protocol", arguments.protocol.first());
+    if let Some(path) = &arguments.parameters.system {
+        command = command.option("--system", path);
+    }
     for assignment in &arguments.parameters.set {
         command = command.option("--set", assignment.to_string());
     }

@@ -207,7 +207,7 @@ fn describe_failure(
     let expected = format!("{expectation}{within}{duration}");
     let failure = CommandFailure::Unexpected(message.clone(), expected.clone(), found.clone());
     let exhibit = Some(Exhibit::Expectation { expected, found, message: message.clone() });
-    let has_elections = expectation.claim.is_about_leaders() && experiment.settings.leader_command.is_none();
+    let has_elections = expectation.claim.is_about_leaders() && !experiment.settings.polls_leader();
     let hint = if has_elections {
         experiment.settings.timeout_hint().unwrap_or_default()
     } else if let Some(node) = paused {

@@ -6,7 +6,9 @@ use splitbrain_core::wire::{Completion, ErrorCode};
 use splitbrain_script::without_punctuation;
 
 use crate::claims::CheckResult;
-use crate::commands::operations::{await_answer, await_answer_until, misquoted_word, printed_value, submit};
+use crate::commands::operations::{
+    await_answer, await_answer_until, explain_error, misquoted_word, printed_value, submit,
+};
 use crate::execution::{settle, wait};
 use crate::inspection::quoted;
 use crate::state::Experiment;
@@ -34,7 +36,10 @@ pub(super) fn await_value(
         let Some(completion) = completion else {
             return Ok(wrong.unwrap_or_else(|| CheckResult::unknown("that no server responded within the time limit")));
         };
-        let result = check_response(experiment, &completion, key, value, wanted);
+        let mut result = check_response(experiment, &completion, key, value, wanted);
+        if let Completion::Error(error) = &completion {
+            result.state.extend(explain_error(experiment, client, error));
+        }
         if result.holds == Some(wanted) {
             return Ok(result);
         }

@@ -71,7 +71,7 @@ pub(super) fn watch_claim(
     duration: Span,
 ) -> Result<Option<CheckResult>, RunError> {
     // A script is refused earlier, but a line at the prompt is not.
-    if claim.is_about_leaders() && experiment.settings.leader_command.is_some() {
+    if claim.is_about_leaders() && experiment.settings.polls_leader() {
         let found = "servers that do not report their role, so `for` cannot watch their leader";
         return Ok(Some(CheckResult::undecided(GapKind::NoEvidence, found)));
     }

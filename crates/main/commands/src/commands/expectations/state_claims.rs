@@ -7,12 +7,13 @@ use splitbrain_script::Claim;
 use crate::claims::{CheckResult, check_claim, claim_holds, servers_of, visible_state};
 use crate::command::Statement;
 use crate::commands::expectations::lasting;
-use crate::commands::programs::detect_leader;
+use crate::commands::leaders::detect_leader;
 use crate::execution::{advance_or_idle, settle, wait};
 use crate::judge::CheckOutcome;
 use crate::roles::{Eligible, resolve_roles};
 use crate::state::Experiment;
-use splitbrain_orchestrator::{RunError, SimulatedCluster};
+use crate::system::PollPauses;
+use splitbrain_orchestrator::{RunError, SimulatedCluster, SystemPart};
 
 /// Checks a claim about state, which must have the wanted value by `deadline`, and then for `duration`. Returns the
 /// result that refutes this, if there is one.
@@ -24,6 +25,9 @@ pub(super) fn check_state(
     deadline: Option<Time>,
     duration: Option<Span>,
 ) -> Result<Option<CheckResult>, RunError> {
+    if experiment.settings.is_sampled() && part_of(claim).is_some() {
+        return sample_until(experiment, claim, servers, wanted, deadline);
+    }
     if await_claim(experiment, claim, servers, wanted, deadline)? {
         let Some(duration) = duration else { return Ok(None) };
         return lasting::watch_claim(experiment, claim, servers, wanted, duration);
@@ -34,6 +38,36 @@ pub(super) fn check_state(
         result.found += "; the condition must hold from the start, unless `within TIME` waits for it";
     }
     Ok(Some(result))
+}
+
+/// Returns the part of a server's state that a claim is about, if that is its store or its chain.
+pub(super) fn part_of(claim: &Claim) -> Option<SystemPart> {
+    match claim {
+        Claim::StoresEqual(_) | Claim::Store { .. } => Some(SystemPart::Store),
+        Claim::ChainsEqual(_) | Claim::Prefix(_) | Claim::ChainLength(..) => Some(SystemPart::Chain),
+        _ => None,
+    }
+}
+
+/// Samples servers with sockets until a claim has the wanted value, for the last time at `deadline`. Returns the last
+/// result if it never has.
+fn sample_until(
+    experiment: &mut Experiment,
+    claim: &Claim,
+    servers: Option<&[NodeName]>,
+    wanted: bool,
+    deadline: Option<Time>,
+) -> Result<Option<CheckResult>, RunError> {
+    let mut pauses = PollPauses::new();
+    loop {
+        let result = check_claim(experiment, claim, servers)?;
+        if result.holds == Some(wanted) {
+            return Ok(None);
+        }
+        let now = experiment.cluster.now();
+        let Some(deadline) = deadline.filter(|deadline| now < *deadline) else { return Ok(Some(result)) };
+        wait(experiment, pauses.next(now, deadline))?;
+    }
 }
 
 /// Lets time pass until a claim holds, or, if `wanted` is false, until it does not hold; at most until `deadline`.
@@ -50,7 +84,7 @@ fn await_claim(
     let deadline = deadline.unwrap_or(experiment.cluster.now());
     // Servers that use TCP or UDP do not report who leads. The master must run the command of `role` again and again.
     while claim.is_about_leaders()
-        && experiment.settings.leader_command.is_some()
+        && experiment.settings.polls_leader()
         && holds != Some(wanted)
         && experiment.cluster.now() < deadline
     {

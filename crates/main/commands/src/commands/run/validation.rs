@@ -1,23 +1,27 @@
 //! Finds the errors in the options of `run`: combinations that cannot work, invalid names and placeholders.
 
+use std::ops::RangeInclusive;
 use std::path::Path;
 
 use splitbrain_core::addresses::address_of;
-use splitbrain_core::base::{NamedServices, NodeName, OutsideService};
-use splitbrain_script::{Diagnostic, SourceSpan};
+use splitbrain_core::base::{NamedServices, NodeName, OutsideService, Span};
+use splitbrain_script::{Diagnostic, OutputPattern, SourceSpan};
 
 use crate::commands::run::RunProgram;
 use crate::placeholders::check_placeholder_spelling;
-use splitbrain_orchestrator::{NodeSpec, OptionRequirement, ProgramNetwork, Servers, fill_in_with_network};
+use splitbrain_orchestrator::{DumpSource, NodeSpec, OptionRequirement, ProgramNetwork, Servers, fill_in_with_network};
 
 /// The limit of `useradd`.
 const MAX_USER_NAME_BYTES: usize = 32;
+/// The values of the options `timeout` and `cost`.
+const TIMEOUTS: RangeInclusive<Span> = Span::milliseconds(100)..=Span::seconds(600);
+const COSTS: RangeInclusive<Span> = Span(1)..=Span::seconds(1);
 
 impl RunProgram {
     /// Returns the first error in the options.
     pub(super) fn validate(&self, place: SourceSpan) -> Option<Diagnostic> {
         let spec = self.spec();
-        if let Some(error) = self.check_image(place) {
+        if let Some(error) = self.check_image(place).or_else(|| self.check_durations(place)) {
             return Some(error);
         }
         if self.network.is_none() && spec.port.is_none() && spec.image.is_none() {
@@ -25,6 +29,7 @@ impl RunProgram {
         }
         self.check_outside(&spec, place)
             .or_else(|| self.check_access(place))
+            .or_else(|| self.check_system_options(&spec, place))
             .or_else(|| check_hostnames(&spec, place))
             .or_else(|| check_user(&spec, place))
             .or_else(|| self.check_placeholders(place))
@@ -64,6 +69,41 @@ impl RunProgram {
         None
     }
 
+    fn check_durations(&self, place: SourceSpan) -> Option<Diagnostic> {
+        let options = [("timeout", self.timeout, TIMEOUTS), ("cost", self.cost, COSTS)];
+        options.into_iter().find_map(|(key, given, allowed)| {
+            let given = given.filter(|given| !allowed.contains(given))?;
+            let error = Diagnostic::new(format!("`{key}={given}` is out of range"), place);
+            Some(error.help(format!("choose a duration from {} to {}", allowed.start(), allowed.end())))
+        })
+    }
+
+    /// Refuses the options about operations and state that nothing would use.
+    fn check_system_options(&self, spec: &NodeSpec, place: SourceSpan) -> Option<Diagnostic> {
+        let asks_adapter = [&spec.store, &spec.chain].contains(&&Some(DumpSource::Adapter));
+        if asks_adapter && self.adapter.is_none() {
+            let error = Diagnostic::new("there is no adapter that could show the state", place);
+            return Some(error.help("add `adapter=\"COMMAND\"`, or name a command that prints the state"));
+        }
+        if self.cas == Some(true) && self.read.is_some() {
+            let error = Diagnostic::new("`read` and `write` cannot express compare-and-set", place);
+            return Some(error.help("remove `cas=yes`, or use `adapter=` in their place"));
+        }
+        let refused = self.refused.as_ref()?;
+        if spec.access.is_none() {
+            let error = Diagnostic::new("`refused` needs `adapter`, `gateway`, or `read` and `write`", place);
+            return Some(error.help("for a console, put `refused=` on the `console` line"));
+        }
+        let reason = match OutputPattern::new(refused) {
+            Ok(pattern) if pattern.is_match("") => {
+                "it matches every error, so writes could take effect twice".to_owned()
+            }
+            Ok(_) => return None,
+            Err(reason) => reason,
+        };
+        Some(Diagnostic::new("invalid regular expression in `refused`", place).help(reason))
+    }
+
     fn check_placeholders(&self, place: SourceSpan) -> Option<Diagnostic> {
         let lacks = |command: &Option<Vec<String>>, placeholder: &str| {
             command.as_ref().is_some_and(|words| !words.iter().any(|word| word.contains(placeholder)))
@@ -72,7 +112,8 @@ impl RunProgram {
             let text = "`read` must contain `{key}`, and `write` must contain both `{key}` and `{value}`";
             return Some(Diagnostic::new(text, place).label("a placeholder is missing"));
         }
-        let clients = self.read.iter().chain(&self.write).chain(&self.client).chain(&self.adapter).flatten();
+        let commands = [&self.read, &self.write, &self.client, &self.adapter, &self.store, &self.chain];
+        let clients = commands.into_iter().flatten().flatten();
         let values = self.environment.iter().flatten().map(|(_, value)| value);
         check_placeholder_spelling(self.command.iter().chain(&self.folder).chain(values).chain(clients), place)
     }
@@ -95,7 +136,7 @@ fn check_without_network(spec: &NodeSpec, place: SourceSpan) -> Option<Diagnosti
 fn check_hostnames(spec: &NodeSpec, place: SourceSpan) -> Option<Diagnostic> {
     let name = spec.names.iter().find(|name| !is_hostname(name))?;
     let text = format!("invalid hostname `{name}` in `names`");
-    let help = "use only letters, digits, `-`, `.` and `{id}`; `localhost` and node names such as s1 are reserved";
+    let help = "use only letters, digits, `-`, `_`, `.` and `{id}`; `localhost` and node names such as s1 are reserved";
     Some(Diagnostic::new(text, place).label("in the `names` option of this command").help(help))
 }
 
@@ -104,7 +145,7 @@ fn is_hostname(name: &str) -> bool {
     let servers =
         Servers { names: &[NodeName::server(1), NodeName::server(2)], services: &NamedServices::default(), address_of };
     let name = fill_in_with_network(name, NodeName::server(1), servers, Path::new("/"));
-    let is_allowed = |c: char| c.is_ascii_alphanumeric() || ['-', '.'].contains(&c);
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || ['-', '_', '.'].contains(&c);
     name.chars().all(is_allowed) && name != "localhost" && name.parse::<NodeName>().is_err()
 }
 

@@ -12,6 +12,7 @@ use splitbrain_core::wording::RunWarning;
 use splitbrain_protocols::Consistency;
 
 use crate::commands::verification::answers::warn_of_failed_reads;
+use crate::commands::verification::final_comparison::plan_comparison;
 use crate::commands::verification::final_reads::inspect_writes;
 use crate::commands::verification::recovery::{CONVERGED, PROGRESS};
 use crate::commands::verification::review::review;
@@ -38,7 +39,8 @@ pub(super) fn verify_all(experiment: &mut Experiment, evidence: &Evidence) -> Re
     let promises = &experiment.settings.promises;
     let checks = promised_checks(experiment);
     // The network delivers messages even if servers never respond. Checking it is enough only if the user asked for that.
-    let wants_servers_checked = promises.get(MESSAGES) != Some(&true) && checks.len() > 1;
+    let wants_servers_checked =
+        promises.get(MESSAGES) != Some(&true) && (checks.len() > 1 || experiment.settings.is_sampled());
     // This is noted before `progress` adds operations of its own.
     let had_no_success = evidence.operations().is_empty() || has_only_failures(evidence);
 
@@ -53,6 +55,12 @@ pub(super) fn verify_all(experiment: &mut Experiment, evidence: &Evidence) -> Re
     let is_read_back =
         !results.has_problem && promises_final_values(experiment, &checks) && inspect_writes(experiment, evidence)?;
     results.has_evidence_about_servers |= is_read_back;
+    if !results.has_problem && checks.iter().any(|check| check.name == CONVERGED) {
+        plan_comparison(experiment)?;
+    }
+    if experiment.consistency() == Consistency::Eventual && experiment.settings.is_sampled() {
+        experiment.judge.skip(SESSIONS, "servers with sockets do not stamp their writes");
+    }
     // The reads after the script show whether the servers respond.
     if results.held.contains(&SESSIONS) && !is_read_back {
         warn_of_failed_reads(experiment, evidence)?;
@@ -64,7 +72,7 @@ pub(super) fn verify_all(experiment: &mut Experiment, evidence: &Evidence) -> Re
     let has_only_checked_network = wants_servers_checked && !results.has_evidence_about_servers;
     if results.has_problem {
         // Each problem has been reported.
-    } else if results.held.is_empty() {
+    } else if results.held.is_empty() && !(is_read_back && experiment.settings.is_sampled()) {
         conclude(experiment, ALL, PropertyOutcome::no_evidence("nothing happened that could be checked"))?;
     } else if has_only_checked_network && has_only_failures(evidence) {
         conclude(
@@ -73,10 +81,13 @@ pub(super) fn verify_all(experiment: &mut Experiment, evidence: &Evidence) -> Re
             PropertyOutcome::no_evidence("no operation succeeded, so only the network was checked"),
         )?;
     } else {
-        let count = counted(results.held.len() as u64, "check");
+        // The reads after the script may be all that these servers allow.
+        let count = counted(results.held.len().max(1) as u64, "check");
         let summary = format!("{count}; the run had {}", evidence.notes().exercised());
         experiment.print(&verdict_line(ALL, Verdict::Passed, &summary))?;
-        if had_no_success {
+        // Commands at nodes can have made the state that servers with sockets show.
+        let is_tested_otherwise = experiment.has_other_writers && evidence.operations().is_empty();
+        if had_no_success && !(is_tested_otherwise && results.has_evidence_about_servers) {
             warn_of_skipped(experiment, "no operation in the script succeeded, so", &results.skipped)?;
         } else if has_only_checked_network {
             warn_of_skipped(experiment, "only the network was checked, because", &results.skipped)?;

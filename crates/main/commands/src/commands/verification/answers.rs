@@ -72,9 +72,11 @@ pub fn check_remaining_responses(experiment: &mut Experiment) {
     let Some(evidence) = &experiment.evidence else { return };
     let promised = ResponseCheck::promised_by(experiment.consistency());
     let is_switched_off = experiment.settings.promises.get(promised.name()) == Some(&false);
-    // Servers that use TCP promise nothing, and other clients write there.
-    let has_network = experiment.settings.server_program.networked().is_some();
-    if is_switched_off || has_network || experiment.has_lost_disks() {
+    // Servers with sockets promise only what `agreement consensus` says, and commands at nodes may write there too.
+    let promises_linearizable = promised == ResponseCheck::Linearizable;
+    let is_history_whole = experiment.sessions.were_used() && !experiment.has_other_writers;
+    let is_unpromised = experiment.settings.is_sampled() && !(promises_linearizable && is_history_whole);
+    if is_switched_off || is_unpromised || experiment.has_lost_disks() {
         return;
     }
     if !experiment.judge.has_checked_responses(evidence.position()) {

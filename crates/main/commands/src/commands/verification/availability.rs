@@ -5,16 +5,16 @@
 
 use std::collections::BTreeSet;
 
-use splitbrain_core::base::{NodeKind, NodeName, Time, counted};
+use splitbrain_core::base::{NodeName, Time, counted};
 use splitbrain_core::fault::LinkFault;
 use splitbrain_core::trace::FailureKind;
 use splitbrain_protocols::Consistency;
 
-use crate::commands::verification::recovery::{FailedProbe, probe_clients, progress_limit};
+use crate::commands::verification::recovery::{FailedProbe, can_probe, probe_clients, progress_limit};
 use crate::commands::verification::{PropertyOutcome, PropertyViolation};
 use crate::inspection::names;
 use crate::state::{Evidence, Experiment};
-use splitbrain_orchestrator::{RequestKinds, RunError};
+use splitbrain_orchestrator::RunError;
 use splitbrain_proxy::{LinkEnds, both_ways};
 
 /// The most servers among which the search for a majority is complete. Among more servers it takes a shortcut, and may
@@ -66,18 +66,17 @@ fn groups_of_clients(experiment: &Experiment) -> Vec<(NodeName, Vec<NodeName>)> 
     let faulty: BTreeSet<_> = faulty.map(|(ends, _)| ends).collect();
     let is_healthy = |server: &NodeName| {
         let has_sound_disk = !cluster.has_disk_fault(*server) && !cluster.has_damaged_disk(*server);
-        let runs = cluster.is_running(*server);
+        let runs = cluster.is_running(*server) && cluster.runs_program(*server);
         runs && has_sound_disk && !cluster.has_pending_fault(*server)
     };
-    let servers: Vec<_> =
-        experiment.servers_taking(RequestKinds::NodeProtocol).into_iter().filter(is_healthy).collect();
-    let majority = experiment.members().len() / 2 + 1;
+    let servers: Vec<_> = experiment.replicas().into_iter().filter(is_healthy).collect();
+    let majority = experiment.majority();
     let group_of = |client: NodeName| {
         let reached = servers.iter().copied().filter(|server| !is_faulty(&faulty, client, *server)).collect();
         Some((client, faultless_group(reached, majority, &faulty)?))
     };
     let may_ask = |client: &NodeName| {
-        let has_server = client.kind == NodeKind::Client && !experiment.servers_of(*client).is_empty();
+        let has_server = can_probe(experiment, *client) && !experiment.servers_of(*client).is_empty();
         // A busy client would execute the new operation only after its current one.
         has_server && !cluster.has_pending_fault(*client) && !experiment.operations.is_busy(*client)
     };

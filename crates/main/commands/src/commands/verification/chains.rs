@@ -5,30 +5,51 @@ use std::collections::BTreeMap;
 
 use splitbrain_core::base::{NodeName, counted};
 use splitbrain_core::fault::ProbePurpose;
-use splitbrain_core::ledger::BlockRecord;
 use splitbrain_core::ledger::chain::verify;
+use splitbrain_core::wording::CommandFailure;
+use splitbrain_orchestrator::{RunError, ShownBlock};
 use splitbrain_protocols::Consistency;
 
 use crate::commands::verification::{PropertyOutcome, PropertyViolation};
+use crate::execution::wait;
+use crate::inspection::{Inspected, quoted};
 use crate::state::{Evidence, Experiment};
-use splitbrain_orchestrator::{RequestKinds, RunError};
+use crate::system::{PollPauses, read_chains};
 
 /// Returns a block as `printBlockchain` shows it, with a label for its height.
-fn labelled(block: &BlockRecord) -> String {
-    format!("block {block}").replacen(&format!("{} ", block.height), &format!("{}: ", block.height), 1)
+fn labelled(height: u64, block: &ShownBlock) -> String {
+    match block {
+        ShownBlock::Record(_) => format!("block {block}").replacen(&format!("{height} "), &format!("{height}: "), 1),
+        ShownBlock::Text(text) => format!("block {height}: {}", quoted(text)),
+    }
 }
 
 /// The committed blocks of a server.
-type Chain = (NodeName, Vec<BlockRecord>);
+type Chain = (NodeName, Vec<ShownBlock>);
 
-/// Returns the chains of the running servers that show theirs.
+/// Returns the chains of the running servers that show theirs. A dump that fails is tried again, because its server may
+/// still be starting. If it keeps failing, so does the run.
 pub(super) fn shown_chains(experiment: &mut Experiment) -> Result<Vec<Chain>, RunError> {
+    let mut servers = experiment.replicas();
+    servers.retain(|server| experiment.cluster.probe_node(*server, ProbePurpose::Comparison));
+    let deadline = experiment.cluster.now() + experiment.settings.operation_limit();
+    let mut pauses = PollPauses::new();
+    let mut states = read_chains(experiment, &servers)?;
+    while states.iter().any(|(_, state)| matches!(state, Inspected::Failed(_))) && experiment.cluster.now() < deadline {
+        wait(experiment, pauses.next(experiment.cluster.now(), deadline))?;
+        states = read_chains(experiment, &servers)?;
+    }
     let mut chains = Vec::new();
-    for server in experiment.servers_taking(RequestKinds::NodeProtocol) {
-        if experiment.cluster.probe_node(server, ProbePurpose::Comparison)
-            && let Some(blocks) = experiment.cluster.inspect_chain(server)?
-        {
-            chains.push((server, blocks));
+    for (server, state) in states {
+        match state {
+            Inspected::Shown(blocks) => chains.push((server, blocks)),
+            Inspected::Failed(reason) => {
+                let failure = CommandFailure::DumpFailed(server, "chain".to_owned(), reason);
+                // A `!` must not take this for the violation that it expects.
+                experiment
+                    .on_behalf_of(experiment.current().cloned(), |experiment| experiment.report_finding(&failure))?;
+            }
+            Inspected::NotShown | Inspected::Paused | Inspected::Dead => {}
         }
     }
     Ok(chains)
@@ -39,13 +60,14 @@ pub(super) fn find_fork(chains: &[Chain]) -> Option<PropertyViolation> {
     let longest = chains.iter().max_by_key(|(_, blocks)| blocks.len());
     let mut known = BTreeMap::new();
     for (server, blocks) in longest.into_iter().chain(chains) {
-        for other in blocks {
-            let (first, one) = *known.entry(other.height).or_insert((server, other));
+        for (index, other) in blocks.iter().enumerate() {
+            let height = other.height(index);
+            let (first, one) = *known.entry(height).or_insert((server, other));
             if one != other {
                 return Some(PropertyViolation::new(format!(
                     "{first} and {server} have different blocks\n{first} has {}\n{server} has {}",
-                    labelled(one),
-                    labelled(other)
+                    labelled(height, one),
+                    labelled(height, other)
                 )));
             }
         }
@@ -53,10 +75,15 @@ pub(super) fn find_fork(chains: &[Chain]) -> Option<PropertyViolation> {
     None
 }
 
+/// Returns whether a server shows its blocks as texts.
+pub(super) fn has_opaque_blocks(chains: &[Chain]) -> bool {
+    chains.iter().any(|(_, blocks)| matches!(blocks.first(), Some(ShownBlock::Text(_))))
+}
+
 pub(super) fn check_chains(experiment: &mut Experiment, _evidence: &Evidence) -> Result<PropertyOutcome, RunError> {
     let chains = shown_chains(experiment)?;
     for (server, blocks) in &chains {
-        if let Err(violation) = verify(blocks) {
+        if let Err(violation) = verify(&ShownBlock::records(blocks)) {
             let text = format!("the blockchain of {} is broken: {violation}", server.in_words());
             return Ok(PropertyViolation::new(text).into());
         }
@@ -65,8 +92,8 @@ pub(super) fn check_chains(experiment: &mut Experiment, _evidence: &Evidence) ->
     if length == 0 {
         return Ok(PropertyOutcome::no_evidence("no server has a block"));
     }
-    // Under gossip each server has a chain of its own.
-    if experiment.consistency() == Consistency::Consensus
+    // Under gossip each server has a chain of its own. Opaque blocks can only be compared.
+    if (experiment.consistency() == Consistency::Consensus || has_opaque_blocks(&chains))
         && let Some(fork) = find_fork(&chains)
     {
         return Ok(fork.into());

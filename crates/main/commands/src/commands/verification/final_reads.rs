@@ -6,7 +6,7 @@
 //! A loss needs a read, because a server may show its keys and values in another form.
 
 use splitbrain_checker::consistency::Budget;
-use splitbrain_core::base::{NodeKind, NodeName, Span, Time, limits};
+use splitbrain_core::base::{NodeKind, NodeName, Span, Time};
 use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::trace::{FailureKind, Problem};
@@ -21,9 +21,10 @@ use crate::commands::verification::lost_writes::{Store, WrittenKeys, describe_va
 use crate::commands::verification::recovery::{CONVERGED, clear_faults, progress_limit, unless_excused};
 use crate::commands::verification::{DURABLE, PropertyOutcome, PropertyViolation, conclude};
 use crate::execution::{settle, wait};
-use crate::inspection::{quoted, store_entries};
+use crate::inspection::{Inspected, quoted};
 use crate::state::{Evidence, Experiment, FinalReads, InspectedWrites, LostWrite};
-use splitbrain_orchestrator::{RequestKinds, RunError, ServerProgram};
+use crate::system::read_sorted_stores;
+use splitbrain_orchestrator::{RunError, ServerProgram, SystemPart};
 
 /// The names of this step and of its comparison, in notes.
 const READ_BACK: &str = "read-back";
@@ -32,7 +33,7 @@ const EQUAL_STORES: &str = "equal stores";
 const FIRST_PAUSE: Span = Span::milliseconds(50);
 
 /// Explains why the transcript lacks the events that led to a failure.
-const AFTER_THE_SCRIPT: &str = "this happened after the script, when `verify all` had cleared all faults, restarted all \
+pub(super) const AFTER_THE_SCRIPT: &str = "this happened after the script, when `verify all` had cleared all faults, restarted all \
                                 servers and read the keys; to see such steps, add `heal`, `restart` and `get` before it";
 
 const LATER_FAULTS: &str = "faults after `verify all` may be the cause, so make it the last line";
@@ -166,11 +167,13 @@ fn is_skipped(experiment: &mut Experiment, evidence: &Evidence) -> bool {
         "the script damaged disks"
     } else if experiment.settings.server_program.has_unknown_agreement() {
         "the servers declare no consistency model"
-    } else if experiment.servers_taking(RequestKinds::NodeProtocol).len() < experiment.servers.len() {
+    } else if !experiment.settings.is_sampled() && experiment.replicas().len() < experiment.servers.len() {
         "some servers do not use the node protocol"
     } else if evidence.has_other_requests() {
         "requests other than `put`, `get` and `cas` may have changed keys"
-    } else if reader(experiment).is_none() {
+    } else if !offered_by_all(experiment, SystemPart::Get) && !offered_by_all(experiment, SystemPart::Store) {
+        "the system can neither read a key nor show its store"
+    } else if offered_by_all(experiment, SystemPart::Get) && reader(experiment).is_none() {
         "no client is running"
     } else {
         return false;
@@ -186,7 +189,12 @@ fn note_skipped(experiment: &mut Experiment, reason: &str) {
 /// Returns the client that reads the keys.
 fn reader(experiment: &Experiment) -> Option<NodeName> {
     let mut nodes = experiment.cluster.node_names().into_iter();
-    nodes.find(|node| node.kind == NodeKind::Client && experiment.cluster.is_running(*node))
+    let runs = |node| experiment.cluster.is_running(node) && experiment.cluster.runs_program(node);
+    nodes.find(|node| node.kind == NodeKind::Client && runs(*node) && experiment.offers(*node, SystemPart::Get))
+}
+
+fn offered_by_all(experiment: &Experiment, part: SystemPart) -> bool {
+    experiment.replicas().into_iter().all(|server| experiment.offers(server, part))
 }
 
 fn recover_and_read(
@@ -200,6 +208,7 @@ fn recover_and_read(
     experiment.cluster.reset_pace();
     let deadline = experiment.cluster.now() + recovery_limit(experiment);
     let mut pause = FIRST_PAUSE;
+    let can_read = offered_by_all(experiment, SystemPart::Get);
     loop {
         let inspection = inspect_stores(experiment, &keys)?;
         if matches!(inspection, Inspection::Complete) {
@@ -207,11 +216,17 @@ fn recover_and_read(
             if let Some(hidden) = suspected.take().filter(|lost| keys.count_writes(&lost.key) > lost.writes) {
                 return Ok(Some(Defect::Loss(hidden.problem)));
             }
-            if !must_always_read(experiment) && !lacks_successful_read(&operations) {
+            if !can_read || !must_always_read(experiment) && !lacks_successful_read(&operations) {
                 return Ok(None);
             }
         }
-        let defect = match (read_stores(experiment, &keys)?, inspection) {
+        let read_defect = if can_read { read_stores(experiment, &keys)? } else { None };
+        let defect = match (read_defect, inspection) {
+            // Without reads, the stores are the only evidence.
+            (None, Inspection::Lacking(lost)) if !can_read => Defect::Loss(lost.problem),
+            (None, Inspection::Unclear) if !can_read => {
+                Defect::Difference("no server shows all written keys".to_owned())
+            }
             // The stores show what the server misses, and no fault excuses that.
             (
                 Some(Defect::FailedRead { code: ErrorCode::DEPENDENCIES_NOT_SATISFIED, .. }),
@@ -230,7 +245,7 @@ fn recover_and_read(
         };
         let is_final = match defect {
             // Under consensus no later read can make up for a wrong one.
-            Defect::Loss(_) => experiment.consistency() == Consistency::Consensus,
+            Defect::Loss(_) => can_read && experiment.consistency() == Consistency::Consensus,
             Defect::FailedRead { code, .. } => code == ErrorCode::NOT_SUPPORTED,
             Defect::Difference(_) => false,
         };
@@ -245,7 +260,7 @@ fn recover_and_read(
 
 /// Returns the time that servers have to recover and to exchange their data.
 fn recovery_limit(experiment: &Experiment) -> Span {
-    limits::stabilize_limit(experiment.settings.largest_delay()).max(progress_limit(experiment))
+    experiment.convergence_limit().max(progress_limit(experiment))
 }
 
 /// Lets the servers exchange their data, and lets time pass until `until` even if their digests agree before.
@@ -257,7 +272,7 @@ fn exchange_until(experiment: &mut Experiment, until: Time) -> Result<(), RunErr
 
 /// Returns whether the servers claim to be replicas of one state. Otherwise each may hold a part, as in a quorum register.
 fn promise_equal_stores(experiment: &mut Experiment) -> Result<bool, RunError> {
-    if experiment.servers.iter().all(|server| experiment.cluster.digest(*server).is_some()) {
+    if experiment.has_dumps() || experiment.servers.iter().all(|server| experiment.cluster.digest(*server).is_some()) {
         return Ok(true);
     }
     if experiment.consistency() == Consistency::Eventual {
@@ -269,11 +284,12 @@ fn promise_equal_stores(experiment: &mut Experiment) -> Result<bool, RunError> {
 
 fn inspect_stores(experiment: &mut Experiment, keys: &WrittenKeys<'_>) -> Result<Inspection, RunError> {
     let mut stores: Vec<(NodeName, Store)> = Vec::new();
-    for server in experiment.servers() {
-        if !experiment.cluster.is_running(server) {
-            return Ok(Inspection::Unclear);
-        }
-        let Some(entries) = store_entries(&mut experiment.cluster, server)? else { return Ok(Inspection::Unclear) };
+    let servers = experiment.replicas();
+    if !servers.iter().all(|server| experiment.cluster.is_running(*server)) {
+        return Ok(Inspection::Unclear);
+    }
+    for (server, store) in read_sorted_stores(experiment, &servers)? {
+        let Inspected::Shown(entries) = store else { return Ok(Inspection::Unclear) };
         stores.push((server, entries.into_iter().filter(|(key, _)| keys.contains(key)).collect()));
     }
     if let Some(how) = find_difference(&stores) {
@@ -289,7 +305,7 @@ fn read_stores(experiment: &mut Experiment, keys: &WrittenKeys<'_>) -> Result<Op
     let Some(client) = reader(experiment) else {
         return Ok(Some(Defect::FailedRead { text: "no client is running".to_owned(), code: ErrorCode::NO_SERVER }));
     };
-    let mut servers = experiment.servers();
+    let mut servers = experiment.replicas();
     if experiment.consistency() == Consistency::Consensus {
         servers.truncate(1);
     }
@@ -362,8 +378,11 @@ fn report_defect(
         Defect::FailedRead { text, .. } | Defect::Difference(text) => {
             let kind = FailureKind::Divergence { difference: text.clone() };
             let limit = recovery_limit(experiment);
-            let text =
-                format!("{text}\nthe servers had {limit}; if they need longer, give `cluster` a larger `timeout=`");
+            let text = if experiment.settings.is_sampled() {
+                format!("{text}\nif the servers need longer, give `run` a larger `timeout=`")
+            } else {
+                format!("{text}\nthe servers had {limit}; if they need longer, give `cluster` a larger `timeout=`")
+            };
             (CONVERGED, PropertyViolation::of_kind(text, |_| kind))
         }
     };

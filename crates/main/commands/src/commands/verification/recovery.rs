@@ -15,20 +15,22 @@ use crate::commands::operations::{await_answer_until, printed_value, submit};
 use crate::commands::stabilization::{Component, Stabilized, end_rounds, how_to_report_digest, let_servers_agree};
 use crate::commands::verification::lost_writes::describe_value;
 use crate::commands::verification::{PropertyOutcome, PropertyViolation};
-use crate::execution::{restore_connections, settle};
+use crate::execution::{await_consoles, restore_connections, settle, wait};
 use crate::inspection::{Inspected, inspect, quoted};
 use crate::judge::{CheckScope, Excuse, FailedAttempts};
-use crate::state::{Evidence, Experiment};
-use splitbrain_orchestrator::{RequestKinds, RunError, ServerProgram, SimulatedCluster};
+use crate::readiness::await_readiness;
+use crate::state::{Evidence, Experiment, OperationTicket};
+use crate::system::PollPauses;
+use splitbrain_orchestrator::{RunError, ServerProgram, SimulatedCluster, SystemPart};
 
 /// The name of the check that servers come to hold the same.
 pub(super) const CONVERGED: &str = "converged";
 /// The name of the check that clients get answers once faults are cleared.
 pub(super) const PROGRESS: &str = "progress";
 
-/// Returns whether any server reports a digest of its state. User programs need not report one.
+/// Returns whether any server reports a digest of its state, or shows dumps. User programs need not.
 fn are_comparable(experiment: &Experiment) -> bool {
-    experiment.servers.iter().any(|server| experiment.cluster.digest(*server).is_some())
+    experiment.has_dumps() || experiment.servers.iter().any(|server| experiment.cluster.digest(*server).is_some())
 }
 
 pub(super) fn check_convergence(experiment: &mut Experiment, evidence: &Evidence) -> Result<PropertyOutcome, RunError> {
@@ -36,20 +38,24 @@ pub(super) fn check_convergence(experiment: &mut Experiment, evidence: &Evidence
         return Ok(PropertyOutcome::no_evidence("no server is running"));
     }
     if !are_comparable(experiment) {
-        let how = how_to_report_digest(experiment);
+        let how = if experiment.settings.is_sampled() {
+            "if `run` has the option `store` or `chain`"
+        } else {
+            how_to_report_digest(experiment)
+        };
         return Ok(PropertyOutcome::no_evidence(format!(
             "no server reports its state for comparison; a server does so {how}"
         )));
     }
-    let limit = limits::stabilize_limit(experiment.settings.largest_delay());
+    let limit = experiment.convergence_limit();
     let begin = experiment.cluster.now();
-    let Stabilized { components, difference } = let_servers_agree(experiment, limit)?;
+    let Stabilized { components, difference, are_dumps_empty } = let_servers_agree(experiment, limit)?;
     end_rounds(experiment, &components)?;
     match difference {
         // Under consensus, servers promise nothing if no connected group has a majority.
         Some(difference) if components.is_empty() => return Ok(PropertyOutcome::NotApplicable(difference.to_string())),
         // Only different states are a violation. Operations that still wait to be decided are none.
-        Some(difference) if !components.iter().all(|component| component.agrees(&experiment.cluster)) => {
+        Some(difference) if experiment.has_dumps() || !components.iter().all(|it| it.agrees(&experiment.cluster)) => {
             let text = format!("the servers did not converge within {limit}: {difference}");
             let kind = FailureKind::Divergence { difference: difference.to_string() };
             let violation = PropertyViolation::of_kind(text, |_| kind);
@@ -61,7 +67,11 @@ pub(super) fn check_convergence(experiment: &mut Experiment, evidence: &Evidence
     }
     let operations = evidence.operations();
     let writes: Vec<_> = operations.iter().filter(|operation| operation.written().is_some()).collect();
-    if !writes.iter().any(|write| write.succeeded().is_some()) {
+    if are_dumps_empty {
+        return Ok(PropertyOutcome::no_evidence("every server has shown an empty state"));
+    }
+    // A dump with entries shows that something has written, if only a command at a node.
+    if !experiment.has_dumps() && !writes.iter().any(|write| write.succeeded().is_some()) {
         return Ok(PropertyOutcome::no_evidence("no write was acknowledged"));
     }
     if experiment.consistency() == Consistency::Eventual
@@ -203,6 +213,10 @@ const ELECTIONS: u64 = 20;
 
 /// Returns the time within which clients must get answers.
 pub(super) fn progress_limit(experiment: &Experiment) -> Span {
+    if experiment.settings.is_sampled() {
+        // Their election timeouts are unknown.
+        return experiment.convergence_limit();
+    }
     limits::election_after(experiment.settings.largest_delay()).times(ELECTIONS)
 }
 
@@ -213,7 +227,7 @@ pub(super) fn check_progress(experiment: &mut Experiment, evidence: &Evidence) -
     // This wait would demand again what the user has switched off.
     let may_differ = experiment.settings.promises.get(CONVERGED) == Some(&false);
     if are_comparable(experiment) && !may_differ {
-        let Stabilized { components, difference } = let_servers_agree(experiment, limit)?;
+        let Stabilized { components, difference, .. } = let_servers_agree(experiment, limit)?;
         end_rounds(experiment, &components)?;
         if let Some(difference) = difference {
             let text = format!("the servers did not converge within {limit}: {difference}");
@@ -222,7 +236,7 @@ pub(super) fn check_progress(experiment: &mut Experiment, evidence: &Evidence) -
         }
     }
     let nodes = experiment.cluster.node_names();
-    let clients: Vec<_> = nodes.into_iter().filter(|node| node.kind == NodeKind::Client).collect();
+    let clients: Vec<_> = nodes.into_iter().filter(|node| can_probe(experiment, *node)).collect();
     if clients.is_empty() {
         return Ok(PropertyOutcome::no_evidence("there is no client to send requests"));
     }
@@ -301,6 +315,11 @@ pub(super) struct FailedProbe {
     pub has_wrong_value: bool,
 }
 
+/// Returns whether a node is a client that can write.
+pub(super) fn can_probe(experiment: &Experiment, node: NodeName) -> bool {
+    node.kind == NodeKind::Client && experiment.cluster.runs_program(node) && experiment.offers(node, SystemPart::Put)
+}
+
 /// Lets each client put a new value, and get it again. Returns the first operation whose answer is wrong, or missing at
 /// `deadline`.
 pub(super) fn probe_clients(
@@ -316,10 +335,13 @@ pub(super) fn probe_clients(
     for operation in [&put as &dyn Fn(&NodeName) -> Operation, &get] {
         let mut tickets = Vec::new();
         for client in clients {
+            if !experiment.offers(*client, SystemPart::of(&operation(client))) {
+                continue;
+            }
             tickets.push((client, submit(experiment, *client, operation(client))?));
         }
         for (client, ticket) in tickets {
-            let completion = await_answer_until(experiment, ticket, deadline)?;
+            let completion = await_probe(experiment, *client, &operation(client), ticket, deadline)?;
             if let Some(violation) = probe_violation(completion.as_ref(), &value, experiment.consistency()) {
                 let operation = operation(client).to_string();
                 let text = format!("`{operation}` from {client} {violation}");
@@ -329,6 +351,28 @@ pub(super) fn probe_clients(
         }
     }
     Ok(None)
+}
+
+/// Waits for an operation of [`probe_clients`]. A client with a network gives up a write whose result is unknown, as
+/// during an election. Writing the same value again does no harm, so it does that until `deadline`.
+fn await_probe(
+    experiment: &mut Experiment,
+    client: NodeName,
+    operation: &Operation,
+    mut ticket: OperationTicket,
+    deadline: Time,
+) -> Result<Option<Completion>, RunError> {
+    let mut pauses = PollPauses::new();
+    loop {
+        let completion = await_answer_until(experiment, ticket, deadline)?;
+        let is_unknown = matches!(&completion, Some(Completion::Error(error)) if error.code == ErrorCode::TIMEOUT);
+        let now = experiment.cluster.now();
+        if !is_unknown || !experiment.cluster.capabilities(client).network || now >= deadline {
+            return Ok(completion);
+        }
+        wait(experiment, pauses.next(now, deadline))?;
+        ticket = submit(experiment, client, operation.clone())?;
+    }
 }
 
 /// Returns whether a wrong response says something about the server's state, and not only that it cannot respond.
@@ -375,12 +419,15 @@ pub(super) fn clear_faults(experiment: &mut Experiment) -> Result<(), RunError> 
             let unused = experiment.cluster.resume(server)?;
             experiment.warn_of_unused(unused)?;
         }
-        if !experiment.cluster.is_alive(server) {
+        if !experiment.cluster.runs_program(server) {
             experiment.restart(server)?;
         }
     }
+    experiment.sessions.note_fault();
+    await_readiness(experiment, None)?;
+    await_consoles(experiment)?;
     // Under gossip a client loses its server when the server dies, and does not get it back when the server restarts.
-    let servers = experiment.servers_taking(RequestKinds::NodeProtocol);
+    let servers = experiment.replicas();
     let mut clients = experiment.cluster.node_names();
     clients.retain(|node| node.kind == NodeKind::Client);
     for (client, server) in clients.into_iter().zip(servers.iter().cycle()) {

@@ -7,11 +7,12 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value as Json, json};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::wire::ErrorCode;
+use splitbrain_core::wire::supervisor::StatePart;
 
-use super::{Failure, GatewayAnswer, Received, text_of, value_of};
+use super::{Encoding, Failure, GatewayAnswer, Received, role_name};
 
-pub(super) fn request(operation: &Operation) -> Vec<u8> {
-    let encoded = |value: &Value| STANDARD.encode(text_of(value));
+pub(super) fn request(operation: &Operation, encoding: Encoding) -> Vec<u8> {
+    let encoded = |value: &Value| STANDARD.encode(encoding.text_of(value));
     let key = encoded(operation.key());
     let (path, body) = match operation {
         Operation::Get { .. } => ("range", json!({"key": key})),
@@ -23,13 +24,27 @@ pub(super) fn request(operation: &Operation) -> Vec<u8> {
             ("txn", json!({"compare": compare, "success": success, "failure": failure}))
         }
     };
+    post(&format!("kv/{path}"), &body)
+}
+
+pub(super) fn state_request(part: StatePart) -> Vec<u8> {
+    if part == StatePart::Role {
+        return post("maintenance/status", &json!({}));
+    }
+    // This range has all keys. A serializable read asks no other member, so it also works in a minority.
+    let zero = STANDARD.encode([0]);
+    post("kv/range", &json!({"key": zero, "range_end": zero, "serializable": true}))
+}
+
+fn post(path: &str, body: &Json) -> Vec<u8> {
     let body = body.to_string();
     // This version of HTTP has no chunks: an answer has a length, or ends with the connection.
     let headers = format!("Connection: keep-alive\r\nContent-Type: application/json\r\nContent-Length: {}", body.len());
-    format!("POST /v3/kv/{path} HTTP/1.0\r\n{headers}\r\n\r\n{body}").into_bytes()
+    format!("POST /v3/{path} HTTP/1.0\r\n{headers}\r\n\r\n{body}").into_bytes()
 }
 
-pub(super) fn answer(operation: &Operation, received: Received<'_>) -> Option<GatewayAnswer> {
+/// Returns the body of a successful response, or `None` if the response is incomplete.
+fn body_of(received: Received<'_>) -> Option<Result<Json, Failure>> {
     let text = String::from_utf8_lossy(received.bytes);
     let (head, body) = text.split_once("\r\n\r\n").unwrap_or_default();
     let length = head
@@ -47,11 +62,38 @@ pub(super) fn answer(operation: &Operation, received: Received<'_>) -> Option<Ga
     if head.split(' ').nth(1) != Some("200") || !body.is_object() || body.get("error").is_some() {
         return Some(Err(failure(&body)));
     }
-    let found = |range: &Json| {
-        let value = range["kvs"].get(0)?;
-        let text = STANDARD.decode(value["value"].as_str().unwrap_or_default()).unwrap_or_default();
-        Some(value_of(&text))
+    Some(Ok(body))
+}
+
+/// Decodes a field of bytes. etcd omits one that is empty.
+fn bytes_of(field: &Json) -> Vec<u8> {
+    STANDARD.decode(field.as_str().unwrap_or_default()).unwrap_or_default()
+}
+
+pub(super) fn state_answer(part: StatePart, received: Received<'_>) -> Option<Result<Json, Failure>> {
+    Some(body_of(received)?.and_then(|body| state_in(&body, part)))
+}
+
+fn state_in(body: &Json, part: StatePart) -> Result<Json, Failure> {
+    let member = &body["header"]["member_id"];
+    if member.is_null() {
+        return Err(Failure::unknown(format!("a response without a header: {body}")));
+    }
+    if part == StatePart::Role {
+        let term = body["raftTerm"].as_str().and_then(|term| term.parse::<u64>().ok());
+        return Ok(json!({"role": role_name(body["leader"] == *member), "term": term}));
+    }
+    let text = |field: &Json| Encoding::Text.value_of(&bytes_of(field));
+    let entries = body["kvs"].as_array().into_iter().flatten();
+    Ok(json!({"store": Vec::from_iter(entries.map(|entry| [text(&entry["key"]), text(&entry["value"])]))}))
+}
+
+pub(super) fn answer(operation: &Operation, encoding: Encoding, received: Received<'_>) -> Option<GatewayAnswer> {
+    let body = match body_of(received)? {
+        Ok(body) => body,
+        Err(failure) => return Some(Err(failure)),
     };
+    let found = |range: &Json| Some(encoding.value_of(&bytes_of(&range["kvs"].get(0)?["value"])));
     Some(match operation {
         Operation::Get { .. } => Ok(found(&body)),
         Operation::Cas { .. } if body["succeeded"] != true => {
@@ -86,19 +128,22 @@ mod tests {
     fn the_body_of_an_answer_counts_when_the_connection_has_ended() {
         let get = Operation::Get { key: Value::Integer(1) };
         let bytes = b"HTTP/1.0 200 OK\r\nA: b\r\n\r\n{\"kvs\":[{\"value\":\"MTc=\"}]}";
-        assert_eq!(answer(&get, Received { bytes, is_all: false }), None);
-        assert_eq!(answer(&get, Received { bytes, is_all: true }), Some(Ok(Some(Value::Integer(17)))));
+        assert_eq!(answer(&get, Encoding::Json, Received { bytes, is_all: false }), None);
+        assert_eq!(answer(&get, Encoding::Json, Received { bytes, is_all: true }), Some(Ok(Some(Value::Integer(17)))));
         let bytes = b"HTTP/1.0 503 Unavailable\r\n\r\n{\"error\":\"etcdserver: request timed out\"}";
         let timeout = Failure::unknown("etcdserver: request timed out");
-        assert_eq!(answer(&get, Received { bytes, is_all: true }), Some(Err(timeout)));
+        assert_eq!(answer(&get, Encoding::Json, Received { bytes, is_all: true }), Some(Err(timeout)));
     }
 
     #[test]
     fn an_answer_with_a_length_is_complete_without_the_end_of_the_connection() {
         let get = Operation::Get { key: Value::Integer(1) };
         let bytes = b"HTTP/1.0 200 OK\r\ncontent-length: 26\r\n\r\n{\"kvs\":[{\"value\":\"MTc=\"}]}";
-        assert!((0..bytes.len()).all(|end| answer(&get, Received { bytes: &bytes[..end], is_all: false }).is_none()));
-        assert_eq!(answer(&get, Received { bytes, is_all: false }), Some(Ok(Some(Value::Integer(17)))));
+        assert!(
+            (0..bytes.len())
+                .all(|end| answer(&get, Encoding::Json, Received { bytes: &bytes[..end], is_all: false }).is_none())
+        );
+        assert_eq!(answer(&get, Encoding::Json, Received { bytes, is_all: false }), Some(Ok(Some(Value::Integer(17)))));
     }
 
     #[test]
@@ -113,7 +158,7 @@ mod tests {
             (200, "{}", ErrorCode::CRASH),
         ] {
             let bytes = format!("HTTP/1.0 {status} X\r\n\r\n{body}").into_bytes();
-            let failure = answer(&cas, Received { bytes: &bytes, is_all: true }).unwrap().unwrap_err();
+            let failure = answer(&cas, Encoding::Json, Received { bytes: &bytes, is_all: true }).unwrap().unwrap_err();
             assert_eq!(failure.code, code, "{body}");
         }
     }

@@ -1,29 +1,98 @@
-//! Translates a workload's operations for servers that have their own protocol, and translates the responses back.
+//! Translates operations and questions about state for servers that have their own protocol, and translates the
+//! responses back.
 //!
 //! Deliberately missing: connections and processes, which `requests.rs` manages.
 
 mod etcd;
 mod redis;
 
+use serde_json::{Value as Json, json};
 use splitbrain_core::gateway::{ClientCommands, Gateway};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::wire::request::{CompareAndSetOk, ReadOk, WriteOk};
+use splitbrain_core::wire::supervisor::StatePart;
 use splitbrain_core::wire::{ErrorBody, ErrorCode, Response};
 
+/// How a server keeps keys and values.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Encoding {
+    /// As JSON, so that the numbers of a workload come back as numbers.
+    Json,
+    /// As the script has written them, so that the server's own tools find them.
+    Text,
+}
+
+impl Encoding {
+    /// Returns the text under which servers keep a key or a value.
+    fn text_of(self, value: &Value) -> String {
+        match self {
+            Self::Json => serde_json::to_string(value).expect("a value can be written as JSON"),
+            Self::Text => value.to_string(),
+        }
+    }
+
+    /// Reads what [`Self::text_of`] has written. Text that is no JSON comes from another client, and is taken as a string.
+    fn value_of(self, bytes: &[u8]) -> Value {
+        let text = || Value::text(&String::from_utf8_lossy(bytes));
+        match self {
+            Self::Json => serde_json::from_slice(bytes).unwrap_or_else(|_| text()),
+            Self::Text => text(),
+        }
+    }
+}
+
 /// Returns the bytes that ask a server to execute an operation.
-pub fn request(gateway: Gateway, operation: &Operation) -> Vec<u8> {
+pub fn request(gateway: Gateway, operation: &Operation, encoding: Encoding) -> Vec<u8> {
     match gateway {
-        Gateway::Etcd => etcd::request(operation),
-        Gateway::Redis => redis::request(operation),
+        Gateway::Etcd => etcd::request(operation, encoding),
+        Gateway::Redis => redis::request(operation, encoding),
     }
 }
 
 /// Parses what the server has sent. Returns `None` if the response is incomplete.
-pub fn answer(gateway: Gateway, operation: &Operation, received: Received<'_>) -> Option<GatewayAnswer> {
+pub fn answer(
+    gateway: Gateway,
+    operation: &Operation,
+    encoding: Encoding,
+    received: Received<'_>,
+) -> Option<GatewayAnswer> {
     match gateway {
-        Gateway::Etcd => etcd::answer(operation, received),
-        Gateway::Redis => redis::answer(operation, received),
+        Gateway::Etcd => etcd::answer(operation, encoding, received),
+        Gateway::Redis => redis::answer(operation, encoding, received),
     }
+}
+
+/// Returns the bytes that ask a server for its role, or else for its own store.
+pub fn state_request(gateway: Gateway, part: StatePart) -> Vec<u8> {
+    match gateway {
+        Gateway::Etcd => etcd::state_request(part),
+        Gateway::Redis => redis::state_request(part),
+    }
+}
+
+/// Parses the response to [`state_request`] into the fields of `inspect_ok`. Returns `None` if it is incomplete.
+pub fn state_answer(gateway: Gateway, part: StatePart, received: Received<'_>) -> Option<Result<Json, Failure>> {
+    match gateway {
+        Gateway::Etcd => etcd::state_answer(part, received),
+        Gateway::Redis => redis::state_answer(part, received),
+    }
+}
+
+/// Returns the body that answers the question `in_reply_to`.
+pub fn state_response(answer: Result<Json, Failure>, in_reply_to: u64) -> String {
+    let mut body = match answer {
+        Ok(mut fields) => {
+            fields["type"] = "inspect_ok".into();
+            fields
+        }
+        Err(Failure { code, text }) => json!({"type": "error", "code": code, "text": text}),
+    };
+    body["in_reply_to"] = in_reply_to.into();
+    body.to_string()
+}
+
+fn role_name(is_leader: bool) -> &'static str {
+    if is_leader { "leader" } else { "follower" }
 }
 
 /// Returns the command for an operation, or `None` if there is none.
@@ -35,17 +104,28 @@ pub fn command(commands: &ClientCommands, operation: &Operation) -> Option<Vec<S
         Operation::Cas { .. } => return None,
     };
     let key = operation.key().to_string();
-    Some(words.iter().map(|word| word.replace("{key}", &key).replace("{value}", &value)).collect())
+    // A key that contains `{value}` stays as it is.
+    let fill_in =
+        |word: &String| Vec::from_iter(word.split("{key}").map(|it| it.replace("{value}", &value))).join(&key);
+    Some(words.iter().map(fill_in).collect())
 }
 
 /// Returns the answer that the end of a command gives. A write that has failed may still have taken effect.
-pub fn command_answer(code: i32, output: &str) -> GatewayAnswer {
-    let output = output.trim();
-    match code {
-        0 if output.is_empty() => Ok(None),
-        0 => Ok(Some(output.parse().map_or_else(|_| Value::text(output), Value::Integer))),
-        code => Err(Failure::unknown(format!("exit code {code}: {output}"))),
+pub fn command_answer(code: i32, output: &str, encoding: Encoding) -> GatewayAnswer {
+    if code != 0 {
+        return Err(Failure::unknown(format!("exit code {code}: {}", output.trim())));
     }
+    let output = match encoding {
+        Encoding::Json => output.trim(),
+        Encoding::Text => output.trim_matches(['\n', '\r']),
+    };
+    if output.is_empty() {
+        return Ok(None);
+    }
+    Ok(Some(match (encoding, output.parse()) {
+        (Encoding::Json, Ok(number)) => Value::Integer(number),
+        (Encoding::Json, Err(_)) | (Encoding::Text, _) => Value::text(output),
+    }))
 }
 
 /// What a server has sent so far.
@@ -93,14 +173,4 @@ pub fn response(operation: &Operation, answer: GatewayAnswer, in_reply_to: u64) 
         (Operation::Cas { .. }, Ok(_)) => Response::CompareAndSet(CompareAndSetOk { in_reply_to }),
         (_, Err(Failure { code, text })) => Response::Error(ErrorBody::new(in_reply_to, code, text)),
     }
-}
-
-/// Returns the text under which servers keep a key or a value.
-fn text_of(value: &Value) -> String {
-    serde_json::to_string(value).expect("a value can be written as JSON")
-}
-
-/// Reads what [`text_of`] has written. Text that is no JSON comes from another client, and is taken as a string.
-fn value_of(text: &[u8]) -> Value {
-    serde_json::from_slice(text).unwrap_or_else(|_| Value::text(&String::from_utf8_lossy(text)))
 }

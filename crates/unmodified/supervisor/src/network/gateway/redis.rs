@@ -3,10 +3,12 @@
 //! Source: the specification of RESP, "Redis serialization protocol specification", and for error codes the page
 //! "Redis server errors" of its documentation.
 
+use serde_json::{Value as Json, json};
 use splitbrain_core::store::Operation;
 use splitbrain_core::wire::ErrorCode;
+use splitbrain_core::wire::supervisor::StatePart;
 
-use super::{Failure, GatewayAnswer, Received, text_of, value_of};
+use super::{Encoding, Failure, GatewayAnswer, Received, role_name};
 
 /// Reads a key. `persist` counts as a write, so replicas refuse the script: their values may be old. It changes
 /// nothing, because these keys never expire.
@@ -16,6 +18,11 @@ const COMPARE_AND_SET: &str = "local found = redis.call('get', KEYS[1]) \
     if not found then redis.call('persist', KEYS[1]) return -1 end \
     if found ~= ARGV[1] then redis.call('persist', KEYS[1]) return 0 end \
     redis.call('set', KEYS[1], ARGV[2]) return 1";
+/// Returns all keys with their values, as JSON. It fails at a value that is no string, which it could not compare.
+const DUMP: &str = "local entries = {} \
+    for index, key in ipairs(redis.call('keys', '*')) do entries[index] = {key, redis.call('get', key)} end \
+    if #entries == 0 then return '[]' end \
+    return cjson.encode(entries)";
 
 /// The codes of errors with which a server rejects a command before it runs. The last two are those of RedisRaft.
 ///
@@ -42,7 +49,8 @@ const REJECTIONS: [&str; 18] = [
     "NOLEADER",
 ];
 
-pub(super) fn request(operation: &Operation) -> Vec<u8> {
+pub(super) fn request(operation: &Operation, encoding: Encoding) -> Vec<u8> {
+    let text_of = |value| encoding.text_of(value);
     let key = text_of(operation.key());
     match operation {
         Operation::Get { .. } => command(&["EVAL", READ, "1", &key]),
@@ -51,12 +59,32 @@ pub(super) fn request(operation: &Operation) -> Vec<u8> {
     }
 }
 
+pub(super) fn state_request(part: StatePart) -> Vec<u8> {
+    if part == StatePart::Role { command(&["INFO", "replication"]) } else { command(&["EVAL", DUMP, "0"]) }
+}
+
+pub(super) fn state_answer(part: StatePart, received: Received<'_>) -> Option<Result<Json, Failure>> {
+    // Both commands return one string, as a read does.
+    let read = Operation::Get { key: "".into() };
+    let text = match answer(&read, Encoding::Text, received)? {
+        Ok(text) => text.map(|text| text.to_string()).unwrap_or_default(),
+        Err(failure) => return Some(Err(failure)),
+    };
+    if part == StatePart::Role {
+        return Some(Ok(json!({"role": role_name(text.lines().any(|line| line == "role:master"))})));
+    }
+    Some(match serde_json::from_str::<Json>(&text) {
+        Ok(entries) => Ok(json!({"store": entries})),
+        Err(_) => Err(Failure::unknown(format!("a response that is no JSON: {text}"))),
+    })
+}
+
 fn command(words: &[&str]) -> Vec<u8> {
     let text: String = words.iter().map(|word| format!("${}\r\n{word}\r\n", word.len())).collect();
     format!("*{}\r\n{text}", words.len()).into_bytes()
 }
 
-pub(super) fn answer(operation: &Operation, received: Received<'_>) -> Option<GatewayAnswer> {
+pub(super) fn answer(operation: &Operation, encoding: Encoding, received: Received<'_>) -> Option<GatewayAnswer> {
     let end = received.bytes.windows(2).position(|two| two == b"\r\n")?;
     let (line, rest) = (&received.bytes[..end], &received.bytes[end + 2..]);
     let whole = line;
@@ -68,7 +96,7 @@ pub(super) fn answer(operation: &Operation, received: Received<'_>) -> Option<Ga
         (b'$', Operation::Get { .. }) => {
             // The final line break must not be left for the next request on the connection.
             let (value, end) = rest.split_at_checked(line.parse().ok()?)?;
-            end.starts_with(b"\r\n").then(|| Ok(Some(value_of(value))))?
+            end.starts_with(b"\r\n").then(|| Ok(Some(encoding.value_of(value))))?
         }
         (b'+', Operation::Put { .. }) if line == "OK" => Ok(None),
         (b':', Operation::Cas { .. }) if line == "1" => Ok(None),
@@ -97,13 +125,16 @@ mod tests {
     use splitbrain_core::store::Value;
 
     fn answer_to(operation: &Operation, bytes: &[u8]) -> Option<GatewayAnswer> {
-        answer(operation, Received { bytes, is_all: false })
+        answer(operation, Encoding::Json, Received { bytes, is_all: false })
     }
 
     #[test]
     fn a_command_says_how_many_words_it_has_whatever_is_in_them() {
         let put = Operation::Put { key: Value::text("a"), value: Value::text("\r\n") };
-        assert_eq!(String::from_utf8(request(&put)).unwrap(), "*3\r\n$3\r\nSET\r\n$3\r\n\"a\"\r\n$6\r\n\"\\r\\n\"\r\n");
+        assert_eq!(
+            String::from_utf8(request(&put, Encoding::Json)).unwrap(),
+            "*3\r\n$3\r\nSET\r\n$3\r\n\"a\"\r\n$6\r\n\"\\r\\n\"\r\n"
+        );
     }
 
     #[test]

@@ -1,0 +1,197 @@
+//! `console`: says what to type at a program for an operation or a question, and how to read its response.
+
+use splitbrain_core::store::Operation;
+use splitbrain_orchestrator::{ConsoleLine, RunError, SystemPart};
+use splitbrain_script::{Choice, Choices, CommandInfo, Diagnostic, SourceSpan, Text, arguments};
+
+use crate::command::{Command, CommandFacts, Statement};
+use crate::state::{Experiment, Settings, fill_in_pattern};
+
+arguments! {
+    /// `console PART "LINE" [ok="REGEX"] [entry="REGEX"] [missing="REGEX"] [mismatch="REGEX"] [refused="REGEX"]
+    /// [unknown="REGEX"]`
+    pub struct DescribeConsole {
+        part: PartChoice,
+        line: Text,
+        ok: Option<Text> => key_and_name("ok", "REGEX"),
+        entry: Option<Text> => key_and_name("entry", "REGEX"),
+        missing: Option<Text> => key_and_name("missing", "REGEX"),
+        mismatch: Option<Text> => key_and_name("mismatch", "REGEX"),
+        refused: Option<Text> => key_and_name("refused", "REGEX"),
+        unknown: Option<Text> => key_and_name("unknown", "REGEX"),
+    }
+}
+
+/// The words for a [`SystemPart`].
+pub struct PartChoice;
+
+impl Choices for PartChoice {
+    type Chosen = SystemPart;
+
+    fn choices() -> Vec<Choice<SystemPart>> {
+        SystemPart::ALL.map(|part| Choice::word(part.word(), part)).into()
+    }
+}
+
+/// What the `console` line of a part consists of.
+pub struct LineForm {
+    placeholders: &'static [&'static str],
+    required: &'static [&'static str],
+    optional: &'static [&'static str],
+    pub example: &'static str,
+}
+
+impl LineForm {
+    pub fn of(part: SystemPart) -> Self {
+        match part {
+            SystemPart::Put => Self {
+                placeholders: &["{key}", "{value}"],
+                required: &["ok"],
+                optional: &["refused", "unknown"],
+                example: r#"console put "put {key} {value}" ok="success""#,
+            },
+            SystemPart::Get => Self {
+                placeholders: &["{key}"],
+                required: &["ok", "missing"],
+                optional: &["refused", "unknown"],
+                example: r#"console get "get {key}" ok="value: (.*)" missing="no such key""#,
+            },
+            SystemPart::Cas => Self {
+                placeholders: &["{key}", "{from}", "{to}"],
+                required: &["ok", "mismatch"],
+                optional: &["missing", "refused", "unknown"],
+                example: r#"console cas "cas {key} {from} {to}" ok="success" mismatch="other value""#,
+            },
+            SystemPart::Store => Self {
+                placeholders: &[],
+                required: &["entry"],
+                optional: &["ok"],
+                example: r#"console store "printKVStore" entry="(.+) = (.*)""#,
+            },
+            SystemPart::Chain => Self {
+                placeholders: &[],
+                required: &["entry"],
+                optional: &["ok"],
+                example: r#"console chain "printBlockchain" entry="operation: (.*)""#,
+            },
+            SystemPart::Leader => Self {
+                placeholders: &[],
+                required: &["ok"],
+                optional: &[],
+                example: r#"console leader "status" ok="I am the leader""#,
+            },
+        }
+    }
+}
+
+impl DescribeConsole {
+    fn console_line(&self) -> ConsoleLine {
+        ConsoleLine {
+            text: self.line.clone(),
+            ok: self.ok.clone(),
+            entry: self.entry.clone(),
+            missing: self.missing.clone(),
+            mismatch: self.mismatch.clone(),
+            refused: self.refused.clone(),
+            unknown: self.unknown.clone(),
+        }
+    }
+
+    fn patterns(&self) -> [(&'static str, Option<&str>); 6] {
+        [
+            ("ok", self.ok.as_deref()),
+            ("entry", self.entry.as_deref()),
+            ("missing", self.missing.as_deref()),
+            ("mismatch", self.mismatch.as_deref()),
+            ("refused", self.refused.as_deref()),
+            ("unknown", self.unknown.as_deref()),
+        ]
+    }
+
+    /// Returns what is wrong with the line, in words.
+    fn find_error(&self, form: &LineForm) -> Option<String> {
+        let part = self.part.word();
+        if self.line.contains(char::is_control) {
+            return Some("the line to type contains a control character".to_owned());
+        }
+        if let Some(placeholder) = form.placeholders.iter().find(|placeholder| !self.line.contains(**placeholder)) {
+            return Some(format!("the line of `console {part}` must contain `{placeholder}`"));
+        }
+        self.patterns().into_iter().find_map(|(key, pattern)| match pattern {
+            None if form.required.contains(&key) => Some(format!("`console {part}` needs the option `{key}`")),
+            None => None,
+            Some(_) if !form.required.contains(&key) && !form.optional.contains(&key) => {
+                Some(format!("the option `{key}` does not apply to `console {part}`"))
+            }
+            Some(pattern) => self.find_pattern_error(key, pattern, form),
+        })
+    }
+
+    fn find_pattern_error(&self, key: &str, text: &str, form: &LineForm) -> Option<String> {
+        let mut foreign = ["{key}", "{value}", "{from}", "{to}"].into_iter();
+        if let Some(name) = foreign.find(|name| text.contains(name) && !form.placeholders.contains(name)) {
+            return Some(format!("`{name}` has no value in `console {}`", self.part.word()));
+        }
+        let sample = match self.part {
+            SystemPart::Cas => Operation::Cas { key: "k".into(), from: "f".into(), to: "t".into() },
+            _ => Operation::Put { key: "k".into(), value: "v".into() },
+        };
+        match fill_in_pattern(text, &sample) {
+            Err(reason) => Some(format!("invalid regular expression in `{key}`: {reason}")),
+            Ok(pattern) if pattern.is_match("") => {
+                Some(format!("`{key}` matches an empty line, so it would match before the program has responded"))
+            }
+            Ok(pattern) if key == "ok" && self.part == SystemPart::Get && !pattern.has_group() => {
+                Some("`ok` needs a group in parentheses, which captures the value".to_owned())
+            }
+            Ok(_) => None,
+        }
+    }
+}
+
+impl Command for DescribeConsole {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "console",
+            summary: "Say what to type at your programs for an operation or for their state, and how to read the response.",
+            details: "`console` lines follow a `run` line whose programs have terminals. PART is an operation (`put`, \
+                      `get`, `cas`), a part of a server's state (`store`, `chain`), or `leader`.\n\n\
+                      An operation is typed at the client's program, or at a server if `run` has no `client`. `{key}`, \
+                      `{value}`, `{from}` and `{to}` expand in LINE and in the patterns. The first printed line that \
+                      matches a pattern is the response. `ok` matches a success; for `get`, its first group captures the \
+                      value. `missing` matches if the key has no value, and `mismatch` if `cas` has found another one. \
+                      `refused` says that the operation had no effect, so it is tried again. `unknown` says that the \
+                      program has given up.\n\n\
+                      For `store` and `chain`, each match of `entry` is one key with its value, or one block. Only its \
+                      groups count, so leave timestamps and nonces outside them. With `ok`, the response is complete only \
+                      once that has matched. For `leader`, `ok` matches only the leader's response. See \
+                      `master help manual own-system`.",
+            example: "console put \"put {key} {value}\" ok=\"success\"",
+            describes_system: true,
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
+        let spec = experiment.settings.server_program.spec_mut().expect("the line follows `run`");
+        spec.consoles.insert(self.part, self.console_line());
+        Ok(())
+    }
+
+    fn prepare(&self, settings: &mut Settings) {
+        settings.has_console_lines = true;
+    }
+
+    fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
+        let form = LineForm::of(self.part);
+        Some(Diagnostic::new(self.find_error(&form)?, place).help(format!("for example: {}", form.example)))
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts {
+            console_line: Some((self.part, self.console_line())),
+            needs_own_line: Some("console"),
+            ..CommandFacts::default()
+        }
+    }
+}

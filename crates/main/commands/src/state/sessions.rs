@@ -1,0 +1,325 @@
+//! Performs `put`, `get` and `cas` for clients with a network, as a careful user of such a system would.
+//!
+//! Guarantees:
+//! 1. A write is sent again only if it certainly had no effect. Real systems do not recognize a repeated request.
+//! 2. A request and its response cross the link between the client and the server, so faults of that link apply.
+//! 3. Every operation ends within its time limit.
+//!
+//! After a fault, a server may pass a write on to a leader that it can no longer reach, and the result would stay
+//! unknown. So a client that can reach a majority first reads the key, until it finds a server that serves.
+//!
+//! Deliberately missing: session guarantees, which need the help of servers.
+
+mod attempts;
+mod dialogs;
+mod outcomes;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use splitbrain_core::base::{NodeName, Span, Time};
+use splitbrain_core::store::Operation;
+use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode};
+use splitbrain_orchestrator::{OperationId, PartSource, RunError, SimulatedCluster, SystemPart};
+use splitbrain_protocols::Consistency;
+
+use crate::state::Experiment;
+use attempts::Attempt;
+use dialogs::Dialogs;
+pub use dialogs::fill_in_pattern;
+use outcomes::AttemptEnd;
+
+/// The pause after every server has failed once. It doubles with each round, up to [`LONGEST_PAUSE`].
+const FIRST_PAUSE: Span = Span::milliseconds(50);
+const LONGEST_PAUSE: Span = Span::milliseconds(400);
+/// The part of the time limit after which a read turns to the next server. It doubles with each round.
+const PATIENCE_DIVISOR: u64 = 10;
+
+/// The operations in progress, and what clients have learned from earlier ones.
+#[derive(Default)]
+pub struct Sessions {
+    open: BTreeMap<NodeName, Session>,
+    /// The server that has last served each client.
+    last_servers: BTreeMap<NodeName, NodeName>,
+    /// The clients whose last operation was served, with no fault since.
+    served: BTreeSet<NodeName>,
+    /// The number of the last request of any client.
+    requests: u64,
+    dialogs: Dialogs,
+}
+
+/// One operation of a client.
+struct Session {
+    id: OperationId,
+    operation: Operation,
+    attempt: Option<Attempt>,
+    /// The number of attempts that have failed. It selects the next server.
+    failures: usize,
+    next_attempt: Time,
+    /// Until when the client may look for a server that serves, before it sends its write.
+    probe_until: Option<Time>,
+    last_error: Option<String>,
+}
+
+impl Sessions {
+    /// Returns whether any client with a network has sent a request.
+    pub fn were_used(&self) -> bool {
+        self.requests > 0
+    }
+
+    /// Makes all clients check their server before their next write.
+    pub fn note_fault(&mut self) {
+        self.served.clear();
+    }
+
+    /// Makes a client turn to the server that it has joined.
+    pub fn forget_server_of(&mut self, client: NodeName) {
+        self.last_servers.remove(&client);
+        self.served.remove(&client);
+    }
+
+    /// Returns when a client must next act without an event.
+    pub fn next_due(&self, cluster: &SimulatedCluster) -> Option<Time> {
+        self.open.values().map(|session| session.next_due(cluster)).min()
+    }
+}
+
+impl Session {
+    fn client(&self) -> NodeName {
+        self.id.client()
+    }
+
+    fn is_read(&self) -> bool {
+        matches!(self.operation, Operation::Get { .. })
+    }
+
+    fn next_due(&self, cluster: &SimulatedCluster) -> Time {
+        let timeout = cluster.operation_timeout(self.id);
+        match &self.attempt {
+            Some(attempt) => attempt.next_due().map_or(timeout, |due| due.min(timeout)),
+            None => self.next_attempt.min(timeout),
+        }
+    }
+
+    fn error(&self, code: ErrorCode, text: impl Into<String>) -> Completion {
+        Completion::Error(ErrorBody::new(self.id.msg_id(), code, text))
+    }
+}
+
+/// What a session has done in one turn.
+enum Progress {
+    Waits,
+    Acted,
+    Ended(Completion),
+}
+
+impl Experiment {
+    /// Lets clients with a network begin and continue their operations. Returns whether there was anything to do.
+    pub fn continue_sessions(&mut self) -> Result<bool, RunError> {
+        if self.sessions.open.is_empty() && !self.cluster.has_unassigned_operations() {
+            return Ok(false);
+        }
+        for (id, operation) in self.cluster.take_unassigned_operations() {
+            self.open_session(id, operation)?;
+        }
+        for news in self.cluster.take_relay_news() {
+            let session = self.sessions.open.get_mut(&news.client());
+            if let Some(attempt) = session.and_then(|session| session.attempt.as_mut()) {
+                attempt.note(news, self.cluster.now());
+            }
+        }
+        let mut has_acted = false;
+        for (client, mut session) in std::mem::take(&mut self.sessions.open) {
+            let mut progress = self.continue_session(&mut session)?;
+            while matches!(progress, Progress::Acted) {
+                has_acted = true;
+                progress = self.continue_session(&mut session)?;
+            }
+            if let Progress::Ended(completion) = progress {
+                has_acted = true;
+                self.close_session(session, completion)?;
+            } else {
+                self.sessions.open.insert(client, session);
+            }
+        }
+        Ok(has_acted)
+    }
+
+    fn open_session(&mut self, id: OperationId, operation: Operation) -> Result<(), RunError> {
+        let client = id.client();
+        self.require_supervisor(client, "send requests from")?;
+        let now = self.cluster.now();
+        let probe_time = Span(self.settings.operation_limit().0 / 2);
+        let probe_until = self.needs_probe(client, &operation).then_some(now + probe_time);
+        let session =
+            Session { id, operation, attempt: None, failures: 0, next_attempt: now, probe_until, last_error: None };
+        self.sessions.open.insert(client, session);
+        Ok(())
+    }
+
+    fn continue_session(&mut self, session: &mut Session) -> Result<Progress, RunError> {
+        if let Some(end) = self.poll_attempt(session)? {
+            return Ok(self.end_attempt(session, end));
+        }
+        let now = self.cluster.now();
+        if now >= self.cluster.operation_timeout(session.id) {
+            let text = self.describe_timeout(session);
+            return Ok(Progress::Ended(session.error(ErrorCode::TIMEOUT, text)));
+        }
+        if session.attempt.is_some() || now < session.next_attempt {
+            return Ok(Progress::Waits);
+        }
+        self.begin_next_attempt(session)
+    }
+
+    fn begin_next_attempt(&mut self, session: &mut Session) -> Result<Progress, RunError> {
+        let client = session.client();
+        let nodes = self.nodes_to_ask(session);
+        if nodes.is_empty() || !self.cluster.runs_program(client) {
+            let text = if nodes.is_empty() { "the client has no server" } else { "the client is dead" };
+            return Ok(Progress::Ended(session.error(ErrorCode::NO_SERVER, text)));
+        }
+        let now = self.cluster.now();
+        session.probe_until.take_if(|until| *until <= now);
+        let node = nodes[session.failures % nodes.len()];
+        let is_repeatable = session.is_read() || session.probe_until.is_some();
+        let round = (session.failures / nodes.len()).min(PATIENCE_DIVISOR as usize);
+        let patience = Span((self.settings.operation_limit().0 / PATIENCE_DIVISOR) << round);
+        let turns_away_at = (is_repeatable && nodes.len() > 1).then_some(now + patience);
+        let gives_up_at = turns_away_at.into_iter().chain(session.probe_until).min();
+        session.attempt = Some(self.begin_attempt(session, node, gives_up_at)?);
+        Ok(Progress::Acted)
+    }
+
+    fn end_attempt(&mut self, session: &mut Session, end: AttemptEnd) -> Progress {
+        let node = session.attempt.as_ref().expect("an attempt has ended").node;
+        let is_probe = session.probe_until.is_some();
+        let reason = match end {
+            AttemptEnd::Answered(_) if is_probe => {
+                session.probe_until = None;
+                session.attempt = None;
+                return Progress::Acted;
+            }
+            AttemptEnd::Answered(completion) => return Progress::Ended(completion),
+            AttemptEnd::Unknown(reason) if !is_probe && !session.is_read() => {
+                let text = self.render(format_args!("{node}: {reason}"));
+                return Progress::Ended(session.error(ErrorCode::TIMEOUT, text));
+            }
+            AttemptEnd::Unknown(reason) | AttemptEnd::Refused(reason) => reason,
+        };
+        session.attempt = None;
+        session.last_error = Some(self.render(format_args!("{node}: {reason}")));
+        session.failures += 1;
+        session.next_attempt = self.cluster.now() + pause_after(session.failures, self.nodes_to_ask(session).len());
+        Progress::Acted
+    }
+
+    fn close_session(&mut self, session: Session, completion: Completion) -> Result<(), RunError> {
+        let client = session.client();
+        let asked = session.attempt.as_ref().map(|attempt| attempt.node);
+        // A client program chooses its server itself. That is usually the one that the script has joined it to.
+        let joined = self.client_links.last_servers.get(&client).copied();
+        let server = asked.filter(|node| node.is_server()).or(joined);
+        if let Some(server) = server.filter(|_| completion.is_answered()) {
+            self.sessions.last_servers.insert(client, server);
+            self.sessions.served.insert(client);
+        } else {
+            self.sessions.served.remove(&client);
+        }
+        self.cluster.end_operation(session.id, completion, server)
+    }
+
+    fn describe_timeout(&self, session: &Session) -> String {
+        let Some(Attempt { node, .. }) = &session.attempt else {
+            return session.last_error.clone().unwrap_or_default();
+        };
+        let mut text = self.render(format_args!("{node} did not respond"));
+        if let Some(error) = &session.last_error {
+            text += &format!("; before that, {error}");
+        }
+        if self.sessions.dialogs.owed_by(*node) > 1 {
+            text += "; it owes the response to an earlier line, so give `console` a pattern for that: `unknown=`";
+        }
+        text
+    }
+
+    /// Returns the nodes that can take the operation of a session, in the order in which they are asked.
+    fn nodes_to_ask(&self, session: &Session) -> Vec<NodeName> {
+        let client = session.client();
+        let part = SystemPart::of(&session.operation);
+        if self.has_client_console(client, part) {
+            return vec![client];
+        }
+        let mut servers = self.servers_to_ask(client, part);
+        if let Some(index) = servers.iter().position(|it| self.sessions.last_servers.get(&client) == Some(it)) {
+            servers.rotate_left(index);
+        }
+        servers
+    }
+
+    /// Returns whether an operation is typed at the program of its client.
+    pub fn has_client_console(&self, client: NodeName, part: SystemPart) -> bool {
+        let Some(spec) = self.cluster.spec_of(client) else { return false };
+        !spec.client.is_empty() && matches!(spec.source_of(part), Some(PartSource::Console(_)))
+    }
+
+    /// Returns the servers that a client may use for an operation. The first is the one that it has joined.
+    fn servers_to_ask(&self, client: NodeName, part: SystemPart) -> Vec<NodeName> {
+        let links = &self.client_links;
+        let Some(&joined) = links.last_servers.get(&client) else { return Vec::new() };
+        let mut servers = self.servers_of(client);
+        // Only a client of servers that are declared to be eventually consistent stays with its own.
+        if self.agreement_of(client).is_none() && links.joined.contains_key(&client) {
+            let others = self.servers().into_iter().filter(|server| !servers.contains(server));
+            servers.extend(others.collect::<Vec<_>>());
+        }
+        servers.retain(|server| {
+            self.servers.contains(server) && self.are_of_one_service(*server, joined) && self.offers(*server, part)
+        });
+        servers
+    }
+
+    fn agreement_of(&self, client: NodeName) -> Option<Consistency> {
+        self.cluster.spec_of(client)?.agreement
+    }
+
+    /// Returns whether a client reads before it writes. A console gets no such read, which a blockchain would record.
+    fn needs_probe(&self, client: NodeName, operation: &Operation) -> bool {
+        let part = SystemPart::of(operation);
+        let source_of = |part| self.cluster.spec_of(client)?.source_of(part);
+        let is_relayed = |part| matches!(source_of(part), Some(PartSource::Translator | PartSource::Command(_)));
+        part != SystemPart::Get
+            && !self.sessions.served.contains(&client)
+            && is_relayed(part)
+            && is_relayed(SystemPart::Get)
+            && self.agreement_of(client) != Some(Consistency::Eventual)
+            && self.can_be_served(client, part)
+    }
+
+    /// Returns whether a client reaches a server that reaches a majority. If not, no read would be served, and the write
+    /// must reach its server while that may still believe that it leads.
+    fn can_be_served(&self, client: NodeName, part: SystemPart) -> bool {
+        let mut servers = self.servers_to_ask(client, part).into_iter();
+        servers.any(|server| self.cluster.is_link_open(client, server) && self.reaches_majority(server))
+    }
+}
+
+/// Returns the pause after so many failed attempts at so many nodes. There is none within a round.
+fn pause_after(failures: usize, nodes: usize) -> Span {
+    if nodes == 0 || !failures.is_multiple_of(nodes) {
+        return Span(0);
+    }
+    let doublings = (failures / nodes - 1).min(u8::BITS as usize);
+    FIRST_PAUSE.times(1 << doublings).min(LONGEST_PAUSE)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_client_pauses_only_after_it_has_tried_every_server() {
+        let pauses: Vec<_> = (1..=10).map(|failures| pause_after(failures, 2).0 / 1_000).collect();
+        assert_eq!(pauses, [0, 50, 0, 100, 0, 200, 0, 400, 0, 400]);
+        assert_eq!(pause_after(100_000, 1), LONGEST_PAUSE);
+    }
+}

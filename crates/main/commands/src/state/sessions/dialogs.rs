@@ -1,0 +1,230 @@
+//! Types operations at consoles, and picks their responses from the lines that programs print.
+//!
+//! A printed line answers the oldest open operation of its console that has a pattern for it. An operation that has timed
+//! out stays open. Otherwise its late `success` would acknowledge a later write.
+
+use std::collections::BTreeMap;
+
+use splitbrain_core::base::{Incarnation, NodeName};
+use splitbrain_core::store::{Operation, Value};
+use splitbrain_core::wire::control::InvokeOk;
+use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode};
+use splitbrain_orchestrator::{ConsoleLine, RunError, SimulatedCluster};
+use splitbrain_script::OutputPattern;
+
+use crate::state::sessions::outcomes::AttemptEnd;
+
+/// The operations that were typed at each node.
+#[derive(Default)]
+pub(super) struct Dialogs(BTreeMap<NodeName, ConsoleDialogs>);
+
+/// The operations that were typed at one incarnation of a program.
+#[derive(Default)]
+struct ConsoleDialogs {
+    incarnation: Option<Incarnation>,
+    /// The offset of the first line of output that was not examined.
+    offset: usize,
+    /// Those without a response, the oldest first.
+    open: Vec<Dialog>,
+    responses: BTreeMap<u64, ConsoleResponse>,
+}
+
+struct Dialog {
+    number: u64,
+    /// The patterns in the order in which they are tried.
+    patterns: Vec<(Meaning, OutputPattern)>,
+}
+
+/// What a line says about an operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Meaning {
+    Missing,
+    Mismatch,
+    Refused,
+    Unknown,
+    Written,
+    Read,
+}
+
+/// A line that answers an operation.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct ConsoleResponse {
+    meaning: Meaning,
+    /// The value that was read, or else the whole line.
+    text: String,
+}
+
+impl Dialogs {
+    /// Types an operation at a running program.
+    pub fn begin(
+        &mut self,
+        cluster: &mut SimulatedCluster,
+        node: NodeName,
+        number: u64,
+        line: &ConsoleLine,
+        operation: &Operation,
+    ) -> Result<(), RunError> {
+        let dialogs = self.0.entry(node).or_default();
+        let incarnation = cluster.incarnation(node);
+        if dialogs.incarnation != incarnation {
+            *dialogs = ConsoleDialogs { incarnation, ..ConsoleDialogs::default() };
+        }
+        dialogs.read(cluster, node)?;
+        let text = fill_in(&cluster.fill_in(&line.text, node), operation, str::to_owned);
+        let offset = cluster.type_query(node, &text)?;
+        if dialogs.open.is_empty() {
+            dialogs.offset = offset;
+        }
+        dialogs.open.push(Dialog::new(number, line, operation));
+        Ok(())
+    }
+
+    /// Returns the response to an operation, if its program has printed one.
+    pub fn response(
+        &mut self,
+        cluster: &mut SimulatedCluster,
+        node: NodeName,
+        number: u64,
+    ) -> Result<Option<ConsoleResponse>, RunError> {
+        let Some(dialogs) = self.0.get_mut(&node) else { return Ok(None) };
+        // The console of a dead program stays until the next one starts.
+        if cluster.incarnation(node).is_none_or(|incarnation| dialogs.incarnation == Some(incarnation)) {
+            dialogs.read(cluster, node)?;
+        }
+        Ok(dialogs.responses.get(&number).cloned())
+    }
+
+    /// Returns how many typed operations a node has not answered.
+    pub fn owed_by(&self, node: NodeName) -> usize {
+        self.0.get(&node).map_or(0, |dialogs| dialogs.open.len())
+    }
+}
+
+impl ConsoleDialogs {
+    /// Examines the complete lines that the program has printed since the last call.
+    fn read(&mut self, cluster: &mut SimulatedCluster, node: NodeName) -> Result<(), RunError> {
+        let Some(output) = cluster.console_output(node)?.filter(|_| !self.open.is_empty()) else { return Ok(()) };
+        let new = output.since(self.offset);
+        let Some((complete, rest)) = new.text.rsplit_once('\n') else { return Ok(()) };
+        self.offset = new.end - rest.len();
+        for line in complete.lines() {
+            self.examine(output.without_prompts(line));
+        }
+        Ok(())
+    }
+
+    fn examine(&mut self, line: &str) {
+        let mut open = self.open.iter().enumerate();
+        if let Some((index, response)) = open.find_map(|(index, dialog)| Some((index, dialog.response_in(line)?))) {
+            let dialog = self.open.remove(index);
+            self.responses.insert(dialog.number, response);
+        }
+    }
+}
+
+impl Dialog {
+    fn new(number: u64, line: &ConsoleLine, operation: &Operation) -> Self {
+        let success = if matches!(operation, Operation::Get { .. }) { Meaning::Read } else { Meaning::Written };
+        // The pattern for a success is the last, because it may match every line.
+        let texts = [
+            (Meaning::Missing, &line.missing),
+            (Meaning::Mismatch, &line.mismatch),
+            (Meaning::Refused, &line.refused),
+            (Meaning::Unknown, &line.unknown),
+            (success, &line.ok),
+        ];
+        let mut patterns = Vec::new();
+        for (meaning, text) in texts {
+            // `console` has checked the pattern. It can fail only with a value so long that it exceeds the size limit.
+            if let Some(Ok(pattern)) = text.as_ref().map(|text| fill_in_pattern(text, operation)) {
+                patterns.push((meaning, pattern));
+            }
+        }
+        Self { number, patterns }
+    }
+
+    fn response_in(&self, line: &str) -> Option<ConsoleResponse> {
+        self.patterns.iter().find_map(|(meaning, pattern)| {
+            let groups = pattern.captures(line).into_iter().next()?;
+            let text = if *meaning == Meaning::Read { groups.first().copied().unwrap_or_default() } else { line };
+            Some(ConsoleResponse { meaning: *meaning, text: text.to_owned() })
+        })
+    }
+}
+
+impl ConsoleResponse {
+    pub fn into_attempt_end(self, in_reply_to: u64) -> AttemptEnd {
+        let Self { meaning, text } = self;
+        let ok = |value| Completion::Ok(InvokeOk { in_reply_to, value, stamp: None });
+        let error = |code, text| Completion::Error(ErrorBody::new(in_reply_to, code, text));
+        match meaning {
+            Meaning::Written => AttemptEnd::Answered(ok(None)),
+            Meaning::Read => AttemptEnd::Answered(ok(Some(Value::text(&text)))),
+            Meaning::Missing => AttemptEnd::Answered(error(ErrorCode::KEY_DOES_NOT_EXIST, text)),
+            Meaning::Mismatch => AttemptEnd::Answered(error(ErrorCode::PRECONDITION_FAILED, text)),
+            Meaning::Refused => AttemptEnd::Refused(text),
+            Meaning::Unknown => AttemptEnd::Unknown(text),
+        }
+    }
+}
+
+/// Compiles a pattern of `console`, in which the placeholders of an operation match its key and values.
+pub fn fill_in_pattern(text: &str, operation: &Operation) -> Result<OutputPattern, String> {
+    OutputPattern::new(&fill_in(text, operation, OutputPattern::escape))
+}
+
+/// Replaces the placeholders of an operation. What is inserted is not searched again.
+fn fill_in(template: &str, operation: &Operation, escape: fn(&str) -> String) -> String {
+    let values = match operation {
+        Operation::Get { key } => vec![("{key}", key)],
+        Operation::Put { key, value } => vec![("{key}", key), ("{value}", value)],
+        Operation::Cas { key, from, to } => vec![("{key}", key), ("{from}", from), ("{to}", to)],
+    };
+    let mut text = String::new();
+    let mut rest = template;
+    while let Some(character) = rest.chars().next() {
+        if let Some((name, value)) = values.iter().find(|(name, _)| rest.starts_with(name)) {
+            text += &escape(&value.to_string());
+            rest = &rest[name.len()..];
+        } else {
+            text.push(character);
+            rest = &rest[character.len_utf8()..];
+        }
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn put(key: &str) -> Operation {
+        Operation::Put { key: key.into(), value: "1".into() }
+    }
+
+    /// Returns the operations that these lines answer, after puts of `a` and `b`.
+    fn answered(ok: &str, lines: &[&str]) -> Vec<(u64, Meaning)> {
+        let line = ConsoleLine { ok: Some(ok.into()), unknown: Some("gave up".into()), ..ConsoleLine::default() };
+        let open = vec![Dialog::new(1, &line, &put("a")), Dialog::new(2, &line, &put("b"))];
+        let mut dialogs = ConsoleDialogs { open, ..ConsoleDialogs::default() };
+        lines.iter().for_each(|line| dialogs.examine(line));
+        dialogs.responses.into_iter().map(|(number, response)| (number, response.meaning)).collect()
+    }
+
+    #[test]
+    fn a_late_success_does_not_acknowledge_a_later_write() {
+        assert_eq!(answered("success", &["noise", "success"]), [(1, Meaning::Written)]);
+        assert_eq!(answered("success", &["gave up", "success"]), [(1, Meaning::Unknown), (2, Meaning::Written)]);
+    }
+
+    #[test]
+    fn a_pattern_with_the_key_allows_any_order() {
+        assert_eq!(answered("^stored {key}$", &["stored b"]), [(2, Meaning::Written)]);
+    }
+
+    #[test]
+    fn keys_and_values_stay_text() {
+        assert_eq!(fill_in("put {key} {value} {to}", &put("{value}é"), str::to_owned), "put {value}é 1 {to}");
+        assert!(!fill_in_pattern("^{key}$", &put("a.")).unwrap().is_match("ab"));
+    }
+}

@@ -1,0 +1,126 @@
+//! Parses what a server with sockets has shown of its state.
+
+use serde_json::Value as Json;
+use splitbrain_core::store::Value;
+use splitbrain_core::wire::ServerRole;
+use splitbrain_orchestrator::ShownBlock;
+
+use crate::inspection::quoted;
+
+/// What a server has replied to a question about its state.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Reply {
+    /// The lines of a command, with one field each, or the matches of a pattern, with a field for each group.
+    Entries(Vec<Vec<String>>),
+    /// The `inspect_ok` of a gateway or an adapter.
+    Body(Json),
+}
+
+/// What a server says about its role.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SampledRole {
+    pub role: ServerRole,
+    pub term: Option<u64>,
+}
+
+impl Reply {
+    /// Returns the entries of a command's output. Blank lines are none.
+    pub fn of_lines(output: &str) -> Self {
+        let lines = output.lines().filter(|line| !line.trim().is_empty());
+        Self::Entries(lines.map(|line| vec![line.to_owned()]).collect())
+    }
+
+    pub fn into_store(self) -> Result<Vec<(Value, Value)>, String> {
+        match self {
+            Self::Entries(entries) => Ok(entries.iter().map(|fields| key_and_value(fields)).collect()),
+            Self::Body(body) => list_in(&body, "store")?.iter().map(pair_of).collect(),
+        }
+    }
+
+    pub fn into_chain(self) -> Result<Vec<ShownBlock>, String> {
+        let texts: Vec<_> = match self {
+            Self::Entries(entries) => entries.iter().map(|fields| fields.join(" ").trim().to_owned()).collect(),
+            Self::Body(body) => list_in(&body, "chain")?.iter().map(text_of).collect(),
+        };
+        Ok(texts.into_iter().map(ShownBlock::Text).collect())
+    }
+
+    pub fn into_role(self) -> Result<SampledRole, String> {
+        match self {
+            Self::Entries(matches) => {
+                let role = if matches.is_empty() { ServerRole::Follower } else { ServerRole::Leader };
+                Ok(SampledRole { role, term: None })
+            }
+            Self::Body(body) => match serde_json::from_value(body["role"].clone()) {
+                Ok(role) => Ok(SampledRole { role, term: body["term"].as_u64() }),
+                Err(_) => Err(r#"its `inspect_ok` lacks a `role` such as "leader" or "follower""#.to_owned()),
+            },
+        }
+    }
+}
+
+fn key_and_value(fields: &[String]) -> (Value, Value) {
+    match fields {
+        [] => (Value::text(""), Value::text("")),
+        [line] => {
+            let (key, value) = split_line(line);
+            (Value::text(key), Value::text(value))
+        }
+        [key, values @ ..] => (Value::text(key), Value::text(&values.join(" "))),
+    }
+}
+
+/// Splits a line at its first tab. Without a tab, the key ends at the first colon, equals sign or space.
+fn split_line(line: &str) -> (&str, &str) {
+    if let Some(pair) = line.split_once('\t') {
+        return pair;
+    }
+    let line = line.trim();
+    let (key, rest) = line.split_at(line.find([':', '=', ' ']).unwrap_or(line.len()));
+    let rest = rest.trim_start();
+    (key, rest.strip_prefix([':', '=']).unwrap_or(rest).trim_start())
+}
+
+fn list_in<'b>(body: &'b Json, field: &str) -> Result<&'b [Json], String> {
+    if body["more"] == true {
+        return Err("its `inspect_ok` has `more`, but an adapter must send all entries at once".to_owned());
+    }
+    body[field].as_array().map(Vec::as_slice).ok_or_else(|| format!("its `inspect_ok` lacks the list `{field}`"))
+}
+
+fn pair_of(entry: &Json) -> Result<(Value, Value), String> {
+    match entry.as_array().map(Vec::as_slice) {
+        Some([key, value]) => Ok((Value::text(&text_of(key)), Value::text(&text_of(value)))),
+        _ => Err(format!("its `store` has the entry {}, which is not [KEY, VALUE]", quoted(&entry.to_string()))),
+    }
+}
+
+fn text_of(value: &Json) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_line_is_a_key_and_its_value() {
+        for line in ["a 1 2", "a:1 2", "a: 1 2", "a=1 2", " a = 1 2 ", "a\t1 2"] {
+            assert_eq!(split_line(line), ("a", "1 2"), "{line}");
+        }
+        assert_eq!(split_line("a: b\t c"), ("a: b", " c"));
+        assert_eq!(split_line("a==1"), ("a", "=1"));
+        assert_eq!(split_line("a"), ("a", ""));
+    }
+
+    #[test]
+    fn a_malformed_response_is_not_an_empty_store() {
+        let bodies = [json!({}), json!({"store": {}}), json!({"store": [["a"]]}), json!({"store": [], "more": true})];
+        for body in bodies {
+            assert!(Reply::Body(body.clone()).into_store().is_err(), "{body}");
+        }
+        assert_eq!(Reply::Body(json!({"store": [["a", 1]]})).into_store(), Ok(vec![("a".into(), "1".into())]));
+    }
+}

@@ -1,0 +1,299 @@
+//! Asks servers with sockets for a part of their state, all at once, and lets time pass until they have replied.
+
+use std::collections::BTreeMap;
+
+use splitbrain_core::base::{Incarnation, NodeName, Span, Time, limits};
+use splitbrain_core::gateway::Access;
+use splitbrain_core::wire::assertion::without_sdk_banner;
+use splitbrain_core::wire::supervisor::StatePart;
+use splitbrain_logs::last_output;
+use splitbrain_orchestrator::{CommandKind, ConsoleLine, PartSource, RunError, SystemPart};
+use splitbrain_script::OutputPattern;
+
+use crate::execution::{advance_or_idle, settle};
+use crate::inspection::{Inspected, quoted};
+use crate::state::{CommandEnd, CommandSpec, CommandTicket, EndedCommand, Experiment};
+use crate::system::replies::Reply;
+
+/// The interval at which the master looks for replies.
+const POLL_INTERVAL: Span = Span::milliseconds(1);
+const TOO_LONG: &str = "it has printed more than 1 MiB; print less, for example a hash of each block";
+
+/// A question whose reply has not come yet.
+enum Question {
+    Command(CommandTicket),
+    /// One to a gateway or an adapter, with its number.
+    Inspection(u64),
+    /// The line waits until the program has read all earlier ones.
+    Untyped(ConsoleLine),
+    Typed(TypedQuestion),
+}
+
+struct TypedQuestion {
+    line: ConsoleLine,
+    /// The offset of the output after the line.
+    offset: usize,
+    /// When the program was first seen to have read the line.
+    read_at: Option<Time>,
+}
+
+type Answer = Result<Reply, String>;
+
+/// The pauses between samples while a check waits. They grow, because each sample may start a process at each server.
+pub struct PollPauses(Span);
+
+impl PollPauses {
+    const LONGEST: Span = Span::seconds(2);
+
+    pub fn new() -> Self {
+        Self(limits::EXPECTED_GET_AGAIN)
+    }
+
+    /// Returns the next pause, which ends at `deadline` at the latest.
+    pub fn next(&mut self, now: Time, deadline: Time) -> Span {
+        let pause = self.0;
+        self.0 = pause.times(2).min(Self::LONGEST);
+        pause.min(deadline.max(now) - now)
+    }
+}
+
+/// Returns the replies of those `servers` that have sockets and offer the part. If there are none, no time passes.
+pub(super) fn sample(
+    experiment: &mut Experiment,
+    servers: &[NodeName],
+    part: SystemPart,
+) -> Result<BTreeMap<NodeName, Inspected<Reply>>, RunError> {
+    let mut replies = BTreeMap::new();
+    if servers.iter().all(|server| source_of(experiment, *server, part).is_none()) {
+        return Ok(replies);
+    }
+    settle(experiment)?;
+    let mut open: BTreeMap<NodeName, (Option<Incarnation>, Question)> = BTreeMap::new();
+    for &server in servers {
+        if source_of(experiment, server, part).is_none() || open.contains_key(&server) {
+            continue;
+        }
+        if !experiment.cluster.runs_program(server) {
+            replies.insert(server, Inspected::Dead);
+        } else if experiment.cluster.is_paused(server) {
+            experiment.cluster.note_pause_effect(server);
+            replies.insert(server, Inspected::Paused);
+        } else {
+            let incarnation = experiment.cluster.incarnation(server);
+            open.insert(server, (incarnation, ask(experiment, server, part)?));
+        }
+    }
+    let deadline = experiment.cluster.present() + experiment.settings.operation_limit();
+    while !open.is_empty() {
+        for (server, (incarnation, mut question)) in std::mem::take(&mut open) {
+            match poll(experiment, server, incarnation, &mut question, part, deadline)? {
+                Some(reply) => _ = replies.insert(server, reply),
+                None => _ = open.insert(server, (incarnation, question)),
+            }
+        }
+        let next = experiment.cluster.present() + POLL_INTERVAL;
+        while !open.is_empty() && advance_or_idle(experiment, next)? {}
+    }
+    Ok(replies)
+}
+
+/// Returns how a server with sockets offers a part.
+fn source_of(experiment: &Experiment, server: NodeName, part: SystemPart) -> Option<PartSource<'_>> {
+    let spec = experiment.cluster.spec_of(server).filter(|spec| spec.network.is_some())?;
+    if part == SystemPart::Leader && experiment.settings.asks_adapter_for_role() {
+        return matches!(spec.access, Some(Access::Adapter(_))).then_some(PartSource::Translator);
+    }
+    spec.source_of(part)
+}
+
+fn ask(experiment: &mut Experiment, server: NodeName, part: SystemPart) -> Result<Question, RunError> {
+    match source_of(experiment, server, part) {
+        Some(PartSource::Command(words)) => {
+            let words = words.to_vec();
+            let limit = experiment.settings.operation_limit();
+            let spec = CommandSpec { words: &words, kind: CommandKind::Query, limit };
+            let ticket = experiment.node_commands.start(&mut experiment.cluster, server, spec)?;
+            Ok(Question::Command(ticket.expect("the server has a network")))
+        }
+        Some(PartSource::Console(line)) => Ok(Question::Untyped(line.clone())),
+        Some(PartSource::Translator) => {
+            experiment.require_supervisor(server, "ask for the state of")?;
+            let part = match part {
+                SystemPart::Store => StatePart::Store,
+                SystemPart::Chain => StatePart::Chain,
+                SystemPart::Leader => StatePart::Role,
+                SystemPart::Put | SystemPart::Get | SystemPart::Cas => unreachable!("clients perform operations"),
+            };
+            Ok(Question::Inspection(experiment.cluster.begin_inspection(server, part)?))
+        }
+        Some(PartSource::NodeProtocol) | None => unreachable!("only servers with sockets are sampled"),
+    }
+}
+
+/// Returns the result of a question, once it has one.
+fn poll(
+    experiment: &mut Experiment,
+    server: NodeName,
+    incarnation: Option<Incarnation>,
+    question: &mut Question,
+    part: SystemPart,
+    deadline: Time,
+) -> Result<Option<Inspected<Reply>>, RunError> {
+    let cluster = &experiment.cluster;
+    if cluster.incarnation(server) != incarnation || !cluster.runs_program(server) {
+        if let Question::Command(ticket) = question {
+            experiment.node_commands.abort(&mut experiment.cluster, *ticket)?;
+        }
+        return Ok(Some(Inspected::Dead));
+    }
+    let answer = match question {
+        // A command has a time limit of its own.
+        Question::Command(ticket) => {
+            experiment.node_commands.update(&mut experiment.cluster)?;
+            let answer = experiment.node_commands.take(*ticket).map(|ended| answer_of_command(&ended));
+            return Ok(answer.map(inspected));
+        }
+        Question::Inspection(number) => experiment.cluster.take_inspection(server, *number).map(answer_in_body),
+        Question::Untyped(line) => {
+            if let Some(typed) = type_when_idle(experiment, server, line)? {
+                *question = Question::Typed(typed);
+            }
+            None
+        }
+        Question::Typed(typed) => read_console(experiment, server, typed, part)?,
+    };
+    if answer.is_none() && experiment.cluster.present() >= deadline {
+        return Ok(Some(Inspected::Failed(describe_silence(question, experiment.settings.operation_limit()))));
+    }
+    Ok(answer.map(inspected))
+}
+
+fn inspected(answer: Answer) -> Inspected<Reply> {
+    answer.map_or_else(Inspected::Failed, Inspected::Shown)
+}
+
+fn describe_silence(question: &Question, limit: Span) -> String {
+    match question {
+        Question::Command(_) | Question::Inspection(_) => format!("it did not respond within {limit}"),
+        Question::Untyped(_) | Question::Typed(TypedQuestion { read_at: None, .. }) => {
+            format!("it did not read its console within {limit}")
+        }
+        Question::Typed(TypedQuestion { line: ConsoleLine { text, ok: Some(ok), .. }, .. }) => {
+            format!("its response to `{}` did not match `{}` within {limit}", quoted(text), quoted(ok))
+        }
+        Question::Typed(TypedQuestion { line, .. }) => format!(
+            "it did not ask for the line after `{}` within {limit}; give `console` a pattern for the end of the \
+             response, with `ok=`",
+            quoted(&line.text)
+        ),
+    }
+}
+
+fn answer_of_command(ended: &EndedCommand) -> Answer {
+    match ended.end {
+        CommandEnd::Exited(0) if ended.is_truncated => Err(TOO_LONG.to_owned()),
+        CommandEnd::Exited(0) => Ok(Reply::of_lines(&without_sdk_banner(&ended.output))),
+        CommandEnd::Exited(code) => {
+            let output = ended.output.clone() + &ended.errors;
+            Err(format!("the command exited with code {code}{}", last_output(&output)))
+        }
+        CommandEnd::TimedOut(limit) => Err(format!("the command did not end within {limit}")),
+        CommandEnd::NodeDied => Err("it died meanwhile".to_owned()),
+    }
+}
+
+fn answer_in_body(body: serde_json::Value) -> Answer {
+    if body["type"] == "inspect_ok" {
+        return Ok(Reply::Body(body));
+    }
+    let error = body["text"].as_str().filter(|text| !text.is_empty()).map_or_else(|| body.to_string(), str::to_owned);
+    Err(format!("the response to `inspect` was: {}", quoted(&error)))
+}
+
+/// Types a line unless the program is still at work on an earlier one, whose output would count as the response.
+fn type_when_idle(
+    experiment: &mut Experiment,
+    server: NodeName,
+    line: &ConsoleLine,
+) -> Result<Option<TypedQuestion>, RunError> {
+    let cluster = &mut experiment.cluster;
+    let is_idle = cluster.console_activity(server).is_some_and(|(status, _)| !status.has_unread_input);
+    if !is_idle || cluster.is_paused(server) {
+        return Ok(None);
+    }
+    let offset = cluster.type_query(server, &cluster.fill_in(&line.text, server))?;
+    Ok(Some(TypedQuestion { line: line.clone(), offset, read_at: None }))
+}
+
+/// Returns the response of a console, once it is complete.
+fn read_console(
+    experiment: &mut Experiment,
+    server: NodeName,
+    typed: &mut TypedQuestion,
+    part: SystemPart,
+) -> Result<Option<Answer>, RunError> {
+    let now = experiment.cluster.now();
+    let (status, last_activity) = experiment.cluster.console_activity(server).expect("the line was typed there");
+    if status.has_unread_input {
+        return Ok(None);
+    }
+    let read_at = *typed.read_at.get_or_insert(now);
+    let is_quiet = now >= last_activity + limits::CONSOLE_SILENCE || now >= read_at + limits::CONSOLE_RESPONSE;
+    if status.is_busy && now < read_at + limits::CONSOLE_RESPONSE || !is_quiet {
+        return Ok(None);
+    }
+    let output = experiment.cluster.console_output(server)?.expect("the line was typed there");
+    let response = output.since(typed.offset);
+    if response.is_truncated {
+        return Ok(Some(Err(TOO_LONG.to_owned())));
+    }
+    let lines: Vec<_> = response.text.lines().map(|line| output.without_prompts(line)).collect();
+    Ok(answer_of_console(&lines.join("\n"), &typed.line, part, status.is_handling_line))
+}
+
+/// Picks the entries from what a quiet program has printed. Returns `None` if more may follow.
+fn answer_of_console(response: &str, line: &ConsoleLine, part: SystemPart, is_handling_line: bool) -> Option<Answer> {
+    let matches_of = |pattern: &Option<String>| {
+        let pattern = OutputPattern::new(pattern.as_ref()?).expect("`console` has checked it");
+        let owned = |groups: Vec<&str>| groups.into_iter().map(str::to_owned).collect();
+        Some(pattern.captures(response).into_iter().map(owned).collect::<Vec<Vec<_>>>())
+    };
+    let ok = matches_of(&line.ok);
+    if part == SystemPart::Leader {
+        return Some(Ok(Reply::Entries(ok.unwrap_or_default())));
+    }
+    let is_complete = ok.as_ref().map_or(!is_handling_line, |matches| !matches.is_empty());
+    if !is_complete {
+        return None;
+    }
+    let entries = matches_of(&line.entry).unwrap_or_default();
+    if entries.is_empty() && ok.is_none() && !response.trim().is_empty() {
+        return Some(Err(format!(
+            "`entry` matches nothing in its response `{}`; correct `entry`, or if this response means that there are no \
+             entries, add a pattern that every response matches, with `ok=`",
+            quoted(response.trim())
+        )));
+    }
+    Some(Ok(Reply::Entries(entries)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn entries_in(response: &str, ok: Option<&str>, is_handling_line: bool) -> Option<Result<usize, ()>> {
+        let line = ConsoleLine { ok: ok.map(Into::into), entry: Some(r"(\w+)=(\w+)".into()), ..ConsoleLine::default() };
+        let answer = answer_of_console(response, &line, SystemPart::Store, is_handling_line)?;
+        Some(answer.and_then(Reply::into_store).map(|store| store.len()).map_err(|_| ()))
+    }
+
+    #[test]
+    fn an_unfinished_or_strange_response_is_not_an_empty_store() {
+        assert_eq!(entries_in("a=1\nb=2", None, false), Some(Ok(2)));
+        assert_eq!(entries_in("", None, false), Some(Ok(0)));
+        assert_eq!(entries_in("a=1", None, true), None);
+        assert_eq!(entries_in("unknown command", None, false), Some(Err(())));
+        assert_eq!(entries_in("a=1", Some("^end"), false), None);
+        assert_eq!(entries_in("nothing\nend", Some("^end"), true), Some(Ok(0)));
+    }
+}

@@ -1,0 +1,229 @@
+//! Refuses a command that needs a part which the system lacks, and names the line to add.
+//!
+//! The system is the program of the last `run` line, with the `console` and `role` lines after it. The built-in servers
+//! lack nothing.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use splitbrain_core::base::NodeName;
+use splitbrain_core::node_options::ConsoleKind;
+use splitbrain_core::store::Operation;
+use splitbrain_orchestrator::{NodeSpec, PartSource, SystemPart};
+use splitbrain_script::{Claim, Diagnostic, Nested, Phase, SourceSpan};
+
+use crate::command::{Statement, SystemNeed};
+use crate::commands::console_lines::LineForm;
+use crate::commands::expectations::Expect;
+use crate::state::Settings;
+
+const MANUAL: &str = "see `master help manual own-system`";
+
+/// What the lines so far say about the system.
+#[derive(Clone, Default)]
+pub struct SystemCheck {
+    /// `None` for the built-in servers.
+    spec: Option<Rc<NodeSpec>>,
+    /// Whether a node has started with that program.
+    has_started: bool,
+    is_from_file: bool,
+    is_in_block: bool,
+    /// The system with which each client has joined.
+    clients: BTreeMap<NodeName, Option<Rc<NodeSpec>>>,
+}
+
+impl SystemCheck {
+    /// Notes what a line says about the system, and the nodes that it starts.
+    pub fn note(&mut self, statement: &Statement) {
+        self.is_from_file |= statement.is_of_system;
+        match statement.command.phase {
+            Phase::Block => self.is_in_block = true,
+            Phase::BlockEnd => self.is_in_block = false,
+            _ => {}
+        }
+        let mut joined = Settings::default();
+        for one in statement.and_nested() {
+            if let Some(spec) = one.action.node_spec() {
+                self.spec = Some(Rc::new(spec));
+                self.has_started = false;
+            }
+            if let (Some((part, line)), Some(spec)) = (one.action.facts().console_line, &mut self.spec) {
+                Rc::make_mut(spec).consoles.insert(part, line);
+            }
+            one.action.prepare(&mut joined);
+        }
+        self.has_started |= !joined.members.is_empty() || !joined.clients.is_empty();
+        for client in joined.clients {
+            self.clients.entry(client).or_insert_with(|| self.spec.clone());
+        }
+    }
+
+    /// Returns whether servers with sockets can be asked who leads, without a `role` line.
+    pub fn offers_leader(&self) -> bool {
+        self.spec.as_ref().is_some_and(|spec| spec.offers(SystemPart::Leader))
+    }
+
+    /// Returns the error in the next line, if it has one.
+    pub fn check(&self, statement: &Statement) -> Option<Diagnostic> {
+        if self.is_from_file && !statement.is_of_system && statement.action.node_spec().is_some() {
+            let error = Diagnostic::new("`run` conflicts with --system: both choose the servers", statement.place);
+            return Some(error.help("remove this line, or run the script without --system"));
+        }
+        let mut must_be_instant = self.is_in_block;
+        for one in statement.and_nested() {
+            let error = self.check_console_line(one).or_else(|| self.check_operation(one));
+            if let Some(error) = error.or_else(|| self.check_need(one, must_be_instant)) {
+                return Some(error);
+            }
+            must_be_instant |= one.command.nested == Some(Nested::Instant);
+        }
+        None
+    }
+
+    fn check_console_line(&self, statement: &Statement) -> Option<Diagnostic> {
+        let (part, _) = statement.action.facts().console_line?;
+        let error = |message: &str| Diagnostic::new(message, statement.place);
+        let Some(spec) = self.spec.as_ref().filter(|_| !self.has_started) else {
+            let help = "put it after the `run` line that it describes, and before the nodes start";
+            return Some(error("`console` must follow `run`").help(help));
+        };
+        if spec.options.console != ConsoleKind::Terminal {
+            let help = "give `run` the option `network=localhost`, or `network=ip console=terminal`";
+            return Some(error("`console` needs programs on terminals").help(help));
+        }
+        let is_described = match part {
+            SystemPart::Store => spec.store.is_some(),
+            SystemPart::Chain => spec.chain.is_some(),
+            SystemPart::Cas => spec.lacks_cas,
+            SystemPart::Put | SystemPart::Get | SystemPart::Leader => false,
+        };
+        if is_described || spec.consoles.contains_key(&part) {
+            return Some(
+                error(&format!("`{}` is described twice", part.word())).help("remove one of the descriptions"),
+            );
+        }
+        None
+    }
+
+    /// Checks an operation against the system of its client.
+    fn check_operation(&self, statement: &Statement) -> Option<Diagnostic> {
+        let (client, operation) = match statement.action.facts().claim {
+            Some(Claim::Get { client, key, .. }) => (client.name, Operation::Get { key: key.as_str().into() }),
+            _ => statement.action.operation()?,
+        };
+        let place = statement.place;
+        let own = self.clients.get(&client)?.as_ref();
+        let is_built_in = own.is_none_or(|spec| spec.network.is_none());
+        if is_built_in && self.spec.as_ref().is_some_and(|spec| spec.network.is_some()) {
+            let error = Diagnostic::new(format!("{client} cannot send requests to servers with sockets"), place);
+            return Some(error.label("it has joined before their `run` line").help("use a client that joins after it"));
+        }
+        let part = SystemPart::of(&operation);
+        match own?.source_of(part) {
+            None => Some(refuse_part(own?, part, statement)),
+            Some(PartSource::Command(_) | PartSource::Console(_)) => check_plain_words(&operation, place),
+            Some(PartSource::NodeProtocol | PartSource::Translator) => None,
+        }
+    }
+
+    /// Checks what a command needs. `must_be_instant` says that it is in `par` or `when`.
+    fn check_need(&self, statement: &Statement, must_be_instant: bool) -> Option<Diagnostic> {
+        let spec = self.spec.as_ref().filter(|spec| spec.network.is_some())?;
+        let facts = statement.action.facts();
+        let may_lack =
+            facts.is_need_recent && !self.is_from_file && spec.consoles.is_empty() && !spec.describes_state();
+        let is_sampled = samples_state(spec, facts.system_need);
+        if is_sampled && must_be_instant {
+            let message = format!("this `{}` cannot be part of `par` or `when`", statement.typed_name);
+            let error = Diagnostic::new(message, statement.place).label(SAMPLING_TAKES_TIME);
+            return Some(error.help("put it on a line of its own"));
+        }
+        if is_sampled && statement.action.downcast::<Expect>().is_some_and(Expect::is_lasting) {
+            let error = Diagnostic::new("`for` cannot watch the state of these servers", statement.place);
+            let help = "to check at intervals, put `expect ...` and `wait 1s` into a `repeat` block";
+            return Some(error.label(SAMPLING_TAKES_TIME).help(help));
+        }
+        if may_lack { None } else { refuse_need(spec, facts.system_need, statement) }
+    }
+}
+
+const SAMPLING_TAKES_TIME: &str = "reading the state of servers with sockets takes time";
+
+/// Returns whether a command with this need reads the store or the chain of servers with sockets.
+fn samples_state(spec: &NodeSpec, need: SystemNeed) -> bool {
+    let has_state = spec.offers(SystemPart::Store) || spec.offers(SystemPart::Chain);
+    match need {
+        SystemNeed::Part(part) => matches!(part, SystemPart::Store | SystemPart::Chain) && spec.offers(part),
+        SystemNeed::StateOrOutput => spec.describes_state() || has_state && spec.options.console == ConsoleKind::Log,
+        SystemNeed::StoreAndChain | SystemNeed::State => has_state,
+        SystemNeed::Nothing | SystemNeed::Operations | SystemNeed::Promises | SystemNeed::NodeProtocol(_) => false,
+    }
+}
+
+/// Returns the error for a command whose need a program with sockets does not meet.
+fn refuse_need(spec: &NodeSpec, need: SystemNeed, statement: &Statement) -> Option<Diagnostic> {
+    use SystemPart::{Chain, Get, Put, Store};
+    // The error names the first of the parts, any of which would do.
+    let require_any = |parts: &[SystemPart]| {
+        let is_met = parts.iter().any(|part| spec.offers(*part));
+        (!is_met).then(|| refuse_part(spec, parts[0], statement))
+    };
+    let name = statement.typed_name;
+    match need {
+        SystemNeed::Nothing => None,
+        SystemNeed::Part(part) => require_any(&[part]),
+        SystemNeed::StoreAndChain => require_any(&[Store]).or_else(|| require_any(&[Chain])),
+        SystemNeed::State | SystemNeed::StateOrOutput => require_any(&[Store, Chain]),
+        SystemNeed::Operations => require_any(&[Put, Get]),
+        SystemNeed::Promises if spec.agreement.is_none() => {
+            let error =
+                Diagnostic::new(format!("this `{name}` does not know what the servers promise"), statement.place);
+            let help =
+                format!("add `agreement consensus` or `agreement eventual` after the command of `run`; {MANUAL}");
+            Some(error.label("these servers declare no consistency model").help(help))
+        }
+        SystemNeed::Promises => require_any(&[Put, Get, Store, Chain]),
+        SystemNeed::NodeProtocol(reason) => {
+            let error =
+                Diagnostic::new(format!("this `{name}` needs servers that use the node protocol"), statement.place);
+            Some(error.label(format!("servers with sockets {reason}")).help(MANUAL))
+        }
+    }
+}
+
+fn refuse_part(spec: &NodeSpec, part: SystemPart, statement: &Statement) -> Diagnostic {
+    let (lack, option) = match part {
+        SystemPart::Put => ("write a key", "`read=\"COMMAND\" write=\"COMMAND\"`, `adapter=` or `gateway=`"),
+        SystemPart::Get => ("read a key", "`read=\"COMMAND\" write=\"COMMAND\"`, `adapter=` or `gateway=`"),
+        SystemPart::Cas => ("compare and set a key", "`adapter=` or `gateway=`"),
+        SystemPart::Store => ("show its store", "`store=\"COMMAND\"`, which prints one key with its value per line,"),
+        SystemPart::Chain => ("show its chain", "`chain=\"COMMAND\"`, which prints one block per line,"),
+        SystemPart::Leader => unreachable!("`check.rs` refuses commands about leaders"),
+    };
+    let error =
+        Diagnostic::new(format!("this `{}` needs a system that can {lack}", statement.typed_name), statement.place);
+    if part == SystemPart::Cas && spec.lacks_cas {
+        return error.label("its `run` line has `cas=no`").help("remove this line, or that option");
+    }
+    let help = if spec.options.console == ConsoleKind::Terminal {
+        format!("after the `run` line, add a line such as `{}`; {MANUAL}", LineForm::of(part).example)
+    } else {
+        format!("add {option} to the `run` line; {MANUAL}")
+    };
+    error.label("no line says how these servers do that").help(help)
+}
+
+/// Refuses a key or value that a command or a console could not carry.
+fn check_plain_words(operation: &Operation, place: SourceSpan) -> Option<Diagnostic> {
+    let words = match operation {
+        Operation::Get { key } => vec![key],
+        Operation::Put { key, value } => vec![key, value],
+        Operation::Cas { key, from, to } => vec![key, from, to],
+    };
+    let is_plain = |word: String| !word.is_empty() && !word.contains(char::is_control);
+    if words.into_iter().map(ToString::to_string).all(is_plain) {
+        return None;
+    }
+    let error = Diagnostic::new("a key or value is empty, or has a control character", place);
+    Some(error.label("commands and consoles exchange plain lines").help("choose another text, or use `adapter=`"))
+}

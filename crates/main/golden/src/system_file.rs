@@ -1,0 +1,85 @@
+//! The file of `--system`, and the directory of its golden files.
+//!
+//! Each golden directory of a script has a subdirectory for each system, such as `snapshots/failover/@etcd.txt`. So no
+//! system overwrites the golden files of another one, or those of the built-in servers.
+
+use std::path::{Component, Path, PathBuf};
+
+use splitbrain_core::base::ToolError;
+
+/// The first character in the name of such a directory.
+const MARK: char = '@';
+
+/// A system file that exists.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SystemFile {
+    /// The path as the user has written it.
+    pub path: PathBuf,
+    canonical: PathBuf,
+    /// The name of its directory: its path from the working directory, as one file name.
+    directory: String,
+}
+
+impl SystemFile {
+    /// Finds the file.
+    ///
+    /// # Errors
+    /// It does not exist.
+    pub fn find(path: &Path) -> Result<Self, ToolError> {
+        let invalid = |error: std::io::Error| ToolError::usage(format!("--system {}: {error}", path.display()));
+        let canonical = path.canonicalize().map_err(invalid)?;
+        let here = Path::new(".").canonicalize().map_err(invalid)?;
+        let relative = relative_to(&canonical, &here);
+        let directory = format!("{MARK}{}", as_file_name(&relative.to_string_lossy()));
+        Ok(Self { path: path.to_owned(), canonical, directory })
+    }
+
+    /// Returns the directory of this system's golden files, below that of a script.
+    #[must_use]
+    pub fn golden_directory(&self, of_script: &Path) -> PathBuf {
+        of_script.join(&self.directory)
+    }
+
+    /// Returns whether a path names this file.
+    #[must_use]
+    pub fn is_at(&self, path: &Path) -> bool {
+        path.canonicalize().is_ok_and(|path| path == self.canonical)
+    }
+}
+
+/// Returns whether a golden file, by its path below the root of all golden files, is one of `system`, or else of the
+/// script's own servers.
+pub(super) fn belongs_to(golden: &Path, system: Option<&SystemFile>) -> bool {
+    let mut directories = golden.parent().into_iter().flat_map(Path::components);
+    let own = directories.find(|directory| directory.as_os_str().to_string_lossy().starts_with(MARK));
+    own.map(Component::as_os_str) == system.map(|system| system.directory.as_ref())
+}
+
+/// Escapes the bytes that are unsafe in file names, as in URLs.
+pub(super) fn as_file_name(text: &str) -> String {
+    let escape = |byte: u8| {
+        let is_safe = byte.is_ascii_alphanumeric() || b"=-_.+".contains(&byte);
+        if is_safe { char::from(byte).to_string() } else { format!("%{byte:02X}") }
+    };
+    text.bytes().map(escape).collect()
+}
+
+/// Returns the path from one canonical path to another.
+fn relative_to(path: &Path, base: &Path) -> PathBuf {
+    let shared = path.components().zip(base.components()).take_while(|(one, other)| one == other).count();
+    let upwards = base.components().skip(shared).map(|_| Component::ParentDir);
+    upwards.chain(path.components().skip(shared)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_name_does_not_depend_on_where_the_project_is() {
+        let name = |path: &str, base: &str| as_file_name(&relative_to(path.as_ref(), base.as_ref()).to_string_lossy());
+        assert_eq!(name("/a/b/etcd.txt", "/a/b"), "etcd.txt");
+        assert_eq!(name("/a/b/c/etcd.txt", "/a/b"), "c%2Fetcd.txt");
+        assert_eq!(name("/a/c/etcd.txt", "/a/b"), "..%2Fc%2Fetcd.txt");
+    }
+}
