@@ -54,7 +54,7 @@ TEST_PACKAGES=(
   redis-cli:redis-tools redis-sentinel:redis-sentinel etcd:etcd-{server,client} groff:groff-base openssl:openssl
   ps:procps strace:strace serf:serf dqlite-demo:go-dqlite curl:curl slapd:slapd ldapadd:ldap-utils
   nats-server:nats-server pg_ctlcluster:postgresql pytest:python3-pytest patchelf:patchelf busybox:busybox-static
-  gdb:{gdb,libc6-dbg}
+  gdb:{gdb,libc6-dbg} litecoind:litecoind ovsdb-server:openvswitch-common jq:jq
 )
 
 # install_test_programs REGEX: installs what those tests need whose lines in `list_requirements` match.

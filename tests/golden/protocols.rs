@@ -25,7 +25,7 @@ fn mixed() -> Project {
         ("both/x.txt", &without_nodes("multi-paxos gossip")),
         ("named.txt", &without_nodes("multi-paxos")),
         ("unnamed.txt", "wait 1s\n"),
-        ("own.txt", "run \"true\"\n"),
+        ("own.txt", "run \"true\"\nwait 1s\n"),
     ]);
     assert_eq!(folder.test(&["--accept"]).code, 0);
     folder

@@ -60,6 +60,7 @@ fn whole_suite() -> Suite {
             filters: Vec::new(),
             protocol: None,
             assignments: Vec::new(),
+            system: None,
             shard: None,
         },
         program: PathBuf::from(env!("CARGO_BIN_EXE_master")),

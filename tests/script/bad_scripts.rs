@@ -350,7 +350,7 @@ fn setting_both_inside_and_outside_cluster_is_rejected() {
 
 #[test]
 fn setting_in_a_cluster_after_the_first_step_is_rejected() {
-    assert_output!(refused("run \"python3 server.py\"\ncluster servers=2 protocol=gossip\n"));
+    assert_output!(refused("services lin-kv\ncluster servers=2 protocol=gossip\n"));
 }
 
 #[test]

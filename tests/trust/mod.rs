@@ -10,4 +10,5 @@ mod printed_commands;
 mod released_transcripts;
 mod sabotage;
 mod standalone;
+mod systems;
 mod vacuous_checks;

@@ -4,12 +4,31 @@ use test_needs::needs;
 
 use crate::support::project::{Project, quoted};
 
+fn run_pairs(kind: &str, pairs: &str) {
+    let driver = quoted(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/trust/naive/run.py"));
+    let master = quoted(env!("CARGO_BIN_EXE_master"));
+    let report =
+        Project::new().shell(&format!("python3 -B {driver} --master {master} --kind {kind} --pairs {pairs} --jobs 2"));
+    println!("{report}");
+}
+
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
 fn no_false_pass_and_no_false_alarm() {
-    let driver = quoted(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/trust/naive/run.py"));
-    let master = quoted(env!("CARGO_BIN_EXE_master"));
-    let report = Project::new().shell(&format!("python3 -B {driver} --master {master} --pairs 1..80 --jobs 2"));
-    println!("{report}");
+    run_pairs("node-protocol", "1..80");
+}
+
+#[needs(python3, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn no_false_pass_and_no_false_alarm_over_tcp() {
+    run_pairs("adapter", "1..28");
+}
+
+#[needs(python3, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn no_false_pass_and_no_false_alarm_over_consoles() {
+    run_pairs("server-console", "1..28");
 }

@@ -14,7 +14,7 @@ use splitbrain_script as script;
 use splitbrain_script::{Claim, CommandInfo, Diagnostic, LinkSelector, SourceSpan, Target};
 
 use crate::state::{Experiment, Settings};
-use splitbrain_orchestrator::{ConsoleLine, NodeSpec, RequestKinds, RunError, SystemPart};
+use splitbrain_orchestrator::{ConsoleDescription, NodeSpec, RequestKinds, RunError, SystemPart};
 
 /// A parsed and checked script.
 pub type Script = script::Script<Arc<dyn Command>>;
@@ -126,7 +126,7 @@ pub struct CommandFacts<'c> {
     /// Whether released scripts may lack that, and get a warning or another result when the command runs.
     pub is_need_recent: bool,
     /// The part of the system that it describes, if it is `console`.
-    pub console_line: Option<(SystemPart, ConsoleLine)>,
+    pub console_line: Option<ConsoleDescription>,
     /// The words for which it cannot be part of another command, because it must be certain to run.
     pub needs_own_line: Option<&'static str>,
     /// Whether its arguments make it take time, although its phase does not say so.
@@ -207,6 +207,8 @@ pub enum SystemNeed {
     Promises,
     /// The node protocol. The text says what programs with sockets do not do.
     NodeProtocol(&'static str),
+    /// The logs of the built-in servers.
+    BuiltInLogs,
 }
 
 impl SystemNeed {

@@ -349,6 +349,27 @@ pub fn await_consoles(experiment: &mut Experiment) -> Result<(), RunError> {
     }
 }
 
+/// Types the `console start` lines at the programs that have started since the last call. Servers get theirs first.
+pub fn type_start_lines(experiment: &mut Experiment) -> Result<(), RunError> {
+    if !experiment.settings.has_console_lines {
+        return Ok(());
+    }
+    let mut nodes = experiment.cluster.node_names();
+    nodes.retain(|node| experiment.cluster.runs_program(*node) && !experiment.cluster.is_paused(*node));
+    nodes.retain(|node| experiment.sessions.note_start(*node, experiment.cluster.incarnation(*node)));
+    nodes.sort_by_key(|node| !node.is_server());
+    for node in nodes {
+        let lines = experiment.cluster.spec_of(node).map(|spec| spec.start_lines.clone()).unwrap_or_default();
+        for line in lines.iter().filter(|line| line.is_for_clients != node.is_server()) {
+            if experiment.cluster.runs_program(node) {
+                experiment.cluster.type_line(node, &experiment.cluster.fill_in(&line.text, node))?;
+                await_consoles(experiment)?;
+            }
+        }
+    }
+    Ok(())
+}
+
 /// At the end of a script, lets programs finish the responses that its last `expect outputs equal` has compared.
 pub fn await_compared_outputs(experiment: &mut Experiment) -> Result<(), RunError> {
     while let Some(until) = experiment.deadline_of_compared_outputs() {

@@ -27,7 +27,7 @@ use crate::commands::leaders::detect_leader;
 use crate::commands::load::await_service;
 use crate::commands::stalls::check_stalled_node;
 use crate::commands::workloads::check_so_far;
-use crate::execution::{await_consoles, execute, report_held_exits, settle};
+use crate::execution::{await_consoles, execute, report_held_exits, settle, type_start_lines};
 use crate::inspection::names;
 use crate::membership::{check_join, deferred_node};
 use crate::order_parser::OrderParser;
@@ -308,6 +308,7 @@ impl Runner {
         if !self.experiment.fault_periods.is_open {
             await_consoles(&mut self.experiment)?;
         }
+        type_start_lines(&mut self.experiment)?;
         // In a real-time run, consecutive `async` commands are settled together, so that their clients work at
         // the same time. Every other command finds all earlier operations begun.
         let begins_operation = |statement: &Statement| statement.command.nested == Some(Nested::Operation);

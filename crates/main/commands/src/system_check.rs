@@ -9,7 +9,7 @@ use std::rc::Rc;
 use splitbrain_core::base::NodeName;
 use splitbrain_core::node_options::ConsoleKind;
 use splitbrain_core::store::Operation;
-use splitbrain_orchestrator::{NodeSpec, PartSource, SystemPart};
+use splitbrain_orchestrator::{ConsoleDescription, NodeSpec, PartSource, SystemPart};
 use splitbrain_script::{Claim, Diagnostic, Nested, Phase, SourceSpan};
 
 use crate::command::{Statement, SystemNeed};
@@ -47,8 +47,8 @@ impl SystemCheck {
                 self.spec = Some(Rc::new(spec));
                 self.has_started = false;
             }
-            if let (Some((part, line)), Some(spec)) = (one.action.facts().console_line, &mut self.spec) {
-                Rc::make_mut(spec).consoles.insert(part, line);
+            if let (Some(description), Some(spec)) = (one.action.facts().console_line, &mut self.spec) {
+                Rc::make_mut(spec).describe_console(description);
             }
             one.action.prepare(&mut joined);
         }
@@ -81,7 +81,7 @@ impl SystemCheck {
     }
 
     fn check_console_line(&self, statement: &Statement) -> Option<Diagnostic> {
-        let (part, _) = statement.action.facts().console_line?;
+        let description = statement.action.facts().console_line?;
         let error = |message: &str| Diagnostic::new(message, statement.place);
         let Some(spec) = self.spec.as_ref().filter(|_| !self.has_started) else {
             let help = "put it after the `run` line that it describes, and before the nodes start";
@@ -91,6 +91,13 @@ impl SystemCheck {
             let help = "give `run` the option `network=localhost`, or `network=ip console=terminal`";
             return Some(error("`console` needs programs on terminals").help(help));
         }
+        let part = match description {
+            ConsoleDescription::Part(part, _) => part,
+            ConsoleDescription::Start(line) => {
+                let lacks_program = line.is_for_clients && spec.client.is_empty();
+                return lacks_program.then(|| error("clients run no program").help("give `run` the option `client`"));
+            }
+        };
         let is_described = match part {
             SystemPart::Store => spec.store.is_some(),
             SystemPart::Chain => spec.chain.is_some(),
@@ -128,8 +135,13 @@ impl SystemCheck {
 
     /// Checks what a command needs. `must_be_instant` says that it is in `par` or `when`.
     fn check_need(&self, statement: &Statement, must_be_instant: bool) -> Option<Diagnostic> {
-        let spec = self.spec.as_ref().filter(|spec| spec.network.is_some())?;
+        let spec = self.spec.as_ref()?;
         let facts = statement.action.facts();
+        // Released scripts for the node protocol get no verdict from such a check.
+        let is_refused_early = self.is_from_file && facts.system_need == SystemNeed::BuiltInLogs;
+        if spec.network.is_none() && !is_refused_early {
+            return None;
+        }
         let may_lack =
             facts.is_need_recent && !self.is_from_file && spec.consoles.is_empty() && !spec.describes_state();
         let is_sampled = samples_state(spec, facts.system_need);
@@ -156,7 +168,11 @@ fn samples_state(spec: &NodeSpec, need: SystemNeed) -> bool {
         SystemNeed::Part(part) => matches!(part, SystemPart::Store | SystemPart::Chain) && spec.offers(part),
         SystemNeed::StateOrOutput => spec.describes_state() || has_state && spec.options.console == ConsoleKind::Log,
         SystemNeed::StoreAndChain | SystemNeed::State => has_state,
-        SystemNeed::Nothing | SystemNeed::Operations | SystemNeed::Promises | SystemNeed::NodeProtocol(_) => false,
+        SystemNeed::Nothing
+        | SystemNeed::Operations
+        | SystemNeed::Promises
+        | SystemNeed::NodeProtocol(_)
+        | SystemNeed::BuiltInLogs => false,
     }
 }
 
@@ -183,6 +199,11 @@ fn refuse_need(spec: &NodeSpec, need: SystemNeed, statement: &Statement) -> Opti
             Some(error.label("these servers declare no consistency model").help(help))
         }
         SystemNeed::Promises => require_any(&[Put, Get, Store, Chain]),
+        SystemNeed::BuiltInLogs => {
+            let error = Diagnostic::new(format!("this `{name}` needs the built-in servers"), statement.place);
+            let help = "to find lost writes, put `crash all` and `restart all` before `verify all`";
+            Some(error.label("only their logs can be read from a disk").help(help))
+        }
         SystemNeed::NodeProtocol(reason) => {
             let error =
                 Diagnostic::new(format!("this `{name}` needs servers that use the node protocol"), statement.place);

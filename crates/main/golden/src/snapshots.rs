@@ -271,6 +271,7 @@ mod tests {
         let taken = snapshots(["s1: x\n", "s1: y\n"]);
         accept_snapshots(&taken, directory.path()).unwrap();
         let run = RunOutput {
+            results: "",
             has_network: false,
             transcript: "",
             printed: "",

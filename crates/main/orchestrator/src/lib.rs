@@ -35,6 +35,7 @@ mod hosts;
 mod node_spec;
 mod protocol_error;
 mod queue;
+mod relay;
 mod replay;
 mod run_error;
 mod runtime;
@@ -58,6 +59,7 @@ pub use node_spec::{
     WorkingDirectory,
 };
 pub use protocol_error::{Activity, LineProblem, NodeFailure, ProtocolError, QUOTABLE_BYTES, Quoted, Transport};
+pub use relay::RelayNews;
 pub use replay::{
     RecordingEnd, RecordingReplay, ReplayDifference, ReplayStop, Replayed, TraceReplay, replay, under_matching_revision,
 };
@@ -66,7 +68,7 @@ pub use runtime::{Capabilities, Runtime};
 pub use shown_block::{InspectedPage, ShownBlock};
 pub use simulation::{
     Assertions, CallParty, CallTrap, Conduct, ConsoleWait, DiskExit, DurableLog, Interceptor, KnownAssertion,
-    LinkState, MessageStorm, NodeExit, OperationId, PacketAction, RelayNews, SeenCall, SentMessages, SimulatedCluster,
-    StallLog, StartConfig, WatchId,
+    LinkState, MessageStorm, NodeExit, OperationId, PacketAction, SeenCall, SentMessages, SimulatedCluster, StallLog,
+    StartConfig, WatchId,
 };
-pub use system_parts::{ConsoleLine, PartSource, SystemPart};
+pub use system_parts::{ConsoleDescription, ConsoleLine, PartSource, StartLine, SystemPart};

@@ -15,7 +15,7 @@ use splitbrain_core::trace::NodeProgram;
 use splitbrain_core::wire::program_disk::DiskModel;
 use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
 
-use crate::system_parts::{ConsoleLine, SystemPart};
+use crate::system_parts::{ConsoleLine, StartLine, SystemPart};
 
 /// A `run` line, with its defaults resolved. Placeholders such as `{name}` are not expanded yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -54,6 +54,8 @@ pub struct NodeSpec {
     pub chain: Option<DumpSource>,
     /// The `console` lines that follow the `run` line.
     pub consoles: BTreeMap<SystemPart, ConsoleLine>,
+    /// The `console start` lines, in their order.
+    pub start_lines: Vec<StartLine>,
     /// Additional hostnames of its servers.
     pub names: Vec<String>,
     /// The named services of the run, to which placeholders refer.

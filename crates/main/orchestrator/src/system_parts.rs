@@ -2,6 +2,7 @@
 //!
 //! Commands ask only [`NodeSpec::source_of`], so that all kinds of systems get the same commands and checks.
 
+use splitbrain_core::base::Span;
 use splitbrain_core::gateway::Access;
 use splitbrain_core::store::Operation;
 
@@ -75,6 +76,44 @@ pub struct ConsoleLine {
     pub refused: Option<String>,
     /// The program has given up, and the operation may still take effect.
     pub unknown: Option<String>,
+    /// The time after which a typed operation gets no response anymore.
+    pub within: Option<Span>,
+}
+
+impl ConsoleLine {
+    /// Returns the line with `fill_in` applied to its text and its patterns.
+    #[must_use]
+    pub fn filled(&self, fill_in: impl Fn(&str) -> String) -> Self {
+        let filled = |pattern: &Option<String>| pattern.as_deref().map(&fill_in);
+        Self {
+            text: fill_in(&self.text),
+            ok: filled(&self.ok),
+            entry: filled(&self.entry),
+            missing: filled(&self.missing),
+            mismatch: filled(&self.mismatch),
+            refused: filled(&self.refused),
+            unknown: filled(&self.unknown),
+            within: self.within,
+        }
+    }
+}
+
+/// A line that is typed at each new program of one kind.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StartLine {
+    /// The text to type, with placeholders such as `{id}`.
+    pub text: String,
+    /// Whether it is for the programs of clients, and not for servers.
+    pub is_for_clients: bool,
+}
+
+/// What one `console` line adds to a system.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ConsoleDescription {
+    /// How to ask for a part.
+    Part(SystemPart, ConsoleLine),
+    /// What to type first.
+    Start(StartLine),
 }
 
 /// How a system offers a part.
@@ -91,6 +130,14 @@ pub enum PartSource<'s> {
 }
 
 impl NodeSpec {
+    /// Adds a `console` line.
+    pub fn describe_console(&mut self, description: ConsoleDescription) {
+        match description {
+            ConsoleDescription::Part(part, line) => _ = self.consoles.insert(part, line),
+            ConsoleDescription::Start(line) => self.start_lines.push(line),
+        }
+    }
+
     /// Returns how the program offers a part, or `None` if it lacks that. A `role` line is not considered.
     #[must_use]
     pub fn source_of(&self, part: SystemPart) -> Option<PartSource<'_>> {

@@ -176,7 +176,11 @@ impl Host for FirstStart {
             };
             host.kill();
             if !may_retry {
-                self.successor = Some(Box::new(host));
+                // The report is about the supervised attempt, which says more.
+                let was_last_resort = has_maelstrom_name && runtime == Runtime::Lockstep;
+                if !was_last_resort {
+                    self.successor = Some(Box::new(host));
+                }
                 return Err(self.choose_error(reported, error));
             }
             log::info!(target: PROCESSES, "{} cannot run as {runtime:?}: {error:?}", self.launcher.name);
@@ -219,7 +223,9 @@ fn next_may_work(runtime: Runtime, error: &ProtocolError, host: &mut ProcessHost
 /// Returns whether the fields of `init` may be why a program has died. It then exits without output.
 fn may_die_of_fields(host: &mut ProcessHost, output: &StepOutput) -> bool {
     let lines = host.last_stderr_lines();
-    output.lines.is_empty()
+    // A supervisor writes one line before the program starts.
+    let own_lines = usize::from(host.runtime() == Runtime::Supervised);
+    output.lines.split_inclusive(|byte| *byte == b'\n').count() <= own_lines
         && !lines.iter().any(|line| line.starts_with(NOT_STARTED))
         && !host.pipes.was_killed_from_outside()
 }

@@ -22,6 +22,9 @@ pub const SERVER_FIELD: &str = "adapter_server";
 /// The field that marks a request of `put`, `get` or `cas`. Its keys and values are texts, which servers keep unchanged.
 pub const TEXT_FIELD: &str = "as_text";
 
+/// The field that lets a gateway read what the server itself has, because eventual agreement promises no more.
+pub const LOCAL_FIELD: &str = "is_local";
+
 /// The commands that read and write a key. In them `{key}` and `{value}` stand for those of the request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClientCommands {

@@ -23,14 +23,14 @@ const PARTS: [(&str, &[Page]); 4] = [
     (
         "How-to guides",
         pages!("guides":
-            "kinds-of-nodes" "any-program" "images" "backups" "existing-tests" "course-projects" "adapters" "library" "ci" "show"
+            "kinds-of-nodes" "own-system" "any-program" "images" "backups" "existing-tests" "course-projects" "adapters" "library" "ci" "show"
             "debugging" "troubleshooting" "comparing" "exploring" "crash-points" "threads" "scopes" "campaigns" "grading"
             "applications" "upgrading"),
     ),
     (
         "Reference",
         pages!("reference":
-            "installation" "glossary" "scripts" "expectations" "faults" "verdicts" "golden-tests" "courses"
+            "installation" "glossary" "systems" "scripts" "expectations" "faults" "verdicts" "golden-tests" "courses"
             "workloads" "checking" "histories" "processes" "networking" "node-files" "consoles" "disks"
             "assertions" "supervisor" "node-protocol" "schedules" "record" "record-formats" "standalone"
             "calls" "library-reference" "grading-reference"),

@@ -1,15 +1,17 @@
 //! `console`: says what to type at a program for an operation or a question, and how to read its response.
 
+use splitbrain_core::base::NodeName;
+use splitbrain_core::base::placeholders::fill_in_with_sums;
 use splitbrain_core::store::Operation;
-use splitbrain_orchestrator::{ConsoleLine, RunError, SystemPart};
-use splitbrain_script::{Choice, Choices, CommandInfo, Diagnostic, SourceSpan, Text, arguments};
+use splitbrain_orchestrator::{ConsoleDescription, ConsoleLine, RunError, StartLine, SystemPart};
+use splitbrain_script::{Choice, Choices, CommandInfo, Diagnostic, Duration, SourceSpan, Text, arguments};
 
 use crate::command::{Command, CommandFacts, Statement};
 use crate::state::{Experiment, Settings, fill_in_pattern};
 
 arguments! {
     /// `console PART "LINE" [ok="REGEX"] [entry="REGEX"] [missing="REGEX"] [mismatch="REGEX"] [refused="REGEX"]
-    /// [unknown="REGEX"]`
+    /// [unknown="REGEX"] [within=DURATION] [at=servers|clients]`
     pub struct DescribeConsole {
         part: PartChoice,
         line: Text,
@@ -19,17 +21,48 @@ arguments! {
         mismatch: Option<Text> => key_and_name("mismatch", "REGEX"),
         refused: Option<Text> => key_and_name("refused", "REGEX"),
         unknown: Option<Text> => key_and_name("unknown", "REGEX"),
+        within: Option<Duration>,
+        at: Option<StartTargets>,
     }
 }
 
-/// The words for a [`SystemPart`].
-pub struct PartChoice;
+/// What a `console` line describes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PartChoice {
+    Part(SystemPart),
+    Start,
+}
 
 impl Choices for PartChoice {
-    type Chosen = SystemPart;
+    type Chosen = Self;
 
-    fn choices() -> Vec<Choice<SystemPart>> {
-        SystemPart::ALL.map(|part| Choice::word(part.word(), part)).into()
+    fn choices() -> Vec<Choice<Self>> {
+        let choices = SystemPart::ALL.into_iter().map(Self::Part).chain([Self::Start]);
+        choices.map(|choice| Choice::word(choice.word(), choice)).collect()
+    }
+}
+
+impl PartChoice {
+    fn word(self) -> &'static str {
+        match self {
+            Self::Part(part) => part.word(),
+            Self::Start => "start",
+        }
+    }
+}
+
+/// The programs at which `console start` types.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StartTargets {
+    Servers,
+    Clients,
+}
+
+impl Choices for StartTargets {
+    type Chosen = Self;
+
+    fn choices() -> Vec<Choice<Self>> {
+        vec![Choice::word("servers", Self::Servers), Choice::word("clients", Self::Clients)]
     }
 }
 
@@ -42,24 +75,27 @@ pub struct LineForm {
 }
 
 impl LineForm {
+    const START: Self =
+        Self { placeholders: &[], required: &[], optional: &["at"], example: r#"console start "connect" at=clients"# };
+
     pub fn of(part: SystemPart) -> Self {
         match part {
             SystemPart::Put => Self {
                 placeholders: &["{key}", "{value}"],
                 required: &["ok"],
-                optional: &["refused", "unknown"],
+                optional: &["refused", "unknown", "within"],
                 example: r#"console put "put {key} {value}" ok="success""#,
             },
             SystemPart::Get => Self {
                 placeholders: &["{key}"],
                 required: &["ok", "missing"],
-                optional: &["refused", "unknown"],
+                optional: &["refused", "unknown", "within"],
                 example: r#"console get "get {key}" ok="value: (.*)" missing="no such key""#,
             },
             SystemPart::Cas => Self {
                 placeholders: &["{key}", "{from}", "{to}"],
                 required: &["ok", "mismatch"],
-                optional: &["missing", "refused", "unknown"],
+                optional: &["missing", "refused", "unknown", "within"],
                 example: r#"console cas "cas {key} {from} {to}" ok="success" mismatch="other value""#,
             },
             SystemPart::Store => Self {
@@ -94,6 +130,17 @@ impl DescribeConsole {
             mismatch: self.mismatch.clone(),
             refused: self.refused.clone(),
             unknown: self.unknown.clone(),
+            within: self.within,
+        }
+    }
+
+    fn description(&self) -> ConsoleDescription {
+        match self.part {
+            PartChoice::Part(part) => ConsoleDescription::Part(part, self.console_line()),
+            PartChoice::Start => {
+                let is_for_clients = self.at == Some(StartTargets::Clients);
+                ConsoleDescription::Start(StartLine { text: self.line.clone(), is_for_clients })
+            }
         }
     }
 
@@ -117,12 +164,15 @@ impl DescribeConsole {
         if let Some(placeholder) = form.placeholders.iter().find(|placeholder| !self.line.contains(**placeholder)) {
             return Some(format!("the line of `console {part}` must contain `{placeholder}`"));
         }
+        let others = [("within", self.within.is_some()), ("at", self.at.is_some())];
+        let mut options = self.patterns().map(|(key, pattern)| (key, pattern.is_some())).into_iter().chain(others);
+        let applies = |key| form.required.contains(&key) || form.optional.contains(&key);
+        if let Some((key, _)) = options.find(|(key, is_given)| *is_given && !applies(*key)) {
+            return Some(format!("the option `{key}` does not apply to `console {part}`"));
+        }
         self.patterns().into_iter().find_map(|(key, pattern)| match pattern {
             None if form.required.contains(&key) => Some(format!("`console {part}` needs the option `{key}`")),
             None => None,
-            Some(_) if !form.required.contains(&key) && !form.optional.contains(&key) => {
-                Some(format!("the option `{key}` does not apply to `console {part}`"))
-            }
             Some(pattern) => self.find_pattern_error(key, pattern, form),
         })
     }
@@ -133,15 +183,15 @@ impl DescribeConsole {
             return Some(format!("`{name}` has no value in `console {}`", self.part.word()));
         }
         let sample = match self.part {
-            SystemPart::Cas => Operation::Cas { key: "k".into(), from: "f".into(), to: "t".into() },
+            PartChoice::Part(SystemPart::Cas) => Operation::Cas { key: "k".into(), from: "f".into(), to: "t".into() },
             _ => Operation::Put { key: "k".into(), value: "v".into() },
         };
-        match fill_in_pattern(text, &sample) {
+        match fill_in_pattern(&fill_in_with_sums(text, NodeName::server(1)), &sample) {
             Err(reason) => Some(format!("invalid regular expression in `{key}`: {reason}")),
             Ok(pattern) if pattern.is_match("") => {
                 Some(format!("`{key}` matches an empty line, so it would match before the program has responded"))
             }
-            Ok(pattern) if key == "ok" && self.part == SystemPart::Get && !pattern.has_group() => {
+            Ok(pattern) if key == "ok" && self.part == PartChoice::Part(SystemPart::Get) && !pattern.has_group() => {
                 Some("`ok` needs a group in parentheses, which captures the value".to_owned())
             }
             Ok(_) => None,
@@ -155,17 +205,20 @@ impl Command for DescribeConsole {
             name: "console",
             summary: "Say what to type at your programs for an operation or for their state, and how to read the response.",
             details: "`console` lines follow a `run` line whose programs have terminals. PART is an operation (`put`, \
-                      `get`, `cas`), a part of a server's state (`store`, `chain`), or `leader`.\n\n\
+                      `get`, `cas`), a part of a server's state (`store`, `chain`), `leader`, or `start`.\n\n\
                       An operation is typed at the client's program, or at a server if `run` has no `client`. `{key}`, \
                       `{value}`, `{from}` and `{to}` expand in LINE and in the patterns. The first printed line that \
                       matches a pattern is the response. `ok` matches a success; for `get`, its first group captures the \
                       value. `missing` matches if the key has no value, and `mismatch` if `cas` has found another one. \
                       `refused` says that the operation had no effect, so it is tried again. `unknown` says that the \
-                      program has given up.\n\n\
+                      program has given up. An operation that has timed out keeps waiting for its response. If the program \
+                      may never respond, `within` says after how long no response comes anymore.\n\n\
                       For `store` and `chain`, each match of `entry` is one key with its value, or one block. Only its \
                       groups count, so leave timestamps and nonces outside them. With `ok`, the response is complete only \
-                      once that has matched. For `leader`, `ok` matches only the leader's response. See \
-                      `master help manual own-system`.",
+                      once that has matched. For `leader`, `ok` matches only the leader's response.\n\n\
+                      `start` types LINE at each server, or with `at=clients` at each client, after the command that has \
+                      started or restarted it. There may be several such lines. `{id}` and `{name}` expand in all lines \
+                      and patterns. See `master help manual own-system`.",
             example: "console put \"put {key} {value}\" ok=\"success\"",
             describes_system: true,
             ..CommandInfo::default()
@@ -174,7 +227,7 @@ impl Command for DescribeConsole {
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
         let spec = experiment.settings.server_program.spec_mut().expect("the line follows `run`");
-        spec.consoles.insert(self.part, self.console_line());
+        spec.describe_console(self.description());
         Ok(())
     }
 
@@ -183,13 +236,16 @@ impl Command for DescribeConsole {
     }
 
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
-        let form = LineForm::of(self.part);
+        let form = match self.part {
+            PartChoice::Part(part) => LineForm::of(part),
+            PartChoice::Start => LineForm::START,
+        };
         Some(Diagnostic::new(self.find_error(&form)?, place).help(format!("for example: {}", form.example)))
     }
 
     fn facts(&self) -> CommandFacts<'_> {
         CommandFacts {
-            console_line: Some((self.part, self.console_line())),
+            console_line: Some(self.description()),
             needs_own_line: Some("console"),
             ..CommandFacts::default()
         }

@@ -22,7 +22,8 @@ use crate::command::{Command, Statement};
 use crate::commands::stalls::ThreadMode;
 use crate::state::{Experiment, Settings, UnusedRun};
 use splitbrain_orchestrator::{
-    DumpSource, NodeSpec, OptionRequirement, ProgramNetwork, RestartPolicy, RunError, ServerProgram, WorkingDirectory,
+    DumpSource, NodeSpec, OptionRequirement, ProgramNetwork, RestartPolicy, RunError, ServerProgram, SystemPart,
+    WorkingDirectory,
 };
 
 /// The name of the command.
@@ -215,6 +216,7 @@ impl RunProgram {
             store: self.store.as_deref().map(DumpSource::of),
             chain: self.chain.as_deref().map(DumpSource::of),
             consoles: BTreeMap::new(),
+            start_lines: Vec::new(),
             names: self.names.iter().flat_map(|names| names.split_whitespace()).map(str::to_owned).collect(),
             services: NamedServices::default(),
             disk: self.disk.unwrap_or_default(),
@@ -345,6 +347,12 @@ impl Command for RunProgram {
                  or in YAML `- run: {{command: COMMAND, network: {network}}}`"
             );
             experiment.report_gap(Gap::warning(GapKind::Other, message))?;
+        }
+        let has_parts = experiment.settings.has_console_lines || SystemPart::ALL.iter().any(|part| spec.offers(*part));
+        if self.agreement.is_some() && !has_parts {
+            let message = "`agreement` has no effect, because no line says how to use these servers; remove it, or see \
+                           `master help manual own-system`";
+            experiment.report_gap(Gap::warning(GapKind::NoEffect, message))?;
         }
         experiment.settings.server_program = ServerProgram::User(Rc::new(spec));
         experiment.checks_disk_option = self.disk.is_some();

@@ -140,9 +140,7 @@ const CHECKS: [RunCheck; 10] = [
         summary: "every acknowledged write is on a majority of the disks, and no log contains a request twice",
         is_promised: |program| by_consensus(program) && matches!(program, ServerProgram::Protocol(_)),
         needs_disks: true,
-        system_need: SystemNeed::NodeProtocol(
-            "do not show their logs; use `crash all`, `restart all` and `verify all`",
-        ),
+        system_need: SystemNeed::BuiltInLogs,
         evaluate: durability::check_durability,
     },
     RunCheck {

@@ -16,12 +16,13 @@ mod outcomes;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use splitbrain_core::base::{NodeName, Span, Time};
+use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
 use splitbrain_core::store::Operation;
 use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode};
 use splitbrain_orchestrator::{OperationId, PartSource, RunError, SimulatedCluster, SystemPart};
 use splitbrain_protocols::Consistency;
 
+use crate::inspection::quoted;
 use crate::state::Experiment;
 use attempts::Attempt;
 use dialogs::Dialogs;
@@ -45,6 +46,10 @@ pub struct Sessions {
     /// The number of the last request of any client.
     requests: u64,
     dialogs: Dialogs,
+    /// Why the last operation of each client has timed out, if it has.
+    timeouts: BTreeMap<NodeName, String>,
+    /// The incarnation of each node at which the `console start` lines were typed.
+    greeted: BTreeMap<NodeName, Option<Incarnation>>,
 }
 
 /// One operation of a client.
@@ -69,6 +74,16 @@ impl Sessions {
     /// Makes all clients check their server before their next write.
     pub fn note_fault(&mut self) {
         self.served.clear();
+    }
+
+    /// Returns whether this is the first call for an incarnation of a node.
+    pub fn note_start(&mut self, node: NodeName, incarnation: Option<Incarnation>) -> bool {
+        self.greeted.insert(node, incarnation) != Some(incarnation)
+    }
+
+    /// Returns why the last finished operation of a client has timed out, if it has.
+    pub fn last_timeout_of(&self, client: NodeName) -> Option<&str> {
+        self.timeouts.get(&client).map(String::as_str)
     }
 
     /// Makes a client turn to the server that it has joined.
@@ -225,19 +240,29 @@ impl Experiment {
         } else {
             self.sessions.served.remove(&client);
         }
+        match &completion {
+            Completion::Error(error) if error.code == ErrorCode::TIMEOUT => {
+                _ = self.sessions.timeouts.insert(client, error.text.clone())
+            }
+            Completion::Error(_) | Completion::Ok(_) => _ = self.sessions.timeouts.remove(&client),
+        }
         self.cluster.end_operation(session.id, completion, server)
     }
 
     fn describe_timeout(&self, session: &Session) -> String {
-        let Some(Attempt { node, .. }) = &session.attempt else {
+        let Some(Attempt { node, number, .. }) = &session.attempt else {
             return session.last_error.clone().unwrap_or_default();
         };
-        let mut text = self.render(format_args!("{node} did not respond"));
+        let mut text = match self.sessions.dialogs.missed_line(*node, *number) {
+            Some(line) => self.render(format_args!(
+                "{node} printed `{}`, which counts as its response to an earlier line; if the program can leave a line \
+                 unanswered, give `console` the option `unknown` or `within`",
+                quoted(line)
+            )),
+            None => self.render(format_args!("{node} did not respond")),
+        };
         if let Some(error) = &session.last_error {
             text += &format!("; before that, {error}");
-        }
-        if self.sessions.dialogs.owed_by(*node) > 1 {
-            text += "; it owes the response to an earlier line, so give `console` a pattern for that: `unknown=`";
         }
         text
     }

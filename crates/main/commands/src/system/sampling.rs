@@ -115,7 +115,9 @@ fn ask(experiment: &mut Experiment, server: NodeName, part: SystemPart) -> Resul
             let ticket = experiment.node_commands.start(&mut experiment.cluster, server, spec)?;
             Ok(Question::Command(ticket.expect("the server has a network")))
         }
-        Some(PartSource::Console(line)) => Ok(Question::Untyped(line.clone())),
+        Some(PartSource::Console(line)) => {
+            Ok(Question::Untyped(line.filled(|text| experiment.cluster.fill_in(text, server))))
+        }
         Some(PartSource::Translator) => {
             experiment.require_supervisor(server, "ask for the state of")?;
             let part = match part {
@@ -221,7 +223,7 @@ fn type_when_idle(
     if !is_idle || cluster.is_paused(server) {
         return Ok(None);
     }
-    let offset = cluster.type_query(server, &cluster.fill_in(&line.text, server))?;
+    let offset = cluster.type_query(server, &line.text)?;
     Ok(Some(TypedQuestion { line: line.clone(), offset, read_at: None }))
 }
 

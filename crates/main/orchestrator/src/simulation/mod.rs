@@ -94,7 +94,6 @@ pub use links::LinkState;
 pub use node::{DiskExit, NodeExit};
 pub use operations::OperationId;
 pub use recovery::DurableLog;
-pub use relay::RelayNews;
 pub use sent_messages::SentMessages;
 pub use stall_log::StallLog;
 pub use state::SimulatedCluster;

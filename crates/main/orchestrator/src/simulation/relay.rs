@@ -1,80 +1,13 @@
-//! Carries the requests of `put`, `get` and `cas` from client nodes with a network to servers, and the responses back.
-//!
-//! These messages use the link between the two nodes, with its delays and faults. As on a TCP connection, none arrives
-//! twice, and the sender learns of a loss. The client's own program gets none of them.
-//!
-//! Deliberately missing: which server is asked, and when. The sessions of splitbrain-commands decide that.
-
-use std::collections::BTreeSet;
+//! Sends and receives the messages that `crate::relay` describes.
 
 use serde_json::Value as Json;
 use splitbrain_core::base::NodeName;
 use splitbrain_core::machine::Payload;
 use splitbrain_core::trace::{MessageEnd, MessageName};
 
-use crate::queue::MessageDue;
+use crate::relay::RelayNews;
 use crate::run_error::RunError;
 use crate::simulation::state::SimulatedCluster;
-
-/// What has become of a message between a client node and a server. Each variant has the client, and the body.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum RelayNews {
-    /// This response has reached its client.
-    Response(NodeName, Json),
-    /// This response was lost.
-    LostResponse(NodeName, Json),
-    /// This request was lost, so its server has never seen it.
-    LostRequest(NodeName, Json),
-}
-
-impl RelayNews {
-    /// Returns the client of the message.
-    #[must_use]
-    pub fn client(&self) -> NodeName {
-        let (Self::Response(client, _) | Self::LostResponse(client, _) | Self::LostRequest(client, _)) = self;
-        *client
-    }
-}
-
-/// The state of the relay.
-#[derive(Default)]
-pub(super) struct Relay {
-    /// The clients that have sent a request.
-    clients: BTreeSet<NodeName>,
-    news: Vec<RelayNews>,
-}
-
-impl Relay {
-    /// Returns whether a message is such a request or response.
-    pub fn carries(&self, message: &MessageDue) -> bool {
-        let client = match (message.from.is_server(), message.to.is_server()) {
-            (true, false) => message.to,
-            (false, true) => message.from,
-            (true, true) | (false, false) => return false,
-        };
-        self.clients.contains(&client) && message.ip_packet().is_none()
-    }
-
-    /// Returns whether a message is a response, which ends at the master.
-    pub fn receives(&self, message: &MessageDue) -> bool {
-        message.from.is_server() && self.carries(message)
-    }
-
-    /// Notes the loss of a message, if it is such a request or response.
-    pub fn note_loss(&mut self, message: &MessageDue) {
-        if !self.carries(message) {
-            return;
-        }
-        let mut body = Vec::new();
-        message.payload.encode(&mut body);
-        let body = serde_json::from_slice(&body).unwrap_or_default();
-        self.news.push(if message.from.is_server() {
-            RelayNews::LostResponse(message.to, body)
-        } else {
-            RelayNews::LostRequest(message.from, body)
-        });
-    }
-}
 
 impl SimulatedCluster {
     /// Sends a request from a client node to a server, or a lost response again.
@@ -82,18 +15,18 @@ impl SimulatedCluster {
     /// # Errors
     /// If an observer fails.
     pub fn relay(&mut self, from: NodeName, to: NodeName, body: &Json) -> Result<(), RunError> {
-        self.relay.clients.insert(if from.is_server() { to } else { from });
+        self.relay.add_client(if from.is_server() { to } else { from });
         self.call(from, to, body, None)
     }
 
     /// Returns what has become of such messages since the last call.
     pub fn take_relay_news(&mut self) -> Vec<RelayNews> {
-        std::mem::take(&mut self.relay.news)
+        self.relay.take_news()
     }
 
     pub(super) fn receive_response(&mut self, message: MessageName<'_>, payload: &Payload) -> Result<(), RunError> {
         let body = self.record_outside(message, payload, MessageEnd::Arrival, None)?;
-        self.relay.news.push(RelayNews::Response(message.to, serde_json::from_slice(&body).unwrap_or_default()));
+        self.relay.note_response(message.to, &body);
         Ok(())
     }
 }

@@ -500,6 +500,10 @@ impl<A> Expander<A> {
     fn check_system(&self, path: &Path, place: SourceSpan) -> Expanded {
         let is_allowed = |it: &&Statement<A>| it.command.describes_system || it.command.phase == Phase::Setting;
         if let Some(other) = self.statements.iter().find(|statement| !is_allowed(statement)) {
+            if other.command.name == "type" {
+                let help = "to type a line at each new program, write `console start \"LINE\"`";
+                return refuse("a system file cannot type lines".to_owned(), other.place, help);
+            }
             let message = format!("`{}` is not allowed in a system file", other.typed_name);
             let help =
                 "a system file has `run`, `role`, `console` and settings such as `date`; move this line to the script";

@@ -28,9 +28,9 @@ pub fn fill_in_as(word: &str, id: u32, name: String) -> String {
         if is_shell_variable || !addend.starts_with(['+', '-']) {
             continue;
         }
-        let Ok(number) = addend.parse::<i32>() else { continue };
+        let Ok(number) = addend.parse::<i64>() else { continue };
         let placeholder = format!("{opening}{addend}}}");
-        sums.insert(placeholder, i64::from(id) + i64::from(number));
+        sums.insert(placeholder, i128::from(id) + i128::from(number));
     }
     let sums: Vec<_> = sums.iter().map(|(placeholder, sum)| (placeholder.as_str(), sum.to_string())).collect();
     let with_sums = fill_in_places(word, &sums);

@@ -291,12 +291,15 @@ pub fn verify(records: &[BlockRecord]) -> Result<(), ChainError> {
     })
 }
 
-/// Checks only the heights and the links of a chain, whose blocks may have any proof of work.
+/// Checks the heights and the links of a chain, whose blocks may have any proof of work. If its first block is hashed as
+/// the built-in blocks are, all must be.
 ///
 /// # Errors
-/// The first block that does not follow the one before it.
+/// The first [`ChainError`] from the bottom.
 pub fn verify_links(records: &[BlockRecord]) -> Result<(), ChainError> {
-    verify_each(records, |_| Ok(()))
+    let check = |it: &BlockRecord| check_hash(it.height, &it.operation, it.nonce, it.previous, it.hash);
+    let has_usual_hashes = records.first().is_some_and(|first| check(first).is_ok());
+    verify_each(records, if has_usual_hashes { check } else { |_| Ok(()) })
 }
 
 fn verify_each(records: &[BlockRecord], check: fn(&BlockRecord) -> Result<(), ChainError>) -> Result<(), ChainError> {
@@ -325,6 +328,10 @@ fn check_proof(height: u64, text: &str, nonce: Nonce, previous: Option<Hash>, fo
         }
         return Err(ChainError::NonceRule { height, operation, nonce });
     }
+    check_hash(height, text, nonce, previous, found)
+}
+
+fn check_hash(height: u64, text: &str, nonce: Nonce, previous: Option<Hash>, found: Hash) -> Result<(), ChainError> {
     let expected = hash::of_block(text, nonce, previous);
     if found != expected {
         return Err(ChainError::Hash { height, expected, found });

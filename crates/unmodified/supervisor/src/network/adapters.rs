@@ -15,7 +15,7 @@ use serde_json::value::RawValue;
 use serde_json::{Value as Json, json};
 use splitbrain_container::AdapterCommands;
 use splitbrain_core::base::{NodeName, beginning, limits};
-use splitbrain_core::gateway::{SERVER_FIELD, TEXT_FIELD};
+use splitbrain_core::gateway::{LOCAL_FIELD, SERVER_FIELD, TEXT_FIELD};
 use splitbrain_core::late_output::{LateOutput, read_part};
 use splitbrain_core::wire::assertion::SDK_BANNER;
 use splitbrain_core::wire::envelope::GiveUp;
@@ -103,6 +103,7 @@ impl Adapters {
         *last_id = msg_id;
         // An adapter sees from the JSON that keys and values are texts.
         body.as_object_mut()?.remove(TEXT_FIELD);
+        body.as_object_mut()?.remove(LOCAL_FIELD);
         // At a server, a field of this name is the user's.
         let is_at_server = node.parse().is_ok_and(NodeName::is_server);
         let server = if is_at_server { None } else { body.as_object_mut()?.remove(SERVER_FIELD) };

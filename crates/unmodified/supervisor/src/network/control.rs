@@ -12,14 +12,13 @@ use splitbrain_core::wire::supervisor::SupervisorOrder;
 
 use crate::network::Network;
 use crate::network::adapters::AdapterRequest;
-use crate::network::gateway::Encoding;
-use crate::network::requests::encoding_of;
+use crate::network::requests::RequestMarks;
 
 /// What the supervisor has to do about a message.
 pub(super) enum Reaction {
     Execute(SupervisorOrder),
     /// Start a client's request, through the gateway or a command.
-    StartRequest(Request, Encoding),
+    StartRequest(Request, RequestMarks),
     AskAdapter(AdapterRequest),
     /// Send this body to the master.
     Reply(String),
@@ -37,7 +36,7 @@ impl Network {
         Ok(match sender.parse::<NodeName>() {
             Ok(_) if sender == self.node => Some(Reaction::Execute(serde_json::from_str(body)?)),
             Ok(_) if self.adapters.commands.is_empty() => {
-                self.parse_request(sender, body).map(|request| Reaction::StartRequest(request, encoding_of(body)))
+                self.parse_request(sender, body).map(|request| Reaction::StartRequest(request, RequestMarks::of(body)))
             }
             Ok(_) => self.adapters.accept(sender, &self.node, body).map(Reaction::AskAdapter),
             Err(_) if kind == "init" => {

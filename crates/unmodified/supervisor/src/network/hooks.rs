@@ -29,7 +29,7 @@ use crate::network::adapters::AdapterRequest;
 use crate::network::commands::EndedCommand;
 use crate::network::control::Reaction;
 use crate::network::endpoint::Endpoint;
-use crate::network::gateway::Encoding;
+use crate::network::requests::RequestMarks;
 use crate::network::socket_table::{SocketLister, UnixSocketRow, shows_unix_sockets};
 use crate::network::{hop_of, is_script_command, kind_of};
 use crate::state::{ExitReason, Supervisor};
@@ -114,7 +114,7 @@ impl Supervisor {
     pub fn on_control_message(&mut self, sender: &str, body: &str, output: &mut Output) -> io::Result<()> {
         match self.network_mut().on_message(sender, body)? {
             Some(Reaction::Execute(order)) => self.on_order(order)?,
-            Some(Reaction::StartRequest(request, encoding)) => self.on_request(sender, &request, encoding)?,
+            Some(Reaction::StartRequest(request, marks)) => self.on_request(sender, &request, marks)?,
             Some(Reaction::AskAdapter(request)) => self.on_adapter_request(&request)?,
             Some(Reaction::Reply(body)) => output.line(MASTER, &body),
             None => {}
@@ -178,11 +178,11 @@ impl Supervisor {
     }
 
     /// Starts a client's request, in place of its previous one.
-    fn on_request(&mut self, client: &str, request: &Request, encoding: Encoding) -> io::Result<()> {
+    fn on_request(&mut self, client: &str, request: &Request, marks: RequestMarks) -> io::Result<()> {
         if let Some(number) = self.network_mut().abandon_request(client) {
             self.kill_command(number)?;
         }
-        match self.network_mut().begin_request(client, request, encoding) {
+        match self.network_mut().begin_request(client, request, marks) {
             Some((number, words)) => self.execute(number, true, &words, &[], empty_input()?),
             None => Ok(()),
         }

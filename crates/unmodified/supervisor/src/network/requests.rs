@@ -6,7 +6,7 @@ use std::fs;
 use std::net::Ipv4Addr;
 
 use rustix::event::PollFlags;
-use splitbrain_core::gateway::{Access, Gateway, TEXT_FIELD};
+use splitbrain_core::gateway::{Access, Gateway, LOCAL_FIELD, TEXT_FIELD};
 use splitbrain_core::store::Operation;
 use splitbrain_core::wire::assertion::without_sdk_banner;
 use splitbrain_core::wire::envelope::{MASTER, kind_of};
@@ -82,12 +82,22 @@ impl Query {
     }
 }
 
-/// Returns how the server keeps the key and the values of a request.
-pub(super) fn encoding_of(body: &str) -> Encoding {
-    // The requests of workloads are spared a second parse.
-    let is_text = body.contains(TEXT_FIELD)
-        && serde_json::from_str::<serde_json::Value>(body).is_ok_and(|it| it[TEXT_FIELD] == true);
-    if is_text { Encoding::Text } else { Encoding::Json }
+/// What the master has added to a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct RequestMarks {
+    encoding: Encoding,
+    /// Whether a read takes the server's own value.
+    is_local: bool,
+}
+
+impl RequestMarks {
+    pub(super) fn of(body: &str) -> Self {
+        // The requests of workloads are spared a second parse.
+        let has = |field| {
+            body.contains(field) && serde_json::from_str::<serde_json::Value>(body).is_ok_and(|it| it[field] == true)
+        };
+        Self { encoding: if has(TEXT_FIELD) { Encoding::Text } else { Encoding::Json }, is_local: has(LOCAL_FIELD) }
+    }
 }
 
 /// How a request is executed.
@@ -141,14 +151,18 @@ impl Network {
         &mut self,
         client: &str,
         request: &Request,
-        encoding: Encoding,
+        marks: RequestMarks,
     ) -> Option<(u64, Vec<String>)> {
+        let RequestMarks { encoding, is_local } = marks;
         let msg_id = request.msg_id();
         let operation = request.operation();
         let (transport, command) = match self.config.access.clone()? {
             Access::Gateway(gateway, _) => {
-                let exchange =
-                    Exchange { unsent: gateway::request(gateway, &operation, encoding), received: Vec::new() };
+                let unsent = match &operation {
+                    Operation::Get { key } if is_local => gateway::local_read(gateway, key, encoding),
+                    _ => gateway::request(gateway, &operation, encoding),
+                };
+                let exchange = Exchange { unsent, received: Vec::new() };
                 (Transport::Connection(None, exchange), None)
             }
             Access::Commands(commands) => {

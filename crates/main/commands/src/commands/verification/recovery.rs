@@ -15,7 +15,7 @@ use crate::commands::operations::{await_answer_until, printed_value, submit};
 use crate::commands::stabilization::{Component, Stabilized, end_rounds, how_to_report_digest, let_servers_agree};
 use crate::commands::verification::lost_writes::describe_value;
 use crate::commands::verification::{PropertyOutcome, PropertyViolation};
-use crate::execution::{await_consoles, restore_connections, settle, wait};
+use crate::execution::{await_consoles, restore_connections, settle, type_start_lines, wait};
 use crate::inspection::{Inspected, inspect, quoted};
 use crate::judge::{CheckScope, Excuse, FailedAttempts};
 use crate::readiness::await_readiness;
@@ -226,14 +226,11 @@ pub(super) fn check_progress(experiment: &mut Experiment, evidence: &Evidence) -
     clear_faults(experiment)?;
     // This wait would demand again what the user has switched off.
     let may_differ = experiment.settings.promises.get(CONVERGED) == Some(&false);
-    if are_comparable(experiment) && !may_differ {
-        let Stabilized { components, difference, .. } = let_servers_agree(experiment, limit)?;
-        end_rounds(experiment, &components)?;
-        if let Some(difference) = difference {
-            let text = format!("the servers did not converge within {limit}: {difference}");
-            let violation = PropertyViolation::new(text);
-            return Ok(unless_excused(experiment, evidence, begin, &experiment.servers(), violation));
-        }
+    if are_comparable(experiment)
+        && !may_differ
+        && let Some(violation) = find_divergence(experiment, limit)?
+    {
+        return Ok(unless_excused(experiment, evidence, begin, &experiment.servers(), violation));
     }
     let nodes = experiment.cluster.node_names();
     let clients: Vec<_> = nodes.into_iter().filter(|node| can_probe(experiment, *node)).collect();
@@ -251,9 +248,24 @@ pub(super) fn check_progress(experiment: &mut Experiment, evidence: &Evidence) -
         return Ok(unless_excused(experiment, evidence, begin, &experiment.cluster.node_names(), violation));
     }
     let took = Time(0) + (experiment.cluster.now() - begin);
+    // These operations may have been the first of their kind.
+    if experiment.has_dumps()
+        && !may_differ
+        && let Some(mut violation) = find_divergence(experiment, limit)?
+    {
+        violation.text += "\nthey agreed until each client wrote and read a key for this check";
+        return Ok(unless_excused(experiment, evidence, begin, &experiment.servers(), violation));
+    }
     let description =
         format!("{} answered {took} s after all faults were lifted", counted(clients.len() as u64, "client"));
     Ok(PropertyOutcome::held_for(clients.len(), "client").described_as(description))
+}
+
+/// Lets the servers agree, and returns a violation if they do not within `limit`.
+fn find_divergence(experiment: &mut Experiment, limit: Span) -> Result<Option<PropertyViolation>, RunError> {
+    let Stabilized { components, difference, .. } = let_servers_agree(experiment, limit)?;
+    end_rounds(experiment, &components)?;
+    Ok(difference.map(|it| PropertyViolation::new(format!("the servers did not converge within {limit}: {it}"))))
 }
 
 /// Returns a violation by these nodes, which is inconclusive if a fault could explain it. `begin` is the time at which
@@ -344,7 +356,10 @@ pub(super) fn probe_clients(
             let completion = await_probe(experiment, *client, &operation(client), ticket, deadline)?;
             if let Some(violation) = probe_violation(completion.as_ref(), &value, experiment.consistency()) {
                 let operation = operation(client).to_string();
-                let text = format!("`{operation}` from {client} {violation}");
+                let mut text = format!("`{operation}` from {client} {violation}");
+                if let Some(cause) = experiment.sessions.last_timeout_of(*client) {
+                    text += &format!("; the last attempt: {cause}");
+                }
                 let has_wrong_value = completion.as_ref().is_some_and(claims_other_state);
                 return Ok(Some(FailedProbe { operation, text, has_wrong_value }));
             }
@@ -426,6 +441,7 @@ pub(super) fn clear_faults(experiment: &mut Experiment) -> Result<(), RunError> 
     experiment.sessions.note_fault();
     await_readiness(experiment, None)?;
     await_consoles(experiment)?;
+    type_start_lines(experiment)?;
     // Under gossip a client loses its server when the server dies, and does not get it back when the server restarts.
     let servers = experiment.replicas();
     let mut clients = experiment.cluster.node_names();

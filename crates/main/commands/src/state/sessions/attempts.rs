@@ -3,10 +3,11 @@
 use serde_json::Value as Json;
 use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
 use splitbrain_core::fault::ProbePurpose;
-use splitbrain_core::gateway::TEXT_FIELD;
+use splitbrain_core::gateway::{LOCAL_FIELD, TEXT_FIELD};
 use splitbrain_core::store::Operation;
 use splitbrain_core::wire::Request;
 use splitbrain_orchestrator::{PartSource, RelayNews, RunError, SystemPart};
+use splitbrain_protocols::Consistency;
 
 use crate::state::Experiment;
 use crate::state::sessions::Session;
@@ -20,7 +21,7 @@ pub(super) struct Attempt {
     pub node: NodeName,
     incarnation: Option<Incarnation>,
     /// Its `msg_id`.
-    number: u64,
+    pub number: u64,
     /// The operation of its session, or the read before that.
     operation: Operation,
     /// When the client stops waiting. Only a read can be given up.
@@ -92,10 +93,13 @@ impl Experiment {
         let Some(PartSource::Console(line)) = source else {
             let mut body = serde_json::json!(Request::new(operation.clone(), 0, number));
             body[TEXT_FIELD] = true.into();
+            if self.agreement_of(client) == Some(Consistency::Eventual) {
+                body[LOCAL_FIELD] = true.into();
+            }
             self.cluster.relay(client, node, &body)?;
             return Ok(AttemptState::Relayed);
         };
-        let line = line.clone();
+        let line = line.filled(|text| self.cluster.fill_in(text, node));
         if !self.cluster.probe_node(node, ProbePurpose::Transfer) {
             return Ok(AttemptState::NotDelivered("it is paused"));
         }

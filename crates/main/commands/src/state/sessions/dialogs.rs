@@ -1,11 +1,11 @@
 //! Types operations at consoles, and picks their responses from the lines that programs print.
 //!
 //! A printed line answers the oldest open operation of its console that has a pattern for it. An operation that has timed
-//! out stays open. Otherwise its late `success` would acknowledge a later write.
+//! out stays open, unless the option `within` ends it. Otherwise its late `success` would acknowledge a later write.
 
 use std::collections::BTreeMap;
 
-use splitbrain_core::base::{Incarnation, NodeName};
+use splitbrain_core::base::{Incarnation, NodeName, Time};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::wire::control::InvokeOk;
 use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode};
@@ -33,6 +33,10 @@ struct Dialog {
     number: u64,
     /// The patterns in the order in which they are tried.
     patterns: Vec<(Meaning, OutputPattern)>,
+    /// When its response can no longer come.
+    expires_at: Option<Time>,
+    /// The last line that would have answered it, and has answered an earlier operation.
+    missed_line: Option<String>,
 }
 
 /// What a line says about an operation.
@@ -70,12 +74,13 @@ impl Dialogs {
             *dialogs = ConsoleDialogs { incarnation, ..ConsoleDialogs::default() };
         }
         dialogs.read(cluster, node)?;
-        let text = fill_in(&cluster.fill_in(&line.text, node), operation, str::to_owned);
+        let text = fill_in(&line.text, operation, str::to_owned);
         let offset = cluster.type_query(node, &text)?;
         if dialogs.open.is_empty() {
             dialogs.offset = offset;
         }
-        dialogs.open.push(Dialog::new(number, line, operation));
+        let expires_at = line.within.map(|span| cluster.now() + span);
+        dialogs.open.push(Dialog { expires_at, ..Dialog::new(number, line, operation) });
         Ok(())
     }
 
@@ -94,15 +99,16 @@ impl Dialogs {
         Ok(dialogs.responses.get(&number).cloned())
     }
 
-    /// Returns how many typed operations a node has not answered.
-    pub fn owed_by(&self, node: NodeName) -> usize {
-        self.0.get(&node).map_or(0, |dialogs| dialogs.open.len())
+    /// Returns a line that would have answered an operation, if an earlier one had not been waiting for it.
+    pub fn missed_line(&self, node: NodeName, number: u64) -> Option<&str> {
+        self.0.get(&node)?.open.iter().find(|dialog| dialog.number == number)?.missed_line.as_deref()
     }
 }
 
 impl ConsoleDialogs {
     /// Examines the complete lines that the program has printed since the last call.
     fn read(&mut self, cluster: &mut SimulatedCluster, node: NodeName) -> Result<(), RunError> {
+        self.forget_expired(cluster.now());
         let Some(output) = cluster.console_output(node)?.filter(|_| !self.open.is_empty()) else { return Ok(()) };
         let new = output.since(self.offset);
         let Some((complete, rest)) = new.text.rsplit_once('\n') else { return Ok(()) };
@@ -113,11 +119,20 @@ impl ConsoleDialogs {
         Ok(())
     }
 
+    /// The newest operation stays, because no later one could take its response.
+    fn forget_expired(&mut self, now: Time) {
+        let newest = self.open.last().map(|dialog| dialog.number);
+        self.open.retain(|dialog| Some(dialog.number) == newest || dialog.expires_at.is_none_or(|time| now < time));
+    }
+
     fn examine(&mut self, line: &str) {
         let mut open = self.open.iter().enumerate();
         if let Some((index, response)) = open.find_map(|(index, dialog)| Some((index, dialog.response_in(line)?))) {
             let dialog = self.open.remove(index);
             self.responses.insert(dialog.number, response);
+            for later in self.open[index..].iter_mut().filter(|later| later.response_in(line).is_some()) {
+                later.missed_line = Some(line.to_owned());
+            }
         }
     }
 }
@@ -140,7 +155,7 @@ impl Dialog {
                 patterns.push((meaning, pattern));
             }
         }
-        Self { number, patterns }
+        Self { number, patterns, expires_at: None, missed_line: None }
     }
 
     fn response_in(&self, line: &str) -> Option<ConsoleResponse> {

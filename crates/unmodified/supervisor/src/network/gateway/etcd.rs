@@ -27,6 +27,10 @@ pub(super) fn request(operation: &Operation, encoding: Encoding) -> Vec<u8> {
     post(&format!("kv/{path}"), &body)
 }
 
+pub(super) fn local_read(key: &str) -> Vec<u8> {
+    post("kv/range", &json!({"key": STANDARD.encode(key), "serializable": true}))
+}
+
 pub(super) fn state_request(part: StatePart) -> Vec<u8> {
     if part == StatePart::Role {
         return post("maintenance/status", &json!({}));

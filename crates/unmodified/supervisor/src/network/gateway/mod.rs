@@ -49,6 +49,15 @@ pub fn request(gateway: Gateway, operation: &Operation, encoding: Encoding) -> V
     }
 }
 
+/// Returns the bytes that ask a server for its own value of a key, which may be old.
+pub fn local_read(gateway: Gateway, key: &Value, encoding: Encoding) -> Vec<u8> {
+    let key = encoding.text_of(key);
+    match gateway {
+        Gateway::Etcd => etcd::local_read(&key),
+        Gateway::Redis => redis::local_read(&key),
+    }
+}
+
 /// Parses what the server has sent. Returns `None` if the response is incomplete.
 pub fn answer(
     gateway: Gateway,

@@ -59,6 +59,10 @@ pub(super) fn request(operation: &Operation, encoding: Encoding) -> Vec<u8> {
     }
 }
 
+pub(super) fn local_read(key: &str) -> Vec<u8> {
+    command(&["GET", key])
+}
+
 pub(super) fn state_request(part: StatePart) -> Vec<u8> {
     if part == StatePart::Role { command(&["INFO", "replication"]) } else { command(&["EVAL", DUMP, "0"]) }
 }

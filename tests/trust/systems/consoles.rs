@@ -1,0 +1,109 @@
+//! `console` lines: what is typed, and which printed line counts as the response.
+
+use test_needs::needs;
+
+use super::{assert_says, master, run};
+use crate::support::project::Project;
+
+/// A store that logs, prompts, and stamps its blocks. It takes 15 s for the key `slow`, and ignores the key `mute`.
+const PROGRAM: &str = r#"
+while printf '> ' && read -r command key value; do
+  echo "log: $command"
+  case $command.$key in
+    put.mute) ;;
+    put.*) test "$key" != slow || sleep 15; echo "$key=$value at $(date +%N)" >>blocks; echo "stored $key" ;;
+    chain.) test ! -f blocks || cat blocks; echo end ;;
+  esac
+done
+"#;
+
+const RUN: &str = "run \"sh program.sh\" network=localhost";
+const CHAIN: &str = r#"console chain "chain" entry="^(.*)=(.*) at" ok="^end""#;
+
+fn run_with(ok: &str, lines: &str) -> String {
+    let put = format!("console put \"put {{key}} {{value}}\" ok=\"{ok}\"");
+    let script = format!("{RUN}\n{put}\n{CHAIN}\ncluster servers=1 clients=1\n{lines}\n");
+    run(&Project::with_files(&[("program.sh", PROGRAM)]), &script)
+}
+
+#[needs(ptrace)]
+#[test]
+fn patterns_leave_out_logs_prompts_and_timestamps() {
+    let output = run_with("^stored", "snapshot empty\nmust put c1 a 1\nmust put c1 b 2\nsnapshot two");
+    assert_eq!(output, "exit code: 0\nstdout:\ns1: empty chain\ns1: chain of 2 blocks\n  1 a 1\n  2 b 2\nstderr:\n");
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_late_response_does_not_acknowledge_a_later_write() {
+    assert_says(&run_with("^stored", "! put c1 slow 1\n! put c1 mute 1\nexpect chain s1 length == 1"), 0, "stderr:\n");
+    assert_says(&run_with("^stored {key}", "! put c1 mute 1\nmust put c1 a 1"), 0, "stderr:\n");
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_line_without_a_response_is_named_and_can_expire() {
+    let lines = "! put c1 mute 1\nmust put c1 a 1";
+    assert_says(
+        &run_with("^stored", lines),
+        1,
+        "s1 printed `stored a`, which counts as its response to an earlier line",
+    );
+    assert_says(&run_with("^stored\" within=\"10s", lines), 0, "stderr:\n");
+}
+
+#[needs(ptrace)]
+#[test]
+fn start_lines_are_typed_at_each_new_program() {
+    let start = "console start \"put {name} a\"\nconsole start \"put {name} b\"";
+    let chain = r#"console chain "chain" entry="^{name}=(.*) at" ok="^end""#;
+    let lines = "cluster servers=2\nkill s2\nrestart s2\nexpect chain s1 length == 2\nprintBlockchain s2";
+    let output = run(&Project::with_files(&[("program.sh", PROGRAM)]), &format!("{RUN}\n{start}\n{chain}\n{lines}\n"));
+    assert_eq!(output, "exit code: 0\nstdout:\n1 a\n2 b\n3 a\n4 b\nstderr:\n");
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_line_is_not_typed_at_a_server_that_the_client_cannot_reach() {
+    assert_says(&run_with("^stored", "cut c1 s1\n! put c1 a 1\nheal\nexpect chain s1 length == 0"), 0, "stderr:\n");
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_response_without_entries_is_not_an_empty_chain() {
+    let script = format!("{RUN}\nconsole chain \"blocks\" entry=\"(.*) at\"\ncluster servers=1\nsnapshot one\n");
+    let output = run(&Project::with_files(&[("program.sh", PROGRAM)]), &script);
+    assert_says(&output, 1, "`entry` matches nothing in its response `log: blocks`");
+}
+
+#[test]
+fn wrong_lines_are_refused() {
+    let cases = [
+        (r#"console put "put {key}" ok="a""#, "must contain `{value}`"),
+        (r#"console put "put {key} {value}""#, "needs the option `ok`"),
+        (r#"console put "put {key} {value}" ok="a" entry="b""#, "`entry` does not apply"),
+        (r#"console put "put {key} {value}" ok=".*""#, "matches an empty line"),
+        (r#"console put "put {key} {value}" ok="(""#, "invalid regular expression in `ok`"),
+        (r#"console get "get {key}" ok="a" missing="b""#, "needs a group"),
+        (r#"console store "dump" entry="{key}""#, "`{key}` has no value"),
+        (r#"console store "dump" entry="a" within=1s"#, "`within` does not apply"),
+        (r#"console start "go" ok="a""#, "`ok` does not apply"),
+        (r#"console start "go" at=clients"#, "clients run no program"),
+        (&format!("{CHAIN}\n{CHAIN}"), "described twice"),
+        (&format!("cluster servers=1\n{CHAIN}"), "`console` must follow `run`"),
+        (&format!("run \"a\" network=ip\n{CHAIN}"), "needs programs on terminals"),
+        (&format!("{CHAIN}\ncluster servers=1 clients=1\nget c1 a"), "add a line such as `console get"),
+    ];
+    for (lines, message) in cases {
+        assert_says(&run(&Project::new(), &format!("{RUN}\n{lines}\n")), 2, message);
+    }
+}
+
+#[needs(ptrace)]
+#[test]
+fn servers_can_still_be_named_console() {
+    let steps = "steps:\n  - run: {command: sh program.sh, network: localhost}\n  - cluster: {servers: 1}\n  \
+                 - let: console = s1\n  - console: hello\n";
+    let project = Project::with_files(&[("program.sh", PROGRAM), ("s.yaml", steps)]);
+    assert_says(&master(&project, "s.yaml"), 0, "log: hello");
+}

@@ -1,0 +1,102 @@
+//! The options `store` and `chain`: a dump that fails is no empty store, and a fork is found.
+
+use test_needs::needs;
+
+use super::{FILE_STORE, assert_says, file_store, run};
+use crate::support::project::Project;
+
+#[needs(ptrace)]
+#[test]
+fn each_server_shows_its_own_store() {
+    let header = format!("{FILE_STORE} store=\"sh kv.sh {{data}} dump\"\ncluster servers=3 clients=1\n");
+    let output = run(&file_store(), &format!("{header}put c1 a 1\nkill s3\nsnapshot one\nexpect stores equal\n"));
+    assert_says(&output, 1, "stdout:\ns1: store of 1 key\n  a: 1\ns2: empty store\ns3: dead\n");
+    assert_says(&output, 1, "key `a` is `1` on s1 and missing on s2");
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_failed_dump_fails_every_command_that_reads_it() {
+    let failures = [
+        ("sh -c 'echo down >&2; exit 7'", "exited with code 7"),
+        ("sleep 99", "did not end within 200ms"),
+        ("seq 200000", "more than 1 MiB"),
+    ];
+    let commands = [
+        "snapshot one",
+        "printStore s1",
+        "printDepth s1",
+        "expect stores equal",
+        "expect not store s1 a == 1",
+        "expect chain s1 length == 0",
+        "stabilize",
+        "verify chains",
+        "verify all",
+    ];
+    for (index, (dump, reason)) in failures.into_iter().enumerate() {
+        let header = format!(
+            "run \"sleep infinity\" agreement consensus network=ip timeout=200ms store=\"{dump}\" chain=\"{dump}\"\n\
+             cluster servers=2\n"
+        );
+        for command in if index == 0 { &commands[..] } else { &commands[..1] } {
+            assert_says(&run(&Project::new(), &format!("{header}{command}\n")), 1, reason);
+        }
+    }
+}
+
+#[needs(ptrace)]
+#[test]
+fn dumps_that_show_nothing_prove_nothing() {
+    let header = "run \"sleep infinity\" agreement eventual network=ip store=\"true\"\ncluster servers=2\n";
+    assert_says(&run(&Project::new(), &format!("{header}expect stores equal\n")), 0, "every server has shown an empty");
+    assert_says(&run(&Project::new(), &format!("{header}verify all\n")), 5, "nothing happened that could be checked");
+}
+
+/// Runs these lines after s1 and s2 have each appended a block of their own in a partition.
+fn after_fork(agreement: &str, server: &str, lines: &str) -> String {
+    let project = Project::with_files(&[("server.sh", server)]);
+    let script = format!(
+        "run \"sh server.sh {{data}}/chain\" agreement {agreement} network=ip timeout=1s chain=\"cat {{data}}/chain\"\n\
+         cluster servers=2\nwait 1s\npartition s1 | s2\nexec all \"sh -c 'echo {{name}} >>{{data}}/chain'\"\n{lines}\n"
+    );
+    run(&project, &script)
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_fork_is_a_violation_under_consensus_and_must_heal_otherwise() {
+    let keeps_fork = "echo genesis >\"$1\"; exec sleep infinity";
+    let ends_fork = "echo genesis >\"$1\"; sleep 3; printf 'genesis\\ns1\\n' >\"$1\"; exec sleep infinity";
+    assert_says(&after_fork("consensus", ends_fork, "verify all"), 1, "s1 has block 2: s1");
+    assert_says(&after_fork("eventual", keeps_fork, "heal\nverify all"), 1, "block 2 on s2: `s2`");
+    assert_says(&after_fork("eventual", keeps_fork, "verify all"), 1, "this happened after the script");
+    assert_says(&after_fork("eventual", ends_fork, "heal\nverify all"), 0, "all: holds");
+}
+
+#[needs(ptrace)]
+#[test]
+fn syscalls_take_time_only_with_a_cost() {
+    let count = "sh -c 'for i in 1 2 3 4 5; do echo >/dev/null; done; date +%S'";
+    let script = |option: &str| {
+        format!("run \"sleep infinity\" network=ip{option}\ncluster servers=1\nexec s1 \"{count}\" within 10min\n")
+    };
+    assert_says(&run(&Project::new(), &script("")), 0, "stdout:\n00\n");
+    let with_cost = run(&Project::new(), &script(" cost=50ms"));
+    assert!(with_cost.starts_with("exit code: 0\n") && !with_cost.contains("\n00\n"), "{with_cost}");
+    assert_says(&run(&Project::new(), &script(" cost=2s")), 2, "from 1us to 1s");
+}
+
+#[needs(ptrace)]
+#[test]
+fn stores_are_compared_again_after_the_operations_of_verify() {
+    // Both servers show the same only until one of them has got a write.
+    let system =
+        format!("{FILE_STORE} store=\"sh kv.sh {{data}} dump\"").replace(" network", " agreement consensus network");
+    let project = file_store();
+    project.write(
+        "kv.sh",
+        project.read("kv.sh").replace("cd \"$1\"", "cd \"$1\"; mkdir -p verify").replace("key in *", "key in verify/*"),
+    );
+    let output = run(&project, &format!("{system}\ncluster servers=2 clients=1\nput c1 a 1\nverify progress\n"));
+    assert_says(&output, 1, "they agreed until each client wrote and read a key");
+}
