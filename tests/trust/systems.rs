@@ -38,7 +38,7 @@ fn file_store() -> Project {
     let client = r#"
 cd "$1"
 case $2 in
-  put) test ! -f .fail || . ./.fail; printf %s "$4" >"$3" ;;
+  put) test ! -f .fail || . ./.fail; case $3 in */*) mkdir -p "${3%/*}" ;; esac; printf %s "$4" >"$3" ;;
   get) test ! -f "$3" || cat "$3" ;;
   dump) for key in *; do test ! -f "$key" || printf '%s\t%s\n' "$key" "$(cat "$key")"; done ;;
 esac

@@ -49,7 +49,7 @@ fn a_line_without_a_response_is_named_and_can_expire() {
         1,
         "s1 printed `stored a`, which counts as its response to an earlier line",
     );
-    assert_says(&run_with("^stored\" within=\"10s", lines), 0, "stderr:\n");
+    assert_says(&run_with("^stored\" within=10s unknown=\"gave up", lines), 0, "stderr:\n");
 }
 
 #[needs(ptrace)]
@@ -59,7 +59,18 @@ fn start_lines_are_typed_at_each_new_program() {
     let chain = r#"console chain "chain" entry="^{name}=(.*) at" ok="^end""#;
     let lines = "cluster servers=2\nkill s2\nrestart s2\nexpect chain s1 length == 2\nprintBlockchain s2";
     let output = run(&Project::with_files(&[("program.sh", PROGRAM)]), &format!("{RUN}\n{start}\n{chain}\n{lines}\n"));
-    assert_eq!(output, "exit code: 0\nstdout:\n1 a\n2 b\n3 a\n4 b\nstderr:\n");
+    assert_eq!(output, "exit code: 0\nstdout:\na\nb\na\nb\nstderr:\n");
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_slow_response_counts_for_its_own_line() {
+    let program = "while read -r line; do case $line in put*) ;; *) sleep 1; echo $line ;; esac; done\n";
+    let system = "console start \"stored\"\nconsole leader \"leads\" ok=\"^leads\"\n\
+                  console put \"put {key} {value}\" ok=\"^stored\"";
+    let lines = "cluster servers=1 clients=1\n! put c1 a 1\nexpect leader == s1";
+    let output = run(&Project::with_files(&[("program.sh", program)]), &format!("{RUN}\n{system}\n{lines}\n"));
+    assert_says(&output, 0, "stderr:\n");
 }
 
 #[needs(ptrace)]

@@ -93,10 +93,27 @@ fn stores_are_compared_again_after_the_operations_of_verify() {
     let system =
         format!("{FILE_STORE} store=\"sh kv.sh {{data}} dump\"").replace(" network", " agreement consensus network");
     let project = file_store();
-    project.write(
-        "kv.sh",
-        project.read("kv.sh").replace("cd \"$1\"", "cd \"$1\"; mkdir -p verify").replace("key in *", "key in verify/*"),
-    );
+    project.write("kv.sh", project.read("kv.sh").replace("key in *", "key in verify/*"));
     let output = run(&project, &format!("{system}\ncluster servers=2 clients=1\nput c1 a 1\nverify progress\n"));
     assert_says(&output, 1, "they agreed until each client wrote and read a key");
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_dump_that_hides_or_repeats_keys_does_not_pass_quietly() {
+    let run_with = |dump: &str| {
+        let system = format!("{FILE_STORE} store=\"{dump}\"").replace(" network", " agreement consensus network");
+        run(&file_store(), &format!("{system}\ncluster servers=1 clients=1\nput c1 a 1\nverify all\n"))
+    };
+    assert_says(&run_with("echo version 1"), 0, "warning: s.txt:4: reads return the right values, but the stores");
+    assert_says(&run_with("sh -c 'echo user:1 a; echo user:2 b'"), 1, "it shows the key `user` twice");
+    assert_says(&run_with("sh -c 'printf a=; echo +Q== | base64 -d'"), 1, "bytes that are not UTF-8");
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_fault_does_not_switch_off_the_check_of_responses() {
+    let system = FILE_STORE.replace(" network", " agreement consensus network");
+    let lines = "cluster servers=2 clients=1\nput c1 a 1\nstop s1\nget c1 a";
+    assert_says(&run(&file_store(), &format!("{system}\n{lines}\n")), 0, "`linearizable` check found a violation");
 }

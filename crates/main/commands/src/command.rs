@@ -113,6 +113,8 @@ pub struct CommandFacts<'c> {
     pub adds_health_check: bool,
     /// Whether it types a line at programs.
     pub types_line: bool,
+    /// Whether it runs a user's command or types a line, which may change keys.
+    pub may_write_keys: bool,
     /// Whether it tells the master how to find the leader of servers that do not report their role.
     pub tells_leader: bool,
     /// The servers to which an option limits it, if it is `role` or `workload`.
@@ -124,7 +126,7 @@ pub struct CommandFacts<'c> {
     /// What it needs of the system under test.
     pub system_need: SystemNeed,
     /// Whether released scripts may lack that, and get a warning or another result when the command runs.
-    pub is_need_recent: bool,
+    pub warns_if_unmet: bool,
     /// The part of the system that it describes, if it is `console`.
     pub console_line: Option<ConsoleDescription>,
     /// The words for which it cannot be part of another command, because it must be certain to run.
@@ -218,8 +220,8 @@ impl SystemNeed {
     }
 
     /// Returns those facts for a command that released scripts may use although their system lacks this.
-    pub(super) fn recent_facts(self) -> CommandFacts<'static> {
-        CommandFacts { is_need_recent: true, ..self.facts() }
+    pub(super) fn warning_facts(self) -> CommandFacts<'static> {
+        CommandFacts { warns_if_unmet: true, ..self.facts() }
     }
 }
 

@@ -36,7 +36,7 @@ pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(),
     if is_fault {
         experiment.sessions.note_fault();
     }
-    experiment.has_other_writers |= facts.needs.network && !statement.command.describes_system;
+    experiment.has_other_writers |= facts.may_write_keys;
     if facts.types_line {
         experiment.differing_exec = None;
     }
@@ -358,15 +358,22 @@ pub fn type_start_lines(experiment: &mut Experiment) -> Result<(), RunError> {
     nodes.retain(|node| experiment.cluster.runs_program(*node) && !experiment.cluster.is_paused(*node));
     nodes.retain(|node| experiment.sessions.note_start(*node, experiment.cluster.incarnation(*node)));
     nodes.sort_by_key(|node| !node.is_server());
+    let mut typed_at = Vec::new();
     for node in nodes {
         let lines = experiment.cluster.spec_of(node).map(|spec| spec.start_lines.clone()).unwrap_or_default();
         for line in lines.iter().filter(|line| line.is_for_clients != node.is_server()) {
             if experiment.cluster.runs_program(node) {
+                typed_at.push(node);
                 experiment.cluster.type_line(node, &experiment.cluster.fill_in(&line.text, node))?;
                 await_consoles(experiment)?;
             }
         }
     }
+    // What they print in response must not count for the next operation.
+    let deadline = experiment.cluster.now() + experiment.settings.operation_limit();
+    while typed_at.iter().any(|node| experiment.cluster.is_handling_line(*node))
+        && advance_or_idle(experiment, deadline)?
+    {}
     Ok(())
 }
 

@@ -10,6 +10,7 @@ use splitbrain_core::base::NodeName;
 use splitbrain_core::node_options::ConsoleKind;
 use splitbrain_core::store::Operation;
 use splitbrain_orchestrator::{ConsoleDescription, NodeSpec, PartSource, SystemPart};
+use splitbrain_protocols::Consistency;
 use splitbrain_script::{Claim, Diagnostic, Nested, Phase, SourceSpan};
 
 use crate::command::{Statement, SystemNeed};
@@ -128,6 +129,10 @@ impl SystemCheck {
         let part = SystemPart::of(&operation);
         match own?.source_of(part) {
             None => Some(refuse_part(own?, part, statement)),
+            Some(PartSource::Console(line)) if splits_key(&line.text, &operation) => {
+                let error = Diagnostic::new("the key has a space, and `console` types it without quotes", place);
+                Some(error.help("choose another key, or quote `{key}` as your program expects it"))
+            }
             Some(PartSource::Command(_) | PartSource::Console(_)) => check_plain_words(&operation, place),
             Some(PartSource::NodeProtocol | PartSource::Translator) => None,
         }
@@ -143,7 +148,7 @@ impl SystemCheck {
             return None;
         }
         let may_lack =
-            facts.is_need_recent && !self.is_from_file && spec.consoles.is_empty() && !spec.describes_state();
+            facts.warns_if_unmet && !self.is_from_file && spec.consoles.is_empty() && !spec.describes_state();
         let is_sampled = samples_state(spec, facts.system_need);
         if is_sampled && must_be_instant {
             let message = format!("this `{}` cannot be part of `par` or `when`", statement.typed_name);
@@ -185,6 +190,7 @@ fn refuse_need(spec: &NodeSpec, need: SystemNeed, statement: &Statement) -> Opti
         (!is_met).then(|| refuse_part(spec, parts[0], statement))
     };
     let name = statement.typed_name;
+    let has_client_console = !spec.client.is_empty() && spec.consoles.contains_key(&Get);
     match need {
         SystemNeed::Nothing => None,
         SystemNeed::Part(part) => require_any(&[part]),
@@ -198,11 +204,15 @@ fn refuse_need(spec: &NodeSpec, need: SystemNeed, statement: &Statement) -> Opti
                 format!("add `agreement consensus` or `agreement eventual` after the command of `run`; {MANUAL}");
             Some(error.label("these servers declare no consistency model").help(help))
         }
+        // Reads at the program of a client cannot be sent to each replica.
+        SystemNeed::Promises if spec.agreement == Some(Consistency::Eventual) && has_client_console => {
+            require_any(&[Store, Chain])
+        }
         SystemNeed::Promises => require_any(&[Put, Get, Store, Chain]),
         SystemNeed::BuiltInLogs => {
             let error = Diagnostic::new(format!("this `{name}` needs the built-in servers"), statement.place);
             let help = "to find lost writes, put `crash all` and `restart all` before `verify all`";
-            Some(error.label("only their logs can be read from a disk").help(help))
+            Some(error.label("the logs on the disks of other servers cannot be read").help(help))
         }
         SystemNeed::NodeProtocol(reason) => {
             let error =
@@ -232,6 +242,11 @@ fn refuse_part(spec: &NodeSpec, part: SystemPart, statement: &Statement) -> Diag
         format!("add {option} to the `run` line; {MANUAL}")
     };
     error.label("no line says how these servers do that").help(help)
+}
+
+/// Returns whether the key of an operation would become several words of a typed line.
+fn splits_key(template: &str, operation: &Operation) -> bool {
+    template.split(' ').any(|word| word == "{key}") && operation.key().to_string().contains(' ')
 }
 
 /// Refuses a key or value that a command or a console could not carry.

@@ -71,7 +71,7 @@ impl Command for Nominate {
 
     fn facts(&self) -> CommandFacts<'_> {
         let need = SystemNeed::NodeProtocol("cannot be asked to become leader");
-        CommandFacts { leader_use: Some(LeaderUse::WholeCommand), ..need.recent_facts() }
+        CommandFacts { leader_use: Some(LeaderUse::WholeCommand), ..need.warning_facts() }
     }
 }
 
@@ -157,7 +157,7 @@ impl Command for PrintRole {
 
     fn facts(&self) -> CommandFacts<'_> {
         let need = SystemNeed::NodeProtocol("report no term and no queue; use `printLeader`");
-        CommandFacts { leader_use: Some(LeaderUse::WholeCommand), ..need.recent_facts() }
+        CommandFacts { leader_use: Some(LeaderUse::WholeCommand), ..need.warning_facts() }
     }
 }
 
@@ -202,7 +202,7 @@ impl Command for PrintLog {
     }
 
     fn facts(&self) -> CommandFacts<'_> {
-        SystemNeed::NodeProtocol("do not show what is uncommitted").recent_facts()
+        SystemNeed::NodeProtocol("do not show what is uncommitted").warning_facts()
     }
 }
 
@@ -247,6 +247,6 @@ impl Command for PrintQueue {
     }
 
     fn facts(&self) -> CommandFacts<'_> {
-        SystemNeed::NodeProtocol("do not show what is uncommitted").recent_facts()
+        SystemNeed::NodeProtocol("do not show what is uncommitted").warning_facts()
     }
 }

@@ -21,8 +21,8 @@ arguments! {
         mismatch: Option<Text> => key_and_name("mismatch", "REGEX"),
         refused: Option<Text> => key_and_name("refused", "REGEX"),
         unknown: Option<Text> => key_and_name("unknown", "REGEX"),
-        within: Option<Duration>,
-        at: Option<StartTargets>,
+        within: Option<Duration> => key_and_name("within", "DURATION"),
+        at: Option<StartTargets> => key_and_name("at", "CONSOLE"),
     }
 }
 
@@ -84,7 +84,7 @@ impl LineForm {
                 placeholders: &["{key}", "{value}"],
                 required: &["ok"],
                 optional: &["refused", "unknown", "within"],
-                example: r#"console put "put {key} {value}" ok="success""#,
+                example: r#"console put "put {key} {value}" ok="^success""#,
             },
             SystemPart::Get => Self {
                 placeholders: &["{key}"],
@@ -96,7 +96,7 @@ impl LineForm {
                 placeholders: &["{key}", "{from}", "{to}"],
                 required: &["ok", "mismatch"],
                 optional: &["missing", "refused", "unknown", "within"],
-                example: r#"console cas "cas {key} {from} {to}" ok="success" mismatch="other value""#,
+                example: r#"console cas "cas {key} {from} {to}" ok="^success" mismatch="other value""#,
             },
             SystemPart::Store => Self {
                 placeholders: &[],
@@ -219,7 +219,7 @@ impl Command for DescribeConsole {
                       `start` types LINE at each server, or with `at=clients` at each client, after the command that has \
                       started or restarted it. There may be several such lines. `{id}` and `{name}` expand in all lines \
                       and patterns. See `master help manual own-system`.",
-            example: "console put \"put {key} {value}\" ok=\"success\"",
+            example: "console put \"put {key} {value}\" ok=\"^success\"",
             describes_system: true,
             ..CommandInfo::default()
         }

@@ -55,6 +55,7 @@ impl Command for TypeLine {
     fn facts(&self) -> CommandFacts<'_> {
         CommandFacts {
             needs: NodeNeeds::NETWORK,
+            may_write_keys: true,
             may_precede_expected_exit: true,
             types_line: true,
             ..CommandFacts::default()

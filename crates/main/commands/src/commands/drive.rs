@@ -63,6 +63,7 @@ impl Command for Drive {
             takes_orders: true,
             is_decided_later: true,
             needs: NodeNeeds::NETWORK,
+            may_write_keys: true,
             ..CommandFacts::default()
         }
     }

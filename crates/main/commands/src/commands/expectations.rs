@@ -204,6 +204,8 @@ impl Command for Expect {
         };
         CommandFacts {
             needs,
+            may_write_keys: matches!(self.that.claim, Claim::Exec { .. }),
+
             system_need: part_of(&self.that.claim).map_or(SystemNeed::Nothing, SystemNeed::Part),
             claim: Some(&self.that.claim),
             may_precede_expected_exit: true,

@@ -60,6 +60,7 @@ impl Command for AddHealthCheck {
     fn facts(&self) -> CommandFacts<'_> {
         CommandFacts {
             needs: NodeNeeds::NETWORK,
+            may_write_keys: true,
             adds_health_check: true,
             needs_own_line: Some("healthcheck"),
             ..CommandFacts::default()

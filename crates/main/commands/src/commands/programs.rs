@@ -62,7 +62,7 @@ impl Command for Exec {
     }
 
     fn facts(&self) -> CommandFacts<'_> {
-        CommandFacts { needs: NodeNeeds::NETWORK, ..CommandFacts::default() }
+        CommandFacts { needs: NodeNeeds::NETWORK, may_write_keys: true, ..CommandFacts::default() }
     }
 }
 

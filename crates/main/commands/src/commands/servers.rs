@@ -264,7 +264,7 @@ impl Command for PrintStore {
     }
 
     fn facts(&self) -> CommandFacts<'_> {
-        SystemNeed::Part(SystemPart::Store).recent_facts()
+        SystemNeed::Part(SystemPart::Store).warning_facts()
     }
 }
 
@@ -313,7 +313,7 @@ impl Command for PrintBlockchain {
     }
 
     fn facts(&self) -> CommandFacts<'_> {
-        SystemNeed::Part(SystemPart::Chain).recent_facts()
+        SystemNeed::Part(SystemPart::Chain).warning_facts()
     }
 }
 
@@ -354,7 +354,7 @@ impl Command for PrintDepth {
     }
 
     fn facts(&self) -> CommandFacts<'_> {
-        SystemNeed::Part(SystemPart::Chain).recent_facts()
+        SystemNeed::Part(SystemPart::Chain).warning_facts()
     }
 }
 

@@ -115,6 +115,15 @@ impl Session {
         }
     }
 
+    /// Returns when the client gives up an attempt that begins `now` at one of so many nodes. A write is never given up.
+    fn attempt_deadline(&self, now: Time, limit: Span, nodes: usize) -> Option<Time> {
+        let is_repeatable = self.is_read() || self.probe_until.is_some();
+        let round = (self.failures / nodes).min(PATIENCE_DIVISOR as usize);
+        let patience = Span((limit.0 / PATIENCE_DIVISOR) << round);
+        let turns_away_at = (is_repeatable && nodes > 1).then_some(now + patience);
+        turns_away_at.into_iter().chain(self.probe_until).min()
+    }
+
     fn error(&self, code: ErrorCode, text: impl Into<String>) -> Completion {
         Completion::Error(ErrorBody::new(self.id.msg_id(), code, text))
     }
@@ -196,11 +205,7 @@ impl Experiment {
         let now = self.cluster.now();
         session.probe_until.take_if(|until| *until <= now);
         let node = nodes[session.failures % nodes.len()];
-        let is_repeatable = session.is_read() || session.probe_until.is_some();
-        let round = (session.failures / nodes.len()).min(PATIENCE_DIVISOR as usize);
-        let patience = Span((self.settings.operation_limit().0 / PATIENCE_DIVISOR) << round);
-        let turns_away_at = (is_repeatable && nodes.len() > 1).then_some(now + patience);
-        let gives_up_at = turns_away_at.into_iter().chain(session.probe_until).min();
+        let gives_up_at = session.attempt_deadline(now, self.settings.operation_limit(), nodes.len());
         session.attempt = Some(self.begin_attempt(session, node, gives_up_at)?);
         Ok(Progress::Acted)
     }
@@ -292,7 +297,7 @@ impl Experiment {
         let links = &self.client_links;
         let Some(&joined) = links.last_servers.get(&client) else { return Vec::new() };
         let mut servers = self.servers_of(client);
-        // Only a client of servers that are declared to be eventually consistent stays with its own.
+        // Without `agreement`, `servers_of` returns only the joined server. The client may turn to the others too.
         if self.agreement_of(client).is_none() && links.joined.contains_key(&client) {
             let others = self.servers().into_iter().filter(|server| !servers.contains(server));
             servers.extend(others.collect::<Vec<_>>());

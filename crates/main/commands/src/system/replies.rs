@@ -1,5 +1,7 @@
 //! Parses what a server with sockets has shown of its state.
 
+use std::collections::BTreeSet;
+
 use serde_json::Value as Json;
 use splitbrain_core::store::Value;
 use splitbrain_core::wire::ServerRole;
@@ -30,10 +32,28 @@ impl Reply {
         Self::Entries(lines.map(|line| vec![line.to_owned()]).collect())
     }
 
+    /// Refuses bytes that are not UTF-8. They have all become one character, and would compare as equal.
+    pub fn require_text(self) -> Result<Self, String> {
+        let is_lossy = |field: &String| field.contains(char::REPLACEMENT_CHARACTER);
+        match &self {
+            Self::Entries(entries) if entries.iter().flatten().any(is_lossy) => {
+                Err("it has printed bytes that are not UTF-8; print them in hexadecimal".to_owned())
+            }
+            Self::Entries(_) | Self::Body(_) => Ok(self),
+        }
+    }
+
     pub fn into_store(self) -> Result<Vec<(Value, Value)>, String> {
-        match self {
-            Self::Entries(entries) => Ok(entries.iter().map(|fields| key_and_value(fields)).collect()),
-            Self::Body(body) => list_in(&body, "store")?.iter().map(pair_of).collect(),
+        let store: Vec<_> = match self {
+            Self::Entries(entries) => entries.iter().map(|fields| key_and_value(fields)).collect(),
+            Self::Body(body) => list_in(&body, "store")?.iter().map(pair_of).collect::<Result<_, _>>()?,
+        };
+        let mut keys = BTreeSet::new();
+        match store.iter().map(|(key, _)| key.to_string()).find(|key| !keys.insert(key.clone())) {
+            Some(key) => {
+                Err(format!("it shows the key `{}` twice; in a line, put a tab between key and value", quoted(&key)))
+            }
+            None => Ok(store),
         }
     }
 

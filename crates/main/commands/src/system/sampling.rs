@@ -171,7 +171,7 @@ fn poll(
 }
 
 fn inspected(answer: Answer) -> Inspected<Reply> {
-    answer.map_or_else(Inspected::Failed, Inspected::Shown)
+    answer.and_then(Reply::require_text).map_or_else(Inspected::Failed, Inspected::Shown)
 }
 
 fn describe_silence(question: &Question, limit: Span) -> String {
@@ -219,7 +219,9 @@ fn type_when_idle(
     line: &ConsoleLine,
 ) -> Result<Option<TypedQuestion>, RunError> {
     let cluster = &mut experiment.cluster;
-    let is_idle = cluster.console_activity(server).is_some_and(|(status, _)| !status.has_unread_input);
+    let is_idle = cluster
+        .console_activity(server)
+        .is_some_and(|(status, _)| !status.has_unread_input && !status.is_handling_line);
     if !is_idle || cluster.is_paused(server) {
         return Ok(None);
     }
@@ -240,8 +242,9 @@ fn read_console(
         return Ok(None);
     }
     let read_at = *typed.read_at.get_or_insert(now);
-    let is_quiet = now >= last_activity + limits::CONSOLE_SILENCE || now >= read_at + limits::CONSOLE_RESPONSE;
-    if status.is_busy && now < read_at + limits::CONSOLE_RESPONSE || !is_quiet {
+    let has_waited_enough = now >= read_at + limits::CONSOLE_RESPONSE;
+    let is_silent = !status.is_busy && now >= last_activity + limits::CONSOLE_SILENCE;
+    if !is_silent && !has_waited_enough {
         return Ok(None);
     }
     let output = experiment.cluster.console_output(server)?.expect("the line was typed there");
@@ -255,14 +258,20 @@ fn read_console(
 
 /// Picks the entries from what a quiet program has printed. Returns `None` if more may follow.
 fn answer_of_console(response: &str, line: &ConsoleLine, part: SystemPart, is_handling_line: bool) -> Option<Answer> {
+    // `console` has checked the patterns, but not with the `{id}` of every server.
+    if let Some(reason) = line.ok.iter().chain(&line.entry).find_map(|pattern| OutputPattern::new(pattern).err()) {
+        return Some(Err(format!("a pattern is invalid for this server: {reason}")));
+    }
     let matches_of = |pattern: &Option<String>| {
-        let pattern = OutputPattern::new(pattern.as_ref()?).expect("`console` has checked it");
+        let pattern = OutputPattern::new(pattern.as_ref()?).ok()?;
         let owned = |groups: Vec<&str>| groups.into_iter().map(str::to_owned).collect();
         Some(pattern.captures(response).into_iter().map(owned).collect::<Vec<Vec<_>>>())
     };
     let ok = matches_of(&line.ok);
     if part == SystemPart::Leader {
-        return Some(Ok(Reply::Entries(ok.unwrap_or_default())));
+        let claims = ok.unwrap_or_default();
+        let is_complete = !claims.is_empty() || !is_handling_line;
+        return is_complete.then_some(Ok(Reply::Entries(claims)));
     }
     let is_complete = ok.as_ref().map_or(!is_handling_line, |matches| !matches.is_empty());
     if !is_complete {

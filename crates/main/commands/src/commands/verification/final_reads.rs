@@ -54,14 +54,19 @@ enum Inspection {
 enum Defect {
     Loss(Box<Problem>),
     Difference(String),
-    FailedRead { text: String, code: ErrorCode },
+    /// Reads are right, but the dumps lack a write, so comparing them has shown little.
+    IncompleteDump(String),
+    FailedRead {
+        text: String,
+        code: ErrorCode,
+    },
 }
 
 impl Defect {
     fn text(&self) -> &str {
         match self {
             Self::Loss(problem) => &problem.text,
-            Self::Difference(text) | Self::FailedRead { text, .. } => text,
+            Self::Difference(text) | Self::IncompleteDump(text) | Self::FailedRead { text, .. } => text,
         }
     }
 }
@@ -220,7 +225,7 @@ fn recover_and_read(
                 return Ok(None);
             }
         }
-        let read_defect = if can_read { read_stores(experiment, &keys)? } else { None };
+        let read_defect = if can_read { read_keys_back(experiment, &keys)? } else { None };
         let defect = match (read_defect, inspection) {
             // Without reads, the stores are the only evidence.
             (None, Inspection::Lacking(lost)) if !can_read => Defect::Loss(lost.problem),
@@ -241,13 +246,17 @@ fn recover_and_read(
                 }
                 Defect::Difference(how)
             }
-            (None, _) => return Ok(None),
+            (None, Inspection::Lacking(lost)) if experiment.has_dumps() => Defect::IncompleteDump(format!(
+                "reads return the right values, but the stores that the servers show do not: {}; correct `store`",
+                lost.problem.text
+            )),
+            (None, Inspection::Complete | Inspection::Lacking(_) | Inspection::Unclear) => return Ok(None),
         };
         let is_final = match defect {
             // Under consensus no later read can make up for a wrong one.
             Defect::Loss(_) => can_read && experiment.consistency() == Consistency::Consensus,
             Defect::FailedRead { code, .. } => code == ErrorCode::NOT_SUPPORTED,
-            Defect::Difference(_) => false,
+            Defect::Difference(_) | Defect::IncompleteDump(_) => false,
         };
         let now = experiment.cluster.now();
         if is_final || now >= deadline {
@@ -301,12 +310,13 @@ fn inspect_stores(experiment: &mut Experiment, keys: &WrittenKeys<'_>) -> Result
 }
 
 /// Reads all keys: at each server, or under consensus at whichever responds.
-fn read_stores(experiment: &mut Experiment, keys: &WrittenKeys<'_>) -> Result<Option<Defect>, RunError> {
+fn read_keys_back(experiment: &mut Experiment, keys: &WrittenKeys<'_>) -> Result<Option<Defect>, RunError> {
     let Some(client) = reader(experiment) else {
         return Ok(Some(Defect::FailedRead { text: "no client is running".to_owned(), code: ErrorCode::NO_SERVER }));
     };
     let mut servers = experiment.replicas();
-    if experiment.consistency() == Consistency::Consensus {
+    // The program of a client chooses its server itself.
+    if experiment.consistency() == Consistency::Consensus || experiment.has_client_console(client, SystemPart::Get) {
         servers.truncate(1);
     }
     let mut stores = Vec::new();
@@ -373,6 +383,7 @@ fn report_defect(
     let is_loss = matches!(defect, Defect::Loss(_));
     let is_eventual = experiment.consistency() == Consistency::Eventual;
     let (name, violation) = match defect {
+        Defect::IncompleteDump(text) => return experiment.report_gap(Gap::warning(GapKind::NoEvidence, text)),
         Defect::Loss(problem) => (DURABLE, describe_loss(*problem)),
         Defect::FailedRead { text, .. } if !is_eventual => (DURABLE, describe_loss(text.into())),
         Defect::FailedRead { text, .. } | Defect::Difference(text) => {

@@ -81,6 +81,7 @@ impl Dialogs {
         }
         let expires_at = line.within.map(|span| cluster.now() + span);
         dialogs.open.push(Dialog { expires_at, ..Dialog::new(number, line, operation) });
+        dialogs.forget_expired(cluster.now());
         Ok(())
     }
 
@@ -95,6 +96,7 @@ impl Dialogs {
         // The console of a dead program stays until the next one starts.
         if cluster.incarnation(node).is_none_or(|incarnation| dialogs.incarnation == Some(incarnation)) {
             dialogs.read(cluster, node)?;
+            dialogs.forget_expired(cluster.now());
         }
         Ok(dialogs.responses.get(&number).cloned())
     }
@@ -108,7 +110,6 @@ impl Dialogs {
 impl ConsoleDialogs {
     /// Examines the complete lines that the program has printed since the last call.
     fn read(&mut self, cluster: &mut SimulatedCluster, node: NodeName) -> Result<(), RunError> {
-        self.forget_expired(cluster.now());
         let Some(output) = cluster.console_output(node)?.filter(|_| !self.open.is_empty()) else { return Ok(()) };
         let new = output.since(self.offset);
         let Some((complete, rest)) = new.text.rsplit_once('\n') else { return Ok(()) };
@@ -150,7 +151,7 @@ impl Dialog {
         ];
         let mut patterns = Vec::new();
         for (meaning, text) in texts {
-            // `console` has checked the pattern. It can fail only with a value so long that it exceeds the size limit.
+            // `console` has checked the pattern. If what was filled in makes it invalid, the operation times out.
             if let Some(Ok(pattern)) = text.as_ref().map(|text| fill_in_pattern(text, operation)) {
                 patterns.push((meaning, pattern));
             }
