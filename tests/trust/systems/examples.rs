@@ -1,7 +1,7 @@
 //! The scripts of the README run unchanged on the systems in `examples`.
 
-use std::env;
 use std::path::Path;
+use std::{env, fs};
 
 use test_needs::needs;
 
@@ -71,7 +71,10 @@ fn the_homework_runs_what_needs_no_leader() {
 #[test]
 #[ignore = "slow"]
 fn litecoin_forks_heals_and_repeats() {
-    let run = || master_at("systems/litecoin", &["--trace-hash", "fork.txt"], "");
+    // The program uses `rdrand`, which only such a CPU can hide. Its blocks do not depend on it, but its logs do.
+    let hides_rdrand = fs::read_to_string("/proc/cpuinfo").unwrap().contains(" cpuid_fault");
+    let arguments: &[_] = if hides_rdrand { &["--trace-hash", "fork.txt"] } else { &["fork.txt"] };
+    let run = || master_at("systems/litecoin", arguments, "");
     let first = run();
     assert_says(&first, 0, "s1: chain of 2 blocks");
     assert_says(&first, 0, "s1, s2, s3: chain of 3 blocks");

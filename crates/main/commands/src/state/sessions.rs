@@ -160,7 +160,7 @@ impl Experiment {
             }
             if let Progress::Ended(completion) = progress {
                 has_acted = true;
-                self.close_session(session, completion)?;
+                self.close_session(&session, completion)?;
             } else {
                 self.sessions.open.insert(client, session);
             }
@@ -233,7 +233,7 @@ impl Experiment {
         Progress::Acted
     }
 
-    fn close_session(&mut self, session: Session, completion: Completion) -> Result<(), RunError> {
+    fn close_session(&mut self, session: &Session, completion: Completion) -> Result<(), RunError> {
         let client = session.client();
         let asked = session.attempt.as_ref().map(|attempt| attempt.node);
         // A client program chooses its server itself. That is usually the one that the script has joined it to.
@@ -247,7 +247,7 @@ impl Experiment {
         }
         match &completion {
             Completion::Error(error) if error.code == ErrorCode::TIMEOUT => {
-                _ = self.sessions.timeouts.insert(client, error.text.clone())
+                self.sessions.timeouts.insert(client, error.text.clone());
             }
             Completion::Error(_) | Completion::Ok(_) => _ = self.sessions.timeouts.remove(&client),
         }
