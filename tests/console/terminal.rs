@@ -159,6 +159,18 @@ fn a_long_wait_says_what_it_waits_for() {
     }
 }
 
+#[needs(terminal_keys, ptrace, python3)]
+#[test]
+#[ignore = "slow"]
+fn a_step_that_computes_suggests_a_cost() {
+    let script = "run \"python3 -Sc 'for _ in range(10**12): pass'\" network=ip\ncluster servers=1\n";
+    let folder = Project::with_files(&[("busy.txt", script)]);
+    let mut seen = on_a_terminal(100, folder.path(), "exec master --step-limit 900 busy.txt");
+    seen.wait_for("cost=100us");
+    seen.press(CTRL_C);
+    seen.assert_left(130);
+}
+
 /// The recorded script waits for as long as the command did, and so repeats the run.
 #[needs(terminal_keys)]
 #[test]

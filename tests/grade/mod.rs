@@ -506,7 +506,7 @@ fn each_bug_of_a_project_with_sockets_is_named() {
     );
     let cases = [
         ("correct", ("", ""), "1 of 1", ""),
-        ("server-thread", ("propose(message)", "propose(mesage)"), "0 of 1", "; s1 logged NameError: name 'mesage'"),
+        ("server-thread", ("execute(message)", "execute(mesage)"), "0 of 1", "; s1 logged NameError: name 'mesage'"),
         ("client-raises", ("words[2])", "words[3])"), "0 of 1", "IndexError: list index out of range (client.py:"),
         ("one-port", ("5000 + ME", "5001"), "0 of 1", "s2 exited unexpectedly: exit status 1; last output: OSError"),
         ("other-word", ("\"success\"", "\"ok\""), "0 of 1", r#"; last lines: "ok", ">""#),

@@ -134,7 +134,7 @@ fn an_early_check_does_not_hide_later_responses() {
     assert_says(&run("consensus", "", &weaker, "--strict"), 1, "the `sequential` check found a violation");
 }
 
-#[needs(python3, subreapers)]
+#[needs(python3, linux)]
 #[test]
 fn a_grade_and_a_search_warn_of_a_forbidden_response_that_the_script_does_not_check() {
     let script = "run \"python3 -S copier.py stores-nothing\" agreement consensus\ncluster servers=1 clients=1\n\

@@ -140,7 +140,7 @@ impl WatchState {
         if seen.lasted < limit {
             log::debug!(target: PROCESSES, "{name} is silent: {:?}", activity());
             let awaited = || {
-                let advice = if matches!(process, NodeProcess::Guard(_)) { BUSY_STEP } else { "" };
+                let advice = if activity() == Activity::Computes { BUSY_STEP } else { "" };
                 format!("{name} to finish a step; the limit is {} s (--step-limit){advice}", limit.as_secs())
             };
             // The step began up to a tick before it was first seen.
