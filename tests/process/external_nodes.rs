@@ -646,11 +646,12 @@ fn a_program_has_a_home_where_master_has_none() {
 #[test]
 fn a_run_under_nohup_continues_when_its_terminal_is_closed() {
     restore_signals_for_children();
-    let hangs_up = r#"kill -HUP "$(cut -d" " -f4 "/proc/$PPID/stat")"; exec "$0""#;
-    let script = run_line(&["sh", "-c", hangs_up, SERVER]) + "joinServer 0\njoinClient 1 0\nput 1 a 1\nget 1 a\n";
-    for (command, code, expected) in [("nohup", 0, "a:1\n"), ("env", 130, "")] {
+    // A server that goes on could let the run end before the master's thread for signals gets a CPU.
+    for (command, server, code, expected) in [("nohup", "\"$0\"", 0, "a:1\n"), ("env", "sleep 1000", 130, "")] {
+        let hangs_up = format!(r#"kill -HUP "$(cut -d" " -f4 "/proc/$PPID/stat")"; exec {server}"#);
+        let script = run_line(&["sh", "-c", &hangs_up, SERVER]) + "joinServer 0\njoinClient 1 0\nput 1 a 1\nget 1 a\n";
         let mut command = assert_cmd::Command::new(command);
-        command.arg(env!("CARGO_BIN_EXE_master")).write_stdin(script.clone());
+        command.arg(env!("CARGO_BIN_EXE_master")).write_stdin(script);
         let run = Run::of(&command.output().expect("it starts"));
         assert_eq!((run.code, run.out.as_str()), (Some(code), expected), "{run:?}");
     }
