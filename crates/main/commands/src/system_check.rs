@@ -84,7 +84,7 @@ impl SystemCheck {
     fn check_console_line(&self, statement: &Statement) -> Option<Diagnostic> {
         let description = statement.action.facts().console_line?;
         let error = |message: &str| Diagnostic::new(message, statement.place);
-        let Some(spec) = self.spec.as_ref().filter(|_| !self.has_started) else {
+        let (Some(spec), false) = (&self.spec, self.has_started) else {
             let help = "put it after the `run` line that it describes, and before the nodes start";
             return Some(error("`console` must follow `run`").help(help));
         };

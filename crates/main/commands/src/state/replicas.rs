@@ -6,6 +6,11 @@ use splitbrain_orchestrator::{RequestKinds, RunError, SystemPart};
 use crate::state::Experiment;
 
 impl Experiment {
+    /// Returns the last server, if servers have sockets. Checks compare the servers of its service.
+    fn last_sampled_server(&self) -> Option<NodeName> {
+        if self.settings.is_sampled() { self.servers.last().copied() } else { None }
+    }
+
     /// Returns whether a node offers a part. Built-in nodes, and members that have not started yet, offer all.
     pub fn offers(&self, node: NodeName, part: SystemPart) -> bool {
         self.cluster.spec_of(node).is_none_or(|spec| spec.offers(part))
@@ -18,7 +23,7 @@ impl Experiment {
 
     /// Returns the servers whose state checks compare, dead ones too. Of several services, that is the last one.
     pub fn replicas(&self) -> Vec<NodeName> {
-        let Some(&last) = self.servers.last().filter(|_| self.settings.is_sampled()) else {
+        let Some(last) = self.last_sampled_server() else {
             return self.servers_taking(RequestKinds::NodeProtocol);
         };
         let mut servers = self.servers();
@@ -29,7 +34,7 @@ impl Experiment {
     /// Returns how many replicas are a majority. Under consensus, some may not have joined yet.
     pub fn majority(&self) -> usize {
         let mut members = self.members();
-        if let Some(&last) = self.servers.last().filter(|_| self.settings.is_sampled()) {
+        if let Some(last) = self.last_sampled_server() {
             members.retain(|member| self.are_of_one_service(*member, last));
         }
         members.len() / 2 + 1

@@ -239,7 +239,9 @@ impl Experiment {
         // A client program chooses its server itself. That is usually the one that the script has joined it to.
         let joined = self.client_links.last_servers.get(&client).copied();
         let server = asked.filter(|node| node.is_server()).or(joined);
-        if let Some(server) = server.filter(|_| completion.is_answered()) {
+        if completion.is_answered()
+            && let Some(server) = server
+        {
             self.sessions.last_servers.insert(client, server);
             self.sessions.served.insert(client);
         } else {

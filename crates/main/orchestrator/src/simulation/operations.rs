@@ -251,7 +251,7 @@ impl SimulatedCluster {
     /// If the operation is not one of this cluster's.
     #[must_use]
     pub fn operation_timeout(&self, id: OperationId) -> Time {
-        let client = self.nodes.get(id.client).expect("only nodes that were started carry out operations");
+        let client = self.nodes.get(id.client).expect("only nodes that were started perform operations");
         client.clock.when(id.deadline)
     }
 

@@ -110,7 +110,10 @@ impl Dialogs {
 impl ConsoleDialogs {
     /// Examines the complete lines that the program has printed since the last call.
     fn read(&mut self, cluster: &mut SimulatedCluster, node: NodeName) -> Result<(), RunError> {
-        let Some(output) = cluster.console_output(node)?.filter(|_| !self.open.is_empty()) else { return Ok(()) };
+        let Some(output) = cluster.console_output(node)? else { return Ok(()) };
+        if self.open.is_empty() {
+            return Ok(());
+        }
         let new = output.since(self.offset);
         let Some((complete, rest)) = new.text.rsplit_once('\n') else { return Ok(()) };
         self.offset = new.end - rest.len();
@@ -223,7 +226,9 @@ mod tests {
         let line = ConsoleLine { ok: Some(ok.into()), unknown: Some("gave up".into()), ..ConsoleLine::default() };
         let open = vec![Dialog::new(1, &line, &put("a")), Dialog::new(2, &line, &put("b"))];
         let mut dialogs = ConsoleDialogs { open, ..ConsoleDialogs::default() };
-        lines.iter().for_each(|line| dialogs.examine(line));
+        for line in lines {
+            dialogs.examine(line);
+        }
         dialogs.responses.into_iter().map(|(number, response)| (number, response.meaning)).collect()
     }
 
