@@ -3,7 +3,7 @@
 use test_needs::needs;
 
 use super::{FILE_STORE, assert_says, file_store, master};
-use crate::support::project::Project;
+use crate::support::project::{Project, quoted};
 
 const SCRIPT: &str =
     "cluster servers=1 clients=1 protocol=raft seed=7\nput c1 a 1\nget c1 a\nsnapshot end\nverify all\n";
@@ -40,6 +40,34 @@ fn each_system_has_its_own_golden_files() {
     assert_says(&master(&project, "test --system good.txt"), 0, "");
     project.write("good.txt", project.read("bad.txt"));
     assert_says(&master(&project, "test --system good.txt"), 1, "--system=good.txt");
+}
+
+#[needs(ptrace)]
+#[test]
+fn systems_with_one_name_do_not_overwrite_each_other() {
+    let project = project();
+    for (directory, system) in [("one", "good.txt"), ("other", "bad.txt")] {
+        project.write(&format!("{directory}/system.txt"), project.read(system));
+        project.write(&format!("{directory}/kv.sh"), project.read("kv.sh"));
+    }
+    project.write("scripts/a.txt", "cluster servers=1 clients=1\nput c1 a 1\nsnapshot end\n");
+    let accept = |directory: &str, arguments: &str| {
+        let master = quoted(env!("CARGO_BIN_EXE_master"));
+        project.shell(&format!("cd {directory}; {master} {arguments} --system system.txt --accept 2>&1 || echo failed"))
+    };
+    let suite = "test --scripts ../scripts --snapshots ../snapshots";
+    assert!(!accept("one", suite).ends_with("failed\n"));
+    let accepted = project.read("snapshots/a/@system.txt/end.txt");
+    for arguments in [suite, "run ../scripts/a.txt --snapshots ../snapshots/a"] {
+        let output = accept("other", arguments);
+        assert!(output.contains("one/system.txt; rename one") && output.ends_with("failed\n"), "{output}");
+        assert_eq!(project.read("snapshots/a/@system.txt/end.txt"), accepted);
+    }
+
+    // A file that has moved takes its directory along.
+    project.shell("rm -r one");
+    assert!(!accept("other", suite).ends_with("failed\n"));
+    assert_ne!(project.read("snapshots/a/@system.txt/end.txt"), accepted);
 }
 
 #[needs(ptrace)]

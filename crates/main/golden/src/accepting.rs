@@ -9,6 +9,7 @@ use crate::comparison::{accepted, check_is_golden};
 use crate::directory::{LockedDirectory, read, remove};
 use crate::outcome::{CaseOutcome, CaseStatus, DifferenceKind, GoldenDifference, Proposal, text};
 use crate::revisions::record_revision;
+use crate::system_owner::claim_directory;
 
 /// Writes and removes golden files until they match the proposal. Replaces the differences of the outcome by what was
 /// done. The case still differs if only the user can correct one of its files.
@@ -20,6 +21,9 @@ pub(super) fn accept(
     let differences = std::mem::take(&mut outcome.differences);
     outcome.accept = None;
     let directory = LockedDirectory::acquire(&outcome.case.golden, processes)?;
+    if let Some(system) = &outcome.case.system {
+        claim_directory(&directory, system)?;
+    }
     for difference in differences {
         let path = difference.path.clone();
         let name = path.file_name().and_then(|name| name.to_str()).expect("a golden has a name");

@@ -20,6 +20,7 @@ use crate::header::GoldenKind;
 use crate::outcome::{CaseOutcome, CaseStatus, DENIED_WARNINGS, DifferenceKind, GoldenDifference, Proposal};
 use crate::revisions::REVISIONS_FILE;
 use crate::run::{RunResult, Suite};
+use crate::system_owner::OWNER_FILE;
 
 /// Judges the runs of one case.
 pub(super) struct CaseJudge<'a> {
@@ -137,9 +138,9 @@ impl CaseJudge<'_> {
             "the case has other golden files"
         } else if self.accepted_scripts.contains(&self.case.script) {
             "other cases of the script have one"
-        } else if entries(&self.case.golden)
-            .is_ok_and(|entries| entries.iter().all(|path| path.ends_with(REVISIONS_FILE)))
-            && self.case.golden.is_dir()
+        } else if entries(&self.case.golden).is_ok_and(|entries| {
+            entries.iter().all(|path| path.ends_with(REVISIONS_FILE) || path.ends_with(OWNER_FILE))
+        }) && self.case.golden.is_dir()
         {
             "its directory exists"
         } else if self.case.other_directories().any(|directory| directory.join(TRANSCRIPT).is_file()) {

@@ -58,6 +58,7 @@ mod skipping;
 mod snapshots;
 mod suite;
 mod system_file;
+mod system_owner;
 mod time_shift;
 mod variation;
 mod wall_time;
@@ -88,3 +89,4 @@ pub use snapshots::{
 };
 pub use suite::test;
 pub use system_file::SystemFile;
+pub use system_owner::claim_for_system;

@@ -65,7 +65,7 @@ pub(super) fn as_file_name(text: &str) -> String {
 }
 
 /// Returns the path from one canonical path to another.
-fn relative_to(path: &Path, base: &Path) -> PathBuf {
+pub(super) fn relative_to(path: &Path, base: &Path) -> PathBuf {
     let shared = path.components().zip(base.components()).take_while(|(one, other)| one == other).count();
     let upwards = base.components().skip(shared).map(|_| Component::ParentDir);
     upwards.chain(path.components().skip(shared)).collect()

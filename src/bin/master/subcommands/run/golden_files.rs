@@ -60,6 +60,9 @@ impl FinishedRun<'_> {
         } else if self.snapshots.in_order().is_empty() {
             tell("accepted: no golden files were written, because the run took no snapshot");
         } else {
+            if let Some(system) = self.system {
+                splitbrain_golden::claim_for_system(directory, system)?;
+            }
             for path in splitbrain_golden::accept_snapshots(self.snapshots, directory)? {
                 tell(format_args!("accepted: {}", path.display()));
             }
