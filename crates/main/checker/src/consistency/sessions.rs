@@ -11,7 +11,7 @@ use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::trace::{FailureKind, Problem};
 use splitbrain_core::wire::{ErrorCode, Stamp};
 
-use crate::consistency::stamped_writes::StampedWrites;
+use crate::consistency::stamped_writes::{StampMismatch, StampedWrites};
 use crate::consistency::verdict::HistoryVerdict;
 use crate::history::{Call, CallOutcome};
 
@@ -53,8 +53,8 @@ pub fn judge_sessions(calls: &[Call]) -> HistoryVerdict {
         checked += 1;
         if let Some(problem) = violation {
             problems.push(problem);
-        } else if writes.contradict(call) {
-            problems.push(explain_wrong_value(call));
+        } else if let Some(mismatch) = writes.find_mismatch(call) {
+            problems.push(explain_mismatch(call, &mismatch));
         }
     }
     if checked == 0 {
@@ -172,8 +172,12 @@ fn describe(call: &Call) -> String {
     }
 }
 
-fn explain_wrong_value(read: &Call) -> Problem {
-    let reason = format!("a read returned a value that no client wrote with that stamp: {}", describe(read));
+fn explain_mismatch(read: &Call, mismatch: &StampMismatch) -> Problem {
+    let what = match mismatch {
+        StampMismatch::UnknownValue => "a read returned a value that no client wrote with that stamp",
+        StampMismatch::AppliedTwice => "a server gave one write two stamps, so it has applied a repeated request again",
+    };
+    let reason = format!("{what}: {}", describe(read));
     let kind = FailureKind::Violation { reason: reason.clone() };
     Problem { kind: Some(kind), ..Problem::of([read.event], reason) }
 }
@@ -204,10 +208,10 @@ fn explain(call: &Call, known: &Call) -> Problem {
 
 #[cfg(test)]
 mod tests {
-    use splitbrain_core::base::{Draw, Rng};
+    use splitbrain_core::base::{Draw, Incarnation, Rng};
 
     use super::*;
-    use crate::history::read_history;
+    use crate::history::{Answer, read_history};
 
     /// Returns the calls of client c1 that were answered: the operation, its value, and the clock of the stamp, 0 if
     /// there is none.
@@ -268,7 +272,7 @@ mod tests {
     fn value_of_a_read_must_fit_its_stamp() {
         for (value, clock, verdict) in [
             ("2", 4, Verdict::Passed),
-            ("2", 5, Verdict::Passed),
+            ("2", 5, Verdict::Failed),
             ("1", 4, Verdict::Failed),
             ("7", 4, Verdict::Failed),
             ("7", 5, Verdict::Failed),
@@ -278,6 +282,21 @@ mod tests {
         }
         let preloaded = history(&[("get", "7", 1), ("put", "1", 2)]);
         assert_eq!(judge_sessions(&preloaded).verdict, Verdict::Passed);
+    }
+
+    #[test]
+    fn only_another_process_may_stamp_a_write_again() {
+        for (server, incarnation, verdict) in
+            [("s1", 0, Verdict::Failed), ("s2", 0, Verdict::Passed), ("s1", 1, Verdict::Passed)]
+        {
+            let stamp = Stamp { clock: 5, server: server.parse().unwrap(), incarnation: Incarnation(incarnation) };
+            let mut calls = history(&[("put", "1", 3), ("get", "1", 3)]);
+            let CallOutcome::Answered(Answer::Operation { stamp: of_read, .. }) = &mut calls[1].outcome else {
+                panic!("the read succeeded")
+            };
+            *of_read = Some(stamp);
+            assert_eq!(judge_sessions(&calls).verdict, verdict, "{stamp:?}");
+        }
     }
 
     #[test]
@@ -299,7 +318,7 @@ mod tests {
 
     #[test]
     fn each_session_guarantee_violation_is_detected() {
-        let good = history(&[("get", "null", 0), ("put", "1", 1), ("get", "1", 1), ("get", "1", 4), ("put", "3", 5)]);
+        let good = history(&[("get", "null", 0), ("put", "1", 1), ("get", "1", 1), ("get", "1", 1), ("put", "3", 5)]);
         assert_eq!(judge_sessions(&good).text, "4 answers of 1 client");
         for (guarantee, operations) in [
             ("read-your-writes", [("put", "1", 3), ("get", "0", 2)]),
