@@ -19,6 +19,16 @@ fn no_false_pass_and_no_false_alarm() {
     run_pairs("node-protocol", "1..80");
 }
 
+/// Digests that differ only after a write, and a write with two stamps. Few pairs show these.
+#[needs(python3)]
+#[test]
+#[ignore = "slow"]
+fn rare_bugs_do_not_pass() {
+    for pair in ["1896", "2303", "2348"] {
+        run_pairs("node-protocol", pair);
+    }
+}
+
 #[needs(python3, ptrace)]
 #[test]
 #[ignore = "slow"]

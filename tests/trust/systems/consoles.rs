@@ -87,6 +87,27 @@ fn a_response_without_entries_is_not_an_empty_chain() {
     assert_says(&output, 1, "`entry` matches nothing in its response `log: blocks`");
 }
 
+#[needs(ptrace)]
+#[test]
+fn a_dump_that_continues_in_the_background_does_not_pass() {
+    let run_with_dump = |dump: &str, ok: &str| {
+        let program = format!("while read -r line; do {dump}\ndone\n");
+        let chain = format!("console chain \"chain\" entry=\"^block (.*)\" {ok}");
+        let script = format!(
+            "run \"sh program.sh {{id}}\" network=localhost\n{chain}\ncluster servers=2\nexpect chains equal\n"
+        );
+        run(&Project::with_files(&[("program.sh", &program)]), &script)
+    };
+    let advice = "prints entries after its response to `chain` seems to have ended";
+    for pause in ["0.1", "3"] {
+        let forked = format!("(echo block 0; sleep {pause}; echo block $1; echo end) &");
+        assert_says(&run_with_dump(&forked, ""), 5, advice);
+        assert_says(&run_with_dump(&forked, "ok=\"^end\""), 1, "");
+        assert_says(&run_with_dump(&format!("(sleep {pause}; echo block $1) &"), ""), 5, advice);
+        assert_says(&run_with_dump(&format!("echo block 0; (sleep {pause}; echo log) &"), ""), 0, "stderr:\n");
+    }
+}
+
 #[test]
 fn wrong_lines_are_refused() {
     let cases = [

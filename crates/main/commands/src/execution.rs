@@ -33,6 +33,10 @@ pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(),
     if let Some(reads) = &mut experiment.final_reads {
         reads.has_later_fault |= is_fault && !only_heals(statement) && statement.command.name != "restart";
     }
+    // Without further writes, correct servers may differ after a fault in how much they know to be committed.
+    if is_fault && !only_heals(statement) && experiment.consistency() == Consistency::Consensus {
+        experiment.final_comparison = None;
+    }
     if is_fault {
         experiment.sessions.note_fault();
     }

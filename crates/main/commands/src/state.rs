@@ -68,7 +68,7 @@ use crate::judge::Judge;
 use crate::state::compared_outputs::ComparedOutputs;
 use crate::state::reports::Reports;
 use splitbrain_orchestrator::{
-    RequestKinds, RunError, SentMessages, ServerProgram, SimulatedCluster, StartConfig, WatchId,
+    RequestKinds, RunError, SentMessages, ServerProgram, SimulatedCluster, StartConfig, SystemPart, WatchId,
 };
 use splitbrain_proxy::FaultId;
 
@@ -120,6 +120,8 @@ pub struct Experiment {
     pub final_reads: Option<FinalReads>,
     /// The `verify all` that has left it to the end of the script to compare the recovered servers.
     pub final_comparison: Option<CommandName>,
+    /// The parts that a console has shown without a pattern for their end, each with the first line that asked for it.
+    pub dumps_without_end: BTreeMap<SystemPart, usize>,
     /// For the line and text of each repeated or included command: its latest origin, and how often it has run.
     origins: BTreeMap<(usize, String), (Box<str>, usize)>,
     pub hints: Hints,

@@ -6,6 +6,7 @@
 //!
 //! Deliberately missing: operations. `state/sessions.rs` and the built-in clients perform those.
 
+mod dump_ends;
 mod replies;
 mod sampling;
 
@@ -16,6 +17,7 @@ use splitbrain_orchestrator::{RunError, ShownBlock, SimulatedCluster, SystemPart
 
 use crate::inspection::{Inspected, StoreEntries, inspect};
 use crate::state::Experiment;
+pub use dump_ends::check_ends_of_dumps;
 use replies::Reply;
 pub use replies::SampledRole;
 pub use sampling::PollPauses;

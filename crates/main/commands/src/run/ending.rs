@@ -14,6 +14,7 @@ use crate::final_gaps::report_final_gaps;
 use crate::inspection::names;
 use crate::run::Runner;
 use crate::state::{Experiment, PendingWhen, PolicyRestarts};
+use crate::system::check_ends_of_dumps;
 use splitbrain_orchestrator::RunError;
 
 impl Runner {
@@ -46,6 +47,7 @@ impl Runner {
         check_remaining_responses(experiment);
         read_back(experiment)?;
         compare_recovered_servers(experiment)?;
+        check_ends_of_dumps(experiment)?;
         // An undecided run has saved no stacks yet, and a process may have crashed since the last finding.
         if self.verdict() != Verdict::Passed {
             self.experiment.print_stacks("", false);

@@ -119,6 +119,17 @@ impl Experiment {
         self.current().map_or(0, |(line, _)| *line)
     }
 
+    /// Runs a step after the script. The trace conceals it, `when` commands no longer fire, and its gaps do not count.
+    pub fn run_concealed<T>(&mut self, step: impl FnOnce(&mut Self) -> T) -> T {
+        self.cluster.conceal_trace();
+        self.conditions.clear();
+        self.judge.begin_check();
+        self.judge.ignore_gaps(true);
+        let result = step(self);
+        self.judge.ignore_gaps(false);
+        result
+    }
+
     /// Makes another command the current one. Returns the one before.
     pub fn set_current(&mut self, command: Option<CommandName>) -> Option<CommandName> {
         self.cluster.note_line(command.as_ref().map_or(0, |(line, _)| *line));

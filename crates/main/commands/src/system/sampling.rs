@@ -98,7 +98,7 @@ pub(super) fn sample(
 }
 
 /// Returns how a server with sockets offers a part.
-fn source_of(experiment: &Experiment, server: NodeName, part: SystemPart) -> Option<PartSource<'_>> {
+pub(super) fn source_of(experiment: &Experiment, server: NodeName, part: SystemPart) -> Option<PartSource<'_>> {
     let spec = experiment.cluster.spec_of(server).filter(|spec| spec.network.is_some())?;
     if part == SystemPart::Leader && experiment.settings.asks_adapter_for_role() {
         return matches!(spec.access, Some(Access::Adapter(_))).then_some(PartSource::Translator);
@@ -116,7 +116,12 @@ fn ask(experiment: &mut Experiment, server: NodeName, part: SystemPart) -> Resul
             Ok(Question::Command(ticket.expect("the server has a network")))
         }
         Some(PartSource::Console(line)) => {
-            Ok(Question::Untyped(line.filled(|text| experiment.cluster.fill_in(text, server))))
+            let line = line.filled(|text| experiment.cluster.fill_in(text, server));
+            if line.ok.is_none() {
+                let asked_at = experiment.current_line();
+                experiment.dumps_without_end.entry(part).or_insert(asked_at);
+            }
+            Ok(Question::Untyped(line))
         }
         Some(PartSource::Translator) => {
             experiment.require_supervisor(server, "ask for the state of")?;
@@ -248,12 +253,16 @@ fn read_console(
         return Ok(None);
     }
     let output = experiment.cluster.console_output(server)?.expect("the line was typed there");
-    let response = output.since(typed.offset);
-    if response.is_truncated {
+    if output.since(typed.offset).is_truncated {
         return Ok(Some(Err(TOO_LONG.to_owned())));
     }
-    let lines: Vec<_> = response.text.lines().map(|line| output.without_prompts(line)).collect();
-    Ok(answer_of_console(&lines.join("\n"), &typed.line, part, status.is_handling_line))
+    Ok(answer_of_console(&output.lines_since(typed.offset), &typed.line, part, status.is_handling_line))
+}
+
+/// Returns how often the pattern `entry` of a line matches a response.
+pub(super) fn count_entries(response: &str, line: &ConsoleLine) -> usize {
+    let pattern = line.entry.as_ref().and_then(|entry| OutputPattern::new(entry).ok());
+    pattern.map_or(0, |pattern| pattern.captures(response).len())
 }
 
 /// Picks the entries from what a quiet program has printed. Returns `None` if more may follow.

@@ -146,6 +146,13 @@ impl ConsoleOutput {
         line
     }
 
+    /// Returns the output after its first `offset` bytes, without prompts.
+    #[must_use]
+    pub fn lines_since(&self, offset: usize) -> String {
+        let lines: Vec<_> = self.since(offset).text.lines().map(|line| self.without_prompts(line)).collect();
+        lines.join("\n")
+    }
+
     fn incomplete_line(&self) -> &str {
         self.text.rsplit('\n').next().unwrap_or_default()
     }

@@ -3,21 +3,15 @@
 use splitbrain_core::base::{NodeName, Span};
 use splitbrain_core::fault::ProbePurpose;
 use splitbrain_core::wording::Disagreement;
-use splitbrain_orchestrator::{RunError, ShownBlock};
+use splitbrain_orchestrator::RunError;
 use splitbrain_protocols::Consistency;
 
 use super::{Component, Stabilized, components};
 use crate::differences::{differing_blocks, differing_keys};
 use crate::execution::wait;
-use crate::inspection::{Inspected, StoreEntries, first_lines, group_equal};
+use crate::inspection::{Inspected, first_lines, group_equal};
 use crate::state::Experiment;
-use crate::system::{PollPauses, States, read_chains, read_sorted_stores};
-
-/// What some servers have shown.
-struct Dumps {
-    stores: States<StoreEntries>,
-    chains: States<Vec<ShownBlock>>,
-}
+use crate::system::{PollPauses, States, WholeStates, read_chains, read_sorted_stores};
 
 /// Lets time pass until the servers of each component show the same state, at most `limit`.
 pub fn await_equal_dumps(experiment: &mut Experiment, limit: Span) -> Result<Stabilized, RunError> {
@@ -45,22 +39,21 @@ fn compare(experiment: &mut Experiment) -> Result<Stabilized, RunError> {
         }
     }
     let servers: Vec<_> = components.iter().flat_map(Component::servers).collect();
-    let dumps = Dumps { stores: read_sorted_stores(experiment, &servers)?, chains: read_chains(experiment, &servers)? };
-    let difference = experiment.settings.services.describe(|| dumps.find_difference(&components));
+    let dumps =
+        WholeStates { stores: read_sorted_stores(experiment, &servers)?, chains: read_chains(experiment, &servers)? };
+    let difference = experiment.settings.services.describe(|| find_disagreement(&dumps, &components));
     let are_dumps_empty = difference.is_none() && has_no_entry(&dumps.stores) && has_no_entry(&dumps.chains);
     Ok(Stabilized { components, difference, are_dumps_empty })
 }
 
-impl Dumps {
-    fn find_difference(&self, components: &[Component]) -> Option<Disagreement> {
-        if let Some(failure) = find_failure(&self.stores, "store").or_else(|| find_failure(&self.chains, "chain")) {
-            return Some(failure);
-        }
-        components.iter().map(Component::servers).find_map(|servers| {
-            let stores = find_difference(&self.stores, &servers, differing_keys, "key");
-            stores.or_else(|| find_difference(&self.chains, &servers, differing_blocks, "line"))
-        })
+fn find_disagreement(dumps: &WholeStates, components: &[Component]) -> Option<Disagreement> {
+    if let Some(failure) = find_failure(&dumps.stores, "store").or_else(|| find_failure(&dumps.chains, "chain")) {
+        return Some(failure);
     }
+    components.iter().map(Component::servers).find_map(|servers| {
+        let stores = find_difference(&dumps.stores, &servers, differing_keys, "key");
+        stores.or_else(|| find_difference(&dumps.chains, &servers, differing_blocks, "line"))
+    })
 }
 
 /// Returns the first server that offers a part, and has not shown it.

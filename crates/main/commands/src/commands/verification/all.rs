@@ -56,7 +56,7 @@ pub(super) fn verify_all(experiment: &mut Experiment, evidence: &Evidence) -> Re
         !results.has_problem && promises_final_values(experiment, &checks) && inspect_writes(experiment, evidence)?;
     results.has_evidence_about_servers |= is_read_back;
     if !results.has_problem && checks.iter().any(|check| check.name == CONVERGED) {
-        plan_comparison(experiment)?;
+        plan_comparison(experiment, &results.held)?;
     }
     if experiment.consistency() == Consistency::Eventual && experiment.settings.is_sampled() {
         experiment.judge.skip(SESSIONS, "servers with sockets do not stamp their writes");

@@ -1,30 +1,43 @@
-//! Compares eventually consistent servers once more after the script, when all faults are cleared.
+//! Compares a user's servers once more after the script, where `verify all` could not do so without later lines noticing.
 //!
-//! Such servers may differ, and their chains may fork, for as long as a fault lasts. `verify all` cannot clear it, because
-//! later lines would notice. Under consensus this step is not needed: `progress` clears the faults.
+//! - Eventually consistent servers may differ, and their chains may fork, for as long as a fault lasts. `verify all` does
+//!   not clear it.
+//! - Under consensus, `progress` clears the faults and compares digests, but before its writes. Restarted servers may
+//!   agree at that time only because none has committed anything yet.
 
-use splitbrain_core::trace::FailureKind;
+use splitbrain_core::base::Span;
+use splitbrain_core::wording::Disagreement;
 use splitbrain_orchestrator::{RunError, ServerProgram};
 use splitbrain_protocols::Consistency;
 
-use crate::commands::stabilization::{await_equal_dumps, let_servers_agree};
+use crate::commands::stabilization::{Stabilized, await_equal_dumps, let_servers_agree};
 use crate::commands::verification::chains::{has_opaque_blocks, shown_chains};
 use crate::commands::verification::final_reads::AFTER_THE_SCRIPT;
-use crate::commands::verification::recovery::{CONVERGED, clear_faults, unless_excused};
-use crate::commands::verification::{PropertyOutcome, PropertyViolation, conclude};
+use crate::commands::verification::recovery::{
+    CONVERGED, PROGRESS, clear_faults, describe_divergence, progress_limit, unless_excused,
+};
+use crate::commands::verification::{PropertyOutcome, conclude};
 use crate::state::Experiment;
 
-/// Plans the comparison for the current `verify all`, if the servers show dumps or opaque blocks. The built-in gossip
-/// servers, and those that imitate their blocks, each have a chain of their own.
-pub(super) fn plan_comparison(experiment: &mut Experiment) -> Result<(), RunError> {
-    let is_built_in = matches!(experiment.settings.server_program, ServerProgram::Protocol(_));
-    if is_built_in || experiment.consistency() != Consistency::Eventual {
+/// Plans the comparison for the current `verify all`, in which the checks `held` have passed.
+pub(super) fn plan_comparison(experiment: &mut Experiment, held: &[&str]) -> Result<(), RunError> {
+    if matches!(experiment.settings.server_program, ServerProgram::Protocol(_)) {
         return Ok(());
     }
-    if experiment.has_dumps() || has_opaque_blocks(&shown_chains(experiment)?) {
+    let is_needed = match experiment.consistency() {
+        // Servers that imitate the blocks of the built-in gossip servers each have a chain of their own.
+        Consistency::Eventual => experiment.has_dumps() || has_opaque_blocks(&shown_chains(experiment)?),
+        Consistency::Consensus => held.contains(&PROGRESS) && have_digests(experiment),
+    };
+    if is_needed {
         experiment.final_comparison = experiment.current().cloned();
     }
     Ok(())
+}
+
+fn have_digests(experiment: &Experiment) -> bool {
+    !experiment.settings.is_sampled()
+        && experiment.replicas().into_iter().all(|server| experiment.cluster.digest(server).is_some())
 }
 
 /// After the script, clears its faults, and requires that all servers come to show the same.
@@ -38,13 +51,8 @@ pub fn compare_recovered_servers(experiment: &mut Experiment) -> Result<(), RunE
         return Ok(());
     }
     experiment.on_behalf_of(Some(command), |experiment| {
-        experiment.cluster.conceal_trace();
-        experiment.conditions.clear();
-        experiment.judge.begin_check();
-        experiment.judge.ignore_gaps(true);
-        let outcome = recover_and_compare(experiment);
-        experiment.judge.ignore_gaps(false);
-        outcome?.map_or(Ok(()), |outcome| conclude(experiment, CONVERGED, outcome))
+        let outcome = experiment.run_concealed(recover_and_compare)?;
+        outcome.map_or(Ok(()), |outcome| conclude(experiment, CONVERGED, outcome))
     })
 }
 
@@ -53,15 +61,27 @@ fn recover_and_compare(experiment: &mut Experiment) -> Result<Option<PropertyOut
     let begin = experiment.cluster.now();
     clear_faults(experiment)?;
     experiment.cluster.reset_pace();
-    let limit = experiment.convergence_limit();
-    if !experiment.settings.is_sampled() {
-        // These servers may exchange their data only in the rounds of `stabilize`.
-        let_servers_agree(experiment, limit)?;
-    }
-    let Some(difference) = await_equal_dumps(experiment, limit)?.difference else { return Ok(None) };
-    let text = format!("the servers did not converge within {limit}: {difference}\n{AFTER_THE_SCRIPT}");
-    let kind = FailureKind::Divergence { difference: difference.to_string() };
+    let limit = match experiment.consistency() {
+        Consistency::Eventual => experiment.convergence_limit(),
+        Consistency::Consensus => progress_limit(experiment),
+    };
+    let Some(difference) = await_agreement(experiment, limit)? else { return Ok(None) };
+    let mut violation = describe_divergence(limit, &difference);
+    violation.text += &format!("\n{AFTER_THE_SCRIPT}");
     let evidence = experiment.evidence.clone().expect("`verify` has had evidence");
-    let violation = PropertyViolation::of_kind(text, |_| kind);
     Ok(Some(unless_excused(experiment, &evidence, begin, &experiment.replicas(), violation)))
+}
+
+/// Returns how the servers differ after `limit`, unless they agree before.
+fn await_agreement(experiment: &mut Experiment, limit: Span) -> Result<Option<Disagreement>, RunError> {
+    if experiment.settings.is_sampled() {
+        return Ok(await_equal_dumps(experiment, limit)?.difference);
+    }
+    // Eventually consistent servers may exchange their data only in these rounds.
+    let Stabilized { difference, .. } = let_servers_agree(experiment, limit)?;
+    match experiment.consistency() {
+        Consistency::Eventual => Ok(await_equal_dumps(experiment, limit)?.difference),
+        // Requests that still wait to be decided are no difference.
+        Consistency::Consensus => Ok(difference.filter(|it| matches!(it, Disagreement::Digests(_)))),
+    }
 }

@@ -135,13 +135,8 @@ fn read_and_report(experiment: &mut Experiment, evidence: &Evidence, reads: Fina
         InspectedWrites::Present | InspectedWrites::Unknown => None,
     };
     let may_blame_later_fault = reads.has_later_fault && suspected.is_none();
-    experiment.cluster.conceal_trace();
-    experiment.conditions.clear();
-    experiment.judge.begin_check();
-    experiment.judge.ignore_gaps(true);
     let begin = experiment.cluster.now();
-    let defect = recover_and_read(experiment, evidence, suspected);
-    experiment.judge.ignore_gaps(false);
+    let defect = experiment.run_concealed(|experiment| recover_and_read(experiment, evidence, suspected));
     if let (Err(RunError::Node(_)), Some((err, _))) = (&defect, experiment.error_output()) {
         err.line(format_args!("note: {AFTER_THE_SCRIPT}"))?;
     }

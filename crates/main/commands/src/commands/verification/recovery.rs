@@ -9,6 +9,7 @@ use splitbrain_core::fault::{DiskFault, ProbePurpose};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::trace::{FailureKind, Problem};
 use splitbrain_core::wire::{Completion, ErrorCode, Stamp};
+use splitbrain_core::wording::Disagreement;
 use splitbrain_protocols::Consistency;
 
 use crate::commands::operations::{await_answer_until, printed_value, submit};
@@ -56,9 +57,7 @@ pub(super) fn check_convergence(experiment: &mut Experiment, evidence: &Evidence
         Some(difference) if components.is_empty() => return Ok(PropertyOutcome::NotApplicable(difference.to_string())),
         // Only different states are a violation. Operations that still wait to be decided are none.
         Some(difference) if experiment.has_dumps() || !components.iter().all(|it| it.agrees(&experiment.cluster)) => {
-            let text = format!("the servers did not converge within {limit}: {difference}");
-            let kind = FailureKind::Divergence { difference: difference.to_string() };
-            let violation = PropertyViolation::of_kind(text, |_| kind);
+            let violation = describe_divergence(limit, &difference);
             let differing = components.iter().filter(|component| !component.agrees(&experiment.cluster));
             let servers: Vec<_> = differing.flat_map(Component::servers).collect();
             return Ok(unless_excused(experiment, evidence, begin, &servers, violation));
@@ -88,6 +87,11 @@ pub(super) fn check_convergence(experiment: &mut Experiment, evidence: &Evidence
     let held = PropertyOutcome::held_for(components.len(), "group").described_as(description);
     let are_all_apart = experiment.servers.len() > 1 && components.iter().all(|group| group.servers().len() == 1);
     Ok(if are_all_apart { held.insufficient() } else { held })
+}
+
+pub(super) fn describe_divergence(limit: Span, difference: &Disagreement) -> PropertyViolation {
+    let kind = FailureKind::Divergence { difference: difference.to_string() };
+    PropertyViolation::of_kind(format!("the servers did not converge within {limit}: {difference}"), |_| kind)
 }
 
 /// Under gossip, returns a violation if the servers agree, but on a value that should have lost to a later write.
@@ -265,7 +269,8 @@ pub(super) fn check_progress(experiment: &mut Experiment, evidence: &Evidence) -
 fn find_divergence(experiment: &mut Experiment, limit: Span) -> Result<Option<PropertyViolation>, RunError> {
     let Stabilized { components, difference, .. } = let_servers_agree(experiment, limit)?;
     end_rounds(experiment, &components)?;
-    Ok(difference.map(|it| PropertyViolation::new(format!("the servers did not converge within {limit}: {it}"))))
+    // Released IDs of these failures are made from the text alone.
+    Ok(difference.map(|difference| PropertyViolation::new(describe_divergence(limit, &difference).text)))
 }
 
 /// Returns a violation by these nodes, which is inconclusive if a fault could explain it. `begin` is the time at which
