@@ -17,6 +17,8 @@ fn main() {
     if env::var_os("CARGO_FEATURE_PROGRAMS").is_none() {
         return;
     }
+    // The compiler knows the embedded scenarios, but would not notice a new one.
+    println!("cargo::rerun-if-changed=suites");
     // Scripts rely on the number being the first word.
     let mut version = format!("{} (splitbrain)", env!("CARGO_PKG_VERSION"));
     if let Some(commit) = commit_of_package().or_else(commit_of_checkout) {

@@ -5,6 +5,7 @@ mod dumps;
 mod examples;
 mod files;
 mod operations;
+mod scenarios;
 mod table;
 
 use crate::support::binary::golden;

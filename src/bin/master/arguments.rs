@@ -13,7 +13,7 @@ mod test;
 
 use std::path::PathBuf;
 
-use clap::{Parser, Subcommand};
+use clap::{Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 use splitbrain_commands::HELP_WIDTH;
 
@@ -77,12 +77,16 @@ pub enum MasterCommand {
 Formatting changes only indentation, spaces and line ends.")]
     Fmt(FormatArguments),
     /// Write a first passing test and a GitHub Actions workflow. No existing file is changed.
-    #[command(after_help = "Example:
-  master init && master test")]
+    #[command(after_help = "Examples:
+  master init && master test
+  master init --suite consensus    # then: master test --system my-store.txt")]
     Init {
         /// Directory of the project, which is created if necessary [default: the working directory].
         #[arg(value_name = "DIR")]
         directory: Option<PathBuf>,
+        /// In place of the first test, write ready scenarios for a store with this promise, and a system file to fill in.
+        #[arg(long, value_name = "PROMISE")]
+        suite: Option<SuitePromise>,
         /// URL from which the workflow installs splitbrain: a git repository, or a release archive that ends in .tar.gz
         /// [default: none; the workflow has a line to fill in].
         #[arg(long, value_name = "URL")]
@@ -154,4 +158,13 @@ If the editor takes a server's name for a misspelled command, write:
         #[arg(value_name = "DIR")]
         directory: PathBuf,
     },
+}
+
+/// What the stores promise that a suite of `master init` tests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum SuitePromise {
+    /// Operations are linearizable, and a majority makes progress.
+    Consensus,
+    /// Any server accepts writes, and connected servers converge.
+    Eventual,
 }

@@ -60,7 +60,9 @@ fn run_subcommand(arguments: MasterArguments, first: &OsStr) -> Result<Verdict, 
             let name = first.display();
             Err(ToolError::usage(format!("`{name}` is also a file here; run it with `master ./{name}`, or rename it")))
         }
-        Some(MasterCommand::Init { directory, source, rev }) => init::init(directory.as_deref(), source, rev),
+        Some(MasterCommand::Init { directory, suite, source, rev }) => {
+            init::init(directory.as_deref(), suite, source, rev)
+        }
         Some(MasterCommand::Schema) => schema::schema(),
         Some(MasterCommand::Test(arguments)) => test::test(&arguments),
         #[cfg(target_os = "linux")]

@@ -29,8 +29,8 @@ def error(code: int) -> Json:
 
 
 def position(request: Json) -> tuple[int, int]:
-    """Orders the requests of one client."""
-    return (request["session"], request["msg_id"])
+    """Orders the requests of one client. Those of a workload have no session."""
+    return (request.get("session", 0), request["msg_id"])
 
 
 class Node:
@@ -132,7 +132,14 @@ class Node:
         if not os.path.exists(self.log_path):
             return []
         with open(self.log_path, "rb") as log:
-            return [decode(line.decode()) for line in log]
+            lines = log.readlines()
+        if lines and not lines[-1].endswith(b"\n"):
+            # A crash has torn this record.
+            lines.pop()
+            length = sum(map(len, lines))
+            os.truncate(self.log_path, length)
+            self.send("disk", {"type": "truncate", "file": "log", "length": length})
+        return [decode(line.decode()) for line in lines]
 
     def inspect(self, part: str, skip: int) -> Json:
         if not self.has("inspect"):

@@ -48,6 +48,17 @@ pub fn check(statements: &[Statement], chosen: Option<&'static Protocol>) -> Vec
     diagnostics
 }
 
+/// Returns the first error of a script, if all its errors are commands that need a part which its servers lack.
+#[must_use]
+pub fn find_unmet_need(statements: &[Statement]) -> Option<Diagnostic> {
+    let mut script = ScriptCheck::new(statements, None);
+    for statement in statements {
+        script.check_line(statement);
+    }
+    let has_other_errors = check(statements, None).len() > script.unmet_needs;
+    if has_other_errors { None } else { script.diagnostics.into_iter().next() }
+}
+
 /// Follows a script line by line, and collects its errors.
 #[derive(Clone)]
 pub(super) struct ScriptCheck {
@@ -66,6 +77,8 @@ pub(super) struct ScriptCheck {
     is_in_block: bool,
     requests: RequestCheck,
     diagnostics: Vec<Diagnostic>,
+    /// How many of those say that the servers lack something.
+    unmet_needs: usize,
 }
 
 impl ScriptCheck {
@@ -83,6 +96,7 @@ impl ScriptCheck {
             is_in_block: false,
             requests: RequestCheck::default(),
             diagnostics: Vec::new(),
+            unmet_needs: 0,
         }
     }
 
@@ -108,8 +122,12 @@ impl ScriptCheck {
         self.report(check_service(statement, self.program.as_ref(), &self.services));
         self.report(check_listed_services(statement, &self.services));
         self.has_role_command |= statement.action.facts().tells_leader;
-        self.report(self.role_error(statement));
-        self.report(self.request_error(statement));
+        // A `role` without `of` is an error of its own, which later lines need not repeat.
+        match check_roles(statement, &self.services, &self.servers, self.has_role_command) {
+            Some(error) => self.diagnostics.push(error),
+            None => self.report_need(statement, self.leader_error(statement)),
+        }
+        self.report_need(statement, self.request_error(statement));
         self.requests.note(statement);
         self.check_protocols(statement);
     }
@@ -118,6 +136,14 @@ impl ScriptCheck {
         if let Some(error) = error {
             self.diagnostics.push(error);
         }
+    }
+
+    /// Reports a command that the servers cannot serve. In a system file, that is an error of the description itself.
+    fn report_need(&mut self, statement: &Statement, error: Option<Diagnostic>) {
+        if error.is_some() && !statement.is_of_system {
+            self.unmet_needs += 1;
+        }
+        self.report(error);
     }
 
     /// Returns whether servers that start now use TCP or UDP.
@@ -145,12 +171,8 @@ impl ScriptCheck {
         }
     }
 
-    /// Returns the error for a role that is ambiguous, or that the master cannot determine.
-    fn role_error(&self, statement: &Statement) -> Option<Diagnostic> {
-        // A `role` without `of` is an error of its own, which later lines need not repeat.
-        if let Some(error) = check_roles(statement, &self.services, &self.servers, self.has_role_command) {
-            return Some(error);
-        }
+    /// Returns the error for a leader that the master cannot determine.
+    fn leader_error(&self, statement: &Statement) -> Option<Diagnostic> {
         if !self.is_networked() {
             return None;
         }

@@ -52,8 +52,8 @@ mod system_check;
 mod transcript;
 
 pub use check::{
-    check, check_at_prompt, check_in_block, client_programs, joined_nodes, listed_protocols, networked_program,
-    own_program, parse_checked, seed_of, snapshot_names,
+    check, check_at_prompt, check_in_block, client_programs, find_unmet_need, joined_nodes, listed_protocols,
+    networked_program, own_program, parse_checked, seed_of, snapshot_names,
 };
 pub use command::{
     Command, CommandFacts, ConsoleRequest, FaultMark, NodeNeeds, Script, ScriptedFault, ShownState, Statement,

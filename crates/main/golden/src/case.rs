@@ -11,6 +11,7 @@ use splitbrain_script as script;
 use splitbrain_script::{Assignment, CommandInfo, Phase, Source};
 
 use crate::recognition::looks_like_script;
+use crate::scenario::ScenarioKind;
 use crate::system_file::{SystemFile, as_file_name};
 
 /// The default directory of scripts, and the name of the option that changes it.
@@ -41,6 +42,8 @@ pub struct Case {
     pub assignments: Vec<Assignment>,
     /// The file of `--system`.
     pub(super) system: Option<PathBuf>,
+    /// `None` if the script is an ordinary golden test.
+    pub(super) scenario: Option<ScenarioKind>,
     /// Whether the script is known to be valid, and to run none of the user's programs.
     pub(super) has_only_built_in_nodes: bool,
 }
@@ -52,8 +55,10 @@ impl Case {
         let stem = relative.with_extension("");
         let name = stem.display().to_string();
         let golden = snapshots.join(stem);
+        let script = scripts.join(relative);
         Self {
-            script: scripts.join(relative),
+            scenario: ScenarioKind::of(&script),
+            script,
             name,
             golden,
             protocol: None,
@@ -329,7 +334,7 @@ fn has_command(case: &Case, is_sought: impl Fn(&CommandInfo) -> bool) -> bool {
 }
 
 /// Returns the statements of a script, or `None` if it cannot be read or has an error.
-fn statements(case: &Case) -> Option<Vec<Statement>> {
+pub(super) fn statements(case: &Case) -> Option<Vec<Statement>> {
     Some(script::parse(&TABLE, &source(case)?).ok()?.statements)
 }
 

@@ -11,6 +11,7 @@ use crate::outcome::{DifferenceKind, GoldenDifference, GoldenFault, GoldenFiles,
 use crate::outside::is_outside;
 use crate::packet_counts::with_golden_counts;
 use crate::run::Suite;
+
 use crate::snapshots::file_name;
 
 /// The output of a run, as the golden files of its case should contain it.
@@ -37,7 +38,8 @@ impl CaseOutput {
         let Some(run) = run else { return Ok(Self { kind, files: GoldenFiles::new() }) };
         let mut files: GoldenFiles =
             run.snapshots.iter().map(|(name, text)| (file_name(name), Some(text.clone()))).collect();
-        if golden.is_none() && may_lack_transcript(suite, case, run) {
+        let needs_no_file = case.scenario.is_some() && suite.new_goldens.is_none();
+        if golden.is_none() && (needs_no_file || may_lack_transcript(suite, case, run)) {
             return Ok(Self { kind: GoldenKind::Expectations, files });
         }
         let content = match kind {

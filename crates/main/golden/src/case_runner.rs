@@ -75,13 +75,10 @@ struct CaseRecords {
 impl CaseRunner<'_> {
     /// Runs and compares one case. `position` is its index among all cases.
     pub(super) fn run(&self, case: &Case, position: usize) -> CaseOutcome {
-        let without_run = |status| CaseOutcome::new(case, status, run_command(self.suite, case, None));
         let judge = CaseJudge { suite: self.suite, case, accepted_scripts: self.accepted_scripts };
         let mut runs = CaseRuns { runner: self, case, judge, wall: WallTime::default(), notices: Vec::new() };
         match SkipComment::of_case(case) {
-            SkipComment::Reason(reason) => {
-                return CaseOutcome { skipped: Some(reason), ..without_run(CaseStatus::Skipped) };
-            }
+            SkipComment::Reason(reason) => return self.skip(case, reason),
             SkipComment::NearMiss(notice) => runs.notices.push(notice),
             SkipComment::Absent => {}
         }
@@ -92,11 +89,30 @@ impl CaseRunner<'_> {
             }
             Err(failure) => {
                 let differences = vec![GoldenDifference::problem(&case.script, failure)];
-                CaseOutcome { differences, ..without_run(CaseStatus::Environment) }
+                CaseOutcome { differences, ..self.without_run(case, CaseStatus::Environment) }
             }
         };
         let notice = if runs.notices.is_empty() { None } else { Some(runs.notices.join("; ")) };
         CaseOutcome { wall: runs.wall, notice, ..outcome }
+    }
+
+    /// Returns the outcome of a case that is not run.
+    pub(super) fn skip(&self, case: &Case, reason: String) -> CaseOutcome {
+        CaseOutcome { skipped: Some(reason), ..self.without_run(case, CaseStatus::Skipped) }
+    }
+
+    fn without_run(&self, case: &Case, status: CaseStatus) -> CaseOutcome {
+        CaseOutcome::new(case, status, run_command(self.suite, case, None))
+    }
+
+    /// Hands an outcome to the thread that reports. Returns whether it is a failure.
+    pub(super) fn report(&self, position: usize, outcome: CaseOutcome) -> bool {
+        let is_failure = outcome.status.is_failure();
+        if self.suite.fails_fast && is_failure {
+            self.worker.cancel_rest();
+        }
+        self.worker.send(Progress::Finished(position, Box::new(outcome)));
+        is_failure
     }
 
     /// Adds what the records say about a case that did not pass, and keeps those that explain something.

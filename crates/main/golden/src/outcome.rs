@@ -206,9 +206,11 @@ impl CaseOutcome {
         }
     }
 
-    /// Returns whether the case passed, although neither its transcript nor its printed lines were compared.
+    /// Returns whether the case passed, although neither its transcript nor its printed lines were compared. A
+    /// scenario is meant to do without them.
     pub(super) fn passed_without_transcript(&self) -> bool {
-        matches!(self.status, CaseStatus::Passed(_)) && self.golden == GoldenKind::Expectations
+        let lacks_transcript = self.golden == GoldenKind::Expectations && self.case.scenario.is_none();
+        matches!(self.status, CaseStatus::Passed(_)) && lacks_transcript
     }
 
     /// Returns the differences in the order for people: changed snapshots say what went wrong, and the transcript how.

@@ -5,10 +5,12 @@
 
 use std::path::Path;
 
+use splitbrain_commands::find_unmet_need;
 use splitbrain_script::Source;
 
-use crate::case::{Case, conflicts_with_system};
+use crate::case::{Case, conflicts_with_system, statements};
 use crate::difference::visible;
+use crate::scenario::{ScenarioKind, comment_in};
 
 const DIRECTIVE: &str = "master test: skip";
 
@@ -23,12 +25,16 @@ pub(super) enum SkipComment {
 }
 
 impl SkipComment {
-    /// Returns whether a case is skipped: by a comment, or because its script has its own servers despite `--system`.
+    /// Returns whether a case is skipped: by a comment, because its script has its own servers despite `--system`, or
+    /// because it is a scenario that the system cannot run.
     pub(super) fn of_case(case: &Case) -> Self {
         if conflicts_with_system(case) {
             return Self::Reason("it has its own `run` line, so --system does not apply".to_owned());
         }
-        Self::of(&case.script)
+        match Self::of(&case.script) {
+            reason @ Self::Reason(_) => reason,
+            other => describe_unmet_need(case).map_or(other, Self::Reason),
+        }
     }
 
     /// Reads a script. One that cannot be read is not skipped, so that its run reports the error.
@@ -40,7 +46,7 @@ impl SkipComment {
         let mut found = Self::Absent;
         let mut is_before_commands = true;
         for (number, line) in source.lines().map(|line| (line.number, line.text.trim())) {
-            let Some(comment) = line.strip_prefix('#').or_else(|| line.strip_prefix("//")).map(str::trim) else {
+            let Some(comment) = comment_in(line) else {
                 is_before_commands &= line.is_empty() || line == "---";
                 continue;
             };
@@ -57,4 +63,14 @@ impl SkipComment {
         }
         found
     }
+}
+
+/// Returns what the system lacks for a scenario, and how to add it.
+fn describe_unmet_need(case: &Case) -> Option<String> {
+    if case.scenario? != ScenarioKind::Ordinary {
+        return None;
+    }
+    let error = find_unmet_need(&statements(case)?)?;
+    let remedy = error.help.unwrap_or(error.label).replace('\n', "; ");
+    Some(visible(&format!("{}; {remedy}", error.message)))
 }

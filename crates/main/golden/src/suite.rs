@@ -25,6 +25,7 @@ use crate::difference::visible;
 use crate::directory::unreferenced;
 use crate::discovery::{FoundScripts, ScriptSelection, discover};
 use crate::outcome::{CaseOutcome, CaseStatus};
+use crate::prerequisites::{Admission, Prerequisites};
 use crate::report::Reporters;
 use crate::review::Review;
 use crate::run::{RunStarter, Suite};
@@ -147,6 +148,7 @@ pub fn test(
     reports.begin(&found.cases)?;
     let starter = RunStarter { suite, processes: ChildProcesses::default() };
     let pages = reports.need_pages().then(PageDrawer::default);
+    let prerequisites = Prerequisites::among(&found.cases);
     let work = |worker: &Worker<'_, Case, Progress>| {
         let runner = CaseRunner {
             suite,
@@ -161,11 +163,7 @@ pub fn test(
         while !starter.processes.is_shutting_down()
             && let Some((position, case)) = worker.take()
         {
-            let outcome = runner.run(case, position);
-            if suite.fails_fast && outcome.status.is_failure() {
-                worker.cancel_rest();
-            }
-            worker.send(Progress::Finished(position, Box::new(outcome)));
+            run_after_prerequisites(&runner, &prerequisites, position, case);
         }
     };
     workers::run(&found.cases, suite.jobs, work, |progress| {
@@ -183,6 +181,18 @@ pub fn test(
     summary.wall = start.elapsed();
     reports.end(&summary)?;
     Ok(summary.verdict())
+}
+
+fn run_after_prerequisites(runner: &CaseRunner<'_>, prerequisites: &Prerequisites<'_>, position: usize, case: &Case) {
+    let run = |position, case: &Case| runner.report(position, runner.run(case, position));
+    match prerequisites.admit(position, case, run) {
+        Admission::Run => _ = run(position, case),
+        Admission::BlockedBy(failed) => {
+            let reason = format!("its prerequisite {} did not pass", visible(&failed.name));
+            runner.report(position, runner.skip(case, reason));
+        }
+        Admission::Finished => {}
+    }
 }
 
 /// Returns a warning if the directory of `--snapshots` is missing, or has no transcript of any script. Scripts with

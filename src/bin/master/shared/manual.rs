@@ -23,7 +23,7 @@ const PARTS: [(&str, &[Page]); 4] = [
     (
         "How-to guides",
         pages!("guides":
-            "kinds-of-nodes" "own-system" "any-program" "images" "backups" "existing-tests" "course-projects" "adapters" "library" "ci" "show"
+            "kinds-of-nodes" "own-system" "scenarios" "any-program" "images" "backups" "existing-tests" "course-projects" "adapters" "library" "ci" "show"
             "debugging" "troubleshooting" "comparing" "exploring" "crash-points" "threads" "scopes" "campaigns" "grading"
             "applications" "upgrading"),
     ),

@@ -1,9 +1,10 @@
-//! `master init`: writes a first test with its golden files, and a workflow for GitHub Actions.
+//! `master init`: writes a first test with its golden files or a suite of scenarios, and a workflow for GitHub Actions.
 //!
 //! No existing file is changed, and no file is written if an argument is refused. The golden files are embedded, so
 //! nothing runs.
 
 mod install_source;
+mod suite;
 mod workflow;
 
 use std::fs::{self, File};
@@ -14,8 +15,10 @@ use splitbrain_core::base::{ShellCommand, SystemError, ToolError, Verdict};
 use splitbrain_golden::{IGNORE_FILE, SCRIPTS, SNAPSHOTS, TRANSCRIPT, foreign_files, ignore_file_text};
 use splitbrain_os::whole_file::make_folder_of;
 
+use crate::arguments::SuitePromise;
 use crate::shared::output::{print, print_for_reader};
 use install_source::InstallSource;
+use suite::SYSTEM_FILE;
 use workflow::Workflow;
 
 const SCRIPT: &str = "failover.yaml";
@@ -25,12 +28,22 @@ const COMMANDS: &str = "  master test                   # run the tests
   master fmt --check scripts    # check the layout of the scripts
 ";
 
+const SUITE_COMMANDS: &str = "  master test                          # see the scenarios pass on the built-in servers
+  $EDITOR my-store.txt                 # describe your store
+  master test --system my-store.txt    # run the scenarios on it
+";
+
 /// Writes the files that are missing in `directory`, or else in the working directory. `url` and `revision` say from
 /// where the workflow installs splitbrain.
-pub fn init(directory: Option<&Path>, url: Option<String>, revision: Option<String>) -> Result<Verdict, ToolError> {
+pub fn init(
+    directory: Option<&Path>,
+    suite: Option<SuitePromise>,
+    url: Option<String>,
+    revision: Option<String>,
+) -> Result<Verdict, ToolError> {
     let source = InstallSource::new(url, revision)?;
     let project = directory.unwrap_or(Path::new(""));
-    let workflow = Workflow::of(project, &source)?;
+    let workflow = Workflow::of(project, &source, suite)?;
     let is_kept = exists(&workflow.path);
     // An unreadable file is kept like any other that differs from the new workflow.
     let kept_text = fs::read_to_string(&workflow.path).unwrap_or_default();
@@ -41,7 +54,10 @@ pub fn init(directory: Option<&Path>, url: Option<String>, revision: Option<Stri
         )));
     }
     ignore_foreign_files(project)?;
-    write_first_test(project)?;
+    let commands = match suite {
+        Some(promise) => write_suite(project, promise).map(|()| SUITE_COMMANDS)?,
+        None => write_first_test(project).map(|()| COMMANDS)?,
+    };
     if is_kept {
         keep(&workflow.path)?;
     } else {
@@ -49,7 +65,7 @@ pub fn init(directory: Option<&Path>, url: Option<String>, revision: Option<Stri
     }
     let enter = directory.map(|directory| format!("  {}\n", ShellCommand::new("cd").path(directory)));
     let advice = workflow.advice(if is_kept { &kept_text } else { &workflow.text }, &source);
-    print(format!("\nNext:\n{}{COMMANDS}{}", enter.unwrap_or_default(), advice.unwrap_or_default()))
+    print(format!("\nNext:\n{}{commands}{}", enter.unwrap_or_default(), advice.unwrap_or_default()))
 }
 
 /// Lists files such as `scripts/requirements.txt` in an ignore file, because `master test` would run them.
@@ -87,6 +103,23 @@ fn write_first_test(project: &Path) -> Result<(), ToolError> {
     create(&golden.join("split.txt"), include_str!("init/split.txt"))
 }
 
+fn write_suite(project: &Path, promise: SuitePromise) -> Result<(), ToolError> {
+    let scripts = project.join(SCRIPTS);
+    let directory = scripts.join(promise.word());
+    // The user may have deleted scenarios that do not apply, and these must not come back.
+    if exists(&directory) {
+        keep(&directory)?;
+    } else {
+        let scenarios = promise.scenarios();
+        for (path, text) in &scenarios {
+            write_new(&scripts.join(path), text)?;
+        }
+        print_for_reader(format!("created {}, with {} files\n", directory.display(), scenarios.len()))?;
+    }
+    let system = project.join(SYSTEM_FILE);
+    if exists(&system) { keep(&system) } else { create(&system, &promise.system_file()) }
+}
+
 /// Returns whether a name is taken, if only by a dangling link.
 fn exists(path: &Path) -> bool {
     fs::symlink_metadata(path).is_ok()
@@ -97,8 +130,12 @@ fn keep(path: &Path) -> Result<(), ToolError> {
 }
 
 fn create(path: &Path, text: &str) -> Result<(), ToolError> {
+    write_new(path, text)?;
+    print_for_reader(format!("created {}\n", path.display()))
+}
+
+fn write_new(path: &Path, text: &str) -> Result<(), ToolError> {
     make_folder_of(path)?;
     let written = File::create_new(path).and_then(|mut file| file.write_all(text.as_bytes()));
-    written.map_err(SystemError::while_trying(|| format!("write {}", path.display())))?;
-    print_for_reader(format!("created {}\n", path.display()))
+    Ok(written.map_err(SystemError::while_trying(|| format!("write {}", path.display())))?)
 }

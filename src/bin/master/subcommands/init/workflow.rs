@@ -7,10 +7,14 @@ use std::path::{Component, Path, PathBuf};
 use std::{env, fs};
 
 use splitbrain_core::base::{SystemError, ToolError};
+use splitbrain_golden::SCRIPTS;
 
 use super::install_source::InstallSource;
+use super::suite::SYSTEM_FILE;
+use crate::arguments::SuitePromise;
 
 const TEMPLATE: &str = include_str!("workflow.yml");
+const TEST: &str = "master test";
 const WORKFLOWS: &str = ".github/workflows";
 /// The name of the file and of the job, for a project at the root of its repository.
 const NAME: &str = "splitbrain";
@@ -32,7 +36,7 @@ pub struct Workflow {
 impl Workflow {
     /// Returns the workflow of a project, whose directory need not exist. Outside a repository, that directory counts
     /// as the root.
-    pub fn of(project: &Path, source: &InstallSource) -> Result<Self, ToolError> {
+    pub fn of(project: &Path, source: &InstallSource, suite: Option<SuitePromise>) -> Result<Self, ToolError> {
         let current = env::current_dir().map_err(SystemError::while_trying(|| "find the working directory".into()))?;
         let project = resolved(&current.join(project));
         // In a worktree or a submodule, `.git` is a file.
@@ -40,7 +44,12 @@ impl Workflow {
         let directory = working_directory(project.strip_prefix(root).expect("the root is an ancestor"))?;
         let workflows = root.join(WORKFLOWS);
         let name = name_for(directory, &workflows);
+        let test = match suite {
+            Some(promise) => format!("{TEST} --system {SYSTEM_FILE} {SCRIPTS}/{}", promise.word()),
+            None => TEST.to_owned(),
+        };
         let text = TEMPLATE
+            .replacen(TEST, &test, 1)
             .replace(&format!("\n  {NAME}:\n"), &format!("\n  {name}:\n"))
             .replace(&format!("/{NAME}.yml"), &format!("/{name}.yml"))
             .replacen(&entry(REVISION_KEY, ""), &entry(REVISION_KEY, &source.revision), 1)
