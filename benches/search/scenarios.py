@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from run import variants
+
 from suites import HERE, NO_BUG, Stores
 
 ROOT = HERE.parents[1]

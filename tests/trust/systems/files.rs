@@ -47,8 +47,8 @@ fn each_system_has_its_own_golden_files() {
 fn systems_with_one_name_do_not_overwrite_each_other() {
     let project = project();
     for (directory, system) in [("one", "good.txt"), ("other", "bad.txt")] {
-        project.write(&format!("{directory}/system.txt"), project.read(system));
-        project.write(&format!("{directory}/kv.sh"), project.read("kv.sh"));
+        project.write(format!("{directory}/system.txt"), project.read(system));
+        project.write(format!("{directory}/kv.sh"), project.read("kv.sh"));
     }
     project.write("scripts/a.txt", "cluster servers=1 clients=1\nput c1 a 1\nsnapshot end\n");
     let accept = |directory: &str, arguments: &str| {
