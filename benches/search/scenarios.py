@@ -7,6 +7,8 @@ A bug counts as found if a scenario fails with it, and passes without it.
 import argparse
 import json
 import os
+import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -21,7 +23,7 @@ ROOT = HERE.parents[1]
 NAIVE = ROOT / "tests" / "trust" / "naive"
 FAILURES = {"failed", "node-fault"}
 # This store replaces a server after 20 s.
-SLOW_STORES = {"backup": ["--set", "failover=30s"]}
+FAILOVER = {"backup": "30s"}
 
 
 @dataclass
@@ -60,17 +62,26 @@ def naive_stores(work: Path) -> list[Store]:
     return stores
 
 
+def install_suite(work: Path, store: Store) -> None:
+    scripts = work / "scripts"
+    shutil.rmtree(scripts, ignore_errors=True)
+    shutil.copytree(ROOT / "suites" / store.promise, scripts)
+    if store.name in FAILOVER:
+        settings = scripts / "settings.txt"
+        settings.write_text(re.sub("failover = .*", f"failover = {FAILOVER[store.name]}", settings.read_text()))
+
+
 def run_suite(master: str, work: Path, store: Store, bug: str, arguments: list[str]) -> dict[str, str]:
     """Returns the status of each script that has run."""
     (work / "system.txt").write_text(store.systems[bug])
-    command = [master, "test", "--scripts", str(ROOT / "suites" / store.promise), "--system", "system.txt"]
-    command += ["--format", "json", *SLOW_STORES.get(store.name, []), *arguments]
+    command = [master, "test", "--system", "system.txt", "--format", "json", *arguments]
     output = subprocess.run(command, cwd=work, stdout=subprocess.PIPE, check=False).stdout
     lines = [json.loads(line) for line in output.splitlines()]
     return {line["script"]: line["status"] for line in lines if line["type"] == "script"}
 
 
 def count_found(master: str, work: Path, store: Store) -> int:
+    install_suite(work, store)
     statuses = run_suite(master, work, store, NO_BUG, [])
     passing = [script for script, status in statuses.items() if status == "passed"]
     if not passing:
