@@ -243,7 +243,8 @@ fn server_may_truncate_during_a_slow_sync() {
 #[test]
 fn rename_is_immediate_on_a_slow_disk() {
     let save = |text: &str| format!("append vote.tmp {text}; sync vote.tmp; rename vote.tmp vote");
-    let (write, timer) = (format!("{}; wake 10000; answer", save("1")), save("22"));
+    let write = format!("{}; wake 10000; answer", save("1"));
+    let timer = save("22");
     for death in ["crash 0", "kill 0"].into_iter().step_by(one_of(2)) {
         let script = format!("disk 0 slow 50ms\nput 1 a 1\n{death}\n");
         assert_eq!(files_after(&write, &timer, &script), "vote:22\n", "{death}");
