@@ -10,5 +10,5 @@ module.exports = [
   { rules: Object.fromEntries(recommended) },
   { languageOptions: { globals: { ...globals.browser, ...globals.node } } },
   // The parts of the HTML report are joined into one script, and share its scope.
-  { files: ['crates/tools/diagram/src/page/*.js'], languageOptions: { sourceType: 'script' } },
+  { files: ['crates/main/diagram/src/page/*.js'], languageOptions: { sourceType: 'script' } },
 ];

@@ -586,3 +586,16 @@ fn every_file_is_a_module() {
     let undeclared: Vec<_> = files.iter().filter(|file| !is_declared(file)).map(|file| file.name.clone()).collect();
     assert_none("no `mod` declares", &undeclared);
 }
+
+#[test]
+fn only_tools_depend_on_tools() {
+    let (tools, others): (Vec<_>, Vec<_>) =
+        crate_directories().into_iter().partition(|directory| directory.starts_with("crates/tools/"));
+    let uses_a_tool = |directory: &String| {
+        let manifest = read(&format!("{directory}/Cargo.toml"));
+        tools.iter().any(|tool| manifest.contains(&tool.replace("crates/tools/", "\nsplitbrain-")))
+    };
+    assert!(!tools.is_empty());
+    let users: Vec<_> = others.into_iter().filter(uses_a_tool).collect();
+    assert_none("a crate below the tools must not depend on one", &users);
+}
