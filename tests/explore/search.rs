@@ -106,6 +106,10 @@ const FOUND_BY: &[(&str, u64)] = &[
     ("client-writes-without-clock", 8),
 ];
 /// The bugs that no seed up to 20,000 finds. `tests/planted` has a script that shows each.
+///
+/// With `raft-counts-old-accepts`, a leader counts acknowledgements from earlier terms. The bug needs five servers. A
+/// leader must lose entries to its successor, and be elected again. It must then get a delayed acknowledgement of the lost
+/// entries, and count it for the new entries in their place.
 const MISSED: &[&str] = &["raft-counts-old-accepts"];
 /// How many seeds must find nothing in correct servers.
 const SEEDS: u64 = 1_000;

@@ -2,6 +2,11 @@
 //!
 //! [`Runtime::capabilities`] is the only place that knows the latter, and the table in `docs/explanation/virtual-time.md` is
 //! generated from it. Deliberately missing: the choice of a runtime, which is up to the spawner.
+//!
+//! To add a way to run a node:
+//! 1. Add a variant and its capabilities here.
+//! 2. Implement the trait `Host` for it in splitbrain-process.
+//! 3. Regenerate that table, as `CONTRIBUTING.md` describes.
 
 /// How a node runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

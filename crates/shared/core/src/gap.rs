@@ -3,6 +3,9 @@
 //! A gap is neither a failure of the tested system nor an error in the script. It weakens what a pass means: a fault
 //! hit nothing, or a check saw nothing. Every report shows gaps, and one on which a check rests makes the run undecided.
 //!
+//! Report a gap with `Experiment::report_gap` of splitbrain-commands. A new kind of gap needs a row in
+//! `tests/trust/vacuous_checks/gaps.rs`, and one in `docs/writing/verdicts.md`.
+//!
 //! Deliberately missing: frozen texts. Gaps are in no transcript and no trace hash, so they may depend on the host.
 
 use std::fmt;

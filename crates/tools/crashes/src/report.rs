@@ -1,4 +1,4 @@
-//! Groups the crash points that have not passed, and writes the report. `docs/guides/crash-points.md` describes its fields.
+//! Groups the crash points that have not passed, and writes the report. `docs/reference/formats.md` describes its fields.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display, Formatter};

@@ -1,7 +1,7 @@
 //! Decides whether a test rests on files outside the data directory, which a power loss leaves as they are.
 //!
 //! Most such files are harmless: logs, pid files, caches, and the script's own records of acknowledgements. What tells
-//! data from them is that the tested system reads it back after the crash. `docs/reference/disks.md` has the rules as a table.
+//! data from them is that the tested system reads it back after the crash.
 //!
 //! Deliberately missing: tests whether a file exists, and files that one node writes and another reads.
 

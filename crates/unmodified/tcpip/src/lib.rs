@@ -8,6 +8,23 @@
 //! 60 s of `TIME_WAIT`), nor recovery from several losses in a window, nor the states that a program
 //! sees through the socket calls.
 //!
+//! # Differences from Linux
+//! The manual lists those that programs are likely to notice. These are the others:
+//!
+//! - `SO_TIMESTAMPING`, `SO_ZEROCOPY`, `SO_MAX_PACING_RATE`, `TCP_INQ` and `IP_MINTTL` are among the options that fail.
+//! - `TCP_CONGESTION` accepts only `bbr`.
+//! - In the supervisor, closing an epoll fd ends another thread's wait on it, and `EPOLLEXCLUSIVE` wakes every epoll
+//!   instance. `recvmmsg` honors its timeout while it waits.
+//!
+//! `tests/supervisor/socket_sequences.c` compares random sequences of calls with the kernel's loopback interface. It
+//! leaves out five quirks of Linux:
+//!
+//! - Newer kernels do not let a closed socket change between listening and connecting.
+//! - A disconnected UDP socket remembers its IPv6 peer.
+//! - A bound socket remembers `SO_REUSEADDR` or `SO_REUSEPORT` after the option is cleared.
+//! - Older kernels let a socket join a listener with `SO_REUSEPORT`, although a socket without that option has the port.
+//! - A TCP socket reports its peer's hop limit as its own multicast hop limit.
+//!
 //! Deliberately missing: raw sockets, SCTP, MPTCP, TCP Fast Open, ECN, IP options, fragmentation (a
 //! datagram travels whole), and the autotuning of buffers.
 //!

@@ -1,5 +1,8 @@
 //! The table of the socket options that hold an integer, and the values of all options of a socket.
 //! `sockopt.rs` has the other options. Any option that is in neither place fails with `ENOPROTOOPT`.
+//!
+//! To add an option, add a row here or a case in `sockopt.rs`. Then add a row to `OPTIONS` in
+//! `tests/supervisor/socket_sequences.c`, the test that compares our sockets with the kernel's.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

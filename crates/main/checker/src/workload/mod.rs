@@ -4,6 +4,8 @@
 //! A [`Workload`] makes requests and checks the [`Call`]s that result. To add one: a file with its type, and a row in
 //! [`WORKLOADS`]. `WorkloadRun` in splitbrain-commands sends the requests, while the script may inject faults.
 //!
+//! A new workload also needs a subject in `tests/trust/sabotage/subjects.rs`.
+//!
 //! Deliberately missing: time and the network. A workload does not know when its requests are sent, or how.
 
 mod counter;

@@ -1,6 +1,12 @@
 //! The commands of scripts, one file for each subject.
 //!
-//! To add a command, declare its type in the file of its subject, and add it to [`TABLE`].
+//! To add a command:
+//! 1. Add a type in the file of its subject, and declare its arguments with `arguments!`. Put its help into the method
+//!    `info`, and its behavior into `run`. In the method `facts`, state what checks and searches must know about it.
+//! 2. If the command is a check, pass a `CheckOutcome` to `Experiment::conclude`. A check that ends without one is
+//!    undecided.
+//! 3. List the type in [`TABLE`]. The command then has help, completion and a YAML form.
+//! 4. Demonstrate it in a script with a golden file, and name that script in `info`.
 
 mod clients;
 pub(super) mod clusters;

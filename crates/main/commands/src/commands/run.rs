@@ -1,4 +1,11 @@
 //! `run`: its options, where each of them applies, and the [`NodeSpec`] that they make.
+//!
+//! To add an option:
+//! 1. Add the argument and its help here, and set its value in `spec`.
+//! 2. Unless the option works for every kind of node, add a row to `requirements`.
+//! 3. If the supervisor applies the option, add its field to `NodeOptions` in splitbrain-core. Otherwise add it to
+//!    [`NodeSpec`].
+//! 4. Regenerate `docs/reference/commands.md`, as `CONTRIBUTING.md` describes.
 
 mod image;
 mod validation;

@@ -1,4 +1,4 @@
-//! Writes a comparison as one JSON object. `docs/guides/comparing.md` describes its fields.
+//! Writes a comparison as one JSON object. `docs/reference/formats.md` describes its fields.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
 //! Writes the report for programs: one JSON object on a line for each case, and one for the suite.
-//! `docs/reference/golden-tests.md` describes the fields.
+//! `docs/reference/formats.md` describes the fields.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;

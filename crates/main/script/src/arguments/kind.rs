@@ -1,4 +1,9 @@
 //! Kinds of parameters, and macros that declare them and the commands that have them.
+//!
+//! To add a kind of parameter:
+//! 1. Choose the file of its family in this directory.
+//! 2. Declare it with `parameter_kinds!`, which implements `ParameterKind` from a syntax and a parser.
+//! 3. Use it for a field in a command's `arguments!`.
 
 use crate::arguments::reader::ArgumentReader;
 use crate::parameter::{ArgumentPosition, Parameter, Syntax};

@@ -1,4 +1,7 @@
 //! The modules of the diagnostic log. Users name them in `SPLITBRAIN_LOG`, so they do not follow the source tree.
+//!
+//! To add a line to the log, call `log::debug!` with one of these targets. Begin the line with the node and its time,
+//! except in the supervisor, which adds them itself.
 
 /// The statements of a script, and the steps of nodes.
 pub const SCRIPT: &str = "master::script";

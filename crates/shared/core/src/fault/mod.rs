@@ -17,6 +17,7 @@
 //!    from saved traces.
 //! 5. Add the fault to its command in `commands/src/commands/`, and a script that shows it to the repository's
 //!    `scripts/`. `CONTRIBUTING.md` says how to regenerate the table in `docs/reference/faults.md`.
+//! 6. Add a case to `tests/trust/fault_matrix.rs`.
 //!
 //! Deliberately missing: `kill`, `crash` without a point, and `pause`. They have no parameters to describe, and are
 //! functions of `SimulatedCluster` in splitbrain-orchestrator.

@@ -3,7 +3,8 @@
 //! To add an event, add a variant to its group, and its number, name and fields to the `visit` below the group. Transcripts
 //! show events of the script in `transcript.rs`, and events of nodes and messages in `changes.rs`,
 //! both in splitbrain-commands. `reading.rs` in splitbrain-diagram draws events by their names, and ignores new ones. Other
-//! observers match on groups, or on the few events that they need.
+//! observers match on groups, or on the few events that they need. To draw a new event, read it in `reading.rs`, give it
+//! a mark in `page.rs`, and draw that in the JavaScript files in `page/`.
 //!
 //! The saved trace and the trace hash consist of these fields, and both are released formats. So numbers, names and the
 //! order of fields never change, and a new event takes the next number: 48.

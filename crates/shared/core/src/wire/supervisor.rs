@@ -3,6 +3,10 @@
 //! The supervisor writes each event as one line, before the `done` of the step in which it happened.
 //! So the master learns of it at the virtual time of that step.
 //!
+//! To add a control message, add a variant of [`SupervisorOrder`], and handle it in `on_order`, in `network/hooks.rs` of
+//! splitbrain-supervisor. Only a node with a network handles these messages. If the supervisor must know something from
+//! its start, put that into `SupervisorConfig` of splitbrain-container instead.
+//!
 //! Deliberately not part of the node protocol: the master accepts these lines only from a supervisor, and
 //! leaves them out of the lines of the step. Only those about the disk and stalls reach the trace, as events of their own.
 

@@ -8,6 +8,9 @@
 //!
 //! Nodes are fields of their own type, so that they get their service names when an entry is rendered. In the commands
 //! that frozen texts suggest, they have their `id`.
+//!
+//! To add a warning or a failure, add an entry with its `frozen` text. If people should read a different text, add a
+//! `message`. To react to a failure, match on its kind in `trace/failure.rs`, and never on its message.
 
 /// Defines an enum from a table of variants, each with the arguments of `format!` for its two texts. `Display` writes
 /// the message.

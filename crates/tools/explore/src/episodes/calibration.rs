@@ -1,5 +1,9 @@
 //! Measures a system before a search: what it serves without faults, and how long it takes to start and to fail over.
 //!
+//! The *failover time* is how long the other servers stop serving when one server is isolated. The run isolates several
+//! servers in turn, and takes the longest such time. It also sends a burst of requests, to make a server compact its
+//! files. It notes the log lines and disk calls that it sees, so that an episode can strike when a server does something new.
+//!
 //! Deliberately missing: findings. No script repeats this run, and the schedules meet the same faults.
 
 use std::fmt::{self, Display, Formatter};

@@ -6,6 +6,18 @@
 //!
 //! Ranks and weights decide what each seed draws. So a new fault belongs to a new [kind](kinds), unless released seeds
 //! may change.
+//!
+//! To add a fault:
+//! 1. In `kinds.rs`, add a `FaultKind`, and list it in `KINDS`. It is the new value of `--faults`.
+//! 2. In the file of its topic, such as `processes.rs`, add a [`Fault`], and list it in `FAULTS`. For each generator, give
+//!    it the next free rank and a function that calls `inject`.
+//! 3. If searches have not used its script commands before, add their variants in `action/server.rs` or
+//!    `action/network.rs`. Write their arguments in `Display`. The compiler names the other places, all in that file.
+//! 4. If the fault lasts, define its heal in the same file. For a server, add an `Impairment`, list it in `ALL`, and name
+//!    it in `facts`. For a link, return the heal from `undo`.
+//! 5. Describe the value in `docs/bugs/exploring.md`, and regenerate the manual, as `CONTRIBUTING.md` describes.
+//!
+//! To inject faults in a fixed order, write a scenario in `episodes/scenarios.rs`.
 
 pub mod definition;
 pub mod kinds;

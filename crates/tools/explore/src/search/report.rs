@@ -1,7 +1,7 @@
 //! The result of a search, as `master explore --format json` prints it, and how results of several machines are joined.
 //!
 //! The digest of a result depends on what was searched, which seeds were tried, what they found, and which states they
-//! reached first. It does not depend on the number of processors or machines. `docs/guides/campaigns.md` describes the fields.
+//! reached first. It does not depend on the number of processors or machines. `docs/reference/formats.md` describes the fields.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;

@@ -1,4 +1,21 @@
 //! Lists the schedules of a sweep, so that those come first that find most for their cost.
+//!
+//! The calls of the run without faults are grouped by calling service, called service and name. The groups are ordered by
+//! their likely purpose: writes, reads, and then session calls such as `PING`.
+//!
+//! 1. *Screening* schedules have one kind of fault at several calls, except session calls. The faults with SIGTERM instead
+//!    run alone, once for each callee. `pause-caller` and `kill-caller` also run alone at each *handover*: a call after
+//!    which the caller writes to another service.
+//! 2. The *recovery calls* are screened. These are the new calls of a schedule that passed stage 1, and the polls that only
+//!    return data there. The faults that led to them are repeated.
+//! 3. Each fault runs alone at each call. `restart-callee-twice` and `outage` run once for each pair of services.
+//! 4. `lose-reply` and `lose-request` hit the recovery calls of each schedule that passed stage 1.
+//! 5. Each fault runs alone at each recovery call, except `restart-callee-twice` and `outage`.
+//! 6. The `lose-` and `kill-` faults of stage 3 run again, at the first request of each group.
+//!
+//! A fault hits the first request of its group. In stage 3, the `lose-` and `kill-` faults hit the last one, so that no
+//! later request repairs the damage. In a screening schedule, each `slow-request` hits a later request than the one before,
+//! so that the delays do not add up. Requests whose replies have data are preferred to empty polls.
 
 use std::collections::BTreeSet;
 

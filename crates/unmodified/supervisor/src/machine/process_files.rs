@@ -1,4 +1,6 @@
 //! The virtual directory `/proc/PID`: virtual pids, and fixed values for what depends on the host.
+//!
+//! To add a file, add a row to `FILES`.
 
 use std::collections::BTreeSet;
 use std::fs;

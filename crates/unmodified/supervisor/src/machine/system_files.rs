@@ -1,5 +1,7 @@
 //! The virtual files that describe the whole machine: one CPU, fixed memory, an idle disk, no limits of
 //! a cgroup, and the node's own network interfaces.
+//!
+//! To add a file, add a row to `FILES`.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -57,6 +57,14 @@
 //! | `progress/` | lets a thread that polls while it works catch up on its pauses; has its own hooks |
 //! | `backtrace.rs` | says where a loop is |
 //!
+//! # Limits
+//! Parking works for C, C++, Rust, Go and CPython 3.8 to 3.13. In Python 2.7 the proof can be too slow, and in
+//! free-threaded Python a wait that builds a list in each round is preempted. On a host without debug registers, parking
+//! is slower, and the trace can differ from that on other hosts.
+//!
+//! The master does not start a run again if it uses real time, has a debugger attached, is ending, or has preempted a
+//! thread. Nor does it if splitbrain-files cannot undo the nodes' changes, or if an earlier rerun for this loop has not helped.
+//!
 //! Deliberately missing: watchpoints on what a loop reads, so any thread that runs wakes all parked ones;
 //! and loops with a syscall that passes the filter, which count as having no cycle.
 

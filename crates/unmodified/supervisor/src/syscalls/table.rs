@@ -1,4 +1,15 @@
 //! The class of every syscall. One that this architecture lacks has a number all the same, and is left out at run time.
+//!
+//! To add a syscall:
+//! 1. Add a row here. Both the seccomp filter and the dispatch are built from this table.
+//! 2. Choose what happens. Use `Pass`, which leaves the syscall to the kernel, only if its result cannot depend on the
+//!    host. Otherwise use `Skip`, `Refuse`, or a handler that returns a `SyscallAction`.
+//! 3. Declare the handler's arguments in the kernel's order, as in
+//!    `fn fchdir(supervisor: &mut Supervisor, call: &Syscall, fd: Fd)`, and name it in the row as
+//!    `typed!(directories::fchdir)`. `arguments.rs` decodes each by its type, so use `i32` for an `int`.
+//! 4. Each syscall number has exactly one row. So remove the number from its old row. If it is newer than all others,
+//!    raise `LAST_SYSCALL` instead.
+//! 5. Unless the syscall is refused, add its signature to `syscall_log/signatures.rs`.
 
 use nix::libc::*;
 use rustix::io::Errno;
