@@ -10,6 +10,9 @@ const SCREEN_LINES: usize = 23;
 
 const MASTER: &str = "master";
 
+/// So many subcommands at the top of the list are all that a new user needs.
+const EVERYDAY_SUBCOMMANDS: usize = 5;
+
 /// The name of a subcommand or of a long option, and what it does.
 type Row = (&'static str, &'static str);
 
@@ -38,18 +41,27 @@ fn summary(command: &Command) -> String {
     let name = command.get_bin_name().unwrap_or(MASTER);
     let rows = rows_of(command, common_rows(name));
     let rows: Vec<_> = rows.iter().map(|(label, text)| (label.as_str(), *text)).collect();
-    let rows = in_columns(&rows);
-    // The subcommands of `master` leave no room for more.
     if name == MASTER {
-        return format!(
-            "Test a distributed system with a script that controls network, clocks and disks.\n\
-             Usage: master [OPTIONS] [SCRIPT], or master COMMAND, where COMMAND is one of:\n\
-             {rows}\n\
-             `master COMMAND -h` shows the main options, and `master --help` all for SCRIPT.\n"
-        );
+        return summary_of_master(&rows);
     }
+    let rows = in_columns(&rows);
     let head = command.clone().help_template("{about}\n\n{usage-heading} {usage}").render_help().to_string();
     format!("{}\n\n{rows}\n\n`{name} --help` explains all options.\n", head.trim_end())
+}
+
+/// The subcommands of `master` leave no room for options, or for blank lines.
+fn summary_of_master(rows: &[(&str, &str)]) -> String {
+    let (everyday, others) = rows.split_at(EVERYDAY_SUBCOMMANDS);
+    format!(
+        "Test a distributed system with a script that controls network, clocks and disks.\n\
+         Usage: master SCRIPT, or master COMMAND. Example: master init && master test\n\
+         {}\n\
+         Other commands:\n\
+         {}\n\
+         `master COMMAND -h` shows the main options, and `master --help` all for SCRIPT.\n",
+        in_columns(everyday),
+        in_columns(others)
+    )
 }
 
 /// Returns the subcommands and options that `common` explains, in its order, each with its label.
@@ -78,7 +90,7 @@ const COMMON: &[(&str, &[Row])] = &[
             ("init", "Write a first test and a CI workflow"),
             ("test", "Compare scripts with their golden files"),
             ("show", "Show a run as a diagram"),
-            ("help", "`master help commands` lists the script commands"),
+            ("help", "`help commands` lists the script commands, `help manual` the manual"),
             ("explore", "Search for faults that make a check fail"),
             ("crashes", "Crash a server before each of its disk calls in turn"),
             ("debug", "Open gdb on a node at a failure"),
