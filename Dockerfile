@@ -1,5 +1,5 @@
 # An image with splitbrain, Python, gdb and a C and C++ compiler, for x86-64 or arm64.
-# docs/reference/installation.md says how to use it.
+# docs/start/installation.md says how to use it.
 
 ARG RUST_IMAGE=rust:1.94-bookworm
 ARG BASE_IMAGE=debian:bookworm-slim

@@ -18,8 +18,9 @@
 //!   the blocks.
 //! - [`base`]: names of nodes, virtual time, and random draws that are the same for the same seed.
 //!
-//! `docs/guides/library.md` explains them with programs. Everything that is documented here keeps working in later versions. The
-//! crates `splitbrain-*` are its implementation, and may change: `docs/explanation/architecture.md` describes them.
+//! `docs/programs/library.md` explains them with programs. Everything that is documented here keeps working in later
+//! versions. The crates `splitbrain-*` are its implementation, and may change: `docs/developers/architecture.md`
+//! describes them.
 
 mod library;
 
@@ -68,7 +69,8 @@ pub mod store {
     pub use splitbrain_core::store::{Canonical, LiteralError, LocatedLiteralError, Operation, Value};
 }
 
-/// The messages of the node protocol, which `docs/reference/node-protocol.md` describes. Requests and `init` are Maelstrom's.
+/// The messages of the node protocol, which `docs/reference/node-protocol.md` describes. Requests and `init` are
+/// Maelstrom's.
 pub mod wire {
     #[doc(inline)]
     pub use splitbrain_core::wire::{
@@ -77,11 +79,11 @@ pub mod wire {
     };
 }
 
-/// Runs the examples of `docs/guides/library.md` as documentation tests, also as each release had them, because programs that
-/// users wrote after those pages must keep working. See `tests/library/released.rs`.
+/// Runs the examples of `docs/programs/library.md` as documentation tests, also as each release had them, because
+/// programs that users wrote after those pages must keep working. See `tests/library/released.rs`.
 #[cfg(doctest)]
 mod library_pages {
-    #[doc = include_str!("../docs/guides/library.md")]
+    #[doc = include_str!("../docs/programs/library.md")]
     struct Current;
     #[doc = include_str!("../tests/library_08d5ad4.md")]
     struct Release08d5ad4;

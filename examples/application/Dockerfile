@@ -1,4 +1,4 @@
-# The shop as three images: the targets db, api and worker. docs/guides/images.md says how to test them.
+# The shop as three images: the targets db, api and worker. docs/programs/images.md says how to test them.
 ARG BASE_IMAGE=debian:bookworm-slim
 
 FROM $BASE_IMAGE AS db

@@ -12,7 +12,7 @@ use crate::library::cluster::Cluster;
 
 impl Cluster {
     /// Checks every schedule of a scope by `verify all`, and every state by all [invariants](Self::with_invariant).
-    /// Returns the number of schedules, or the first that fails, in its shortest form. `docs/guides/scopes.md` says which
+    /// Returns the number of schedules, or the first that fails, in its shortest form. `docs/bugs/scopes.md` says which
     /// schedules a scope has; [`Cluster::without_faults`] does not change them.
     ///
     /// Nothing limits the time of the search, so begin with one fault.

@@ -288,15 +288,15 @@ fn built_in_stores_are_linearizable_under_a_workload() {
 #[test]
 #[ignore = "slow"]
 fn documented_failing_run_matches_its_output() {
-    let page = Page::read("docs/tutorials/your-own-nodes.md");
+    let page = Page::read("docs/start/maelstrom.md");
     let (program, fix) = (page.block("python", "^#!"), page.block("python", "def repeat"));
     let session = page.block("console", "./broadcast.py");
     let (command, shown) = session.split_once('\n').expect("a command");
     let folder = Project::new();
     let run = |program: &str| {
         let path = folder.join("broadcast.py");
-        std::fs::write(&path, program).expect("a file");
-        std::fs::set_permissions(&path, Permissions::from_mode(0o755)).expect("an executable file");
+        fs::write(&path, program).expect("a file");
+        fs::set_permissions(&path, Permissions::from_mode(0o755)).expect("an executable file");
         let words: Vec<_> = command.split(' ').skip(2).collect();
         let output = master_in(folder.path()).args(words).output();
         golden(&output.expect("the master"))
@@ -311,16 +311,13 @@ fn documented_failing_run_matches_its_output() {
     assert!(passed.starts_with("exit code: 0\nstdout:\nbroadcast: valid\n"), "{passed}");
 }
 
-/// The documentation has the same server in other languages, which have to pass too.
+/// The tutorial's server also exists in other languages, which have to pass too.
 #[needs(node, go)]
 #[test]
 #[ignore = "slow"]
 fn tutorial_servers_in_other_languages_use_virtual_time() {
-    let page = Page::read("docs/tutorials/your-own-nodes.md");
-    let folder = Project::new();
-    let path = folder.join("broadcast.js");
-    fs::write(&path, page.block("javascript", "^#!")).unwrap();
-    takes_the_offer_of_virtual_time(&format!("node {}", quoted(&path)), "broadcast");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/broadcast.js");
+    takes_the_offer_of_virtual_time(&format!("node {}", quoted(path)), "broadcast");
     takes_the_offer_of_virtual_time(&go_program("broadcast", include_str!("../maelstrom/broadcast.go")), "broadcast");
 }
 

@@ -10,7 +10,7 @@ use crate::support::binary::golden;
 use crate::support::manual::Page;
 use crate::support::project::Project;
 
-const PAGE: &str = "docs/guides/crash-points.md";
+const PAGE: &str = "docs/bugs/crash-points.md";
 const START: &str = "run \"sleep infinity\" network=ip\ncluster servers=1\n";
 /// Two disk calls.
 const LOAD: &str = "exec s1 \"sh -c 'echo a > {data}/1.log'\"\n";

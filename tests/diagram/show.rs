@@ -388,7 +388,7 @@ fn the_problems_of_workloads_name_their_operations() {
     assert_output!(verdicts.join("\n"));
 }
 
-/// The SVG diagram in `docs/guides/show.md` is what the command draws.
+/// The SVG diagram in `docs/bugs/show.md` is what the command draws.
 #[test]
 fn svg_diagram_in_the_manual_is_current() {
     let folder = Project::new();

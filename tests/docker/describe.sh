@@ -1,6 +1,6 @@
 #!/bin/sh
 # Writes what the program of an image sees to /dev/shm/seen, and stays alive. It leaves out the differences from Docker
-# that docs/guides/images.md lists.
+# that docs/programs/images.md lists.
 each_file() {
   busybox find / \( -path /proc -o -path /sys -o -path /dev -o -path /run/splitbrain -o -path /.dockerenv \
     -o -regex '/etc/\(hosts\|hostname\|mtab\|resolv.conf\|nsswitch.conf\|gai.conf\|machine-id\)' \) -prune \

@@ -6,7 +6,7 @@ use crate::support::binary::golden;
 use crate::support::manual::read_page;
 use crate::support::project::Project;
 
-const GUIDE: &str = "docs/guides/applications.md";
+const GUIDE: &str = "docs/bugs/applications.md";
 const SCRIPT: &str = include_str!("../../examples/application/shop.txt");
 
 #[needs("/usr/bin/python3 with redis", "redis-server", "redis-cli", curl, ptrace)]

@@ -145,7 +145,7 @@ fn planted_bugs_are_found() {
 /// A known limit of the search is no failure, but users must be told of it.
 #[test]
 fn the_manual_lists_the_bugs_that_the_search_misses() {
-    let page = read_page("docs/guides/exploring.md");
+    let page = read_page("docs/bugs/exploring.md");
     let (_, list) = page.split_once("Known to be missed").expect("the manual has the list");
     let list = list.split("\n\n").next().expect("a paragraph");
     let listed: Vec<_> = BUGS.iter().map(|bug| bug.name).filter(|name| list.contains(&format!("`{name}`"))).collect();
@@ -547,7 +547,7 @@ fn invalid_searches_are_rejected() {
 /// Slurm counts only the tasks that were submitted together, so a task that is done again is one of one.
 #[test]
 fn single_slurm_task_can_be_rerun() {
-    let recipe = Page::read("docs/guides/campaigns.md").block("bash", "#SBATCH --array");
+    let recipe = Page::read("docs/bugs/exploring.md").block("bash", "#SBATCH --array");
     let folder = Project::new();
     fs::create_dir(folder.join("results")).expect("a folder");
     let script = format!("master() {{ echo \"$@\"; }}\n{recipe}");

@@ -78,7 +78,7 @@ fn the_first_test_passes_and_the_workflow_is_that_of_the_guide() {
     let commit = value(&workflow, "SPLITBRAIN_REV");
     let version = master(&folder, &["--version"]).out;
     assert_eq!(commit, version.trim().split_once(" commit ").map_or("", |(_, commit)| commit));
-    let in_guide = Page::read("docs/guides/ci.md").block("yaml", "runs-on");
+    let in_guide = Page::read("docs/writing/ci.md").block("yaml", "runs-on");
     assert_eq!(workflow.replace(&format!("_REV: '{commit}'"), "_REV: ''"), in_guide);
 }
 

@@ -33,7 +33,7 @@ fn answer(seen: &mut Seen, case: &str, keys: &str) {
 #[test]
 fn the_tutorial_leads_from_an_empty_directory_to_a_reviewed_diff_in_four_commands() {
     let folder = Project::new();
-    let blocks = Page::read("docs/tutorials/first-golden-test.md").blocks("console").concat();
+    let blocks = Page::read("docs/start/first-golden-test.md").blocks("console").concat();
     let sessions: Vec<_> = blocks.split("$ ").skip(1).map(|session| session.split_once('\n').unwrap()).collect();
     assert_eq!(sessions.len(), 4);
     for (command, shown) in sessions {

@@ -1,5 +1,5 @@
 //! Checks that programs of library users still compile and pass: `examples/register.rs` of commit 08d5ad4, and the
-//! programs of `docs/guides/library.md` in each release.
+//! programs of `docs/programs/library.md` in each release.
 //!
 //! These texts do not change with the current examples and pages. If an item gets a new name or place, the old one has
 //! to stay. The programs of the page are documentation tests, which `src/lib.rs` includes.

@@ -169,12 +169,11 @@ fn a_check_fails_schedules_only_while_it_is_switched_on() {
 
 #[test]
 fn the_manual_names_every_fault_and_every_check_of_verify() {
-    let manual = read_page("docs/reference/library-reference.md");
+    let manual = read_page("docs/programs/library.md");
     let faults = ScheduleFault::ALL.iter().map(|fault| format!("`{fault:?}`"));
     let names = faults.chain(ScheduleCheck::ALL.iter().map(|check| format!("`{check:?}`")));
     assert_eq!(names.filter(|name| !manual.contains(name)).collect::<Vec<_>>(), [""; 0]);
-    let table =
-        read_page("docs/reference/checking.md").split("| `verify` |").nth(1).unwrap().split("\n\n").next().unwrap();
+    let table = read_page("docs/writing/checks.md").split("| `verify` |").nth(1).unwrap().split("\n\n").next().unwrap();
     let checks: BTreeSet<_> = table.lines().filter_map(|row| row.strip_prefix("| `")?.split('`').next()).collect();
     assert_eq!(checks, ScheduleCheck::ALL.iter().map(|check| check.name()).chain(["all"]).collect());
 }

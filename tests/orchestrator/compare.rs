@@ -1,5 +1,5 @@
 //! Tests `master compare` with the real program: its figures for small scripts that are counted by hand, its exit
-//! codes, and its messages about scripts that cannot be compared. `docs/guides/comparing.md` explains the figures.
+//! codes, and its messages about scripts that cannot be compared. `docs/writing/stores.md` explains the figures.
 
 mod accounts;
 
@@ -53,7 +53,7 @@ fn small_script_is_measured_under_consensus() {
 /// isolated from 0.305 on. s2 leads from 1.202 on, so that the second put takes from 0.305 to 1.205.
 #[test]
 fn documented_comparison_matches_its_output() {
-    let page = read_page("docs/guides/comparing.md");
+    let page = read_page("docs/writing/stores.md");
     let script = Page(page).block("", "isolate s3");
     let output = compared(&["--in-process", "--protocols", "multi-paxos,gossip"], script);
     let table = output.split("stdout:\n").nth(1).expect("a table");
@@ -66,7 +66,7 @@ fn documented_comparison_matches_its_output() {
 /// the start. With Raft nobody leads before `heal` at 6.0075, and s5, which has all entries, leads 0.08 s later.
 #[test]
 fn documented_cost_of_a_constrained_election_is_current() {
-    let page = read_page("docs/explanation/stores.md");
+    let page = read_page("docs/writing/stores.md");
     let output = compared(&["--in-process", "scripts/consensus/constrained-election.txt"], "");
     let figures = figure(&output, "time without a leader");
     let [multi_paxos, raft] = figures.split_whitespace().collect::<Vec<_>>()[..] else { panic!("{figures}") };

@@ -1,4 +1,4 @@
-//! Checks that each fault in the table of commands is in `docs/reference/faults.md`, and has scripts in which it has an effect.
+//! Checks that each fault in the table of commands is in `docs/writing/faults.md`, and has scripts in which it has an effect.
 
 use splitbrain_commands::{OutputForm, TABLE};
 use splitbrain_core::base::Verdict;
@@ -13,23 +13,23 @@ use crate::support::manual::read_page;
 
 #[test]
 fn generated_table_of_faults_is_current() {
-    assert_current("docs/reference/faults.md", &faults_as_markdown());
+    assert_current("docs/writing/faults.md", &faults_as_markdown());
 }
 
 #[test]
 fn generated_table_of_runtimes_is_current() {
     let mut text = String::from(
-        "| node | virtual time, `clock` | `crash`, [`disk` faults](../reference/disks.md) | `date`, `stall`, assertions | \
+        "| node | virtual time, `clock` | `crash`, [`disk` faults](disks.md) | `date`, `stall`, assertions | \
          `exec`, `reset` | replay |\n|---|---|---|---|---|---|\n",
     );
     for runtime in Runtime::ALL {
         let node = match runtime {
             Runtime::InMemory => "built-in, with `--in-process` or from the library",
             Runtime::Lockstep => "built-in, or [node protocol](../reference/node-protocol.md)",
-            Runtime::Supervised => "[Maelstrom program](../tutorials/your-own-nodes.md) under the supervisor",
+            Runtime::Supervised => "[Maelstrom program](../start/maelstrom.md) under the supervisor",
             Runtime::Shim => "Maelstrom program with a preloaded module",
             Runtime::RealTime => "Maelstrom program in real time",
-            Runtime::SupervisedSockets => "[TCP or UDP program](../guides/any-program.md) under the supervisor",
+            Runtime::SupervisedSockets => "[TCP or UDP program](servers.md) under the supervisor",
             Runtime::TunDevice => "TCP or UDP program in real time",
         };
         let Capabilities { node_protocol, virtual_time, supervisor, network } = runtime.capabilities();
@@ -39,7 +39,7 @@ fn generated_table_of_runtimes_is_current() {
             cells.map(|is_supported| if is_supported { "yes" } else { "no" }).join(" | ")
         );
     }
-    assert_current("docs/explanation/virtual-time.md", &text);
+    assert_current("docs/programs/virtual-time.md", &text);
 }
 
 /// Returns the commands for faults as a table in Markdown: usage, effect, and the scripts that show each. The links
@@ -65,9 +65,9 @@ const FAULT_FOLDERS: [&str; 3] = ["network/", "process/", "disk/"];
 
 #[test]
 fn store_documentation_lists_all_message_types() {
-    let (_, section) = read_page("docs/explanation/stores.md").split_once("\n## Message types\n").expect("the section");
+    let (_, section) = read_page("docs/writing/stores.md").split_once("\n## Message types\n").expect("the section");
     for kind in PROTOCOLS.iter().flat_map(|protocol| protocol.all_message_types()) {
-        assert!(section.contains(&format!("`{kind}`")), "docs/explanation/stores.md does not say `{kind}`");
+        assert!(section.contains(&format!("`{kind}`")), "docs/writing/stores.md does not say `{kind}`");
     }
 }
 

@@ -559,10 +559,10 @@ fn only_one_crate_may_contain_unsafe_code() {
 
 #[test]
 fn the_architecture_page_lists_every_crate() {
-    let page = read("docs/explanation/architecture.md");
+    let page = read("docs/developers/architecture.md");
     let has_row = |directory: &str| page.contains(&format!("\n| [{}](", directory.rsplit('/').next().unwrap()));
     let missing: Vec<_> = crate_directories().into_iter().filter(|directory| !has_row(directory)).collect();
-    assert_none("the table in docs/explanation/architecture.md lacks", &missing);
+    assert_none("the table in docs/developers/architecture.md lacks", &missing);
 }
 
 #[test]

@@ -130,8 +130,8 @@ static HELP_AND_MESSAGES: LazyLock<Vec<String>> = LazyLock::new(|| {
 #[test]
 fn help_and_messages_name_no_file_of_the_repository() {
     let sample =
-        "(docs/guides/ci.md), `scripts/failover.yaml`. See examples/x.py. Not scripts/mine.txt or scripts/found";
-    assert_eq!(paths_of_the_repository(sample), ["docs/guides/ci.md", "scripts/failover.yaml", "examples/x.py"]);
+        "(docs/writing/ci.md), `scripts/failover.yaml`. See examples/x.py. Not scripts/mine.txt or scripts/found";
+    assert_eq!(paths_of_the_repository(sample), ["docs/writing/ci.md", "scripts/failover.yaml", "examples/x.py"]);
     // This text is frozen: it is in the golden files of users.
     let is_frozen = |text: &String| text.contains("also when it starts (docs/library.md)");
     for text in HELP_AND_MESSAGES.iter().filter(|text| !is_frozen(text)) {
@@ -153,26 +153,57 @@ fn every_page_that_help_or_a_message_names_is_embedded() {
 #[test]
 fn the_manual_is_embedded_except_for_generated_pages_and_those_for_developers() {
     let contents = help(&["help", "manual"]);
-    for (index, path) in manual_pages().into_iter().enumerate() {
+    for path in manual_pages() {
         let file = path.file_name().unwrap().to_str().unwrap();
-        let left_out = ["architecture", "cli", "commands", "performance", "supervision"];
+        let left_out = ["architecture", "cli", "commands"];
         let is_embedded = |name: &&str| !left_out.contains(name);
         if let Some(name) = file.strip_suffix(".md").filter(is_embedded) {
             assert!(contents.contains(&format!("\n{name} ")), "add {name} to src/bin/master/shared/manual.rs");
-            if index % one_of(8) != 0 {
-                continue;
-            }
-            let page = fs::read_to_string(&path).unwrap();
-            let page: String = page.split_inclusive('\n').filter(|line| !line.starts_with("<!--")).collect();
-            assert!(help(&["help", "manual", file]).starts_with(&page), "{name}");
+            assert_shows_page(&help(&["help", "manual", file]), &fs::read_to_string(&path).unwrap());
         }
+    }
+}
+
+/// Checks that a printed page has the code blocks and all words of its Markdown, and that the rest fits a terminal.
+fn assert_shows_page(printed: &str, page: &str) {
+    let title = page.lines().next().unwrap();
+    assert!(printed.starts_with(title), "{title}");
+    assert_eq!(printed.split("```").count(), page.split("```").count(), "{title}");
+    for (index, (printed, page)) in printed.split("```").zip(page.split("```")).enumerate() {
+        if index % 2 == 1 {
+            assert_eq!(printed, page, "{title}");
+            continue;
+        }
+        assert_eq!(printed.lines().find(|line| line.chars().count() > 80), None, "{title}");
+        let printed_words: BTreeSet<_> = printed.split(|letter: char| !letter.is_alphanumeric()).collect();
+        let lines = page.lines().filter(|line| !line.starts_with("<!--"));
+        let without_targets = lines.flat_map(|line| line.split("](").enumerate()).map(|(index, part)| match index {
+            0 => part,
+            _ => part.split_once(')').unwrap().1,
+        });
+        let words = without_targets.flat_map(|part| part.split(|letter: char| !letter.is_alphanumeric()));
+        let missing: Vec<_> = words.filter(|word| *word != "br" && !printed_words.contains(word)).collect();
+        assert_eq!(missing, [""; 0], "{title}");
+    }
+}
+
+#[test]
+fn the_page_names_of_earlier_releases_still_work() {
+    let names = "first-golden-test first-crash-bug your-own-nodes by-hand kinds-of-nodes own-system scenarios any-program \
+                 images backups existing-tests course-projects adapters library ci show debugging troubleshooting \
+                 comparing exploring crash-points threads scopes campaigns grading applications upgrading installation \
+                 glossary systems scripts expectations faults verdicts golden-tests courses workloads checking histories \
+                 processes networking node-files consoles disks assertions supervisor node-protocol schedules record \
+                 record-formats standalone calls library-reference grading-reference virtual-time stores";
+    for name in names.split(' ') {
+        assert!(help(&["help", "manual", name]).starts_with("# "), "{name}");
     }
 }
 
 #[test]
 fn links_of_the_manual_and_nested_subcommands_are_help_topics() {
     for (typed, same) in [
-        ("help manual ../reference/scripts.md#output", "help manual scripts"),
+        ("help manual ../writing/scripts.md#output", "help manual scripts"),
         ("help manual cli.md#master-test", "help"),
         ("help manual commands.md", "help commands"),
         ("help faults", "help manual faults"),
@@ -280,15 +311,15 @@ fn help_describes_clock_faults() {
     insta::assert_snapshot!(help(&["help", "commands", "clock"]));
 }
 
-/// Every fault of `disk` and `clock` has an explanation in `docs/reference/faults.md`.
+/// Every fault of `disk` and `clock` has an explanation in `docs/writing/faults.md`.
 #[test]
 fn every_fault_is_explained_in_the_page_about_faults() {
-    let page = read_page("docs/reference/faults.md");
+    let page = read_page("docs/writing/faults.md");
     let disk = TABLE.find("disk").expect("a command");
     let choices = &disk.parameters.iter().find(|parameter| parameter.name == "fault").expect("a parameter").choices;
     assert!(choices.len() >= 7);
     for choice in choices {
-        assert!(page.contains(&format!("\n- `{choice}`: ")), "docs/reference/faults.md does not explain `{choice}`");
+        assert!(page.contains(&format!("\n- `{choice}`: ")), "docs/writing/faults.md does not explain `{choice}`");
     }
     for change in ["rate FACTOR", "jump OFFSET"] {
         assert!(page.contains(&format!("\n- `clock NODE {change}`: ")), "{change}");
@@ -300,7 +331,7 @@ fn every_fault_is_explained_in_the_page_about_faults() {
 
 #[test]
 fn every_script_in_the_page_about_faults_is_there() {
-    let page = read_page("docs/reference/faults.md");
+    let page = read_page("docs/writing/faults.md");
     let scripts: Vec<_> = page.split("](../../").skip(1).filter_map(|rest| rest.split(')').next()).collect();
     assert!(scripts.len() > 15, "{scripts:?}");
     for script in scripts {

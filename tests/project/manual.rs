@@ -18,7 +18,15 @@ fn anchors(text: &str) -> Vec<String> {
 
 #[test]
 fn links_lead_to_files_and_headings_that_exist() {
-    let others = ["README.md", "CONTRIBUTING.md", "docs/README.md", "examples/bugs/README.md"];
+    let others = [
+        "README.md",
+        "CONTRIBUTING.md",
+        "docs/README.md",
+        "examples/bugs/README.md",
+        "tests/README.md",
+        ".ci/README.md",
+        "crates/unmodified/supervisor/DESIGN.md",
+    ];
     let (mut links, mut broken) = (0, Vec::new());
     for page in manual_pages().into_iter().chain(others.map(|page| Path::new(env!("CARGO_MANIFEST_DIR")).join(page))) {
         for link in read(&page).split("](").skip(1).filter_map(|rest| rest.split(')').next()) {

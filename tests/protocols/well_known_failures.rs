@@ -1,6 +1,6 @@
-//! Five bugs of well-known implementations of the course's assignment (`docs/reference/courses.md`). For each there is a script
-//! that correct servers pass, and a server with exactly that bug, which fails the script in the way that was seen in
-//! the implementation.
+//! Five bugs of well-known implementations of the course's assignment (`docs/teaching/course-projects.md`). For each
+//! there is a script that correct servers pass, and a server with exactly that bug, which fails the script in the way
+//! that was seen in the implementation.
 
 mod deaf;
 mod diverged;

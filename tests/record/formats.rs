@@ -52,12 +52,12 @@ fn the_documentation_names_every_kind_and_field() {
     let words: std::collections::BTreeSet<_> = fields.chain(kinds).collect();
     assert!(words.contains("finding") && words.contains("stamp") && words.len() > 40, "{words:?}");
     for word in words {
-        assert!(documentation.contains(&format!("`{word}`")), "docs/reference/record-formats.md does not say `{word}`");
+        assert!(documentation.contains(&format!("`{word}`")), "docs/reference/formats.md does not say `{word}`");
     }
 }
 
 fn read_documentation() -> String {
-    std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/record-formats.md")).expect("the page")
+    std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/formats.md")).expect("the page")
 }
 
 /// What the files of every record are, whatever the run.

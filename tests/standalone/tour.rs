@@ -1,5 +1,5 @@
-//! Types the tour of docs/tutorials/by-hand.md into real processes: they print what the page says, and what the same session prints
-//! as a script.
+//! Types the tour of docs/start/first-cluster.md into real processes: they print what the page says, and what the same
+//! session prints as a script.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -19,7 +19,7 @@ struct Step {
 
 /// The steps of the section `A guided tour`.
 fn steps() -> Vec<Step> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/tutorials/by-hand.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/start/first-cluster.md");
     let page = fs::read_to_string(path).expect("the page is there");
     let tour = page.split("\n## ").find(|section| section.starts_with("A guided tour")).expect("the section is there");
     let mut steps: Vec<Step> = Vec::new();

@@ -1,5 +1,5 @@
 //! Tests programs that communicate over TCP or UDP, each in a network of its own. The programs and scripts are those of
-//! `docs/guides/any-program.md`.
+//! `docs/programs/servers.md`.
 
 use std::fs;
 use std::io::Write as _;
@@ -21,7 +21,8 @@ use crate::support::python::python_interpreter;
 use crate::support::sampling::staggered;
 use crate::support::waiting::{TIMEOUT, holds_within};
 
-const PAGE: &str = "docs/guides/any-program.md";
+const PAGE: &str = "docs/programs/servers.md";
+const PAGE_ON_WORKLOADS: &str = "docs/programs/workloads.md";
 
 /// Returns a folder with the server of the documentation.
 fn folder() -> Project {
@@ -270,7 +271,7 @@ fn redis_with_a_promoted_replica_is_not_linearizable() {
 #[needs(etcd, ptrace)]
 #[test]
 fn the_answers_of_etcd_are_linearizable_in_a_partition() {
-    let mut script = Page::read(PAGE).block("text", "gateway=etcd").to_owned();
+    let mut script = Page::read(PAGE_ON_WORKLOADS).block("text", "gateway=etcd").to_owned();
     // Only CI runs the script at its full length.
     if !runs_all_cases() {
         script = script.replace("rate=20 time=10s", "rate=5 time=5s").replace("wait 4s", "wait 2s");
@@ -287,7 +288,7 @@ fn the_answers_of_etcd_are_linearizable_in_a_partition() {
 #[test]
 #[ignore = "slow"]
 fn store_that_replicates_once_is_not_linearizable() {
-    let output = Run::start_in(folder().path(), &[], Page::read(PAGE).block("text", " read=")).end();
+    let output = Run::start_in(folder().path(), &[], Page::read(PAGE_ON_WORKLOADS).block("text", " read=")).end();
     let printed = golden(&output);
     assert!(printed.starts_with("exit code: 1\nstdout:\nlin-kv: not valid\n"), "{printed}");
     assert!(printed.contains(&message("not-linearizable", &["0"])), "{printed}");

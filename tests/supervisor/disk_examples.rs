@@ -1,5 +1,5 @@
 //! Runs the scripts in `examples/disks`, each also with the change that its comment names, and the code of
-//! `docs/tutorials/first-crash-bug.md`.
+//! `docs/start/first-crash-bug.md`.
 
 use std::path::Path;
 use std::process::Output;
@@ -12,7 +12,7 @@ use crate::support::manual::Page;
 use crate::support::messages::message;
 use crate::support::project::Project;
 
-const PAGE: &str = "docs/tutorials/first-crash-bug.md";
+const PAGE: &str = "docs/start/first-crash-bug.md";
 
 /// Returns a `PATH` with Debian's servers, and with Debian's Python first, which has the packaged modules.
 fn debian_path() -> String {

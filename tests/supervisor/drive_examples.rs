@@ -1,5 +1,5 @@
 //! Runs the examples in `examples/drive`, each also with its bug, and compares them with
-//! `docs/guides/existing-tests.md`.
+//! `docs/programs/existing-tests.md`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use crate::support::binary::golden;
 use crate::support::files::files_below;
 use crate::support::manual::Page;
 
-const PAGE: &str = "docs/guides/existing-tests.md";
+const PAGE: &str = "docs/programs/existing-tests.md";
 
 fn example(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/drive").join(path)

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::support::files::files_below;
 
-/// Returns the pages in the four parts of the manual.
+/// Returns the pages in all parts of the manual.
 pub fn manual_pages() -> Vec<PathBuf> {
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs");
     files_below(&docs).into_iter().filter(|page| page.iter().count() == 2).map(|page| docs.join(page)).collect()

@@ -14,8 +14,8 @@ use crate::support::sampling::staggered;
 
 const SERVER: &str = env!("CARGO_BIN_EXE_server");
 
-/// A row of the table of restarts in `docs/reference/standalone.md`, with a command line that makes its change. The cluster was
-/// started with `{id} --port {port} --protocol {protocol}`.
+/// A row of the table of restarts in `docs/operating/standalone.md`, with a command line that makes its change. The
+/// cluster was started with `{id} --port {port} --protocol {protocol}`.
 enum Change {
     /// All servers restart with these arguments, and keep the data. Clients get the second arguments.
     Safe(&'static str, &'static str),
@@ -144,7 +144,7 @@ fn file_states(directory: &Path) -> BTreeMap<PathBuf, (u64, SystemTime)> {
 
 #[test]
 fn every_option_has_a_documented_and_tested_result() {
-    let manual = read_page("docs/reference/standalone.md");
+    let manual = read_page("docs/operating/standalone.md");
     let table = manual.lines().skip_while(|line| !line.starts_with("| changed at a restart |")).skip(2);
     let cells = |row: &'static str| row.split('|').map(str::trim).skip(1);
     let rows = table.take_while(|line| line.starts_with('|')).map(|row| cells(row).take(2).collect::<Vec<_>>());

@@ -1,4 +1,4 @@
-//! The table of commands against kinds of system in `docs/reference/systems.md`. Each cell is refused, or is run.
+//! The table of commands against kinds of system in `docs/programs/system-files.md`. Each cell is refused, or is run.
 
 use std::collections::BTreeSet;
 
@@ -159,7 +159,7 @@ fn generated_table_of_systems_is_current() {
     for (number, reason) in (1..).zip(reasons) {
         text += &format!("{number}. {reason}\n");
     }
-    assert_current("docs/reference/systems.md", &text);
+    assert_current("docs/programs/system-files.md", &text);
 }
 
 /// Returns the reason of a refusal as a sentence, without the name of its command.

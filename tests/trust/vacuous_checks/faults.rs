@@ -1,5 +1,5 @@
 //! Every fault of a disk, a clock or the power either works or is refused, for every kind of node: the table "What
-//! each kind of node supports" in `docs/explanation/virtual-time.md`. `supervisor/disks.rs` has the disks of supervised programs.
+//! each kind of node supports" in `docs/programs/virtual-time.md`. `supervisor/disks.rs` has the disks of supervised programs.
 
 use test_needs::needs;
 use test_series::one_of;

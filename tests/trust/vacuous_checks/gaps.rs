@@ -201,7 +201,7 @@ fn the_table_has_every_kind_and_every_subcommand() {
         .collect();
     assert_eq!(kinds, ROWS.map(|row| format!("{:?}", row.kind)));
     for row in ROWS {
-        assert!(read_page("docs/reference/verdicts.md").contains(&format!("\n| `{}` |", row.name())));
+        assert!(read_page("docs/writing/verdicts.md").contains(&format!("\n| `{}` |", row.name())));
     }
     // The first three have tests below. The others have no checks.
     let others = [

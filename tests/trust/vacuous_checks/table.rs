@@ -1,4 +1,4 @@
-//! Runs each check without evidence. `docs/reference/checking.md` summarizes the results.
+//! Runs each check without evidence. `docs/writing/verdicts.md` summarizes the results.
 
 use test_needs::needs;
 use test_series::{one_of, runs_all_cases};

@@ -1,6 +1,6 @@
 //! Compares the runs of one script under several protocols.
 //!
-//! Equal runs give equal bytes. `docs/guides/comparing.md` explains each metric.
+//! Equal runs give equal bytes. `docs/writing/stores.md` explains each metric.
 //!
 //! Deliberately missing: running the script, and a judgement which protocol is better.
 

@@ -1,6 +1,6 @@
 //! Computes the metrics of a run: operations and their latencies, the time without a leader, and the traffic.
 //!
-//! `docs/guides/comparing.md` says what each metric means.
+//! `docs/writing/stores.md` says what each metric means.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

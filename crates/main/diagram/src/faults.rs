@@ -1,7 +1,7 @@
 //! Finds for how long each fault of a run is in force.
 //!
 //! The trace has each change of the faults of links. Those of nodes follow from their events, by the rules in
-//! `docs/reference/faults.md`.
+//! `docs/writing/faults.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

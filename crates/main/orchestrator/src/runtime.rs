@@ -1,6 +1,6 @@
 //! The ways to run a node, and what each of them supports.
 //!
-//! [`Runtime::capabilities`] is the only place that knows the latter, and the table in `docs/explanation/virtual-time.md` is
+//! [`Runtime::capabilities`] is the only place that knows the latter, and the table in `docs/programs/virtual-time.md` is
 //! generated from it. Deliberately missing: the choice of a runtime, which is up to the spawner.
 //!
 //! To add a way to run a node:

@@ -1,6 +1,6 @@
 //! Records a run: its script, output and trace in a run directory, and on request its [packets](PacketCapture).
 //!
-//! `docs/reference/record.md` describes the files. Two runs of one script write the same bytes, so no file contains a path, a
+//! `docs/bugs/show.md` describes the files. Two runs of one script write the same bytes, so no file contains a path, a
 //! process id or the time of day.
 //!
 //! What is kept:

@@ -1,4 +1,4 @@
-//! Takes unsynced changes from a directory, as a power loss does. `docs/reference/disks.md` states what survives.
+//! Takes unsynced changes from a directory, as a power loss does. `docs/programs/disks.md` states what survives.
 //!
 //! The kernel executes every change on the real files. Just before that, the caller lets the [`UndoLog`] note how to
 //! take the change back. A sync drops notes, and a power loss applies the remaining ones in place. A change that the log

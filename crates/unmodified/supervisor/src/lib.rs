@@ -4,7 +4,7 @@
 //! A seccomp filter stops the program at the syscalls that involve time, blocking, randomness, pids
 //! or the host. The supervisor emulates these, and runs one thread at a time until it blocks. When all
 //! threads are blocked the step ends, and the master learns the next deadline. So the same inputs
-//! at the same times produce the same outputs. `docs/explanation/supervision.md` follows a syscall and a step.
+//! at the same times produce the same outputs. The crate's `DESIGN.md` follows a syscall and a step.
 //!
 //! # The path of a syscall
 //! `syscalls/table.rs` gives every syscall a class, and `seccomp.rs` compiles these into the filter.

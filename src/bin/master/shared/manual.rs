@@ -1,5 +1,7 @@
 //! `master help manual`: prints the pages of the manual. They are embedded, because `cargo install` copies only programs.
 
+mod terminal;
+
 use splitbrain_commands::in_columns;
 use splitbrain_core::base::ToolError;
 use splitbrain_script::nearest;
@@ -14,38 +16,67 @@ macro_rules! pages {
 }
 
 /// The parts of the manual. The pages for developers are left out, and so are those that are generated from the help.
-const PARTS: [(&str, &[Page]); 4] = [
+const PARTS: [(&str, &[Page]); 7] = [
     (
-        "Tutorials",
-        pages!("tutorials":
-            "first-golden-test" "first-crash-bug" "your-own-nodes" "by-hand"),
+        "Start",
+        pages!("start":
+            "installation" "first-golden-test" "first-system" "first-crash-bug" "maelstrom" "first-cluster"),
     ),
     (
-        "How-to guides",
-        pages!("guides":
-            "kinds-of-nodes" "own-system" "scenarios" "any-program" "images" "backups" "existing-tests" "course-projects" "adapters" "library" "ci" "show"
-            "debugging" "troubleshooting" "comparing" "exploring" "crash-points" "threads" "scopes" "campaigns" "grading"
-            "applications" "upgrading"),
+        "Write tests",
+        pages!("writing":
+            "scripts" "faults" "checks" "verdicts" "golden-tests" "scenarios" "ci" "stores"),
     ),
+    (
+        "Test your programs",
+        pages!("programs":
+            "system-files" "servers" "networking" "disks" "virtual-time" "workloads" "images" "existing-tests"
+            "assertions" "library"),
+    ),
+    (
+        "Find bugs",
+        pages!("bugs":
+            "exploring" "applications" "crash-points" "threads" "scopes" "show" "debugging" "troubleshooting"),
+    ),
+    ("Teach", pages!("teaching": "course-projects" "grading")),
+    ("Run standalone servers", pages!("operating": "standalone" "backups")),
     (
         "Reference",
         pages!("reference":
-            "installation" "glossary" "systems" "scripts" "expectations" "faults" "verdicts" "golden-tests" "courses"
-            "workloads" "checking" "histories" "processes" "networking" "node-files" "consoles" "disks"
-            "assertions" "supervisor" "node-protocol" "schedules" "record" "record-formats" "standalone"
-            "calls" "library-reference" "grading-reference"),
-    ),
-    (
-        "Explanation",
-        pages!("explanation":
-            "virtual-time" "stores"),
+            "formats" "node-protocol" "histories" "glossary" "performance" "upgrading"),
     ),
 ];
 
-/// Explains the links in a page, which are written for a reader of the repository.
+/// Other names of pages, each with the page that has its topic. Messages print them, and earlier releases had such pages.
+const ALIASES: [(&str, &str); 22] = [
+    ("adapters", "workloads"),
+    ("any-program", "servers"),
+    ("by-hand", "first-cluster"),
+    ("calls", "applications"),
+    ("campaigns", "exploring"),
+    ("checking", "checks"),
+    ("comparing", "stores"),
+    ("consoles", "course-projects"),
+    ("courses", "course-projects"),
+    ("expectations", "checks"),
+    ("grading-reference", "grading"),
+    ("kinds-of-nodes", "first-system"),
+    ("library-reference", "library"),
+    ("node-files", "disks"),
+    ("own-system", "system-files"),
+    ("processes", "servers"),
+    ("record", "show"),
+    ("record-formats", "formats"),
+    ("schedules", "exploring"),
+    ("supervisor", "virtual-time"),
+    ("systems", "system-files"),
+    ("your-own-nodes", "maelstrom"),
+];
+
+/// Explains the links in a page.
 const FOOTER: &str = "\
-To follow a link to NAME.md, run `master help manual NAME`. Other links and
-the files of examples are in the source repository of splitbrain.";
+To read a page that is named in brackets, run `master help manual NAME`.
+Paths and examples are in the source repository of splitbrain.";
 
 fn pages() -> impl Iterator<Item = &'static Page> {
     PARTS.iter().flat_map(|(_, pages)| *pages)
@@ -59,7 +90,7 @@ pub fn names() -> impl Iterator<Item = &'static str> {
 /// Returns the names and titles of all pages.
 pub fn contents() -> String {
     let title = |text: &'static str| text.lines().next().unwrap_or_default().trim_start_matches("# ");
-    let mut contents = "Pages of the manual. Use `master help manual NAME` to print one, as Markdown.".to_owned();
+    let mut contents = "Pages of the manual. Use `master help manual NAME` to print one.".to_owned();
     for (part, pages) in PARTS {
         let rows: Vec<_> = pages.iter().map(|&(name, text)| (name, title(text))).collect();
         contents += &format!("\n\n{part}:\n{}", in_columns(&rows).trim_end());
@@ -74,12 +105,12 @@ pub fn name_in(link: &str) -> &str {
     file.strip_suffix(".md").unwrap_or(file)
 }
 
-/// Returns a page, without the comments for contributors. The name may be written as in a link.
+/// Returns a page, laid out for a terminal. The name may be an alias, or be written as in a link.
 pub fn page(name: &str) -> Result<String, ToolError> {
     let stem = name_in(name);
+    let stem = ALIASES.iter().find(|(alias, _)| *alias == stem).map_or(stem, |(_, page)| page);
     if let Some((_, text)) = pages().find(|(known, _)| *known == stem) {
-        let text: String = text.split_inclusive('\n').filter(|line| !line.starts_with("<!--")).collect();
-        return Ok(format!("{text}\n---\n{FOOTER}"));
+        return Ok(format!("{}\n\n---\n{FOOTER}", terminal::laid_out(text)));
     }
     let near = nearest(stem, names()).map_or_else(String::new, |near| format!("did you mean `{near}`? "));
     Err(ToolError::usage(format!("unknown manual page `{name}`; {near}`master help manual` lists all pages")))

@@ -1,4 +1,4 @@
-//! Presents writes as a blockchain, by the rules in `docs/explanation/stores.md`.
+//! Presents writes as a blockchain, by the rules in `docs/writing/stores.md`.
 
 use crate::json::{field, unquoted};
 

@@ -1,6 +1,6 @@
 //! Builds the history of a run from its events: in memory, or as `history.jsonl` in Jepsen's format.
 //!
-//! `docs/reference/record-formats.md` describes the file. Its first line is a header. Then each call has two lines:
+//! `docs/reference/formats.md` describes the file. Its first line is a header. Then each call has two lines:
 //! `invoke`, and `ok`, `fail` or `info`. Checkers read the file, so it never claims more than is known:
 //! 1. `fail` is written only for a call that certainly took no effect, and never will.
 //! 2. A process has one call in progress at a time, and none after an `info`: its client continues as a new process.

@@ -16,7 +16,7 @@
 //! 4. If the fault changes a node's files, add that to `disk_fault` in `orchestrator/src/replay/run.rs`, which repeats it
 //!    from saved traces.
 //! 5. Add the fault to its command in `commands/src/commands/`, and a script that shows it to the repository's
-//!    `scripts/`. `CONTRIBUTING.md` says how to regenerate the table in `docs/reference/faults.md`.
+//!    `scripts/`. `CONTRIBUTING.md` says how to regenerate the table in `docs/writing/faults.md`.
 //! 6. Add a case to `tests/trust/fault_matrix.rs`.
 //!
 //! Deliberately missing: `kill`, `crash` without a point, and `pause`. They have no parameters to describe, and are

@@ -1,4 +1,4 @@
-//! Writes the lines of a recording: the trace of one standalone server or client. `docs/reference/record-formats.md` describes them.
+//! Writes the lines of a recording: the trace of one standalone server or client. `docs/reference/formats.md` describes them.
 //!
 //! Such a node takes several inputs before it flushes, and may die at any of them. So its steps have no `outputs`:
 //! these follow in an event `flushed`.

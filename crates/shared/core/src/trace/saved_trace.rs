@@ -1,6 +1,6 @@
 //! Writes and reads the saved trace, `trace.jsonl`: a header, then one JSON object for each event, in order.
 //!
-//! `docs/reference/record-formats.md` describes the format. The lines that nodes received and emitted are copied into it unchanged, which
+//! `docs/reference/formats.md` describes the format. The lines that nodes received and emitted are copied into it unchanged, which
 //! is fast: they are JSON without line breaks already. [`SavedTrace::next_event`] skips all events except those of
 //! nodes, because a replay needs no others.
 //!

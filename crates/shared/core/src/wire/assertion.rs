@@ -1,4 +1,4 @@
-//! The assertions that a program reports in the format of the Antithesis SDKs. `docs/reference/assertions.md` describes it.
+//! The assertions that a program reports in the format of the Antithesis SDKs. `docs/programs/assertions.md` describes it.
 //!
 //! Deliberately missing: `display_type`, which is free text, and the SDKs' other lines, such as `antithesis_setup`.
 

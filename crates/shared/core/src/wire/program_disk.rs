@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::base::{Span, counted, grouped};
 use crate::fault::DiskAccess;
 
-/// What a program may rely on when the power fails. `docs/reference/disks.md` states both models.
+/// What a program may rely on when the power fails. `docs/programs/disks.md` states both models.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum DiskModel {

@@ -65,6 +65,19 @@ impl Finding {
     }
 
     /// Returns whether both failures have the same identity.
+    ///
+    /// Failures of a user's program are the same if they are of one kind, and agree in these parts:
+    ///
+    /// | failure | parts |
+    /// |---|---|
+    /// | `exec`, `expect exec`, a health check | the text of the line, the service, the exit code, and the error messages |
+    /// | one of these that times out | the text of the line, and the service |
+    /// | an unexpected exit, a crash loop | the service, how the program ended, and the error in its log |
+    /// | another `expect`, `must` or `!` | the text of the line |
+    ///
+    /// The error messages of a command are its last exception and the lines that name failed tests. Without an exception,
+    /// all lines at the end of its output count. Words with digits are ignored. The ID is stricter, so that an accepted
+    /// failure hides fewer others: it covers all lines of the output, and the numbers of an output without words.
     pub(crate) fn is_like(&self, other: &Self) -> bool {
         self.kind == other.kind && self.details.identity == other.details.identity
     }

@@ -1,7 +1,7 @@
 //! Runs standalone servers and clients: the built-in state machines over TCP, in real time, one per process. It leaves
 //! out the simulator, on which it does not depend, and the consoles, which are in [`console`](crate::console).
 //!
-//! `server 1` and `client 1` are such processes; docs/tutorials/by-hand.md shows them in use.
+//! `server 1` and `client 1` are such processes; docs/start/first-cluster.md shows them in use.
 //!
 //! # How it runs the machines
 //!

@@ -1,5 +1,5 @@
 //! Runs the adapters of a node: long-lived user programs that perform the requests of workloads with the
-//! system's own driver. `docs/guides/adapters.md` defines their protocol, which is Maelstrom's.
+//! system's own driver. `docs/programs/workloads.md` defines their protocol, which is Maelstrom's.
 //!
 //! Each client has its own adapter, so a blocked request holds up no other client. An adapter has at most one open
 //! request. If the client sends another, the first has timed out, and the adapter is replaced.

@@ -1,6 +1,6 @@
 //! The weaker sandbox for a host without namespaces: the program sees the host's files, and Landlock denies it most.
 //!
-//! Deliberately missing: what Landlock cannot deny, such as `stat` and `chmod`. `docs/reference/grading-reference.md` has
+//! Deliberately missing: what Landlock cannot deny, such as `stat` and `chmod`. `docs/teaching/grading.md` has
 //! the list.
 
 use std::path::{Path, PathBuf};
