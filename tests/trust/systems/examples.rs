@@ -29,7 +29,11 @@ fn readme_script(name: &str) -> &'static str {
 
 /// `split` is a part of what `scripts/failover.yaml` must show.
 fn assert_runs_the_readme(directory: &str, system: &str, split: &str) {
-    let scripts = [("input.txt", "color:blue\n"), ("scripts/failover.yaml", split), ("minority.txt", "all: holds")];
+    let scripts = [
+        ("examples/input.txt", "color:blue\n"),
+        ("scripts/failover.yaml", split),
+        ("examples/minority.txt", "all: holds"),
+    ];
     for (name, printed) in scripts {
         assert_says(&master_at(directory, &["--system", system], readme_script(name)), 0, printed);
     }
@@ -62,8 +66,8 @@ fn consul_runs_the_readme() {
 fn the_homework_runs_what_needs_no_leader() {
     let run = |name| master_at("homework", &["--system", "system.txt"], readme_script(name));
     assert_says(&run("scripts/failover.yaml"), 0, SPLIT);
-    assert_says(&run("input.txt"), 2, "cannot determine the leader");
-    let guide = Page::read("docs/guides/own-system.md");
+    assert_says(&run("examples/input.txt"), 2, "cannot determine the leader");
+    let guide = Page::read("docs/programs/system-files.md");
     assert!(read_page("examples/homework/system.txt").ends_with(guide.block("text", "console put")));
 }
 
