@@ -44,6 +44,10 @@ fn run_workflow(folder: &Project, path: &str) -> Output {
     let mut last = None;
     for step in workflow.split("\n      - ") {
         let Some((keys, commands)) = step.split_once(" run: ") else { continue };
+        // Such a step changes the host, and only one of GitHub's.
+        if keys.contains("if: runner.environment == 'github-hosted'") {
+            continue;
+        }
         let added = fs::read_to_string(&added_path).unwrap_or_default().replace('\n', ":");
         let search_path = format!("{added}{}/tools:{}", folder.path().display(), env::var("PATH").unwrap());
         let mut shell = Command::new("bash");
@@ -123,15 +127,59 @@ fn the_workflow_is_green_and_then_red_with_a_diff() {
     }
 }
 
-#[needs(bash)]
+const GIT: &str = "git -c user.name=test -c user.email=test@localhost -c commit.gpgsign=false -c tag.gpgsign=false";
+
+#[needs(bash, git, cargo)]
 #[test]
-fn a_git_source_reaches_cargo_with_its_revision() {
+fn the_workflow_installs_a_branch_a_tag_and_a_commit() {
+    let source = Project::new();
+    source.write("Cargo.toml", "[package]\nname = \"splitbrain\"\nversion = \"0.1.0\"\nedition = \"2021\"\n");
+    let commit = |name: &str| {
+        source.write("src/bin/master.rs", format!("fn main() {{ println!(\"{name}\") }}\n"));
+        source.shell(&format!("git add . && {GIT} commit -qm {name} && git rev-parse HEAD")).trim().to_owned()
+    };
+    source.write("src/bin/master.rs", "fn main() {}\n");
+    source.shell("git init -q && cargo generate-lockfile -q --offline");
+    let first = commit("first");
+    commit("tagged");
+    source.shell(&format!("{GIT} tag v1 && git checkout -qb stable"));
+    commit("stable");
+    source.shell("git checkout -q -");
+    let url = format!("file://{}", source.path().display()).replace(' ', "%20");
+    for (revision, built) in [("stable", "stable"), ("v1", "tagged"), (&first[..10], "first"), ("absent", "")] {
+        let folder = repository(&[]);
+        assert_eq!(init(&folder, &["--source", &url, "--rev", revision]), 0);
+        let output = run_workflow(&folder, WORKFLOW);
+        assert_eq!((stdout(&output).trim(), output.status.success()), (built, !built.is_empty()), "{output:?}");
+    }
+}
+
+#[needs(git)]
+#[test]
+fn the_project_passes_in_a_crlf_checkout_and_from_a_subdirectory() {
+    let folder = Project::new();
+    folder.shell("git init -q original");
+    assert_eq!(init(&folder, &["original"]), 0);
+    folder.shell(&format!(
+        "cd original && git add . && {GIT} commit -qm a && git clone -qc core.autocrlf=true . ../clone"
+    ));
+    assert!(folder.read("clone/scripts/failover.yaml").contains("\r\n"));
+    for arguments in [&["test"][..], &["test", "failover.yaml", "--junit", "a.xml"]] {
+        let mut master = Command::new(env!("CARGO_BIN_EXE_master"));
+        let output =
+            folder.output_of(&master.args(arguments).current_dir(folder.join("clone/scripts")).output().unwrap());
+        assert!(output.code == 0 && output.out.contains("2 golden files compared"), "{output:?}");
+    }
+    assert!(folder.has("clone/scripts/a.xml"));
+}
+
+#[test]
+fn a_failed_write_leaves_nothing_that_a_second_attempt_would_keep() {
     let folder = repository(&[]);
-    folder.write("tools/cargo", "#!/bin/sh\nprintf '%s\\n' \"$@\"\nexit 1\n");
-    assert!(Command::new("chmod").arg("+x").arg(folder.join("tools/cargo")).status().unwrap().success());
-    assert_eq!(init(&folder, &["--source", "file:///a'b/$(c)*", "--rev", "v1.2"]), 0);
-    let arguments = stdout(&run_workflow(&folder, WORKFLOW));
-    assert!(arguments.ends_with("--git\nfile:///a'b/$(c)*\n--rev\nv1.2\nsplitbrain\n"), "{arguments}");
+    folder.write("snapshots", "a file in the place of the directory");
+    assert_eq!((init(&folder, &[]), folder.has("scripts")), (4, false));
+    fs::remove_file(folder.join("snapshots")).unwrap();
+    assert_eq!((init(&folder, &[]), folder.test(&[]).code), (0, 0));
 }
 
 #[test]

@@ -64,7 +64,7 @@ fn run_subcommand(arguments: MasterArguments, first: &OsStr) -> Result<Verdict, 
             init::init(directory.as_deref(), suite, source, rev)
         }
         Some(MasterCommand::Schema) => schema::schema(),
-        Some(MasterCommand::Test(arguments)) => test::test(&arguments),
+        Some(MasterCommand::Test(arguments)) => test::test(arguments),
         #[cfg(target_os = "linux")]
         Some(MasterCommand::Grade(arguments)) if splitbrain_os::platform::platform().is_linux() => {
             subcommands::grade::grade(&arguments)

@@ -4,24 +4,27 @@
 //! nothing runs.
 
 mod install_source;
+mod new_files;
 mod suite;
 mod workflow;
 
-use std::fs::{self, File};
-use std::io::Write as _;
-use std::path::Path;
+use std::fs;
+use std::path::{Path, PathBuf};
 
-use splitbrain_core::base::{ShellCommand, SystemError, ToolError, Verdict};
+use splitbrain_core::base::{ShellCommand, ToolError, Verdict};
 use splitbrain_golden::{IGNORE_FILE, SCRIPTS, SNAPSHOTS, TRANSCRIPT, foreign_files, ignore_file_text};
-use splitbrain_os::whole_file::make_folder_of;
 
 use crate::arguments::SuitePromise;
 use crate::shared::output::{print, print_for_reader};
 use install_source::InstallSource;
+use new_files::create_all;
 use suite::SYSTEM_FILE;
 use workflow::Workflow;
 
 const SCRIPT: &str = "failover.yaml";
+
+const GIT_ATTRIBUTES: &str =
+    "# Golden files are compared byte by byte, so git must not convert their line endings.\n* -text\n";
 
 const COMMANDS: &str = "  master test                   # run the tests
   master test --review          # review and accept changes
@@ -58,6 +61,10 @@ pub fn init(
         Some(promise) => write_suite(project, promise).map(|()| SUITE_COMMANDS)?,
         None => write_first_test(project).map(|()| COMMANDS)?,
     };
+    let attributes = project.join(SNAPSHOTS).join(".gitattributes");
+    if !exists(&attributes) {
+        create(&attributes, GIT_ATTRIBUTES)?;
+    }
     if is_kept {
         keep(&workflow.path)?;
     } else {
@@ -98,9 +105,11 @@ fn write_first_test(project: &Path) -> Result<(), ToolError> {
     if let Some(existing) = scripts.iter().chain([&golden]).find(|path| exists(path)) {
         return keep(existing);
     }
-    create(&script, include_str!("init/failover.yaml"))?;
-    create(&golden.join(TRANSCRIPT), include_str!("init/transcript.txt"))?;
-    create(&golden.join("split.txt"), include_str!("init/split.txt"))
+    create_together(&[
+        (script, include_str!("init/failover.yaml")),
+        (golden.join(TRANSCRIPT), include_str!("init/transcript.txt")),
+        (golden.join("split.txt"), include_str!("init/split.txt")),
+    ])
 }
 
 fn write_suite(project: &Path, promise: SuitePromise) -> Result<(), ToolError> {
@@ -110,10 +119,9 @@ fn write_suite(project: &Path, promise: SuitePromise) -> Result<(), ToolError> {
     if exists(&directory) {
         keep(&directory)?;
     } else {
-        let scenarios = promise.scenarios();
-        for (path, text) in &scenarios {
-            write_new(&scripts.join(path), text)?;
-        }
+        let scenarios: Vec<_> =
+            promise.scenarios().into_iter().map(|(path, text)| (scripts.join(path), text)).collect();
+        create_all(&scenarios)?;
         print_for_reader(format!("created {}, with {} files\n", directory.display(), scenarios.len()))?;
     }
     let system = project.join(SYSTEM_FILE);
@@ -130,12 +138,13 @@ fn keep(path: &Path) -> Result<(), ToolError> {
 }
 
 fn create(path: &Path, text: &str) -> Result<(), ToolError> {
-    write_new(path, text)?;
-    print_for_reader(format!("created {}\n", path.display()))
+    create_together(&[(path.to_owned(), text)])
 }
 
-fn write_new(path: &Path, text: &str) -> Result<(), ToolError> {
-    make_folder_of(path)?;
-    let written = File::create_new(path).and_then(|mut file| file.write_all(text.as_bytes()));
-    Ok(written.map_err(SystemError::while_trying(|| format!("write {}", path.display())))?)
+fn create_together(files: &[(PathBuf, &str)]) -> Result<(), ToolError> {
+    create_all(files)?;
+    for (path, _) in files {
+        print_for_reader(format!("created {}\n", path.display()))?;
+    }
+    Ok(())
 }

@@ -1,5 +1,7 @@
 //! `master test`: compares the transcripts of scripts with their golden files.
 
+mod project;
+
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -29,7 +31,9 @@ use crate::shared::repeat::limit_options;
 const STEP_SUMMARY: &str = "GITHUB_STEP_SUMMARY";
 
 /// Compares scripts with their golden files, or writes the golden files.
-pub fn test(arguments: &TestArguments) -> Result<Verdict, ToolError> {
+pub fn test(mut arguments: TestArguments) -> Result<Verdict, ToolError> {
+    project::enter_project(&mut arguments)?;
+    let arguments = &arguments;
     let mode = mode(arguments.accept)?;
     let suite = suite(arguments, mode, system_file(arguments.system.as_deref())?);
     if arguments.list {

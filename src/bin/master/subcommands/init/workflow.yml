@@ -18,10 +18,20 @@ jobs:
           case "${SPLITBRAIN_SOURCE%%\?*}" in
             '') echo '::error::Fill in the line SPLITBRAIN_SOURCE in .github/workflows/splitbrain.yml'; exit 1 ;;
             *.tar.gz | *.tgz) curl -fsSL --globoff "$SPLITBRAIN_SOURCE" | tar -xz --strip-components=1 ;;
-            *) cargo install --locked --root "$PWD" --git "$SPLITBRAIN_SOURCE" ${SPLITBRAIN_REV:+--rev "$SPLITBRAIN_REV"} splitbrain ;;
+            *)
+              git clone --quiet "$SPLITBRAIN_SOURCE" source
+              if ! git -C source checkout --quiet "${SPLITBRAIN_REV:-HEAD}" --; then
+                git -C source fetch --quiet origin "$SPLITBRAIN_REV"
+                git -C source checkout --quiet FETCH_HEAD
+              fi
+              cargo install --locked --root "$PWD" --path source
+              ;;
           esac
           bin/master --version
           echo "$PWD/bin" >> "$GITHUB_PATH"
+      - name: Allow user namespaces, which container images need
+        if: runner.environment == 'github-hosted'
+        run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - name: Run the tests
         working-directory: '.'
         run: master test --deny-warnings --no-earlier-rules --format github --html "$RUNNER_TEMP/report"
