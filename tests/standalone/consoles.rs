@@ -57,6 +57,9 @@ fn links_are_cut_and_restored_in_every_form() {
         assert!(cluster.ask(1, all).is_empty());
         assert!(cluster.ask(1, "print brokenLinks").is_empty(), "{all}");
     }
+    assert!(cluster.ask(1, "reconnect 2").is_empty());
+    assert_eq!(cluster.ask(1, "print brokenLinks"), broken);
+    assert!(cluster.ask(1, "reconnect").is_empty());
     assert!(cluster.ask(1, "failLink 2").is_empty());
     assert!(cluster.ask(1, "failLink 3").is_empty());
     assert!(cluster.ask(1, "reconnect 2 3").is_empty());

@@ -153,8 +153,8 @@ fn mismatched_handshake_is_rejected_with_the_reason() {
         (Introduction { version: 3, ..client.clone() }, "the peer uses version 3"),
         (Introduction { product: "etcd".to_owned(), ..client.clone() }, "is not a splitbrain server or client"),
         (Introduction { cluster: "lab".to_owned(), ..client.clone() }, "it belongs to the cluster \"lab\""),
-        (Introduction { protocol: "raft".to_owned(), ..client.clone() }, "it was started with --protocol raft"),
-        (Introduction { protocol: "\u{1b}[2Jraft\n".to_owned(), ..client.clone() }, "--protocol \\u{1b}[2Jraft\\n,"),
+        (Introduction { protocol: "raft".to_owned(), ..client.clone() }, "it uses the protocol raft"),
+        (Introduction { protocol: "\u{1b}[2Jraft\n".to_owned(), ..client.clone() }, "the protocol \\u{1b}[2Jraft\\n,"),
         (Introduction { servers: Vec::new(), ..client.clone() }, "its member list has no servers"),
         (Introduction { standing: Some(standing.clone()), ..client.clone() }, "its handshake is inconsistent"),
         (Introduction { session: None, ..client.clone() }, "its handshake is inconsistent"),
@@ -187,7 +187,7 @@ fn mismatched_handshake_is_rejected_with_the_reason() {
     let request = get(1, "a").bytes();
     say(&mut again, &request);
     assert_answered(&mut again, 1, &request);
-    cluster.server(2).wait_for_remark("--protocol \\u{1b}[2Jraft\\n,");
+    cluster.server(2).wait_for_remark("the protocol \\u{1b}[2Jraft\\n,");
     assert!(!cluster.server(2).remarks().join("\n").contains('\u{1b}'), "it shows what a stranger wrote as it stands");
     assert_serves(&mut cluster, ORDINARY_KIB);
 }

@@ -25,7 +25,7 @@ fn delayed() -> Otherwise {
 fn foreign() -> [Otherwise; 3] {
     let right = Plan::of("raft");
     [
-        Otherwise { plan: Plan::of("gossip"), why: "it was started with --protocol gossip, but server 1 uses raft" },
+        Otherwise { plan: Plan::of("gossip"), why: "it uses the protocol gossip, but server 1 uses raft" },
         Otherwise {
             plan: Plan { servers: 2, ..right.clone() },
             why: "its member list has servers 1, 2, but that of server 1 has servers 1, 2, 3; \

@@ -18,7 +18,7 @@ fn usual() -> Plan {
 fn mismatches() -> [(Plan, Plan, &'static str); 7] {
     let with = |arguments| Plan { arguments, ..usual() };
     [
-        (Plan::of("raft"), usual(), "it was started with --protocol gossip"),
+        (Plan::of("raft"), usual(), "it uses the protocol gossip"),
         (Plan { servers: 5, ..usual() }, usual(), "its member list has servers 1, 2, 3, but"),
         (Plan { servers: 1, ..usual() }, usual(), "its member list has servers 1, 2, 3, but"),
         (Plan { addresses: Addresses::File { name: "other" }, ..usual() }, usual(), "it belongs to the cluster"),

@@ -156,7 +156,10 @@ impl Handshake {
         if self.protocol != *protocol {
             // The other end may send any characters, and the text is printed on a terminal.
             let theirs = protocol.escape_debug();
-            return object(format!("it was started with --protocol {theirs}, but {here} uses {}", self.protocol));
+            return object(format!(
+                "it uses the protocol {theirs}, but {here} uses {}; give all nodes the same --protocol",
+                self.protocol
+            ));
         }
         if self.servers != other.servers {
             let (theirs, own) = (members_in_words(&other.servers), members_in_words(&self.servers));
@@ -222,7 +225,7 @@ mod tests {
             ),
             (
                 Handshake { protocol: "multi-paxos".to_owned(), ..other.clone() },
-                "it was started with --protocol multi-paxos, but server 1 uses raft",
+                "it uses the protocol multi-paxos, but server 1 uses raft; give all nodes the same --protocol",
             ),
             (
                 Handshake { servers: [1, 2].map(NodeName::server).to_vec(), ..other.clone() },

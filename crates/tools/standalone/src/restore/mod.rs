@@ -15,7 +15,7 @@ use splitbrain_core::wire::disk::FileName;
 use splitbrain_core::wire::printed;
 use splitbrain_protocols::Consistency;
 use splitbrain_protocols::node::backup::{self, BackupError, RecordSink, Seeded, VerifiedLog};
-use splitbrain_protocols::node::log::{CopyProblem, LogCopy};
+use splitbrain_protocols::node::log::{CopyProblem, LockedFolder, LogCopy};
 
 use crate::arguments::RestoreArguments;
 use crate::node::cluster::{AddressError, ClusterAddresses, servers_in_words};
@@ -67,6 +67,7 @@ fn restore(arguments: &RestoreArguments) -> Result<(), RestoreError> {
     };
     if let Some(target) = &arguments.out {
         check_target(target, arguments)?;
+        warn_of_running_servers(&arguments.sources);
     }
     let mut logs = read_logs(arguments)?;
     let protocol = logs[0].protocol;
@@ -118,6 +119,19 @@ fn check_target(target: &Path, arguments: &RestoreArguments) -> Result<(), Resto
         return refuse("it is inside a source, which must not change; name a directory elsewhere");
     }
     Ok(())
+}
+
+fn warn_of_running_servers(sources: &[PathBuf]) {
+    for source in sources {
+        let directory = if source.is_dir() { source.clone() } else { Path::new(".").join(source).with_file_name("") };
+        if LockedFolder::is_in_use(&directory) {
+            tell(&format!(
+                "warning: {}: its server is running, so the new cluster will lack its later writes; to keep all writes, \
+                 stop the old servers, and restore again",
+                source.display()
+            ));
+        }
+    }
 }
 
 /// Returns at least one log. All are of one cluster.

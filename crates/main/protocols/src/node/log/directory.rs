@@ -41,6 +41,13 @@ impl FolderError {
 }
 
 impl LockedFolder {
+    /// Returns whether a node has locked a directory.
+    #[must_use]
+    pub fn is_in_use(directory: &Path) -> bool {
+        let Ok(handle) = File::open(directory) else { return false };
+        matches!(Flock::lock(handle, FlockArg::LockSharedNonblock), Err((_, nix::errno::Errno::EWOULDBLOCK)))
+    }
+
     /// Locks a directory, and creates it if it does not exist.
     ///
     /// # Errors

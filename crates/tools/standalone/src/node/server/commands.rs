@@ -130,6 +130,12 @@ impl RunningServer {
 
     /// Restores the links to all nodes except `but`. Returns which nodes are connected then.
     pub fn connect(&mut self, but: &BTreeSet<NodeName>) -> PeerStates {
+        // A restart forgets all cuts. The command then has nothing to restore, and must keep its exceptions out.
+        if self.cut_links().is_empty() {
+            for other in but {
+                self.set_link(*other, PeerLink::Cut);
+            }
+        }
         for other in self.cut_links().into_iter().filter(|other| !but.contains(other)) {
             self.set_link(other, PeerLink::Open);
         }
