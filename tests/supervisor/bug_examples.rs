@@ -90,6 +90,14 @@ fn jetstream_loses_acknowledged_messages() {
     assert_passes(&script("nats-7564.txt").replace("crash all", "kill all"));
 }
 
+#[needs("/usr/sbin/slapd", ldapadd, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn openldap_does_not_replicate_a_write_after_a_kill() {
+    assert_fails("openldap-context-csn.txt", "found the output \"a\"");
+    assert_passes(&script("openldap-context-csn.txt").replace("kill s1", "stop s1"));
+}
+
 #[needs(pg_ctlcluster, ptrace)]
 #[test]
 #[ignore = "slow"]
