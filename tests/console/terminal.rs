@@ -59,7 +59,7 @@ fn wait_for_words(seen: &mut Seen, phrase: &str) {
 fn messages_are_broken_between_words_on_a_terminal_and_nowhere_else() {
     const COLUMNS: usize = 50;
     let script = "cluster servers=3 clients=1 protocol=raft\npartition s1 | s2 | s3\nput c1 a 1\nstabilize\n";
-    let folder = Project::with_files(&[("fails.txt", script), ("mistake.txt", "cluster servers=1\nwait 1h\n")]);
+    let folder = Project::with_files(&[("fails.txt", script), ("mistake.txt", "cluster servers=1\nwait 1d\n")]);
     for arguments in ["--in-process --out record --force --trace-hash fails.txt", "mistake.txt", "explore --shard 0/3"]
     {
         let seen = shown(COLUMNS, folder.path(), &format!("master {arguments}; master {arguments} 2> file"));
@@ -251,7 +251,7 @@ fn long_run_is_truncated_at_its_wrong_response_unless_piped() {
         ["✗ `expect get c2 a == 2` failed: found the value `1` (at 0.204000)", "what led to it: --why 'c2 get a'"];
     let excerpt = shown(80, folder.path(), "NO_COLOR=1 master show long.txt");
     let lines: Vec<_> = excerpt.lines().collect();
-    assert!(lines.len() < 70 && lines.ends_with(&verdict) && excerpt.contains("✗ get a: 1"), "{excerpt}");
+    assert!(lines.len() < 80 && lines.ends_with(&verdict) && excerpt.contains("✗ get a: 1"), "{excerpt}");
     // Nothing is written past the pager, whose first lines are the verdict.
     let paged = shown(80, folder.path(), "master show long.txt | cat");
     let lines: Vec<_> = paged.lines().collect();

@@ -296,36 +296,10 @@ fn marks_are_only_on_operations_that_were_checked() {
 }
 
 #[test]
-fn a_failed_expectation_names_the_write_that_its_read_missed() {
-    let cases = [
-        ("put c1 a 1\nput c1 b 1\nexpect get c2 a == 1", Some("put a 1")),
-        ("put c2 a 1\nput c1 a 2\nget c1 a\nexpect get c2 a == 2", Some("put a 2")),
-        ("put c1 b 1\nexpect get c2 a == 1", None),
-        ("put c2 a 1\nput c2 a 2\nexpect get c2 a == 1", None),
-        ("put c2 a 1\nexpect get c2 a == ERR_KEY", None),
-    ];
-    for (commands, missed) in cases.into_iter().step_by(one_of(2)) {
-        let diagram = diagram_of(&format!("cluster servers=2 clients=2\ncut s1 s2\n{commands}\n"));
-        let witness = diagram.findings[0].problems[0].witnesses.first().and_then(|event| diagram.operation_of(*event));
-        assert_eq!(witness.map(|index| diagram.operations[index].text.as_str()), missed, "{commands}");
-    }
-}
-
-#[needs(ptrace)]
-#[test]
-fn the_missed_write_of_a_command_is_found_by_its_words() {
-    let cases = [
-        (r#"exec s1 "sh -c 'echo red' get color --quiet" == blue"#, true),
-        (r#"exec s1 "sh -c 'echo color; echo red' get color" contains blue within 1s"#, true),
-        (r#"exec s1 "sh -c 'echo red' get size" == blue"#, false),
-        (r#"not exec s1 "sh -c 'echo blue' get color" == blue"#, false),
-    ];
-    for (expectation, is_missed) in cases.into_iter().step_by(one_of(4)) {
-        let script = "run \"sleep 9\" network=ip\ncluster servers=1\nexec s1 \"true put color blue\"\n";
-        let diagram = diagram_of(&format!("{script}expect {expectation}\n"));
-        let write = is_missed.then_some(diagram.operations[0].begun.event);
-        assert_eq!(diagram.findings[0].problems[0].witnesses, write.as_slice(), "{expectation}");
-    }
+fn a_drawn_failure_has_the_explanation_of_the_terminal() {
+    let diagram = diagram_of("cluster servers=2 clients=2\ncut s1 s2\nput c1 a 1\nexpect get c2 a == 1\n");
+    let explanation = diagram.findings[0].explanation.join("\n");
+    assert!(explanation.contains("the last acknowledged write of the key is `put c1 a 1` (line 3)"), "{explanation}");
 }
 
 #[needs(python3)]

@@ -62,6 +62,32 @@ fn an_interrupted_runner_leaves_no_process_and_no_file() {
 }
 
 #[test]
+fn every_report_of_an_interrupted_suite_names_the_unfinished_cases() {
+    for format in ["github", "json"] {
+        let folder = waiting_project("");
+        folder.write("scripts/z.txt", "joinServer 0\n");
+        let reports = ["--junit", "junit.xml", "--summary", "summary.md", "--html", "html"];
+        let runner = folder.test_command(&[&["-j", "1", "--format", format], &reports[..]].concat()).spawn().unwrap();
+        until_started(&folder);
+        crate::support::binary::kill(runner.id().cast_signed(), "TERM");
+        let out = folder.output_of(&runner.wait_with_output().unwrap()).out;
+        let expected = match format {
+            "json" => {
+                r#""unfinished":[{"script":"scripts/waits.txt","name":"waits","running":true},{"script":"scripts/z"#
+            }
+            _ => "did not finish:\n  scripts/waits.txt (was running)\n  scripts/z.txt\n",
+        };
+        assert!(
+            out.contains(expected) && (format == "json" || out.contains("::error title=did not finish::")),
+            "{out}"
+        );
+        assert!(folder.read("junit.xml").contains(r#"tests="2" skipped="0" failures="0" errors="2""#));
+        assert!(folder.read("summary.md").contains("scripts/waits.txt (was running)\nscripts/z.txt"));
+        assert!(folder.read("html/index.html").contains("was running"));
+    }
+}
+
+#[test]
 fn a_killed_runner_leaves_no_process_and_no_file() {
     let folder = waiting_project("");
     let mut runner = folder.test_command(&["-j", "1"]).spawn().unwrap();

@@ -2,6 +2,7 @@
 
 mod compare;
 mod determinism;
+mod explanations;
 mod failed_expectations;
 mod faults;
 mod model;

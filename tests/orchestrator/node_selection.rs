@@ -313,8 +313,7 @@ fn a_list_with_spaces_is_shown_with_commas() {
 #[test]
 fn gossip_client_reports_that_it_is_cut_off_from_its_server() {
     let start = "cluster servers=4 clients=2\npartition s1 s2 c1 | s3 s4 c2\n";
-    let advice = "c2 is cut off from its server s2, and uses no other; keep them on one side, or move it with \
-                  `joinClient c2 s3`";
+    let advice = "c2 uses only its own server s2, which was cut off; `joinClient c2 s3` would move it";
     assert_cases(start, &[("put c2 a 1", Verdict::Passed, advice), ("get c2 a", Verdict::Passed, advice)]);
     assert_eq!(run(start, "joinClient c2 s3\nput c2 a 1").reported, "");
 }

@@ -137,7 +137,9 @@ fn name_of_check(line: &str) -> String {
     let command = if words.get(1) == Some(&"not") { words[..2].join(" ") } else { words[0].to_owned() };
     let keywords = |form: &'static str| form.split(' ').filter(|word| word.starts_with(char::is_lowercase));
     let fitting = forms_of(words[0]).into_iter().filter(|form| keywords(form).all(|word| words.contains(&word)));
-    match fitting.max_by_key(|form| keywords(form).count()) {
+    // Only a whole store is compared with a text in quotes.
+    let has_same_quotes = |form: &str| form.ends_with('"') == line.contains('"');
+    match fitting.max_by_key(|form| (keywords(form).count(), has_same_quotes(form))) {
         Some(form) => format!("{command} {form}"),
         None => command,
     }

@@ -26,7 +26,7 @@ fn describe_naive_store(project: &Project, promise: &str, switches: &str) {
 
 #[test]
 fn the_built_in_servers_pass_what_init_writes() {
-    for (promise, totals) in [("consensus", "84 passed, 6 skipped"), ("eventual", "19 passed")] {
+    for (promise, totals) in [("consensus", "90 passed, 12 skipped"), ("eventual", "19 passed")] {
         let project = project_with_suite(promise);
         assert_says(&master(&project, "test --deny-warnings --strict"), 0, totals);
         assert_says(&master(&project, "fmt --check scripts"), 0, "");
@@ -50,7 +50,7 @@ fn etcd_survives_the_durability_scenarios() {
     let project = project_with_suite("consensus");
     let arguments =
         format!("test --deny-warnings --system {ROOT}/examples/systems/etcd.txt scripts/consensus/durability");
-    assert_says(&master(&project, &arguments), 0, "9 passed");
+    assert_says(&master(&project, &arguments), 0, "12 passed");
 }
 
 #[test]
@@ -81,7 +81,7 @@ fn each_example_of_the_system_file_is_valid() {
         project.write("my-store.txt", lines.replace("# ", "") + "\n");
         let output = master(&project, "test --system my-store.txt");
         // The server starts, and exits because its program does not exist.
-        assert!(output.contains("44 skipped") && !output.contains("script error"), "{output}");
+        assert!(output.contains("50 skipped") && !output.contains("script error"), "{output}");
         count += 1;
     }
     assert_eq!(count, 5);
@@ -93,13 +93,13 @@ fn a_broken_store_gets_one_diagnosis() {
     let project = project_with_suite("consensus");
     describe_naive_store(&project, "consensus", "stores-nothing");
     let output = master(&project, "test --system my-store.txt");
-    assert_says(&output, 1, "44 skipped, 1 failed");
+    assert_says(&output, 1, "50 skipped, 1 failed");
     assert!(output.contains("its prerequisite consensus/basic-operations did not pass"), "{output}");
 }
 
 #[needs(python3)]
 #[test]
-fn a_scenario_fails_for_the_mistake_that_it_names() {
+fn a_scenario_fails_for_the_bug_that_it_names() {
     for (promise, scenario, bug) in [
         ("consensus", "safety/stale-read-after-a-pause", "leader-reads"),
         ("consensus", "durability/any-two-disks-have-the-write", "followers-keep-no-log"),
@@ -135,12 +135,23 @@ fn only_a_scenario_is_skipped_for_a_missing_part() {
 
 #[needs(python3)]
 #[test]
-fn a_group_of_scenarios_can_be_graded() {
+fn a_suite_can_be_graded() {
     let project = project_with_suite("eventual");
+    project.shell("cd scripts/eventual && rm -r safety progress stronger");
     project.write("ada/records/.keep", "");
-    for (switch, points) in [("", "3 of 3 runs passed"), ("no-persistence", "0 of 3 runs passed")] {
+    for (switch, points) in [("", "4 of 4 runs passed"), ("no-persistence", "1 of 4 runs passed")] {
         describe_naive_store(&project, "eventual", switch);
-        let options = "--box off --scripts scripts/eventual/durability --system my-store.txt";
+        let options = "--box off --scripts scripts/eventual --system my-store.txt";
         assert_says(&master(&project, &format!("grade {options} --out results{switch} ada")), 0, points);
     }
+}
+
+#[needs(python3)]
+#[test]
+fn a_scenario_with_a_leader_is_skipped_if_no_server_reports_a_role() {
+    let project = project_with_suite("consensus");
+    let server = quoted(Path::new(ROOT).join("examples/register.py"));
+    project.write("my-store.txt", format!("run \"python3 {server}\" agreement consensus\n"));
+    let output = master(&project, "test --system my-store.txt --filter two-leaders");
+    assert_says(&output, 5, "no server has reported a role; add `role` to `done`");
 }

@@ -48,15 +48,17 @@ pub fn check(statements: &[Statement], chosen: Option<&'static Protocol>) -> Vec
     diagnostics
 }
 
-/// Returns the first error of a script, if all its errors are commands that need a part which its servers lack.
+/// Returns what the servers of a script lack for its first such command, and how to add that. Returns `None` if the
+/// script has other errors.
 #[must_use]
-pub fn find_unmet_need(statements: &[Statement]) -> Option<Diagnostic> {
+pub fn find_unmet_need(statements: &[Statement]) -> Option<String> {
     let mut script = ScriptCheck::new(statements, None);
     for statement in statements {
         script.check_line(statement);
     }
-    let has_other_errors = check(statements, None).len() > script.unmet_needs;
-    if has_other_errors { None } else { script.diagnostics.into_iter().next() }
+    let has_other_errors =
+        script.diagnostics.len() > script.unmet_needs.len() || !check_fault_periods(statements).is_empty();
+    if has_other_errors { None } else { script.unmet_needs.into_iter().next() }
 }
 
 /// Follows a script line by line, and collects its errors.
@@ -77,8 +79,8 @@ pub(super) struct ScriptCheck {
     is_in_block: bool,
     requests: RequestCheck,
     diagnostics: Vec<Diagnostic>,
-    /// How many of those say that the servers lack something.
-    unmet_needs: usize,
+    /// Those that say that the servers lack something, each in one line.
+    unmet_needs: Vec<String>,
 }
 
 impl ScriptCheck {
@@ -96,7 +98,7 @@ impl ScriptCheck {
             is_in_block: false,
             requests: RequestCheck::default(),
             diagnostics: Vec::new(),
-            unmet_needs: 0,
+            unmet_needs: Vec::new(),
         }
     }
 
@@ -140,8 +142,15 @@ impl ScriptCheck {
 
     /// Reports a command that the servers cannot serve. In a system file, that is an error of the description itself.
     fn report_need(&mut self, statement: &Statement, error: Option<Diagnostic>) {
-        if error.is_some() && !statement.is_of_system {
-            self.unmet_needs += 1;
+        if let Some(error) = error.as_ref().filter(|_| !statement.is_of_system) {
+            let needing_sockets = statement.and_nested().find(|one| one.action.facts().needs.network);
+            // No line turns a server of the node protocol into one with sockets.
+            self.unmet_needs.push(match needing_sockets.filter(|_| !self.is_networked()) {
+                Some(command) => format!("this `{}` needs servers with sockets", command.typed_name),
+                None => {
+                    format!("{}; {}", error.message, error.help.as_ref().unwrap_or(&error.label).replace('\n', "; "))
+                }
+            });
         }
         self.report(error);
     }

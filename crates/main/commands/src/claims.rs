@@ -13,10 +13,12 @@ use splitbrain_core::trace::Death;
 use splitbrain_core::wire::control::Part;
 use splitbrain_core::wire::{Completion, ErrorCode, ServerRole};
 use splitbrain_protocols::replicated::ReportedStatus;
-use splitbrain_script::{Claim, NumberCondition, without_punctuation};
+use splitbrain_script::{Claim, NumberCondition, PrintedPart, TextCondition, without_punctuation};
 
 use crate::differences::{blocks, differing_blocks, differing_keys};
+use crate::explanation::FailureSubject;
 use crate::inspection::{Inspected, first_lines, group_equal, inspect, inspect_all, names, quoted};
+use crate::printed_state::{printed_leader, printed_lines};
 use crate::state::{Experiment, NamedOperation};
 use crate::system::{States, read_chain_lengths, read_chains, read_one, read_sorted_stores, read_stores};
 use splitbrain_orchestrator::RunError;
@@ -36,17 +38,19 @@ pub struct CheckResult {
     pub state: Vec<String>,
     /// Set if the script or a limit, and not the servers, is why the claim cannot be determined.
     pub gap: Option<GapKind>,
+    /// The operation or the value that a failure explains.
+    pub subject: Option<FailureSubject>,
 }
 
 impl CheckResult {
     /// Creates a result that is certain.
     pub fn new(holds: bool, found: impl Into<String>) -> Self {
-        Self { holds: Some(holds), found: found.into(), state: Vec::new(), gap: None }
+        Self { holds: Some(holds), found: found.into(), state: Vec::new(), gap: None, subject: None }
     }
 
     /// Creates a result that cannot be determined. `found` says why.
     pub fn unknown(found: impl Into<String>) -> Self {
-        Self { holds: None, found: found.into(), state: Vec::new(), gap: None }
+        Self { holds: None, found: found.into(), state: Vec::new(), gap: None, subject: None }
     }
 
     /// Creates a result that makes the run undecided. `found` has the cause and the remedy.
@@ -60,6 +64,17 @@ impl CheckResult {
         let word = quoted(word);
         let found = format!("`{bare}`, but the check is about `{word}`, with the punctuation; write `{bare}`");
         Self::undecided(GapKind::Inconclusive, found)
+    }
+
+    /// Creates the result of a condition on a text. `found` describes that text.
+    pub fn of_text(wanted: &TextCondition, text: &str, found: String) -> Self {
+        match (wanted.decide(text), wanted) {
+            (Some(true), TextCondition::Ambiguous { word, literal, .. }) if !literal.fits(text) => {
+                Self::depending_on_quotes(word)
+            }
+            (Some(holds), _) => Self::new(holds, found),
+            (None, _) => Self::unknown(format!("{found}, which is not a number")),
+        }
     }
 
     /// Adds the first lines of the state that decided the result. `unit` is what a line describes.
@@ -83,7 +98,11 @@ pub fn check_claim(
             unreachable!("it takes time")
         }
         Claim::Messages(_) => unreachable!("it has a counter"),
-        Claim::LeaderCount(_) | Claim::Leader(_) | Claim::OtherLeader(_) | Claim::LeaderTerm(_)
+        Claim::LeaderCount(_)
+        | Claim::Leader(_)
+        | Claim::OtherLeader(_)
+        | Claim::LeaderTerm(_)
+        | Claim::Printed(PrintedPart::Leader, ..)
             if !can_see_roles(experiment) =>
         {
             Ok(CheckResult::unknown("no server that reports its role (this requires the node protocol)"))
@@ -94,7 +113,15 @@ pub fn check_claim(
         Claim::Term(_, wanted) => check_each(servers, |server| check_term(experiment, server, *wanted)),
         Claim::LeaderTerm(wanted) => Ok(check_leader_term(experiment, *wanted)),
         Claim::Alive(_) => check_each(servers, |server| Ok(check_alive(experiment, server))),
-        Claim::Store { key, value, .. } => check_each(servers, |server| check_value(experiment, server, key, value)),
+        Claim::Store { key, wanted, .. } => check_each(servers, |server| check_value(experiment, server, key, wanted)),
+        Claim::Printed(PrintedPart::Leader, _, wanted) => {
+            let leader = printed_leader(experiment);
+            let result = CheckResult::of_text(wanted, &leader, format!("the leader `{leader}`"));
+            Ok(result.with_state(reported_roles(experiment), "server"))
+        }
+        Claim::Printed(part, _, wanted) => {
+            check_each(servers, |server| check_printed(experiment, server, *part, wanted))
+        }
         Claim::ChainLength(_, wanted) => check_each(servers, |server| check_length(experiment, server, *wanted)),
         Claim::Answered(name) => Ok(check_answered(experiment, name)),
         Claim::Prefix(_) => match *servers {
@@ -198,8 +225,14 @@ fn check_each(
     }
     let Some(first) = results.first() else { return Ok(CheckResult::unknown(NO_SERVER)) };
     let holds = if results.iter().all(|result| result.holds == first.holds) { first.holds } else { None };
-    let found: Vec<_> = results.into_iter().map(|result| result.found).collect();
-    Ok(CheckResult { holds, ..CheckResult::unknown(format!("that {}", found.join(", "))) })
+    // Details are shown only if they are those of all servers.
+    let has_same_details = results.iter().all(|result| result.subject == first.subject && result.state == first.state);
+    let found: Vec<_> = results.iter().map(|result| result.found.as_str()).collect();
+    let summary = CheckResult { holds, ..CheckResult::unknown(format!("that {}", found.join(", "))) };
+    if !has_same_details {
+        return Ok(summary);
+    }
+    Ok(CheckResult { state: first.state.clone(), subject: first.subject.clone(), ..summary })
 }
 
 fn check_alive(experiment: &Experiment, server: NodeName) -> CheckResult {
@@ -213,7 +246,7 @@ fn check_value(
     experiment: &mut Experiment,
     server: NodeName,
     key: &str,
-    wanted: &str,
+    wanted: &TextCondition,
 ) -> Result<CheckResult, RunError> {
     let store = match read_one(experiment, server, read_stores)?.shown() {
         Ok(store) => store,
@@ -225,15 +258,48 @@ fn check_value(
         let entries = store.iter().filter(|(known, _)| known.to_string() == key);
         entries.min_by_key(|(known, _)| !matches!(known, Value::Text(_))).map(|(_, value)| value.to_string())
     };
-    let found = match value_of(key) {
-        Some(found) => found,
-        None if value_of(without_punctuation(key)).is_some() => return Ok(CheckResult::depending_on_quotes(key)),
-        None => ErrorCode::KEY_DOES_NOT_EXIST.err_name(),
-    };
-    if found != wanted && found == without_punctuation(wanted) {
-        return Ok(CheckResult::depending_on_quotes(wanted));
+    let value = value_of(key);
+    if value.is_none() && value_of(without_punctuation(key)).is_some() {
+        return Ok(CheckResult::depending_on_quotes(key));
     }
-    Ok(CheckResult::new(found == wanted, format!("{server} has `{}`", quoted(&found))))
+    let text = value.clone().unwrap_or_else(|| ErrorCode::KEY_DOES_NOT_EXIST.err_name());
+    let found = format!("{server} has `{}`", quoted(&text));
+    let result = match wanted {
+        TextCondition::Equal(word) if text != *word && text == without_punctuation(word) => {
+            CheckResult::depending_on_quotes(word)
+        }
+        TextCondition::Equal(word) => CheckResult::new(text == *word, found),
+        // Otherwise `matches .` would pass without a value.
+        _ if value.is_none() => CheckResult::unknown(found),
+        _ => CheckResult::of_text(wanted, &text, found),
+    };
+    Ok(CheckResult { subject: Some(FailureSubject::StoredValue { key: key.to_owned(), value }), ..result })
+}
+
+/// Checks what the print command of a part shows for a server.
+fn check_printed(
+    experiment: &mut Experiment,
+    server: NodeName,
+    part: PrintedPart,
+    wanted: &TextCondition,
+) -> Result<CheckResult, RunError> {
+    let lines = printed_lines(experiment, part, server)?;
+    let server = experiment.render(server);
+    let lines = match lines.shown() {
+        Ok(lines) => lines,
+        Err(why) => return Ok(CheckResult::unknown(format!("{server} {why}"))),
+    };
+    let text = lines.join("\n");
+    let (found, state) = match part {
+        PrintedPart::Role | PrintedPart::Leader => (format!("{server} is a {text}"), Vec::new()),
+        PrintedPart::Term => (format!("{server} has term {text}"), Vec::new()),
+        PrintedPart::ChainLength => (format!("{server} has a chain of length {text}"), Vec::new()),
+        PrintedPart::Store | PrintedPart::Chain | PrintedPart::Log | PrintedPart::Queue => {
+            let found = format!("the {} of {server} has {}", part.word(), counted(lines.len() as u64, "line"));
+            (found, lines.iter().map(|line| format!("| {}", quoted(line))).collect())
+        }
+    };
+    Ok(CheckResult::of_text(wanted, &text, found).with_state(state, "line"))
 }
 
 fn check_length(
@@ -291,7 +357,12 @@ fn check_leader_term(experiment: &Experiment, wanted: NumberCondition) -> CheckR
 fn reported_roles(experiment: &Experiment) -> Vec<String> {
     let role = |&server: &NodeName| match experiment.cluster.reported_status(server) {
         _ if !experiment.cluster.is_alive(server) => format!("{server}: {}", describe_death(experiment, server)),
-        ReportedStatus { role: Some(role), term, .. } => format!("{server}: {role}, term {}", term.unwrap_or(0)),
+        // A server that is asked counts as a follower even if it does not reply.
+        ReportedStatus { role: Some(role), .. } if experiment.settings.polls_leader() && role != ServerRole::Leader => {
+            format!("{server}: has not said that it leads")
+        }
+        ReportedStatus { role: Some(role), term: None, .. } => format!("{server}: {role}"),
+        ReportedStatus { role: Some(role), term: Some(term), .. } => format!("{server}: {role}, term {term}"),
         ReportedStatus { role: None, .. } => format!("{server}: reports no role"),
     };
     let servers = experiment.servers.iter().filter(|server| experiment.settings.has_role(**server));

@@ -46,7 +46,14 @@ pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(),
     }
     experiment.note_intact_disks();
     let earlier_results = experiment.judge.results();
+    let earlier_periods = experiment.explanations.edit_journal(|journal| journal.period_count());
     statement.action.run(experiment, statement)?;
+    if let Some(earlier) =
+        earlier_periods.filter(|_| is_fault && facts.joins.is_none() && statement.command.name != "restart")
+    {
+        let command = || (statement.place.line, statement.canonical());
+        experiment.explanations.edit_journal(|journal| journal.attribute_faults(earlier, command));
+    }
 
     // A check that reports no result must not look like one that passed.
     let is_background = statement.and_nested().any(|one| one.action.facts().starts_operation.is_some());

@@ -36,6 +36,7 @@ use crate::judge::gap_list::GapList;
 #[derive(Debug, Default)]
 pub struct Judge {
     counts: CheckCounts,
+    skip_reasons: BTreeMap<String, String>,
     /// The number of all results, including those of checks after `!`.
     results: u64,
     /// How often a check has decided with evidence about the servers.
@@ -98,8 +99,16 @@ impl Judge {
                 self.judgments += 1;
             }
             CheckOutcome::Undecided(_) => self.counts.undecided += 1,
-            CheckOutcome::NotApplicable(_) => *self.counts.skipped.entry(name.to_owned()).or_default() += 1,
+            CheckOutcome::NotApplicable(reason) => {
+                *self.counts.skipped.entry(name.to_owned()).or_default() += 1;
+                self.skip_reasons.entry(name.to_owned()).or_insert_with(|| reason.clone());
+            }
         }
+    }
+
+    /// Returns the first reason for each check that was skipped.
+    pub fn skip_reasons(&self) -> &BTreeMap<String, String> {
+        &self.skip_reasons
     }
 
     /// Notes the result of a command after `!`. It does not count, because the check is `!` itself.

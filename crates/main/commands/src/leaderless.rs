@@ -15,6 +15,10 @@ pub fn refuse_without_leader(experiment: &mut Experiment, role: Role) -> Result<
         Some((_, limit)) => RunWarning::NoFirstElection(role.word(), limit),
         None => RunWarning::RoleWithoutLeader(role.word()),
     };
+    let reports_role = |server: &NodeName| experiment.cluster.reported_status(*server).role.is_some();
+    let has_reports = has_had_leader(experiment) || experiment.servers.iter().any(reports_role);
+    let is_silent = !experiment.settings.polls_leader() && !has_reports && !voters(experiment).is_empty();
+    experiment.election_wait.lacks_reports |= is_silent;
     if role == Role::Leader && experiment.current_name() == "restart" {
         let advice =
             "a dead server is no longer the leader; write `let old = leader` before it dies, and `restart old`";

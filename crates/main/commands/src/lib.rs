@@ -2,7 +2,8 @@
 //!
 //! The layers, lowest first. Each imports only from layers above it in this list:
 //!
-//! 1. `judge`: the verdict of a run. `state`: all else that commands read and change.
+//! 1. `judge`: the verdict of a run. `explanation`: why an operation has its result. `state`: all else that commands
+//!    read and change.
 //! 2. `execution`, `readiness`, `leaderless`, `roles`, `inspection`, `system`, `claims`: functions that several commands
 //!    share. `system` is the one interface to the state of all kinds of servers.
 //! 3. `commands`: one file for each subject, which contains its commands completely, and [`TABLE`], which lists them.
@@ -17,6 +18,7 @@
 //! Deliberately missing: files, command-line arguments and terminals. The console and the binaries handle those.
 
 mod command;
+mod explanation;
 mod intercept_fault;
 mod judge;
 mod state;
@@ -28,6 +30,7 @@ mod final_gaps;
 mod inspection;
 mod leaderless;
 mod placeholders;
+mod printed_state;
 mod readiness;
 mod roles;
 mod system;

@@ -114,21 +114,52 @@ impl Warnings {
 impl Observer for Warnings {
     fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         match event {
-            Event::Script(ScriptEvent::Warning { line, display, details, is_note, .. }) => {
+            Event::Script(ScriptEvent::Warning {
+                line, display, details, explanation, is_undecided, is_note, ..
+            }) => {
                 let text = if details.is_empty() { (*display).to_owned() } else { format!("{display}; {details}") };
                 if self.warnings.add(*line, &self.source.borrow(), &text) {
-                    let label = if *is_note { "note" } else { "warning" };
-                    self.sink.line(format_args!("{label}: {}:{line}: {text}", self.script))?;
+                    let label = if *is_note {
+                        "note"
+                    } else if *is_undecided {
+                        "undecided"
+                    } else {
+                        "warning"
+                    };
+                    self.sink.line(format_args!("{label}: {}:{line}: {text}{explanation}", self.script))?;
                 }
             }
-            Event::Script(ScriptEvent::Finding { line, text, .. }) => {
+            Event::Script(ScriptEvent::Finding { line, text, abridged, .. }) => {
                 let is_new = self.failures.add(*line, &self.source.borrow(), text);
                 if is_new {
-                    self.sink.line(format_args!("failed: {}:{line}: {text}", self.script))?;
+                    self.sink.line(format_args!("failed: {}:{line}: {abridged}", self.script))?;
                 }
             }
             Event::Stopped { .. } | Event::End { .. } => self.print_counts()?,
             _ => {}
+        }
+        Ok(())
+    }
+}
+
+/// Prints explanations below the warnings and failures of a transcript that shares its terminal.
+pub struct TranscriptExplanations {
+    pub out: Sink,
+    pub err: Sink,
+}
+
+impl Observer for TranscriptExplanations {
+    fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
+        let lines: Vec<_> = match event {
+            Event::Script(ScriptEvent::Warning { explanation, .. }) => {
+                explanation.lines().skip(1).map(str::trim).collect()
+            }
+            Event::Script(ScriptEvent::Finding { explanation, .. }) => explanation.iter().map(String::as_str).collect(),
+            _ => return Ok(()),
+        };
+        for line in lines {
+            self.out.flush()?;
+            self.err.line(format_args!("             {line}"))?;
         }
         Ok(())
     }

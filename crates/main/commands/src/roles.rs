@@ -89,7 +89,33 @@ pub fn resolve_roles(
     statement: &Statement,
     eligible: Eligible,
 ) -> Result<ResolvedRoles, RunError> {
-    resolve_for(experiment, statement, eligible, &purpose_of(statement))
+    resolve_for(experiment, statement, eligible, &purpose_of(statement), &[])
+}
+
+/// Resolves the roles of a partition. Its `majority` avoids the servers that other groups have for certain.
+pub fn resolve_groups(
+    experiment: &mut Experiment,
+    statement: &Statement,
+    groups: &[Vec<Target>],
+) -> Result<ResolvedRoles, RunError> {
+    let majority = Target::Role(Role::Majority);
+    let mut taken = Vec::new();
+    if groups.iter().any(|group| group.contains(&majority)) {
+        for target in groups.iter().filter(|group| !group.contains(&majority)).flatten() {
+            match target {
+                Target::Node(reference) => taken.push(reference.name),
+                Target::Named(named) => taken.extend(experiment.server_names.get(&named.name).into_iter().flatten()),
+                Target::Role(Role::Leader) => taken.extend(experiment.cluster.leader()),
+                Target::Role(_) | Target::Except(_) => {}
+            }
+        }
+    }
+    let resolved = resolve_for(experiment, statement, |_, _| true, &purpose_of(statement), &taken)?;
+    if resolved.nodes_of(&majority).iter().any(|server| taken.contains(server)) {
+        let message = "the other groups leave too few servers for `majority`; name the servers of each group";
+        experiment.report_gap(Gap::warning(GapKind::MisleadingRole, message))?;
+    }
+    Ok(resolved)
 }
 
 /// Returns the servers to which `let` gives a name.
@@ -101,7 +127,7 @@ pub fn resolve_name(
 ) -> Result<Vec<NodeName>, RunError> {
     experiment.role_choices.forget_name(name);
     let purpose = ChoicePurpose::Name(name.to_owned());
-    Ok(resolve_for(experiment, statement, SimulatedCluster::runs_program, &purpose)?.nodes_of_all(targets))
+    Ok(resolve_for(experiment, statement, SimulatedCluster::runs_program, &purpose, &[])?.nodes_of_all(targets))
 }
 
 fn resolve_for(
@@ -109,6 +135,7 @@ fn resolve_for(
     statement: &Statement,
     eligible: Eligible,
     purpose: &ChoicePurpose,
+    taken: &[NodeName],
 ) -> Result<ResolvedRoles, RunError> {
     let names = Rc::clone(&experiment.server_names);
     let mut resolved = ResolvedRoles { roles: BTreeMap::new(), names, exclusions: Vec::new() };
@@ -116,7 +143,8 @@ fn resolve_for(
         return Ok(resolved);
     }
     warn_of_repeated_role(experiment, &statement.selectors)?;
-    let mut chooser = Chooser { order: random_order(experiment, statement.canonical()), eligible, choices: Vec::new() };
+    let order = random_order(experiment, statement.canonical());
+    let mut chooser = Chooser { order, eligible, taken: taken.to_vec(), choices: Vec::new() };
     let mut roles = BTreeSet::new();
     let mut exclusions = Vec::new();
     for selector in &statement.selectors {
@@ -143,6 +171,8 @@ struct Chooser {
     order: Vec<NodeName>,
     /// The servers to which the command applies.
     eligible: Eligible,
+    /// The servers that `majority` takes last.
+    taken: Vec<NodeName>,
     /// What random roles have stood for so far.
     choices: Vec<(Role, Vec<NodeName>)>,
 }
@@ -220,6 +250,9 @@ impl Chooser {
         let mut order = self.order.clone();
         if is_about_replicas(role) {
             order.retain(|server| experiment.settings.has_role(*server));
+        }
+        if matches!(role, Role::Majority | Role::Minority) {
+            order.sort_by_key(|server| self.taken.contains(server));
         }
         if role == Role::Follower {
             // A dead or paused server follows nobody, so it is the last choice.

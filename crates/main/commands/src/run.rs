@@ -31,7 +31,7 @@ use crate::execution::{await_consoles, execute, report_held_exits, settle, type_
 use crate::inspection::names;
 use crate::membership::{check_join, deferred_node};
 use crate::order_parser::OrderParser;
-use crate::output::{PlainOutput, Warnings, shows_warnings_twice};
+use crate::output::{PlainOutput, TranscriptExplanations, Warnings, shows_warnings_twice};
 use crate::run::first_election::await_first_election;
 use crate::run::options::{OnFinding, OutputForm, RunOptions};
 use crate::service_check::{check_listed_services, check_roles, check_service};
@@ -86,12 +86,16 @@ impl Runner {
         let mut gap_output = GapOutput::new(err.clone(), script_name);
         gap_output.is_beside_output = shows_warnings_twice(&out, &err);
         // A transcript contains the warnings too. On a terminal the user would see them twice.
-        if form == OutputForm::Plain || !gap_output.is_beside_output {
-            trace.add(Box::new(Warnings::new(err, script_name, gap_output.source.clone())));
+        let has_own_warnings = form == OutputForm::Plain || !gap_output.is_beside_output;
+        if has_own_warnings {
+            trace.add(Box::new(Warnings::new(err.clone(), script_name, gap_output.source.clone())));
         }
         match form {
             OutputForm::Plain => trace.add(Box::new(PlainOutput::for_script(out.clone(), snapshots, statements))),
             OutputForm::Transcript => trace.add(Box::new(Transcript::new(out.clone(), snapshots))),
+        }
+        if !has_own_warnings {
+            trace.add(Box::new(TranscriptExplanations { out: out.clone(), err }));
         }
         // An earlier run may have left its position.
         interruption.waits().note_line(0);
@@ -150,7 +154,16 @@ impl Runner {
             // Responses are checked at the end of the run, if no command does that.
             experiment.settings.wants_evidence |= statement.command.phase == Phase::Operation;
         }
-        let Experiment { evidence, settings, cluster, .. } = experiment;
+        // Evidence proves something only if it covers the whole run, so the observers are added before the first node
+        // starts or not at all.
+        let has_nodes = !experiment.cluster.node_names().is_empty();
+        if experiment.settings.wants_evidence && experiment.evidence.is_none() && !has_nodes {
+            experiment.evidence = Some(Evidence::begin(&mut experiment.cluster));
+        }
+        if !has_nodes {
+            experiment.begin_journal();
+        }
+        let Experiment { settings, cluster, .. } = experiment;
         if settings.wants_disks {
             cluster.simulate_disks();
         }
@@ -164,12 +177,7 @@ impl Runner {
             cluster.follow_startup_output();
         }
         cluster.expect_crashes(std::mem::take(&mut settings.crashes_at_calls));
-        // Evidence proves something only if it covers the whole run, so the observers are added before the first node
-        // starts or not at all.
-        if settings.wants_evidence && evidence.is_none() && cluster.node_names().is_empty() {
-            *evidence = Some(Evidence::begin(cluster));
-        }
-        if settings.counts_messages && cluster.node_names().is_empty() {
+        if settings.counts_messages && !has_nodes {
             cluster.count_messages();
         }
     }

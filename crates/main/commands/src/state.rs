@@ -10,6 +10,7 @@ mod client_links;
 mod compared_outputs;
 mod conclusions;
 mod evidence;
+mod explanations;
 mod failure_details;
 mod gaps;
 mod hints;
@@ -37,6 +38,7 @@ use std::rc::Rc;
 
 pub use client_links::ClientLinks;
 pub use evidence::Evidence;
+pub use explanations::Explanations;
 pub use gaps::GapOutput;
 pub use hints::{Hints, certificate_hint};
 pub use intercepts::{InterceptCommand, Intercepts};
@@ -125,6 +127,7 @@ pub struct Experiment {
     /// For the line and text of each repeated or included command: its latest origin, and how often it has run.
     origins: BTreeMap<(usize, String), (Box<str>, usize)>,
     pub hints: Hints,
+    pub explanations: Explanations,
     /// Whether the last `run` has the option `disk`, until the user is warned of a server that ignores it.
     pub checks_disk_option: bool,
     /// The last `run` line, until a node starts with its program.
@@ -200,6 +203,8 @@ pub struct ElectionWait {
     pub earlier_messages: Option<SentMessages>,
     /// The time at which the last wait has ended without a leader, and its limit.
     pub expired: Option<(Time, Span)>,
+    /// Whether a role was refused because servers that cannot be asked have reported none.
+    pub lacks_reports: bool,
 }
 
 /// A function that runs after every event and every triggered command. It must not let time pass.
@@ -380,6 +385,10 @@ impl Experiment {
                 Consistency::Consensus => Span(limits::operation_limit(largest_delay).0 / 5),
             };
         }
+        if node.is_server() && program.networked().is_none() {
+            let shortest = self.explanations.election_timeout.get_or_insert(timeouts.election);
+            *shortest = timeouts.election.min(*shortest);
+        }
         let mut config = StartConfig { timeouts, ..self.start_config() };
         if let Some(agreement) = program.spec().and_then(|spec| spec.agreement) {
             config.members = self.members_under(agreement);
@@ -465,6 +474,7 @@ impl Experiment {
     pub fn fault_id(&mut self, statement: &Statement) -> FaultId {
         let line = statement.place.line;
         let text = statement.canonical();
+        self.explanations.edit_journal(|journal| journal.note_link_command((line, text.clone())));
         self.cluster.register_fault(line, statement.typed_name, &text)
     }
 }

@@ -40,6 +40,8 @@ struct Events {
     is_partitioned: bool,
     /// What happened to nodes, such as `crashed`, each with the nodes to which it happened.
     transitions: Vec<(String, Vec<NodeName>)>,
+    /// What the roles of the command have stood for.
+    choices: Vec<String>,
     /// What the disks of programs lost in crashes, in words.
     losses: Vec<String>,
     /// The answers that the command does not print, such as `success`.
@@ -69,6 +71,7 @@ impl CommandSummary {
         if !std::mem::take(&mut events.is_partitioned) {
             parts.extend(services.describe(|| link_changes(&links_before, &events.links)));
         }
+        parts.append(&mut events.choices);
         parts.extend(changes.notes());
         let mut lines = std::mem::take(&mut events.answers);
         let before = events.before;
@@ -93,6 +96,12 @@ impl Observer for CommandSummary {
         if let Event::Node(node, NodeEvent::DiskLost(losses)) = event {
             let node = events.changes.services().name_of(*node);
             events.losses.push(format!("{node} lost {}", losses_in_brief(losses)));
+            return Ok(());
+        }
+        // The note `leader: s1` would follow `crashed s1`, as if s1 still led.
+        if let Event::Script(ScriptEvent::RoleResolved { role, servers }) = event {
+            let chosen = events.changes.services().describe(|| format!("`{role}` was {}", listed(servers)));
+            events.choices.push(chosen);
             return Ok(());
         }
         events.changes.observe(at, event);

@@ -17,7 +17,7 @@ use splitbrain_core::base::NodeName;
 use splitbrain_core::trace::{Exhibit, LostElement, is_heartbeat};
 
 use crate::labels::values_in_words;
-use crate::{Cause, Diagram, DrawnFinding, DrawnMessage, DrawnOperation, DrawnRequest, Fate, TimePoint, TimedOutcome};
+use crate::{Cause, Diagram, DrawnFinding, DrawnMessage, DrawnOperation, DrawnRequest, Fate, TimePoint};
 
 /// The past of an answer, as indices into the diagram.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -104,43 +104,6 @@ pub(super) fn lost_effects(diagram: &Diagram, operation: &DrawnOperation, until:
         matches!(message.fate, Fate::Lost(_)) && !values.is_empty() && carries(message, &values)
     };
     later.filter(is_lost).take(LOST).collect()
-}
-
-/// Returns the write whose value an expectation wanted from a read: the last successful operation before it that names
-/// the key and that value. The commands of `exec` are opaque, so all operations are matched by their words.
-pub(super) fn missed_write<'d>(
-    operations: &'d [DrawnOperation],
-    read: &DrawnOperation,
-    expected: &str,
-) -> Option<&'d DrawnOperation> {
-    let (_, value) = [" == ", " contains "].iter().find_map(|operator| expected.rsplit_once(operator))?;
-    let value = value.rsplit_once(" within ").map_or(value, |(value, _)| value);
-    let asked = arguments(&read.text);
-    let key = asked.last()?;
-    // The output of a command may repeat the key.
-    let news = |text: &str| arguments(text).into_iter().filter(|word| word != key).collect::<Vec<_>>();
-    let (wanted, found) = (news(value), news(&read.brief_answer));
-    // An expectation with `not` fails because the value is there.
-    if wanted.iter().all(|word| found.contains(word)) {
-        return None;
-    }
-    let writes = |operation: &DrawnOperation, value: &[String]| {
-        let words = arguments(&operation.text);
-        !value.is_empty() && words != asked && value.iter().chain([key]).all(|word| words.contains(word))
-    };
-    let is_earlier = |operation: &&DrawnOperation| operation.ended.is_some_and(|ended| ended <= read.begun);
-    let done = operations.iter().rev().filter(is_earlier).filter(|one| one.outcome == TimedOutcome::Succeeded);
-    // If the value that was found is the newer one, the read has missed nothing.
-    done.take_while(|one| writes(one, &wanted) || !writes(one, &found)).find(|one| writes(one, &wanted))
-}
-
-/// Returns the words and numbers of a command or its output, without options.
-fn arguments(text: &str) -> Vec<String> {
-    let text = text.replace("\\n", " ");
-    let is_option = |word: &str| word.starts_with('-') && word.parse::<f64>().is_err();
-    let words = text.split_whitespace().filter(|word| !is_option(word));
-    let parts = words.flat_map(|word| word.split(|c: char| !c.is_alphanumeric() && c != '-'));
-    parts.filter(|part| !part.is_empty()).map(str::to_owned).collect()
 }
 
 impl DrawnFinding {

@@ -20,6 +20,8 @@ pub struct DrawnFinding {
     pub text: String,
     /// The problems, at least one. A finding of a trace that has none is its own problem.
     pub problems: Vec<Problem>,
+    /// The lines that the terminal has shown below the finding.
+    pub explanation: Vec<String>,
 }
 
 impl DrawnFinding {
@@ -210,8 +212,13 @@ impl Diagram {
         let moment = step.unwrap_or(TimePoint { event: 0, at });
         let note = Note { moment, kind: NoteKind::Finding, text: text.to_owned() };
         self.notes.insert(self.notes.partition_point(|other| other.moment <= moment), note);
-        let finding =
-            DrawnFinding { moment, line: None, text: text.to_owned(), problems: vec![text.to_owned().into()] };
+        let finding = DrawnFinding {
+            moment,
+            line: None,
+            text: text.to_owned(),
+            problems: vec![text.to_owned().into()],
+            explanation: Vec::new(),
+        };
         self.findings.insert(self.findings.partition_point(|other| other.moment <= moment), finding);
     }
 

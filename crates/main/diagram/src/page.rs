@@ -19,7 +19,7 @@
 //! | `notes` | event, time, kind, text |
 //! | `states` | event, node, the parts that changed: `chain`, `log`, `queue`, `store` |
 //! | `faults` | time and event of begin and of end, kind, text, node, pairs of senders and recipients |
-//! | `findings` | objects with `event`, the event `wrongAt`, `line`, `text`, `headline`, `problems`, and the `main` problem and `operation` to look at first |
+//! | `findings` | objects with `event`, the event `wrongAt`, `line`, `text`, `headline`, `explanation`, `problems`, and the `main` problem and `operation` to look at first |
 //! | `pasts` | for each operation that is explained: the `steps` that led to its answer, and `lost` messages |
 //! | `losses` | for each operation whose effect is missed: the lost messages that carried it |
 //! | `view` | what is shown at first: `nodes`, `types`, `from`, `to`, `eachDiskCall`, and the operation of `why` |
@@ -169,11 +169,12 @@ fn explanations(diagram: &Diagram, view: &View, sent: &[usize]) -> Json {
         (index, json!({"steps": past.steps, "lost": past.lost.iter().filter_map(on_page).collect::<Vec<_>>()}))
     };
     let finding = |finding: &DrawnFinding| {
-        let DrawnFinding { moment, line, text, problems } = finding;
+        let DrawnFinding { moment, line, text, problems, explanation } = finding;
         let (headline, operation) = (finding.headline(diagram), finding.operation(diagram));
         json!({
             "event": moment.event, "wrongAt": finding.wrong_moment(diagram).event, "line": line, "text": text,
             "headline": headline, "problems": problems, "main": finding.main_problem(), "operation": operation,
+            "explanation": explanation,
         })
     };
     let to = Some(view.to).filter(|to| *to != Time(u64::MAX));

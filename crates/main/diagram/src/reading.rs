@@ -23,7 +23,6 @@ use splitbrain_core::wire::{ErrorBody, ErrorCode, StateChange, printed};
 use splitbrain_protocols::multi_paxos;
 use splitbrain_proxy::CallTracker;
 
-use crate::causes::missed_write;
 use crate::disk_calls::DiskCallReader;
 use crate::faults::LinkFaultReader;
 use crate::findings::drop_partial_cycle;
@@ -121,6 +120,8 @@ struct Line<'a> {
     script_line: Option<usize>,
     #[serde(default)]
     problems: Vec<Problem>,
+    #[serde(default)]
+    explanation: Vec<String>,
     #[serde(default)]
     faults: Vec<FaultChange>,
     #[serde(default)]
@@ -359,14 +360,11 @@ impl Reader {
             };
             let operation = named.map(|index| &self.diagram.operations[index]).filter(is_wrong);
             problems[0].wrong.extend(operation.map(|operation| operation.begun.event));
-            if let (Some(read), Some(Exhibit::Expectation { expected, .. })) = (operation, &problems[0].exhibit) {
-                let write = missed_write(&self.diagram.operations, read, expected);
-                problems[0].witnesses.extend(write.map(|write| write.begun.event));
-            }
         }
         self.expectation = None;
         self.begun_by_command.clear();
-        self.diagram.findings.push(DrawnFinding { moment, line: line.script_line, text, problems });
+        let explanation = line.explanation.clone();
+        self.diagram.findings.push(DrawnFinding { moment, line: line.script_line, text, problems, explanation });
     }
 }
 

@@ -6,6 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use splitbrain_commands::{Statement, TABLE, check, describes_system, joined_nodes, listed_protocols, own_program};
+use splitbrain_core::base::Draw;
 use splitbrain_protocols::{PROTOCOLS, Protocol};
 use splitbrain_script as script;
 use splitbrain_script::{Assignment, CommandInfo, Phase, Source};
@@ -130,10 +131,18 @@ impl Case {
     }
 }
 
-/// Returns the name of the golden directory for these values: `servers=3,loss=5%25`.
+/// Returns the name of the golden directory for these values: `servers=3,loss=5%25`. A name that is too long for a file
+/// ends with a hash instead.
 fn directory_name(assignments: &[Assignment]) -> String {
+    const MAX_NAME_BYTES: usize = 255;
+    const KEPT_BYTES: usize = 100;
     let names: Vec<_> = assignments.iter().map(|one| as_file_name(&one.to_string())).collect();
-    names.join(",")
+    let name = names.join(",");
+    if name.len() <= MAX_NAME_BYTES {
+        return name;
+    }
+    // The name is ASCII, and no short one has a `~`.
+    format!("{}~{:016x}", &name[..KEPT_BYTES], Draw::of(0).named(&name).below(u64::MAX))
 }
 
 /// Returns whether a path has the extension of a script.

@@ -59,6 +59,8 @@ pub(super) enum Progress {
     /// Golden files are about to be written from a run in which operations were not answered. The reporting thread
     /// sends an answer once it has told the user, and only then are the files written.
     Accepts(Box<CaseOutcome>, Sender<()>),
+    /// The case at this position begins to run.
+    Started(usize),
     /// The case at this position has finished.
     Finished(usize, Box<CaseOutcome>),
 }

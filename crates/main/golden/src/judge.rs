@@ -20,6 +20,7 @@ use crate::header::GoldenKind;
 use crate::outcome::{CaseOutcome, CaseStatus, DENIED_WARNINGS, DifferenceKind, GoldenDifference, Proposal};
 use crate::revisions::REVISIONS_FILE;
 use crate::run::{RunResult, Suite};
+use crate::scenario::ScenarioKind;
 use crate::system_owner::OWNER_FILE;
 
 /// Judges the runs of one case.
@@ -33,6 +34,13 @@ pub(super) struct CaseJudge<'a> {
 impl CaseJudge<'_> {
     /// Returns the outcome that follows from a run and its output.
     pub(super) fn judge(&self, run: &RunResult, output: &CaseOutput) -> Result<CaseOutcome, SystemError> {
+        // Only a run shows whether a server of the node protocol reports its role.
+        let lacks_roles = run.executed().is_some_and(|executed| executed.outcome.lacks_roles);
+        if lacks_roles && self.case.scenario == Some(ScenarioKind::Ordinary) {
+            let reason = "no server has reported a role; add `role` to `done` (see `master help manual node-protocol`)";
+            let outcome = CaseOutcome::new(self.case, CaseStatus::Skipped, run_command(self.suite, self.case, None));
+            return Ok(CaseOutcome { skipped: Some(reason.to_owned()), ..outcome });
+        }
         let mut script = match run.passed() {
             Ok(executed) => executed.outcome.clone(),
             Err(status) => return self.judge_failed_run(status, run, output),

@@ -29,6 +29,12 @@ impl ScenarioKind {
     }
 }
 
+/// Returns whether a script is a scenario of any kind.
+#[must_use]
+pub fn is_scenario(script: &Path) -> bool {
+    ScenarioKind::of(script).is_some()
+}
+
 /// Returns the text of a line that is a comment.
 pub(super) fn comment_in(line: &str) -> Option<&str> {
     line.strip_prefix('#').or_else(|| line.strip_prefix("//")).map(str::trim)

@@ -70,7 +70,5 @@ fn describe_unmet_need(case: &Case) -> Option<String> {
     if case.scenario? != ScenarioKind::Ordinary {
         return None;
     }
-    let error = find_unmet_need(&statements(case)?)?;
-    let remedy = error.help.unwrap_or(error.label).replace('\n', "; ");
-    Some(visible(&format!("{}; {remedy}", error.message)))
+    find_unmet_need(&statements(case)?).map(|need| visible(&need))
 }

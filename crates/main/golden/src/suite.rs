@@ -33,6 +33,14 @@ use crate::run_page::PageDrawer;
 use crate::system_file::belongs_to;
 use crate::wall_time::{EXIT_TIMEOUT, POLL_INTERVAL, WallTime, now};
 
+/// A case without a result, because the suite was interrupted or has stopped early.
+pub struct UnfinishedCase {
+    /// The case.
+    pub case: Case,
+    /// Whether the interruption has ended its run.
+    pub was_running: bool,
+}
+
 /// The totals of a suite.
 pub struct Summary {
     /// The number of selected scripts.
@@ -41,6 +49,12 @@ pub struct Summary {
     pub cases: usize,
     /// How many cases ended with each status.
     pub counts: BTreeMap<CaseStatus, usize>,
+    /// The other cases, in their order.
+    pub unfinished: Vec<UnfinishedCase>,
+    /// For each name of a skipped check: the first case that has skipped it, and why.
+    pub skipped_checks: BTreeMap<String, (String, String)>,
+    /// Remarks on the selection that are no warnings.
+    pub notes: Vec<String>,
     /// What the cases have examined.
     pub basis: Basis,
     /// How many runs had a seed of `--seeds`.
@@ -74,6 +88,9 @@ impl Summary {
             scripts: scripts.len(),
             cases: found.cases.len(),
             counts: BTreeMap::new(),
+            unfinished: Vec::new(),
+            skipped_checks: BTreeMap::new(),
+            notes: names_differing_in_case(&found.cases),
             basis: Basis::default(),
             extra_seeds: 0,
             without_transcript: 0,
@@ -91,6 +108,9 @@ impl Summary {
     fn add(&mut self, outcome: &CaseOutcome) {
         *self.counts.entry(outcome.status).or_default() += 1;
         self.basis.add(&outcome.basis);
+        for (check, reason) in outcome.run.iter().flat_map(|run| &run.skip_reasons) {
+            self.skipped_checks.entry(check.clone()).or_insert_with(|| (outcome.case.shown(), reason.clone()));
+        }
         self.extra_seeds += outcome.extra_seeds;
         self.without_transcript += usize::from(outcome.passed_without_transcript());
     }
@@ -166,11 +186,16 @@ pub fn test(
             run_after_prerequisites(&runner, &prerequisites, position, case);
         }
     };
+    let mut states = vec![CaseState::Waiting; found.cases.len()];
     workers::run(&found.cases, suite.jobs, work, |progress| {
         // The worker threads are joined before an error is returned, so their runs have to end.
-        report_in_order(&progress, &starter, interruption, reports, review, &mut summary)
+        report_in_order(&progress, &starter, interruption, reports, review, &mut summary, &mut states)
             .inspect_err(|_| starter.processes.shut_down(ShutdownStage::Terminating))
     })?;
+    for (case, state) in found.cases.iter().zip(states).filter(|(_, state)| *state != CaseState::Reported) {
+        let was_running = state == CaseState::Running && interruption.happened();
+        summary.unfinished.push(UnfinishedCase { case: case.clone(), was_running });
+    }
     if interruption.happened() {
         summary.is_interrupted = true;
     } else if let Some(goldens) = &found.goldens {
@@ -184,7 +209,10 @@ pub fn test(
 }
 
 fn run_after_prerequisites(runner: &CaseRunner<'_>, prerequisites: &Prerequisites<'_>, position: usize, case: &Case) {
-    let run = |position, case: &Case| runner.report(position, runner.run(case, position));
+    let run = |position, case: &Case| {
+        runner.worker.send(Progress::Started(position));
+        runner.report(position, runner.run(case, position))
+    };
     match prerequisites.admit(position, case, run) {
         Admission::Run => _ = run(position, case),
         Admission::BlockedBy(failed) => {
@@ -211,6 +239,30 @@ fn unused_snapshots_option(suite: &Suite, found: &FoundScripts) -> Option<Gap> {
     Some(Gap::warning(GapKind::NoEvidence, message))
 }
 
+/// Returns a note for each two scripts whose golden directories are one on a file system that ignores case.
+fn names_differing_in_case(cases: &[Case]) -> Vec<String> {
+    let mut by_directory = BTreeMap::new();
+    let mut notes = Vec::new();
+    for case in cases {
+        let first: &Case = by_directory.entry(case.golden.to_string_lossy().to_lowercase()).or_insert(case);
+        if first.golden != case.golden {
+            notes.push(visible(&format!(
+                "the golden directories of {} and {} differ only in case, so macOS would mix them; rename one",
+                first.shown(),
+                case.shown()
+            )));
+        }
+    }
+    notes
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum CaseState {
+    Waiting,
+    Running,
+    Reported,
+}
+
 /// Reports outcomes in the order of the cases, whatever order they finish in.
 fn report_in_order(
     progress: &Receiver<Progress>,
@@ -219,6 +271,7 @@ fn report_in_order(
     reports: &mut Reporters,
     mut review: Option<Review>,
     summary: &mut Summary,
+    states: &mut [CaseState],
 ) -> Result<(), SystemError> {
     let mut waiting = BTreeMap::new();
     let mut next = 0;
@@ -235,15 +288,17 @@ fn report_in_order(
                 // joined.
                 let _ = answer.send(());
             }
+            Ok(Progress::Started(position)) => states[position] = CaseState::Running,
             Ok(Progress::Finished(position, outcome)) => {
                 reports.finished(&outcome);
                 waiting.insert(position, outcome);
             }
             Err(RecvTimeoutError::Timeout) => {}
-            Err(RecvTimeoutError::Disconnected) => return Ok(()),
+            Err(RecvTimeoutError::Disconnected) => break,
         }
         // A finished outcome waits until all cases before it have been reported.
         while !has_stopped && let Some(mut outcome) = waiting.remove(&next) {
+            states[next] = CaseState::Reported;
             next += 1;
             if let Some(review) = &mut review {
                 review.offer(&mut outcome, processes, interruption)?;
@@ -263,4 +318,11 @@ fn report_in_order(
             None | Some(_) => {}
         }
     }
+    // These have finished before an interruption, but after a case that has not.
+    for (position, outcome) in waiting.into_iter().filter(|_| !has_stopped) {
+        states[position] = CaseState::Reported;
+        summary.add(&outcome);
+        reports.each(|report| report.outcome(&outcome))?;
+    }
+    Ok(())
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use splitbrain_commands::{Script, Statement, TABLE, check, client_programs, joined_nodes, parse_checked};
 use splitbrain_core::base::{SystemError, ToolError, parse_decimal};
 use splitbrain_core::gap::{Gap, GapKind};
-use splitbrain_golden::{SystemFile, compares_output, is_script};
+use splitbrain_golden::{SystemFile, compares_output, is_scenario, is_script, scripts_below};
 use splitbrain_script as script;
 use splitbrain_script::{DiagnosticReport, Source};
 
@@ -55,6 +55,7 @@ pub fn read_scripts(
     };
     let mut paths: Vec<_> =
         entries.flatten().map(|entry| entry.path()).filter(|path| is_script(path) && path.is_file()).collect();
+    add_scenarios(folder, &mut paths)?;
     paths.retain(|path| !system.is_some_and(|system| system.is_at(path)));
     // `10-kafka` comes after `9-counter`.
     paths.sort_by_cached_key(|path| {
@@ -86,6 +87,19 @@ pub fn read_scripts(
         }
     }
     Ok(scripts)
+}
+
+/// If a directory has a scenario, as the root of a suite does, adds those of its subdirectories, and removes the files
+/// that scenarios only include.
+fn add_scenarios(folder: &Path, paths: &mut Vec<PathBuf>) -> Result<(), ToolError> {
+    if !paths.iter().any(|path| is_scenario(path)) {
+        return Ok(());
+    }
+    let mut scenarios = scripts_below(folder)?;
+    scenarios.retain(|path| is_scenario(path));
+    paths.retain(|path| !is_scenario(path) && !scenarios.iter().any(|scenario| includes(scenario, path)));
+    paths.append(&mut scenarios);
+    Ok(())
 }
 
 fn includes(path: &Path, other: &Path) -> bool {

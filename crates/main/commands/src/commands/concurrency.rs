@@ -17,7 +17,8 @@ use crate::commands::programs::{Exec, await_end, report_commands, report_failure
 use crate::execution::{execute, run_triggered_commands, settle};
 use crate::roles::resolve_roles;
 use crate::state::{
-    BufferedOutput, Experiment, NamedOperation, OperationCommand, PendingWhen, Requirement, StartedCommands,
+    BufferedOutput, Experiment, NamedOperation, OperationCommand, OperationTicket, PendingWhen, Requirement,
+    StartedCommands,
 };
 use splitbrain_orchestrator::{RunError, SimulatedCluster};
 
@@ -106,7 +107,7 @@ impl Await {
         };
         let completion = await_answer(experiment, ticket)?;
         experiment.operations.named.insert(self.name.clone(), NamedOperation::Awaited(completion.clone()));
-        report_answer(experiment, &command, &completion, "")
+        report_answer(experiment, ticket, &command, &completion, "")
     }
 }
 
@@ -214,7 +215,7 @@ fn report_buffered(experiment: &mut Experiment, output: BufferedOutput) -> Resul
             experiment.set_current(Some((command.line, command.text.clone())));
             let completion = await_answer(experiment, ticket)?;
             // Several answers follow one `end`, so the transcript names the command of each.
-            report_answer(experiment, &command, &completion, &format!("{}: ", command.text))
+            report_answer(experiment, ticket, &command, &completion, &format!("{}: ", command.text))
         }
         BufferedOutput::AtNodes(started) => {
             experiment.set_current(Some(started.source.clone()));
@@ -331,7 +332,7 @@ pub fn end_operations(experiment: &mut Experiment) -> Result<(), RunError> {
         experiment.set_current(Some((command.line, command.text.clone())));
         let requirement = experiment.operations.requirements.remove(&name);
         require(experiment, requirement.as_ref(), |experiment| {
-            report_unawaited(experiment, name, &command, &completion)
+            report_unawaited(experiment, ticket, name, &command, &completion)
         })?;
     }
     at_nodes.sort_by_key(|(_, started)| started.tickets.first().map(|(_, ticket)| *ticket));
@@ -346,10 +347,12 @@ pub fn end_operations(experiment: &mut Experiment) -> Result<(), RunError> {
 /// Reports the end of an operation that the script never awaited, if it has failed or has read a value.
 fn report_unawaited(
     experiment: &mut Experiment,
+    ticket: OperationTicket,
     name: String,
     command: &OperationCommand,
     completion: &Completion,
 ) -> Result<(), RunError> {
+    experiment.blame_operation(ticket);
     if !command.is_expected_to_time_out {
         experiment.note_completion(command, completion);
     }
@@ -362,7 +365,7 @@ fn report_unawaited(
             experiment.note_result(&RunWarning::ResultNotAwaited(name), "")
         }
         (Operation::Get { .. }, _) => experiment.warn(&RunWarning::ResultNotAwaited(name)),
-        (_, Completion::Error(error)) => warn_of_error(experiment, command, error),
+        (_, Completion::Error(error)) => warn_of_error(experiment, ticket, command, error),
         (_, Completion::Ok(_)) => Ok(()),
     }
 }

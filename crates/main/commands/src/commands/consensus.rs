@@ -10,6 +10,7 @@ use splitbrain_script::{CommandInfo, ConsoleForm, ConsoleShape, Servers, argumen
 use crate::command::{Command, CommandFacts, ConsoleRequest, LeaderUse, ShownState, Statement, SystemNeed};
 use crate::commands::servers::shown_or_refuse;
 use crate::inspection::inspect;
+use crate::printed_state::printed_leader;
 use crate::printing::{print_each, print_lines};
 use crate::roles::resolve_targets;
 use crate::state::Experiment;
@@ -94,11 +95,7 @@ impl Command for PrintLeader {
     }
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        let leader = match experiment.cluster.leader() {
-            Some(leader) => experiment.render(leader),
-            None => "none".to_owned(),
-        };
-        experiment.print(&leader)
+        experiment.print(&printed_leader(experiment))
     }
 
     fn facts(&self) -> CommandFacts<'_> {

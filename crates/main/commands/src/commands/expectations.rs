@@ -14,7 +14,8 @@ mod state_claims;
 
 use splitbrain_core::base::Span;
 use splitbrain_script::{
-    Claim, ClaimSense, CommandInfo, Diagnostic, Duration, Expectation, Phase, Role, SourceSpan, Target, Text, arguments,
+    Claim, ClaimSense, CommandInfo, Diagnostic, Duration, Expectation, Phase, PrintedPart, Role, SourceSpan, Target,
+    Text, arguments,
 };
 
 use crate::command::{Command, CommandFacts, LeaderUse, NodeNeeds, Statement, SystemNeed};
@@ -24,14 +25,16 @@ use crate::state::{Experiment, Settings};
 use splitbrain_orchestrator::RunError;
 
 /// The forms of a condition, each with its meaning.
-pub const CONDITIONS: [(&str, &str); 17] = [
+pub const CONDITIONS: [(&str, &str); 19] = [
     ("get C KEY == VALUE", "a get by client C returns VALUE, or an error such as ERR_KEY"),
     ("store SERVERS KEY == VALUE", "each server's own store has VALUE; a missing key has ERR_KEY"),
+    ("store SERVERS == \"TEXT\"", "`printStore` prints TEXT for each server; likewise `chain`, `log` and `queue`"),
     ("stores equal [SERVERS]", "all live servers, or these, have the same store"),
     ("chains equal [SERVERS]", "they have the same blockchain"),
     ("chain SERVERS length == N", "each server has committed N blocks"),
     ("chain A prefix-of B", "the blockchain of B begins with that of A"),
     ("leader == S", "S is the leader; S may be a name from `let`"),
+    ("role SERVERS == ROLE", "each server reports that it is a leader, follower, candidate or learner"),
     ("leader count == N", "N servers claim to be leader"),
     ("term SERVERS == N", "each server is in term N (Raft), or has promised ballot N (Multi-Paxos, from 0)"),
     ("term leader == N", "there is a leader, and that is its term or ballot; the leader may change meanwhile"),
@@ -137,8 +140,9 @@ impl Command for Expect {
                       and needs `not` with `answered`, `output` and `exit`.\n\n\
                       `not` negates the condition, node by node if it says \"each\"; `not output` and `not exit` must hold for the \
                       whole TIME. `!=` in place of `==` does the same, except that `leader != S` also requires a leader. \
-                      Numbers can also be compared with `<`, `<=`, `>` and `>=`. In place of `== TEXT`, you can write \
-                      `contains TEXT` or `matches REGEX`. CONDITION is one of:",
+                      Whatever a command can print can also be compared with `contains TEXT` or `matches REGEX`, and \
+                      whatever is a number with `<`, `<=`, `>` and `>=`. Only `==` and `!=` compare an error such as \
+                      ERR_KEY; with another operator it fails the check. CONDITION is one of:",
             glossary: CONDITIONS.into(),
             example: "expect stores equal within 5s \"replicas converge\"",
             scripts: &[
@@ -197,16 +201,21 @@ impl Command for Expect {
             _ => NodeNeeds::NONE,
         };
         let leader_use = match &self.that.claim {
-            Claim::Term(..) | Claim::LeaderTerm(_) => Some(LeaderUse::Term),
+            Claim::Term(..) | Claim::LeaderTerm(_) | Claim::Printed(PrintedPart::Term, ..) => Some(LeaderUse::Term),
             claim if !claim.is_about_leaders() => None,
             _ if self.duration.is_some() => Some(LeaderUse::LastingExpectation),
             _ => Some(LeaderUse::Expectation),
         };
+        let system_need = match &self.that.claim {
+            Claim::Printed(PrintedPart::Log | PrintedPart::Queue, ..) => {
+                SystemNeed::NodeProtocol("do not show what is uncommitted")
+            }
+            claim => part_of(claim).map_or(SystemNeed::Nothing, SystemNeed::Part),
+        };
         CommandFacts {
             needs,
             may_write_keys: matches!(self.that.claim, Claim::Exec { .. }),
-
-            system_need: part_of(&self.that.claim).map_or(SystemNeed::Nothing, SystemNeed::Part),
+            system_need,
             claim: Some(&self.that.claim),
             may_precede_expected_exit: true,
             leader_use,

@@ -131,7 +131,10 @@ fn require_success(
     // Forgets the failures of earlier commands.
     experiment.reports.has_failed = false;
     let earlier_results = experiment.judge.results();
-    report(experiment)?;
+    let outer = std::mem::replace(&mut experiment.reports.expects_success, true);
+    let result = report(experiment);
+    experiment.reports.expects_success = outer;
+    result?;
     if experiment.reports.has_failed {
         return experiment.conclude("must", CommandFailure::DidNotSucceed(quoted(&requirement.command)).into());
     }

@@ -7,7 +7,6 @@ use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::wire::control::InvokeOk;
 use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode, printed};
 use splitbrain_core::wording::RunWarning;
-use splitbrain_protocols::Consistency;
 use splitbrain_script::{Client, CommandInfo, ConsoleForm, ConsoleShape, Datum, Phase, arguments, without_punctuation};
 
 use crate::command::{Command, Statement};
@@ -144,7 +143,7 @@ fn run_operation(experiment: &mut Experiment, statement: &Statement) -> Result<(
         return Ok(());
     }
     let completion = await_answer(experiment, ticket)?;
-    report_answer(experiment, &command, &completion, "")
+    report_answer(experiment, ticket, &command, &completion, "")
 }
 
 /// Returns the operation of a statement. Its command must have the phase [`Phase::Operation`].
@@ -178,6 +177,8 @@ pub fn submit(
         experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message))?;
     }
     let operation = if experiment.cluster.capabilities(client).network { with_texts(&operation) } else { operation };
+    let line = experiment.current_line();
+    experiment.explanations.edit_journal(|journal| journal.note_submission(client, operation.clone(), line));
     let ticket = experiment.operations.submit(&mut experiment.cluster, client, operation, limit)?;
     experiment.continue_sessions()?;
     Ok(ticket)
@@ -248,11 +249,13 @@ pub fn await_next(experiment: &mut Experiment, ticket: OperationTicket) -> Resul
 /// only, after `prefix`.
 pub fn report_answer(
     experiment: &mut Experiment,
+    ticket: OperationTicket,
     command: &OperationCommand,
     completion: &Completion,
     prefix: &str,
 ) -> Result<(), RunError> {
     experiment.note_completion(command, completion);
+    experiment.blame_operation(ticket);
     if has_failed(command, completion) {
         experiment.note_failure();
     }
@@ -263,8 +266,8 @@ pub fn report_answer(
         (_, Completion::Error(error)) => experiment.transcribe(&format!("{prefix}{}", error.code.err_name()))?,
     }
     match completion {
-        Completion::Error(error) if !command.is_get() => warn_of_error(experiment, command, error),
-        Completion::Error(error) => hint_at_reconnection(experiment, command, error),
+        Completion::Error(error) if !command.is_get() => warn_of_error(experiment, ticket, command, error),
+        Completion::Error(error) => explain_failed_read(experiment, ticket, command, error),
         Completion::Ok(_) => {
             experiment.operations.written.note(&command.operation);
             Ok(())
@@ -292,6 +295,7 @@ pub fn printed_value(completion: &Completion) -> String {
 /// Warns of a write that failed, or whose result is unknown, unless the command must fail.
 pub fn warn_of_error(
     experiment: &mut Experiment,
+    ticket: OperationTicket,
     command: &OperationCommand,
     error: &ErrorBody,
 ) -> Result<(), RunError> {
@@ -303,6 +307,11 @@ pub fn warn_of_error(
     let warning = match (error.code == ErrorCode::TIMEOUT, error.text.as_str()) {
         (true, "") => RunWarning::WriteTimedOutWithCode(quoted_command, error.code.name()),
         (true, text) => RunWarning::WriteTimedOut(quoted_command, quoted(text)),
+        (false, text) if !error.code.is_definite() => {
+            let code = error.code.name();
+            let reason = if text.is_empty() { format!("the server answered {code}") } else { quoted(text) };
+            RunWarning::WriteFailedIndefinitely(quoted_command, reason, code)
+        }
         (false, "") => RunWarning::WriteFailedWithCode(quoted_command, error.code.name()),
         (false, text) => RunWarning::WriteFailed(quoted_command, quoted(text)),
     };
@@ -310,7 +319,6 @@ pub fn warn_of_error(
     // With a value that only looks like the stored one, the script probably means something else.
     let is_lost_race = details.is_none() && is_mismatch(&command.operation, error.code);
     let details = details.or_else(|| how_to_reconnect(experiment, command.client, error.code));
-    let details = details.or_else(|| explain_cut_off(experiment, command.client, error.code));
     let details = details.unwrap_or_default();
     if is_lost_race || command.is_expected_to_time_out && error.code == ErrorCode::TIMEOUT {
         return experiment.note_result(&warning, &details);
@@ -318,7 +326,8 @@ pub fn warn_of_error(
     if error.code == ErrorCode::NO_SERVER {
         experiment.judge.note_missing_server(experiment.current_line());
     }
-    experiment.warn_with_details(&warning, &details)
+    let explanation = explain_unless_required(experiment, ticket, error.code);
+    experiment.warn_with_explanation(&warning, &details, &explanation)
 }
 
 /// Returns whether a compare-and-set has found another value, or none.
@@ -326,70 +335,43 @@ fn is_mismatch(operation: &Operation, code: ErrorCode) -> bool {
     matches!(operation, Operation::Cas { .. }) && MISMATCHES.contains(&code)
 }
 
-/// Warns of a `get` whose client has no server, unless the command must fail. Only standard error has this warning,
-/// because golden files have none for a `get`.
-fn hint_at_reconnection(
+/// Explains a timeout. After `must`, the failure does that.
+fn explain_unless_required(experiment: &mut Experiment, ticket: OperationTicket, code: ErrorCode) -> Vec<String> {
+    if code == ErrorCode::TIMEOUT && !experiment.reports.expects_success {
+        experiment.explain_timeout(ticket)
+    } else {
+        Vec::new()
+    }
+}
+
+/// Says on standard error why a `get` has printed an error, unless the command must fail. Golden files have nothing of
+/// this. A script may print a timeout on purpose, so only a client without a server is worth a warning.
+fn explain_failed_read(
     experiment: &mut Experiment,
+    ticket: OperationTicket,
     command: &OperationCommand,
     error: &ErrorBody,
 ) -> Result<(), RunError> {
     if experiment.expects_failure() {
         return Ok(());
     }
-    let code = error.code;
-    // A script may print a timeout on purpose, so this is not a warning.
-    if let Some(reason) =
-        explain_cut_off(experiment, command.client, code).or_else(|| explain_error(experiment, command.client, error))
-        && let Some((err, script)) = experiment.error_output()
-    {
-        err.line(format_args!("note: {script}:{}: {reason}", command.line))?;
+    let get = quoted(&command.text);
+    if let Some(advice) = how_to_reconnect(experiment, command.client, error.code) {
+        let text = format!("`{get}` failed: the client is not connected to any server; {advice}");
+        experiment.judge.note_missing_server(experiment.current_line());
+        return experiment.report_gap(Gap::warning(GapKind::Other, text));
     }
-    let Some(advice) = how_to_reconnect(experiment, command.client, code) else { return Ok(()) };
-    let text = format!("`{}` failed: the client is not connected to any server; {advice}", quoted(&command.text));
-    experiment.judge.note_missing_server(experiment.current_line());
-    experiment.report_gap(Gap::warning(GapKind::Other, text))
+    // The other errors of built-in servers say all with their names.
+    let has_own_text = experiment.cluster.capabilities(command.client).network && !error.text.is_empty();
+    let needs_words = error.code == ErrorCode::TIMEOUT || has_own_text && error.code != ErrorCode::KEY_DOES_NOT_EXIST;
+    if !needs_words || experiment.reports.expects_success || command.is_expected_to_time_out {
+        return Ok(());
+    }
+    let explanation = explain_unless_required(experiment, ticket, error.code);
+    let result = if has_own_text { format!("failed: {}", quoted(&error.text)) } else { "timed out".to_owned() };
+    experiment.print_note(&format!("`{get}` {result}"), &explanation)
 }
 
-/// Returns what a server with sockets has said about a read that failed. `get` prints only a code.
-pub fn explain_error(experiment: &Experiment, client: NodeName, error: &ErrorBody) -> Option<String> {
-    let has_text = error.code != ErrorCode::KEY_DOES_NOT_EXIST && !error.text.is_empty();
-    (has_text && experiment.cluster.capabilities(client).network).then(|| quoted(&error.text))
-}
-
-/// Explains a timeout of a client that is cut off from all servers that it may use. Under gossip that is usually one.
-fn explain_cut_off(experiment: &Experiment, client: NodeName, code: ErrorCode) -> Option<String> {
-    let may_fail_over = experiment.cluster.spec_of(client).is_some_and(|spec| spec.agreement.is_none());
-    if code != ErrorCode::TIMEOUT || experiment.consistency() != Consistency::Eventual || may_fail_over {
-        return None;
-    }
-    let is_cut = |server: &NodeName| experiment.cluster.is_cut_either_way(client, *server);
-    let own = experiment.servers_of(client);
-    let server = own.first()?;
-    if !own.iter().all(is_cut) {
-        return None;
-    }
-    let mut others = experiment.servers().into_iter();
-    let reachable = others.find(|other| !is_cut(other) && experiment.cluster.is_running(*other));
-    Some(experiment.settings.services.describe(|| {
-        let join =
-            reachable.map(|other| format!(", or move it with `joinClient {client} {other}`")).unwrap_or_default();
-        format!("{client} is cut off from its server {server}, and uses no other; keep them on one side{join}")
-    }))
-}
-
-/// Returns the commands that give a client a server again, if `code` says that it had none, and it still has none.
 fn how_to_reconnect(experiment: &Experiment, client: NodeName, code: ErrorCode) -> Option<String> {
-    if code != ErrorCode::NO_SERVER || !experiment.servers_of(client).is_empty() {
-        return None;
-    }
-    // Under gossip another server may lack what the client has written.
-    let server = *experiment.client_links.last_servers.get(&client)?;
-    let first = if !experiment.cluster.is_alive(server) {
-        format!("`restart {server}`, then ")
-    } else if experiment.cluster.is_paused(server) {
-        format!("`resume {server}`, then ")
-    } else {
-        String::new()
-    };
-    Some(format!("to reconnect it, use {first}`joinClient {client} {server}`"))
+    if code == ErrorCode::NO_SERVER { experiment.how_to_reconnect(client) } else { None }
 }

@@ -5,7 +5,7 @@ use splitbrain_core::wording::RunWarning;
 use splitbrain_script::{Choice, Choices, CommandInfo, Grouping, Groups, Target, arguments};
 
 use crate::command::{Command, CommandFacts, Statement};
-use crate::roles::resolve_roles;
+use crate::roles::resolve_groups;
 use crate::state::Experiment;
 use splitbrain_orchestrator::RunError;
 use splitbrain_proxy::Partition;
@@ -88,7 +88,7 @@ fn partition_into_groups(
     statement: &Statement,
     groups: &[Vec<Target>],
 ) -> Result<Partition, RunError> {
-    let roles = resolve_roles(experiment, statement, |_, _| true)?;
+    let roles = resolve_groups(experiment, statement, groups)?;
     let members = |group: &Vec<Target>| group.iter().flat_map(|member| roles.nodes_of(member)).collect();
     let groups: Vec<Vec<NodeName>> = groups.iter().map(members).collect();
     let names = experiment.cluster.node_names();

@@ -39,6 +39,8 @@ pub struct ScriptOutcome {
     pub storm: Option<MessageStorm>,
     /// The checks on which the verdict rests.
     pub checks: CheckCounts,
+    /// For each name among the skipped ones, the first reason.
+    pub skip_reasons: BTreeMap<String, String>,
     /// The checks that `verify all` has skipped, each with the reason.
     #[serde(skip)]
     pub omitted_checks: BTreeMap<&'static str, String>,
@@ -55,6 +57,8 @@ pub struct ScriptOutcome {
     pub depends_on_revision: bool,
     /// Whether a role has waited for the first election, which it does under no earlier revision.
     pub has_awaited_election: bool,
+    /// Whether a command has needed the leader of servers that report no role.
+    pub lacks_roles: bool,
     /// Whether the run has used real time, from its beginning or later.
     pub uses_real_time: bool,
     /// Whether the run has a failure that `master debug` can repeat, with a program under the supervisor.
@@ -127,6 +131,7 @@ impl Runner {
             forbidden_response: self.experiment.judge.forbidden_response().map(str::to_owned),
             storm: self.cluster().conduct().storm.clone(),
             checks: self.checks().clone(),
+            skip_reasons: self.experiment.judge.skip_reasons().clone(),
             omitted_checks: self.experiment.judge.omissions(),
             gaps: self.gaps().to_vec(),
             lines_without_server: self.experiment.judge.lines_without_server().clone(),
@@ -134,6 +139,7 @@ impl Runner {
             tested_services: self.tested_services(),
             depends_on_revision: self.cluster().depends_on_revision(),
             has_awaited_election: self.experiment.election_wait.has_waited,
+            lacks_roles: self.experiment.election_wait.lacks_reports,
             is_debuggable: self.is_debuggable(result.as_ref().err()),
             uses_real_time: self.cluster().goes_by_wall_clock(),
             unacknowledged_workloads: self.experiment.judge.unacknowledged_workloads(),

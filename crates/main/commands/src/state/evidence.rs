@@ -89,6 +89,11 @@ impl Evidence {
         self.operations().len() < self.log.borrow().calls.len()
     }
 
+    /// Returns whether a workload has sent a request.
+    pub fn has_workload(&self) -> bool {
+        self.log.borrow().calls.iter().any(|call| call.workload.is_some())
+    }
+
     /// Returns the events besides the operations.
     pub fn notes(&self) -> Ref<'_, RunNotes> {
         self.notes.borrow()

@@ -144,11 +144,34 @@ impl Experiment {
 
     /// Tells the user of an expected result. The transcript shows it like a warning, but it is no gap.
     pub fn note_result(&mut self, result: &RunWarning, details: &str) -> Result<(), RunError> {
-        self.record_warning(self.current_line(), result, details, true)
+        self.record_warning(self.current_line(), result, details, &[], true)
+    }
+
+    /// Warns the user, with further lines that only the terminal shows.
+    pub fn warn_with_explanation(
+        &mut self,
+        warning: &RunWarning,
+        details: &str,
+        explanation: &[String],
+    ) -> Result<(), RunError> {
+        self.record_warning(self.current_line(), warning, details, explanation, warning.is_advice())
+    }
+
+    /// Prints a note on the current command, with further lines. It is no event, and no gap.
+    pub fn print_note(&mut self, text: &str, explanation: &[String]) -> Result<(), RunError> {
+        let line = self.current_line();
+        if !self.count_message(line, text) {
+            return Ok(());
+        }
+        let explanation = self.explanations.abridge(line, explanation);
+        if let Some((err, script)) = self.error_output() {
+            err.line(format_args!("note: {script}:{line}: {text}{explanation}"))?;
+        }
+        Ok(())
     }
 
     pub(super) fn warn_at(&mut self, line: usize, warning: &RunWarning, details: &str) -> Result<(), RunError> {
-        self.record_warning(line, warning, details, warning.is_advice())
+        self.record_warning(line, warning, details, &[], warning.is_advice())
     }
 
     fn record_warning(
@@ -156,6 +179,7 @@ impl Experiment {
         line: usize,
         warning: &RunWarning,
         details: &str,
+        explanation: &[String],
         is_note: bool,
     ) -> Result<(), RunError> {
         let display = &self.render(warning);
@@ -171,7 +195,16 @@ impl Experiment {
             self.reports.add_to_response(format_args!("warning: {display}"));
         }
         let is_printed = self.count_message(line, &message);
-        self.cluster.record(ScriptEvent::Warning { line, warning, display, details, is_undecided, is_note })?;
+        let explanation = &if is_printed { self.explanations.abridge(line, explanation) } else { String::new() };
+        self.cluster.record(ScriptEvent::Warning {
+            line,
+            warning,
+            display,
+            details,
+            explanation,
+            is_undecided,
+            is_note,
+        })?;
         if is_printed {
             let is_about_earlier_command = matches!(warning, RunWarning::Unused(..) | RunWarning::AtNode(..));
             self.print_origin(line, &message, is_about_earlier_command)?;

@@ -50,6 +50,13 @@ pub struct OperationTicket {
     client: NodeName,
 }
 
+impl OperationTicket {
+    /// Returns how many operations were submitted before this one.
+    pub fn index(self) -> usize {
+        self.number as usize - 1
+    }
+}
+
 /// An operation that `async` started.
 #[derive(Clone, Debug)]
 pub enum NamedOperation {

@@ -29,6 +29,8 @@ pub struct Reports {
     current: Option<CommandName>,
     /// Set while a command after `!` is executed.
     pub expected_failure: Option<ExpectedFailure>,
+    /// Set while a command after `must` is executed.
+    pub expects_success: bool,
     /// Whether a command has failed since this was last reset. `must` checks it.
     pub has_failed: bool,
     /// The output of a line of a `par` block. It is printed when all earlier lines have printed theirs. `None` while no
@@ -76,6 +78,13 @@ pub enum CommandOutput {
 }
 
 impl CommandOutput {
+    fn with_escaped_tabs(self) -> Self {
+        match self {
+            Self::Printed(text) if text.contains('\t') => Self::Printed(printed::on_one_line(&text).into_owned()),
+            other => other,
+        }
+    }
+
     /// Returns the trace event that records this output.
     pub fn event(&self) -> ScriptEvent<'_> {
         match self {
@@ -133,6 +142,7 @@ impl Experiment {
     /// Makes another command the current one. Returns the one before.
     pub fn set_current(&mut self, command: Option<CommandName>) -> Option<CommandName> {
         self.cluster.note_line(command.as_ref().map_or(0, |(line, _)| *line));
+        self.explanations.subject = None;
         std::mem::replace(&mut self.reports.current, command)
     }
 
@@ -175,7 +185,9 @@ impl Experiment {
     /// Prints a line on standard output. Control characters are escaped: otherwise a value that a user's own program
     /// sends could forge lines of a transcript.
     pub fn print(&mut self, text: &str) -> Result<(), RunError> {
-        self.output(CommandOutput::Printed(printed::on_one_line(text).into_owned()))
+        // A test splits its response at tabs, so those are escaped last.
+        let fields: Vec<_> = text.split('\t').map(printed::on_one_line).collect();
+        self.output(CommandOutput::Printed(fields.join("\t")))
     }
 
     /// Adds a line to the transcript, not to standard output.
@@ -189,6 +201,7 @@ impl Experiment {
         if !matches!(output, CommandOutput::Transcribed(_)) {
             self.judge.note_printed_output();
         }
+        let output = if self.expects_failure() { output.with_escaped_tabs() } else { output };
         let output = match (&mut self.reports.expected_failure, output) {
             (Some(failure), CommandOutput::Printed(text) | CommandOutput::Transcribed(text)) => {
                 failure.lines += 1;
@@ -208,7 +221,7 @@ impl Experiment {
                 if let CommandOutput::Printed(text) | CommandOutput::Snapshot { text, .. } = &output {
                     self.reports.add_to_response(text.trim_end_matches('\n'));
                 }
-                self.cluster.record(output.event())
+                self.cluster.record(output.with_escaped_tabs().event())
             }
         }
     }
@@ -339,6 +352,11 @@ impl Experiment {
         let identifier = identifier_of(&frozen);
         let mut details = self.take_details(&check, &kind);
         let is_printed = self.count_message(line, text);
+        let is_about_operation = matches!(kind, FailureKind::Command | FailureKind::FailedProbe { .. });
+        let subject = self.explanations.subject.take_if(|_| is_about_operation && program.is_none());
+        let explanation = self.explain_failure(subject, problems.first());
+        let abridged =
+            if is_printed { self.abridge_failure(line, text, program.is_some(), &explanation) } else { String::new() };
         let is_hang = program == Some(ProgramFailure::NotReady);
         let stacks = if is_printed { self.save_stacks(text, is_hang, None) } else { StackDigest::default() };
         details.hung = stacks.hung;
@@ -358,7 +376,14 @@ impl Experiment {
         };
         self.reports.fail_response(format_args!("failed: {finding}"));
         self.judge.add_finding(finding);
-        self.cluster.record(ScriptEvent::Finding { line, text, kind: &kind, problems: shown })?;
+        self.cluster.record(ScriptEvent::Finding {
+            line,
+            text,
+            kind: &kind,
+            problems: shown,
+            explanation: &explanation,
+            abridged: &abridged,
+        })?;
         if is_printed {
             self.print_origin(line, text, false)?;
             self.print_digest(&stacks.text);

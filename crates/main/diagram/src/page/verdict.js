@@ -120,7 +120,7 @@ function causesOf(problem, finding) {
   const missed = operationsOf([...(problem.witnesses ?? []), ...elements]);
   const row = (name, ...items) => { if (items.length > 0) rows.push(make("dt", {}, name), make("dd", {}, ...items)); };
   const kind = problem.exhibit?.kind;
-  if (kind === undefined || kind === "expectation") row("incorrect", ...wrong.map((place) => operationLink(place)));
+  if (kind === undefined || kind === "expectation") row("operation", ...wrong.map((place) => operationLink(place)));
   if (kind !== "elements" && kind !== "cycle") row("answered by", ...wrong.flatMap((place) => answerOf(place) ?? []).map(messageLink));
   row(kind === "elements" || wrong.length === 0 ? "written by" : "misses", ...missed.map((place) => operationLink(place)));
   const named = [...wrong, ...missed];
@@ -133,13 +133,13 @@ function causesOf(problem, finding) {
   const atNodes = run.steps.flatMap((step, place) => (step[WHAT] === "fault" ? [stepItem(place)] : []))
     .filter((item) => eventOf(item) <= last && !periodEdges.has(eventOf(item)));
   const none = run.faults.length + atNodes.length === 0 ? "none: the run has no recorded fault" : "none";
-  row(kind === "elements" ? "faults since" : "active faults", ...(during.length > 0 ? during.slice(0, MOST_CAUSES).map(faultLink) : [none]));
+  row(kind === "elements" ? "faults since" : "faults at that time", ...(during.length > 0 ? during.slice(0, MOST_CAUSES).map(faultLink) : [none]));
   row("earlier faults", ...before.slice(-MOST_CAUSES / 2).map(faultLink));
   row("at nodes", ...atNodes.slice(-MOST_CAUSES / 2).map((item) => link(item, visibleText(sentence(item)))));
   let lost = missed.flatMap((place) => run.losses[place] ?? []), since = Math.min(...missed.map((place) => run.begun[place]));
   // Binary packets do not show which write they carry.
   if (lost.length === 0 && (missed.length === 0 || kind === "expectation")) [lost, since] = [wrong.flatMap((place) => run.pasts[place]?.lost ?? []), 0];
-  row("lost", ...lossLinks(lost, since, last));
+  row("lost messages", ...lossLinks(lost, since, last));
   // The steps that led to the answer may have had a message that the network held back, copied or reordered.
   const received = wrong.flatMap((place) => run.pasts[place]?.steps ?? []).map((step) => causeOf(stepItem(step)));
   const unusual = received.filter((item) => kindOf(item) === A_MESSAGE).map(placeOf).filter((place) => run.marks[place] !== 0);
@@ -188,7 +188,11 @@ function showFinding(finding) {
   const others = finding.problems.filter(isNew);
   const parts = others.map((problem) => folded(summaryOf(problem), () => showProblem(problem, finding)));
   const text = finding.text === main.text ? [] : [folded("Full failure message", () => [textBlock(finding.text)])];
-  return [...showProblem(main, finding), ...parts, ...text];
+  const sentences = finding.explanation.map((line) => make("li", { class: "text" }, visibleText(line)));
+  const explanation = sentences.length === 0 ? [] : [make("ul", { class: "explanation" }, ...sentences)];
+  // A figure shows more than sentences do, but the links of an expectation only add to them.
+  const hasFigure = ["register", "elements", "cycle"].includes(main.exhibit?.kind), problem = showProblem(main, finding);
+  return [...(hasFigure ? [...problem, ...explanation] : [...explanation, ...problem]), ...parts, ...text];
 }
 
 function showEvidence() {

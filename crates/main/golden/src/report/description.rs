@@ -9,7 +9,8 @@ use std::path::PathBuf;
 use splitbrain_core::base::limits::UNREFERENCED_SHOWN;
 use splitbrain_core::base::{Shard, ShellCommand, Verdict, counted, shell_word};
 
-use crate::difference::{DiffSide, visible_text};
+use crate::cause::cause;
+use crate::difference::{DiffSide, visible, visible_text};
 use crate::divergence::Section;
 use crate::evidence::LabelledCommand;
 use crate::ignore_file::IGNORE_FILE;
@@ -27,7 +28,7 @@ pub(super) const LEFT_OUT: &str = "not run";
 /// A part of the description of a failure.
 #[derive(PartialEq, Eq)]
 pub(super) enum Detail {
-    /// The lines of the run's standard error, and the last lines of its servers' logs.
+    /// The lines of the run's standard error, or the last lines of its servers' logs.
     Output(Vec<String>),
     /// A sentence about a golden file or a run.
     Sentence(String),
@@ -35,7 +36,7 @@ pub(super) enum Detail {
     Difference(Vec<(DiffSide, String)>),
 }
 
-/// Returns the details of a failure, in reading order.
+/// Returns the details of a failure: its cause, the failed checks, the diffs, and then the logs.
 pub(super) fn details(outcome: &CaseOutcome) -> Vec<Detail> {
     let CaseOutcome { stderr, evidence, .. } = outcome;
     // The ends of the logs say less than their lines at the first difference.
@@ -43,10 +44,16 @@ pub(super) fn details(outcome: &CaseOutcome) -> Vec<Detail> {
         && evidence.records.is_some()
         && evidence.divergence.as_ref().is_some_and(|divergence| divergence.origin.is_some());
     let logs = if is_located { Vec::new() } else { visible_text(&evidence.logs) };
-    let output = [without_middle(visible_text(stderr)), logs].concat();
+    let messages = without_middle(visible_text(stderr));
     let mut details = Vec::new();
-    if !output.is_empty() {
-        details.push(Detail::Output(output));
+    // Warnings may precede the failure, and the log of a server that died may name the cause.
+    if let Some(cause) = cause(outcome).map(|cause| visible(&cause))
+        && messages.first().is_some_and(|first| !first.contains(&cause))
+    {
+        details.push(Detail::Sentence(cause));
+    }
+    if !messages.is_empty() {
+        details.push(Detail::Output(messages));
     }
     for GoldenDifference { path, what } in outcome.differences_snapshots_first() {
         if what.is_change() {
@@ -68,6 +75,9 @@ pub(super) fn details(outcome: &CaseOutcome) -> Vec<Detail> {
         if !rows.is_empty() {
             details.push(Detail::Difference(rows.clone()));
         }
+    }
+    if !logs.is_empty() {
+        details.push(Detail::Output(logs));
     }
     details
 }
@@ -194,6 +204,25 @@ pub(super) fn warning_list(summary: &Summary, of_cases: &[String]) -> Option<(&'
         lines.push("… see the output of `master test` for the rest".to_owned());
     }
     if lines.is_empty() { None } else { Some(("warnings", lines)) }
+}
+
+/// Returns the cases without a result, the running ones first, with a heading. `None` if there are none.
+pub(super) fn unfinished_list(summary: &Summary) -> Option<(&'static str, Vec<String>)> {
+    let (running, waiting): (Vec<_>, Vec<_>) = summary.unfinished.iter().partition(|unfinished| unfinished.was_running);
+    let mut lines: Vec<_> = running.iter().map(|it| format!("{} (was running)", visible(&it.case.shown()))).collect();
+    lines.extend(waiting.iter().map(|it| visible(&it.case.shown())));
+    if lines.is_empty() { None } else { Some(("did not finish", lines)) }
+}
+
+/// Returns the first lines of a list, and the number of the others.
+pub(super) fn first_of(mut lines: Vec<String>) -> Vec<String> {
+    const MAX_LINES: usize = 10;
+    let more = lines.len().saturating_sub(MAX_LINES);
+    if more > 1 {
+        lines.truncate(MAX_LINES);
+        lines.push(format!("… and {more} more"));
+    }
+    lines
 }
 
 /// Returns the lists of files that belong to no case, each with its heading.

@@ -23,7 +23,7 @@ use crate::outcome::{CaseOutcome, NO_TRANSCRIPT, UNANSWERED};
 use crate::report::description::{Detail, basis, commands, details, headline, stray_files, totals, warning_list};
 use crate::report::folding::FailureGroups;
 use crate::report::{Reporter, foreign_file};
-use crate::suite::Summary;
+use crate::suite::{Summary, UnfinishedCase};
 
 /// The size of the details of all failures in the index, in bytes. Failures beyond it are only listed.
 const MAX_DETAIL_BYTES: usize = 2_000_000;
@@ -39,8 +39,6 @@ const STYLE: &str = include_str!("index.css");
 pub struct HtmlReporter {
     directory: ReportDirectory,
     shard: Option<Shard>,
-    /// The list items of all cases as they are shown if the suite is interrupted before them.
-    unfinished: Vec<String>,
     /// The list items of the cases that passed, that were skipped, and of the others.
     passed: Vec<String>,
     skipped: Vec<String>,
@@ -102,9 +100,12 @@ impl HtmlReporter {
         for (heading, lines) in warning_list(summary, &self.warnings).into_iter().chain(stray_files(summary)) {
             body.push_str(&format!("<section>\n<h2>{heading}</h2>\n{}</section>\n", output(&lines)));
         }
-        let unfinished = &self.unfinished[self.passed.len() + self.skipped.len() + self.failed.len()..];
+        let without_result = |UnfinishedCase { case, was_running }: &UnfinishedCase| {
+            item("faint", if *was_running { "was running" } else { "no result" }, &escaped(&case.name))
+        };
+        let unfinished: Vec<_> = summary.unfinished.iter().map(without_result).collect();
         for (items, what) in
-            [(unfinished, "without a result"), (&self.skipped[..], "skipped"), (&self.passed[..], "passed")]
+            [(&unfinished[..], "without a result"), (&self.skipped[..], "skipped"), (&self.passed[..], "passed")]
         {
             if !items.is_empty() {
                 let cases = counted(items.len() as u64, "case");
@@ -137,8 +138,7 @@ impl Reporter for HtmlReporter {
     }
 
     /// Removes the earlier report, which could be taken for this one if the runner is killed.
-    fn begin(&mut self, cases: &[Case]) -> Result<(), SystemError> {
-        self.unfinished = cases.iter().map(|case| item("faint", "no result", &escaped(&case.name))).collect();
+    fn begin(&mut self, _cases: &[Case]) -> Result<(), SystemError> {
         for file in &self.directory.stale {
             remove(file)?;
         }
@@ -186,7 +186,7 @@ fn section(outcome: &CaseOutcome, id: &str, link: &str) -> String {
     for detail in details(outcome) {
         html.push_str(&match detail {
             Detail::Output(lines) => output(&lines),
-            Detail::Sentence(sentence) if sentence == cause => continue,
+            Detail::Sentence(sentence) if sentence == visible(&cause) => continue,
             Detail::Sentence(sentence) => format!("<p class=\"text faint\">{}</p>\n", escaped(&sentence)),
             Detail::Difference(rows) => block(rows.iter().map(|(side, text)| row(*side, text))),
         });

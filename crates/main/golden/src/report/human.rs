@@ -9,14 +9,14 @@ use textwrap::core::display_width;
 use textwrap::{Options, WordSplitter};
 
 use crate::case::Case;
-use crate::difference::DiffSide;
+use crate::difference::{DiffSide, visible};
 use crate::header::GoldenKind;
 use crate::message_count::in_words;
 use crate::outcome::{CaseOutcome, CaseStatus, DENIED_WARNINGS, GoldenDifference, NO_TRANSCRIPT, UNANSWERED};
 use crate::report::Reporter;
 use crate::report::description::{
-    Detail, LEFT_OUT, UNREFERENCED, basis, commands, details, left_out_scripts, suite_warnings, totals,
-    unreferenced_goldens,
+    Detail, LEFT_OUT, UNREFERENCED, basis, commands, details, first_of, left_out_scripts, suite_warnings, totals,
+    unfinished_list, unreferenced_goldens,
 };
 use crate::report::folding::FailureGroups;
 use crate::suite::Summary;
@@ -181,7 +181,15 @@ impl Reporter for HumanReporter {
         if let Some(scripts) = left_out_scripts(&summary.left_out) {
             self.out.line(format_args!("\n{}", self.wrapped("", &format!("{BOLD}{LEFT_OUT}:{BOLD:#} {scripts}"))))?;
         }
+        // After --fail-fast, the number in the totals says enough.
+        if let Some((heading, cases)) = unfinished_list(summary).filter(|_| summary.is_interrupted) {
+            self.out.line(format_args!("\n{BOLD}{heading}:{BOLD:#}\n  {}", first_of(cases).join("\n  ")))?;
+        }
         let mut lines = suite_warnings(summary);
+        lines.extend(summary.notes.iter().map(|note| format!("note: {note}")));
+        for (check, (case, reason)) in &summary.skipped_checks {
+            lines.push(visible(&format!("note: `{check}` was skipped, first in {case}: {reason}")));
+        }
         if summary.has_denied_warnings() {
             lines.push(format!("failed: {DENIED_WARNINGS}"));
         }

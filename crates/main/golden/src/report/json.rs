@@ -15,7 +15,7 @@ use crate::divergence::Origin;
 use crate::evidence::RunEvidence;
 use crate::outcome::{CaseOutcome, DifferenceKind, GoldenDifference};
 use crate::report::Reporter;
-use crate::suite::Summary;
+use crate::suite::{Summary, UnfinishedCase};
 
 /// The report for programs.
 pub struct JsonReporter {
@@ -71,6 +71,8 @@ enum Object<'a> {
         unreferenced: Vec<String>,
         left_out: Vec<String>,
         interrupted: bool,
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        unfinished: Vec<UnfinishedObject<'a>>,
         wall_us: u128,
         exit_code: u8,
         #[serde(flatten)]
@@ -83,6 +85,19 @@ enum Object<'a> {
         #[serde(skip_serializing_if = "<[_]>::is_empty")]
         gaps: &'a [Gap],
     },
+}
+
+#[derive(Serialize)]
+struct UnfinishedObject<'a> {
+    script: String,
+    name: &'a str,
+    running: bool,
+}
+
+impl<'a> UnfinishedObject<'a> {
+    fn of(UnfinishedCase { case, was_running }: &'a UnfinishedCase) -> Self {
+        Self { script: case.script.display().to_string(), name: &case.name, running: *was_running }
+    }
 }
 
 #[derive(Serialize)]
@@ -174,6 +189,7 @@ impl Reporter for JsonReporter {
             unreferenced: paths(unreferenced),
             left_out: paths(left_out),
             interrupted: *is_interrupted,
+            unfinished: summary.unfinished.iter().map(UnfinishedObject::of).collect(),
             wall_us: wall.as_micros(),
             exit_code: summary.verdict().exit_code(),
             basis: &summary.basis,

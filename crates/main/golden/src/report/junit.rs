@@ -15,7 +15,7 @@ use crate::outcome::{CaseOutcome, GoldenDifference};
 use crate::report::description::command_lines;
 use crate::report::xml::Element;
 use crate::report::{Reporter, foreign_file};
-use crate::suite::Summary;
+use crate::suite::{Summary, UnfinishedCase};
 
 /// The name of the report, and of its suite if the user names none.
 const NAME: &str = "splitbrain";
@@ -42,6 +42,31 @@ impl JunitReporter {
         Ok(Self { path, suite: name.unwrap_or(NAME).to_owned(), tests: Vec::new(), failures: 0, errors: 0 })
     }
 
+    fn add_test(&mut self, case: &Case, children: Vec<Element>, wall_seconds: f64) {
+        let (directory, name) = case.directory_and_name();
+        // Some readers skip cases with an empty class name.
+        let class = if directory.is_empty() { &self.suite } else { directory };
+        let test = Element::new("testcase", children).attribute("name", name).attribute("classname", class);
+        self.tests.push(test.attribute("time", seconds(wall_seconds)));
+    }
+
+    /// Adds the cases without a result. After an interruption they are errors, because nothing else may have failed.
+    /// Returns how many it has added as skipped.
+    fn add_unfinished(&mut self, summary: &Summary) -> usize {
+        for UnfinishedCase { case, was_running } in &summary.unfinished {
+            let element = if summary.is_interrupted {
+                let when = if *was_running { "while this case ran" } else { "before this case ran" };
+                self.errors += 1;
+                let error = Element::new("error", []).attribute("message", format!("the suite was interrupted {when}"));
+                error.attribute("type", "interrupted")
+            } else {
+                Element::new("skipped", []).attribute("message", "the suite stopped early")
+            };
+            self.add_test(case, vec![element], 0.0);
+        }
+        if summary.is_interrupted { 0 } else { summary.unfinished.len() }
+    }
+
     /// Counts a test that did not pass, and returns the name of the element that says why. A finding about the script
     /// is a failure, and anything else is an error.
     fn count(&mut self, verdict: Verdict) -> Option<&'static str> {
@@ -66,7 +91,6 @@ impl Reporter for JunitReporter {
 
     fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
         let CaseOutcome { case, status, wall, stderr, evidence, .. } = outcome;
-        let (directory, name) = case.directory_and_name();
         let mut children = vec![properties(outcome)];
         if let Some(element) = self.count(status.verdict()) {
             children.push(problem(element, outcome));
@@ -84,14 +108,12 @@ impl Reporter for JunitReporter {
         if !error_output.is_empty() {
             children.push(Element::text("system-err", &error_output));
         }
-        // Some readers skip cases with an empty class name.
-        let class = if directory.is_empty() { &self.suite } else { directory };
-        let test = Element::new("testcase", children).attribute("name", name).attribute("classname", class);
-        self.tests.push(test.attribute("time", seconds(wall.as_secs_f64())));
+        self.add_test(case, children, wall.as_secs_f64());
         Ok(())
     }
 
     fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
+        let skipped = summary.skipped() + self.add_unfinished(summary);
         self.failures += summary.unreferenced.len();
         self.tests.extend(summary.unreferenced.iter().map(|path| unreferenced(path)));
         if summary.has_denied_warnings() {
@@ -103,14 +125,14 @@ impl Reporter for JunitReporter {
         let suite = Element::new("testsuite", [suite_properties(summary)].into_iter().chain(self.tests.drain(..)))
             .attribute("name", &self.suite)
             .attribute("tests", tests)
-            .attribute("skipped", summary.skipped())
+            .attribute("skipped", skipped)
             .attribute("errors", self.errors)
             .attribute("failures", self.failures)
             .attribute("time", &time);
         let report = Element::new("testsuites", [suite])
             .attribute("name", NAME)
             .attribute("tests", tests)
-            .attribute("skipped", summary.skipped())
+            .attribute("skipped", skipped)
             .attribute("failures", self.failures)
             .attribute("errors", self.errors)
             .attribute("time", &time);

@@ -14,7 +14,9 @@ use crate::cause::cause;
 use crate::difference::{escaped, visible};
 use crate::outcome::{CaseOutcome, NO_TRANSCRIPT};
 use crate::report::Reporter;
-use crate::report::description::{Detail, basis, commands, details, headline, stray_files, totals, warning_list};
+use crate::report::description::{
+    Detail, basis, commands, details, headline, stray_files, totals, unfinished_list, warning_list,
+};
 use crate::report::folding::FailureGroups;
 use crate::suite::Summary;
 
@@ -83,7 +85,8 @@ impl MarkdownReporter {
             }
         }
         // The totals count unreferenced golden files, so a list that does not fit needs no remark.
-        for (heading, lines) in warning_list(summary, &self.warnings).into_iter().chain(stray_files(summary)) {
+        let lists = unfinished_list(summary).into_iter().chain(warning_list(summary, &self.warnings));
+        for (heading, lines) in lists.chain(stray_files(summary)) {
             add(&format!("\n### {heading}\n{}", fenced("text", &lines)));
         }
         for (heading, lines) in
@@ -153,7 +156,7 @@ fn section(outcome: &CaseOutcome) -> String {
     for detail in details(outcome) {
         text.push_str(&match detail {
             Detail::Output(lines) => fenced("text", &lines),
-            Detail::Sentence(sentence) if sentence == cause => continue,
+            Detail::Sentence(sentence) if sentence == visible(&cause) => continue,
             Detail::Sentence(sentence) => format!("\n{}\n", code(&sentence)),
             Detail::Difference(rows) => fenced("diff", &rows.into_iter().map(|(_, row)| row).collect::<Vec<_>>()),
         });

@@ -14,7 +14,7 @@ use crate::case::Case;
 use crate::cause::explanation;
 use crate::outcome::{CaseOutcome, WARNINGS_SHOWN};
 use crate::report::Reporter;
-use crate::report::description::command_lines;
+use crate::report::description::{command_lines, first_of, unfinished_list};
 use crate::report::folding::FailureGroups;
 use crate::suite::Summary;
 
@@ -143,6 +143,9 @@ impl Reporter for WorkflowReporter {
 
     fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
         self.end_script()?;
+        if let Some((heading, cases)) = unfinished_list(summary).filter(|_| summary.is_interrupted) {
+            self.out.line(format_args!("::error title={heading}::{}", data(&first_of(cases).join("\n"))))?;
+        }
         for gap in &summary.gaps {
             self.out.line(format_args!("::warning::{}", data(&gap.message)))?;
         }

@@ -250,6 +250,9 @@ impl SimulatedCluster {
 
     /// Adds an observer that each attempt at the run adds again. It gets events while the run repeats.
     pub fn add_observer_for_attempt(&mut self, observer: Box<dyn Observer>) {
+        if observer.interests().contains(&Interest::LinkFaults) {
+            self.proxy.registry.collect_changes();
+        }
         self.trace.add_for_attempt(observer);
     }
 
@@ -261,6 +264,12 @@ impl SimulatedCluster {
         self.measure_leader();
         self.counted.last_shown = Some(self.message_counts_without_heartbeats());
         self.trace.conceal(self.now);
+    }
+
+    /// Returns whether the trace is [concealed](Self::conceal_trace).
+    #[must_use]
+    pub fn is_trace_concealed(&self) -> bool {
+        self.counted.last_shown.is_some()
     }
 
     /// Passes an event to all observers of the run.

@@ -31,6 +31,22 @@ impl NumberCondition {
         self.accepted.contains(&found.cmp(&self.number))
     }
 
+    /// Returns whether a text meets the condition, if it is a decimal number.
+    #[must_use]
+    pub fn fits_text(self, text: &str) -> Option<bool> {
+        let text = text.trim();
+        // A float would round large integers.
+        let order = match text.parse::<i128>() {
+            Ok(found) => found.cmp(&self.number.into()),
+            Err(_) => text.parse::<f64>().ok().filter(|found| found.is_finite())?.partial_cmp(&(self.number as f64))?,
+        };
+        Some(self.accepted.contains(&order))
+    }
+
+    pub(super) fn operator(self) -> &'static str {
+        self.operator
+    }
+
     /// Returns whether [`fits`](Self::fits) has this result for every number.
     #[must_use]
     pub fn is_always(self, result: bool) -> bool {

@@ -4,6 +4,8 @@
 //! get C KEY == VALUE         the value that `get` would print after `KEY:`
 //! store SERVERS KEY == VALUE the value that each of these servers holds
 //! chain SERVERS length == N  the number of blocks of each
+//! role SERVERS == ROLE       the role that each reports
+//! store SERVERS == "TEXT"    all that `printStore` prints for each; likewise `chain`, `log` and `queue`
 //! leader count == N          the number of servers that report that they lead
 //! leader == S                the server that leads
 //! term SERVERS == N          the term or ballot of each of these servers
@@ -14,14 +16,14 @@
 //! chain S prefix-of S        the second chain begins with all blocks of the first
 //! alive SERVERS
 //! answered NAME              an operation that `async` began
-//! exec NODES "COMMAND" == X  the output of a command at each of these nodes, which have a network of their own; or
-//!                            `contains X`, `matches REGEX`
-//! output NODES == X          what the programs of these nodes have printed; or `contains X`, `matches REGEX`
+//! exec NODES "COMMAND" == X  the output of a command at each of these nodes, which have a network of their own
+//! output NODES == X          what the programs of these nodes have printed
 //! outputs equal [SERVERS]    the programs of all running servers, or of these, have printed the same
 //! exit NODES                 the programs of these nodes have exited
 //! ```
 //!
-//! `!=` can replace each `==`, and numbers also have `<`, `<=`, `>` and `>=`.
+//! `!=` can replace each `==`. Whatever a command can print also has `contains` and `matches`, and whatever can be a number
+//! has `<`, `<=`, `>` and `>=`.
 //!
 //! Deliberately missing: the check whether an expectation holds.
 
@@ -31,7 +33,7 @@ use std::fmt;
 
 use crate::arguments::comparison::NumberCondition;
 use crate::arguments::message_claim::MessageCountClaim;
-use crate::arguments::pattern::OutputPattern;
+use crate::arguments::text_condition::TextCondition;
 use crate::quoting::quote_all;
 use crate::reference::{NodeReference, Target, join_targets};
 use crate::table::in_quotes;
@@ -65,8 +67,8 @@ pub enum Claim {
         client: NodeReference,
         /// The key.
         key: String,
-        /// The text that is printed after `KEY:` in the answer.
-        value: String,
+        /// The condition on the text that is printed after `KEY:` in the answer.
+        wanted: TextCondition,
     },
     /// The store of each of these servers has this value.
     Store {
@@ -74,9 +76,11 @@ pub enum Claim {
         servers: Vec<Target>,
         /// The key.
         key: String,
-        /// The value as `get` would print it.
-        value: String,
+        /// The condition on the value as `get` would print it.
+        wanted: TextCondition,
     },
+    /// A print command shows such a text for each of these servers. The leader has no servers.
+    Printed(PrintedPart, Vec<Target>, TextCondition),
     /// The chain of each of these servers has such a number of blocks.
     ChainLength(Vec<Target>, NumberCondition),
     /// Such a number of servers report that they lead.
@@ -108,71 +112,49 @@ pub enum Claim {
         /// The command as the script has it, and split into words.
         command: (String, Vec<String>),
         /// The expected output.
-        wanted: WantedOutput,
+        wanted: TextCondition,
     },
     /// The program of each of these nodes has printed this.
-    Output(Vec<Target>, WantedOutput),
+    Output(Vec<Target>, TextCondition),
     /// The programs of the servers have printed the same. An empty list stands for all whose programs run.
     OutputsEqual(Vec<Target>),
     /// The program of each of these nodes has exited.
     Exit(Vec<Target>),
 }
 
-/// A condition for the output of a command.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum WantedOutput {
-    /// The output equals this text, except for line breaks at its end.
-    Equal(String),
-    /// The output contains this text.
-    Containing(String),
-    /// The output has a match of this pattern.
-    Matching(OutputPattern),
-    /// A forbidden word in other quotes than double ones. These are part of the text, which the author may not know,
-    /// so an output fits if it fits either reading.
-    Ambiguous {
-        /// The word as the script has it.
-        word: String,
-        /// The condition with the quotes.
-        literal: Box<Self>,
-        /// The condition without them.
-        bare: Box<Self>,
-    },
+/// What a print command shows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PrintedPart {
+    /// The first word of `printRole`.
+    Role,
+    /// The term that `printRole` shows.
+    Term,
+    /// The output of `printLeader`.
+    Leader,
+    /// The output of `printStore`.
+    Store,
+    /// The output of `printBlockchain`.
+    Chain,
+    /// The output of `printDepth`.
+    ChainLength,
+    /// The output of `printLog`.
+    Log,
+    /// The output of `printQueue`.
+    Queue,
 }
 
-impl WantedOutput {
-    /// Returns whether an output meets the condition.
+impl PrintedPart {
+    /// Returns the word with which a claim about it begins.
     #[must_use]
-    pub fn fits(&self, output: &str) -> bool {
-        let without_last_breaks = output.trim_end_matches(['\n', '\r']);
+    pub fn word(self) -> &'static str {
         match self {
-            Self::Equal(text) => without_last_breaks == text,
-            Self::Containing(text) => output.contains(text),
-            Self::Matching(pattern) => pattern.is_match(without_last_breaks),
-            Self::Ambiguous { literal, bare, .. } => literal.fits(output) || bare.fits(output),
-        }
-    }
-
-    /// Returns whether an output that begins like this meets the condition, or `None` if that depends on the rest.
-    #[must_use]
-    pub fn fits_beginning(&self, beginning: &str) -> Option<bool> {
-        // The cut may have split a character.
-        let beginning = beginning.trim_end_matches(char::REPLACEMENT_CHARACTER);
-        match self {
-            // More output cannot undo a difference, nor remove a match.
-            Self::Equal(text) if !text.starts_with(beginning.trim_end_matches(['\n', '\r'])) => Some(false),
-            Self::Containing(text) if beginning.contains(text) => Some(true),
-            Self::Matching(pattern) if pattern.matches_before_end(beginning) => Some(true),
-            Self::Equal(_) | Self::Containing(_) | Self::Matching(_) => None,
-            Self::Ambiguous { literal, .. } => literal.fits_beginning(beginning),
-        }
-    }
-
-    fn relation(&self) -> &'static str {
-        match self {
-            Self::Equal(_) => "==",
-            Self::Containing(_) => "contains",
-            Self::Matching(_) => "matches",
-            Self::Ambiguous { literal, .. } => literal.relation(),
+            Self::Role => "role",
+            Self::Term => "term",
+            Self::Leader => "leader",
+            Self::Store => "store",
+            Self::Chain | Self::ChainLength => "chain",
+            Self::Log => "log",
+            Self::Queue => "queue",
         }
     }
 }
@@ -185,6 +167,7 @@ impl Claim {
             Self::Store { servers, .. }
             | Self::ChainLength(servers, _)
             | Self::Term(servers, _)
+            | Self::Printed(_, servers, _)
             | Self::StoresEqual(servers)
             | Self::ChainsEqual(servers)
             | Self::Alive(servers) => servers,
@@ -205,7 +188,13 @@ impl Claim {
     /// Returns whether the claim is about leaders.
     #[must_use]
     pub fn is_about_leaders(&self) -> bool {
-        matches!(self, Self::LeaderCount(_) | Self::Leader(_) | Self::OtherLeader(_))
+        matches!(
+            self,
+            Self::LeaderCount(_)
+                | Self::Leader(_)
+                | Self::OtherLeader(_)
+                | Self::Printed(PrintedPart::Role | PrintedPart::Leader, ..)
+        )
     }
 }
 
@@ -220,15 +209,27 @@ impl fmt::Display for Expectation {
             [] => String::new(),
             targets => format!(" {}", join_targets(targets, ",")),
         };
-        let entry = |key: &str, value: &str| match quote_all([key, value].into_iter()) {
-            Some(words) => words.join(equals),
-            None => [key, value].join(equals),
-        };
         // In an inequality, the first `==` of the condition is its operator.
-        let output = |wanted: &WantedOutput| format!(" {wanted}").replacen(" == ", equals, 1);
+        let output = |wanted: &TextCondition| format!(" {wanted}").replacen(" == ", equals, 1);
+        let entry = |key: &str, wanted: &TextCondition| match wanted {
+            TextCondition::Equal(value) => match quote_all([key, value].into_iter()) {
+                Some(words) => words.join(equals),
+                None => [key, value].join(equals),
+            },
+            _ => quote_all([key].into_iter()).map_or_else(|| key.to_owned(), |words| words.concat()) + &output(wanted),
+        };
         match &self.claim {
-            Claim::Get { client, key, value } => write!(formatter, "get {client} {}", entry(key, value)),
-            Claim::Store { servers, key, value } => write!(formatter, "store{} {}", of(servers), entry(key, value)),
+            Claim::Get { client, key, wanted } => write!(formatter, "get {client} {}", entry(key, wanted)),
+            Claim::Store { servers, key, wanted } => write!(formatter, "store{} {}", of(servers), entry(key, wanted)),
+            Claim::Printed(PrintedPart::Role, servers, TextCondition::Equal(role)) => {
+                write!(formatter, "role{}{equals}{role}", of(servers))
+            }
+            Claim::Printed(PrintedPart::ChainLength, servers, wanted) => {
+                write!(formatter, "chain{} length{}", of(servers), output(wanted))
+            }
+            Claim::Printed(part, servers, wanted) => {
+                write!(formatter, "{}{}{}", part.word(), of(servers), output(wanted))
+            }
             Claim::ChainLength(servers, wanted) => write!(formatter, "chain{} length {wanted}", of(servers)),
             Claim::LeaderCount(wanted) => write!(formatter, "leader count {wanted}"),
             Claim::Leader(server) => write!(formatter, "leader == {server}"),
@@ -248,18 +249,5 @@ impl fmt::Display for Expectation {
             Claim::OutputsEqual(targets) => write!(formatter, "outputs equal{}", of(targets)),
             Claim::Exit(nodes) => write!(formatter, "exit{}", of(nodes)),
         }
-    }
-}
-
-/// Writes the condition as scripts do.
-impl fmt::Display for WantedOutput {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let text = match self {
-            Self::Equal(text) | Self::Containing(text) => in_quotes(text),
-            Self::Matching(pattern) => in_quotes(pattern.as_str()),
-            // Double quotes would settle the question, and a search runs the script as it is written here.
-            Self::Ambiguous { word, .. } => word.clone(),
-        };
-        write!(formatter, "{} {text}", self.relation())
     }
 }

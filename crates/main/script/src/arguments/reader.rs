@@ -209,6 +209,13 @@ impl<'r> ArgumentReader<'r> {
         self.words.clone().next(WordForm::Plain)
     }
 
+    /// Returns the word after the next one, without consuming any.
+    pub(super) fn peek_second(&self) -> Option<Word<'r>> {
+        let mut words = self.words.clone();
+        words.next(WordForm::Plain)?;
+        words.next(WordForm::Plain)
+    }
+
     /// Returns `first` and all remaining words. Spaces or commas separate them.
     pub(super) fn take_rest(&mut self, first: &Word<'r>) -> Vec<Word<'r>> {
         let mut words = self.comma_separated(first);

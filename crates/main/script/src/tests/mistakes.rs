@@ -121,7 +121,7 @@ fn invalid_duration_is_rejected() {
      --> a.txt:5:11
       |
     5 | delay 0 1 50
-      |           ^^ a duration must be a number with a unit (us, ms, s or min), such as 50ms or 1.5s
+      |           ^^ a duration must be a number with a unit (us, ms, s, min or h), such as 50ms or 1.5s
       |
       = help: usage: delay A B DELAY [jitter JITTER] [note "TEXT"]
               example: delay 0 1 50ms jitter 10ms
@@ -139,7 +139,7 @@ fn invalid_duration_is_rejected() {
      --> a.txt:7:21
       |
     7 | delay 0 1 1s jitter soon
-      |                     ^^^^ a duration must be a number with a unit (us, ms, s or min), such as 50ms or 1.5s
+      |                     ^^^^ a duration must be a number with a unit (us, ms, s, min or h), such as 50ms or 1.5s
       |
       = help: usage: delay A B DELAY [jitter JITTER] [note "TEXT"]
               example: delay 0 1 50ms jitter 10ms

@@ -85,7 +85,7 @@ impl fmt::Display for Span {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotASpan {
     /// The text is not a number followed by a unit.
-    #[error("a duration must be a number with a unit (us, ms, s or min), such as 50ms or 1.5s")]
+    #[error("a duration must be a number with a unit (us, ms, s, min or h), such as 50ms or 1.5s")]
     Shape,
     /// The duration has a fraction finer than a microsecond.
     #[error("a duration cannot be more precise than one microsecond (1us)")]
@@ -106,6 +106,7 @@ impl FromStr for Span {
             "ms" => 1_000,
             "s" => 1_000_000,
             "min" => 60_000_000,
+            "h" => 3_600_000_000,
             _ => return Err(NotASpan::Shape),
         };
         let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));

@@ -215,6 +215,8 @@ pub enum ScriptEvent<'a> {
         /// More for people to read, such as the last line of a node's log, or an empty text. It may differ between runs
         /// that are otherwise equal, so it is in no trace, hash or golden file.
         details: &'a str,
+        /// Further lines for the terminal, each after a line break. They are in no trace either.
+        explanation: &'a str,
         /// Whether a check has ended without a verdict. The first such warning says why.
         is_undecided: bool,
         /// Whether it is only advice or an expected result, and no gap.
@@ -231,6 +233,10 @@ pub enum ScriptEvent<'a> {
         kind: &'a FailureKind,
         /// The problems that the text describes, as far as the check has them as data.
         problems: &'a [Problem],
+        /// What the record shows about the failed operation, and about faults. It names lines, so it is not hashed.
+        explanation: &'a [String],
+        /// The text and the explanation for the terminal, without the details that an earlier failure has shown.
+        abridged: &'a str,
     },
 }
 
@@ -256,15 +262,16 @@ impl ScriptEvent<'_> {
             Self::Snapshot { line, name, text } => {
                 visitor.kind(33, "snapshot").saved("script_line", line).text("name", name).text("text", text)
             }
-            Self::Warning { line, warning, display, details: _, is_undecided, is_note: _ } => {
+            Self::Warning { line, warning, display, details: _, explanation: _, is_undecided, is_note: _ } => {
                 let visitor = visitor.kind(3, "warning").saved("script_line", line).text("text", warning.frozen());
                 let visitor = visitor.saved("display", display);
                 visitor.saved_if(*is_undecided, "undecided", true)
             }
-            Self::Finding { line, text, kind, problems } => {
+            Self::Finding { line, text, kind, problems, explanation, abridged: _ } => {
                 let visitor = visitor.kind(4, "finding").saved("script_line", line).text("text", text);
                 let visitor = visitor.saved("failure", kind);
-                visitor.saved_if(!problems.is_empty(), "problems", problems)
+                let visitor = visitor.saved_if(!problems.is_empty(), "problems", problems);
+                visitor.saved_if(!explanation.is_empty(), "explanation", explanation)
             }
         }
     }

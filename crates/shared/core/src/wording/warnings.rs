@@ -142,6 +142,10 @@ two_texts! {
         WriteFailedWithCode(command: String, code: String) =>
             frozen("{command}: the server answered {code}; it was not taken")
             message("`{command}` was not applied: the server returned {code}"),
+        // The frozen text is that of a definite error.
+        WriteFailedIndefinitely(command: String, reason: String, code: String) =>
+            frozen("{command}: {reason}; it was not taken")
+            message("`{command}` may or may not have been applied: the error was {code} ({reason})"),
         WriteTimedOut(command: String, reason: String) =>
             frozen("{command}: {reason}; it may or may not have been taken")
             message("`{command}` may or may not have been applied: {}", reason_in_words(reason)),
@@ -266,6 +270,7 @@ impl RunWarning {
             | Self::FirstChoiceDead(..)
             | Self::WriteFailed(..)
             | Self::WriteFailedWithCode(..)
+            | Self::WriteFailedIndefinitely(..)
             | Self::WriteTimedOut(..)
             | Self::WriteTimedOutWithCode(..)
             | Self::NoResponse(..)

@@ -4,7 +4,7 @@ use splitbrain_core::base::{NodeName, Span, Time, counted, limits};
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::Death;
 use splitbrain_core::wire::assertion::without_sdk_banner;
-use splitbrain_script::{ClaimSense, WantedOutput};
+use splitbrain_script::{ClaimSense, TextCondition};
 
 use crate::claims::{CheckResult, describe_death};
 use crate::execution::{advance_or_idle, settle};
@@ -17,7 +17,7 @@ use splitbrain_orchestrator::{ConsoleOutput, OutputView, RunError, SimulatedClus
 pub(super) fn check_output(
     experiment: &mut Experiment,
     nodes: &[NodeName],
-    wanted: &WantedOutput,
+    wanted: &TextCondition,
     sense: ClaimSense,
     deadline: Option<Time>,
 ) -> Result<CheckResult, RunError> {
@@ -41,7 +41,7 @@ pub(super) fn check_output(
     }
     let Some(FailingNode { node, holds }) = failure else { return Ok(passed(nodes, sense)) };
     if let Some(output) = experiment.cluster.console_output(node)?
-        && let WantedOutput::Ambiguous { word, literal, .. } = wanted
+        && let TextCondition::Ambiguous { word, literal, .. } = wanted
         && !has_match(view(output), 0, literal)
     {
         return Ok(CheckResult::depending_on_quotes(word));
@@ -91,7 +91,7 @@ struct OutputSearch {
 
 impl OutputSearch {
     /// Searches new output. Returns whether there has been a match.
-    fn proceed(&mut self, output: OutputView<'_>, wanted: &WantedOutput) -> bool {
+    fn proceed(&mut self, output: OutputView<'_>, wanted: &TextCondition) -> bool {
         let before = self.end.replace(output.end);
         if !self.has_matched && before != Some(output.end) {
             let before = before.unwrap_or(0);
@@ -114,17 +114,17 @@ impl OutputSearch {
 }
 
 /// Returns whether truncation may have removed a match since the last search, which ended at the offset `before`.
-fn may_hide_match(output: OutputView<'_>, before: usize, wanted: &WantedOutput) -> bool {
+fn may_hide_match(output: OutputView<'_>, before: usize, wanted: &TextCondition) -> bool {
     if !output.is_truncated {
         return false;
     }
     match wanted {
-        WantedOutput::Equal(_) => false,
-        WantedOutput::Containing(text) => {
+        TextCondition::Equal(_) | TextCondition::Number(_) => false,
+        TextCondition::Containing(text) => {
             // A match may begin in the output that was searched already.
             output.end.saturating_sub(before) + text.len() > output.text.len()
         }
-        WantedOutput::Matching(_) | WantedOutput::Ambiguous { .. } => true,
+        TextCondition::Matching(_) | TextCondition::Ambiguous { .. } => true,
     }
 }
 
@@ -250,20 +250,20 @@ fn rejects_command(response: &str) -> bool {
 }
 
 /// Returns whether the output matches, given that it did not when it ended at `before`.
-fn has_match(output: OutputView<'_>, before: usize, wanted: &WantedOutput) -> bool {
+fn has_match(output: OutputView<'_>, before: usize, wanted: &TextCondition) -> bool {
     let text = match wanted {
-        WantedOutput::Ambiguous { literal, bare, .. } => {
+        TextCondition::Ambiguous { literal, bare, .. } => {
             return has_match(output, before, literal) || has_match(output, before, bare);
         }
-        WantedOutput::Containing(text) => {
+        TextCondition::Containing(text) => {
             let recent = output.after(before, text.len());
             return recent.contains(text) && without_sdk_banner(output.text).contains(text);
         }
-        WantedOutput::Equal(_) if output.is_truncated => return false,
-        WantedOutput::Equal(_) => complete_lines(output.text),
+        TextCondition::Equal(_) | TextCondition::Number(_) if output.is_truncated => return false,
+        TextCondition::Equal(_) | TextCondition::Number(_) => complete_lines(output.text),
         // `^` must not match where a line was cut.
-        WantedOutput::Matching(_) if output.is_truncated => output.text.split_once('\n').map_or("", |(_, rest)| rest),
-        WantedOutput::Matching(_) => output.text,
+        TextCondition::Matching(_) if output.is_truncated => output.text.split_once('\n').map_or("", |(_, rest)| rest),
+        TextCondition::Matching(_) => output.text,
     };
     wanted.fits(&without_sdk_banner(text))
 }
@@ -293,7 +293,7 @@ pub(super) fn check_exit(
     let state = if holds == Some(false) { "still running".to_owned() } else { describe_death(experiment, node) };
     let lines = experiment.cluster.console_output(node)?.map(|output| last_lines(output.all().text));
     let found = experiment.render(format_args!("that {node} is {state}"));
-    Ok(CheckResult { holds, found, state: lines.unwrap_or_default(), gap: None })
+    Ok(CheckResult { holds, found, state: lines.unwrap_or_default(), gap: None, subject: None })
 }
 
 /// Returns whether the program of a node has exited, or `None` if it has died in another way.
@@ -359,7 +359,7 @@ fn await_each(
 }
 
 /// Says where a program has printed what it should not.
-fn describe_match(node: NodeName, output: OutputView<'_>, forbidden: &WantedOutput) -> CheckResult {
+fn describe_match(node: NodeName, output: OutputView<'_>, forbidden: &TextCondition) -> CheckResult {
     let all = describe_output(node, output);
     match output.text.lines().find(|line| forbidden.fits(line)) {
         Some(line) => CheckResult { found: format!("that {node} printed \"{}\"", quoted(line)), ..all },
@@ -385,12 +385,12 @@ fn describe_output(node: NodeName, OutputView { text, is_truncated, .. }: Output
         // It would only repeat `found`.
         state.clear();
     }
-    CheckResult { holds: None, found, state, gap: None }
+    CheckResult { holds: None, found, state, gap: None, subject: None }
 }
 
 /// Returns the likely reason why the output had no match.
-fn advice(output: &ConsoleOutput, wanted: &WantedOutput, deadline: Option<Time>) -> Option<&'static str> {
-    let WantedOutput::Containing(text) = wanted else { return None };
+fn advice(output: &ConsoleOutput, wanted: &TextCondition, deadline: Option<Time>) -> Option<&'static str> {
+    let TextCondition::Containing(text) = wanted else { return None };
     if output.all().text.contains(text) {
         Some("; the text is only in output that an earlier check has seen")
     } else if output.recent().text.to_lowercase().contains(&text.to_lowercase()) {

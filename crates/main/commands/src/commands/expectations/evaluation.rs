@@ -4,7 +4,7 @@ use splitbrain_core::base::{NodeName, Span, Time, limits};
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::{Exhibit, Problem};
 use splitbrain_core::wording::CommandFailure;
-use splitbrain_script::{Claim, ClaimSense, MessageCountClaim, Target, WantedOutput};
+use splitbrain_script::{Claim, ClaimSense, MessageCountClaim, Target, TextCondition};
 
 use crate::claims::CheckResult;
 use crate::command::Statement;
@@ -14,10 +14,11 @@ use crate::commands::expectations::get_claims::await_value;
 use crate::commands::expectations::state_claims::{check_state, describe_held_claim, servers_of_claim};
 use crate::commands::expectations::{ALWAYS_TRUE, COMPARE_OTHERWISE, Expect, is_always_true, lasting, message_counts};
 use crate::execution::report_held_exits;
+use crate::explanation::FailureSubject;
 use crate::inspection::quoted;
 use crate::judge::{CheckOutcome, CheckViolation, UndecidedCause};
 use crate::roles::{Eligible, resolve_targets};
-use crate::state::Experiment;
+use crate::state::{Experiment, NamedOperation};
 use splitbrain_orchestrator::{RunError, SimulatedCluster};
 
 /// Checks a claim now, or repeatedly until the time `within` is over, and then during the time after `for`.
@@ -49,7 +50,7 @@ pub(super) fn evaluate(
         interval: command.interval.unwrap_or(limits::EXPECTED_GET_AGAIN),
     };
     match &command.that.claim {
-        Claim::Get { client, key, value } => evaluation.get(experiment, client.name, key, value),
+        Claim::Get { client, key, wanted } => evaluation.get(experiment, client.name, key, wanted),
         Claim::Exec { nodes, command: (_, words), wanted } => evaluation.exec(experiment, nodes, words, wanted),
         Claim::Output(nodes, output) => evaluation.output(experiment, nodes, output),
         Claim::OutputsEqual(servers) => evaluation.equal_outputs(experiment, servers),
@@ -77,7 +78,7 @@ impl Evaluation<'_> {
         experiment: &mut Experiment,
         client: NodeName,
         key: &str,
-        value: &str,
+        value: &TextCondition,
     ) -> Result<CheckOutcome, RunError> {
         let result = await_value(experiment, client, key, value, self.wanted, self.deadline, self.interval)?;
         self.outcome(experiment, result, 1, None)
@@ -88,7 +89,7 @@ impl Evaluation<'_> {
         experiment: &mut Experiment,
         targets: &[Target],
         words: &[String],
-        output: &WantedOutput,
+        output: &TextCondition,
     ) -> Result<CheckOutcome, RunError> {
         let nodes = resolve_targets(experiment, self.statement, targets, SimulatedCluster::is_alive)?;
         let paused = first_paused(experiment, &nodes);
@@ -100,7 +101,7 @@ impl Evaluation<'_> {
         &self,
         experiment: &mut Experiment,
         targets: &[Target],
-        output: &WantedOutput,
+        output: &TextCondition,
     ) -> Result<CheckOutcome, RunError> {
         // A dead server prints nothing more, but what it has printed still counts against it.
         let is_eligible: Eligible = if self.wanted { SimulatedCluster::runs_program } else { |_, _| true };
@@ -147,7 +148,7 @@ impl Evaluation<'_> {
         let named = servers_of_claim(experiment, self.statement, claim)?;
         let named = named.as_deref();
         let refutation = check_state(experiment, claim, named, self.wanted, self.deadline, self.command.duration)?;
-        let Some(result) = refutation else {
+        let Some(mut result) = refutation else {
             // The script expects that this operation has no answer, so the end of the run does not report it.
             if !self.wanted
                 && let Claim::Answered(name) = claim
@@ -156,6 +157,11 @@ impl Evaluation<'_> {
             }
             return describe_held_claim(experiment, claim, named);
         };
+        if let Claim::Answered(name) = claim
+            && let Some(NamedOperation::Pending(ticket, _)) = experiment.operations.named.get(name)
+        {
+            result.subject = Some(FailureSubject::Operation(ticket.index()));
+        }
         let examined_nodes = named.map_or(experiment.servers.len(), <[_]>::len);
         let paused = match claim {
             // A paused server is alive, so its pause does not explain this failure.
@@ -195,6 +201,7 @@ fn describe_failure(
         let message = format!("`expect {}` found {}", quoted(&expectation.to_string()), result.found);
         return Ok(CheckOutcome::Undecided(UndecidedCause::new(kind, message)));
     }
+    experiment.explanations.subject = result.subject;
     let within = within.map_or_else(String::new, |within| format!(" within {within}"));
     let duration = duration.map_or_else(String::new, |duration| format!(" for {duration}"));
     let state: String = result.state.iter().map(|line| format!("\n  {line}")).collect();

@@ -3,7 +3,7 @@
 use splitbrain_core::base::{NodeName, Span, Time, limits};
 use splitbrain_core::gap::GapKind;
 use splitbrain_core::wire::assertion::without_sdk_banner;
-use splitbrain_script::WantedOutput;
+use splitbrain_script::TextCondition;
 
 use crate::claims::CheckResult;
 use crate::commands::programs::{SHORTEN_OUTPUT, run_at};
@@ -19,7 +19,7 @@ pub(super) fn await_outputs(
     experiment: &mut Experiment,
     nodes: &[NodeName],
     words: &[String],
-    output: &WantedOutput,
+    output: &TextCondition,
     wanted: bool,
     deadline: Option<Time>,
     interval: Span,
@@ -46,7 +46,7 @@ fn await_output(
     experiment: &mut Experiment,
     node: NodeName,
     words: &[String],
-    output: &WantedOutput,
+    output: &TextCondition,
     wanted: bool,
     deadline: Option<Time>,
     interval: Span,
@@ -103,15 +103,14 @@ fn pause_before_retry(interval: Span, time_left: Span, took: Span) -> Span {
 }
 
 /// Checks the output of a command that has succeeded.
-fn check_command_output(command: &EndedCommand, wanted: &WantedOutput) -> CheckResult {
+fn check_command_output(command: &EndedCommand, wanted: &TextCondition) -> CheckResult {
     let output = &command.output;
-    let fits = if command.is_truncated { wanted.fits_beginning(output) } else { Some(wanted.fits(output)) };
-    match (fits, wanted) {
-        (Some(true), WantedOutput::Ambiguous { word, literal, .. }) if !literal.fits(output) => {
-            CheckResult::depending_on_quotes(word)
-        }
-        (Some(fits), _) => CheckResult::new(fits, describe_output(command)),
-        (None, _) => {
+    if !command.is_truncated {
+        return CheckResult::of_text(wanted, output, describe_output(command));
+    }
+    match wanted.fits_beginning(output) {
+        Some(fits) => CheckResult::new(fits, describe_output(command)),
+        None => {
             let found = format!("more than 1 MiB of output, of which checks see only the beginning; {SHORTEN_OUTPUT}");
             CheckResult::undecided(GapKind::TruncatedOutput, found)
         }

@@ -3,13 +3,12 @@
 use splitbrain_core::base::{NodeName, Span, Time};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::wire::{Completion, ErrorCode};
-use splitbrain_script::without_punctuation;
+use splitbrain_script::{TextCondition, without_punctuation};
 
 use crate::claims::CheckResult;
-use crate::commands::operations::{
-    await_answer, await_answer_until, explain_error, misquoted_word, printed_value, submit,
-};
+use crate::commands::operations::{await_answer, await_answer_until, misquoted_word, printed_value, submit};
 use crate::execution::{settle, wait};
+use crate::explanation::FailureSubject;
 use crate::inspection::quoted;
 use crate::state::Experiment;
 use splitbrain_orchestrator::RunError;
@@ -20,7 +19,7 @@ pub(super) fn await_value(
     experiment: &mut Experiment,
     client: NodeName,
     key: &str,
-    value: &str,
+    condition: &TextCondition,
     wanted: bool,
     deadline: Option<Time>,
     interval: Span,
@@ -33,13 +32,12 @@ pub(super) fn await_value(
             None => Some(await_answer(experiment, ticket)?),
             Some(deadline) => await_answer_until(experiment, ticket, deadline)?,
         };
+        let subject = Some(FailureSubject::Operation(ticket.index()));
         let Some(completion) = completion else {
-            return Ok(wrong.unwrap_or_else(|| CheckResult::unknown("that no server responded within the time limit")));
+            let silence = CheckResult::unknown("that no server responded within the time limit");
+            return Ok(wrong.unwrap_or(CheckResult { subject, ..silence }));
         };
-        let mut result = check_response(experiment, &completion, key, value, wanted);
-        if let Completion::Error(error) = &completion {
-            result.state.extend(explain_error(experiment, client, error));
-        }
+        let result = CheckResult { subject, ..check_response(experiment, &completion, key, condition, wanted) };
         if result.holds == Some(wanted) {
             return Ok(result);
         }
@@ -57,12 +55,12 @@ pub(super) fn await_value(
     }
 }
 
-/// Checks whether a get of `key` has returned `value`.
+/// Checks the response to a get of `key`.
 fn check_response(
     experiment: &Experiment,
     completion: &Completion,
     key: &str,
-    value: &str,
+    condition: &TextCondition,
     wanted: bool,
 ) -> CheckResult {
     let found = printed_value(completion);
@@ -70,7 +68,12 @@ fn check_response(
         Completion::Ok(ok) if ok.value.is_some() => format!("the value `{}`", quoted(&found)),
         Completion::Ok(_) | Completion::Error(_) => format!("the error {found}"),
     };
-    let is_equal = found == value;
+    let TextCondition::Equal(value) = condition else {
+        // Otherwise `matches .` would pass on a timeout.
+        let has_value = matches!(completion, Completion::Ok(ok) if ok.value.is_some());
+        return if has_value { CheckResult::of_text(condition, &found, shown) } else { CheckResult::unknown(shown) };
+    };
+    let is_equal = found == *value;
     if !is_equal && !rules_out(completion, value) {
         return CheckResult::unknown(shown);
     }

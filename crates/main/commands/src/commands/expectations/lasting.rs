@@ -9,7 +9,7 @@ use std::rc::Rc;
 
 use splitbrain_core::base::{NodeName, Span, Time};
 use splitbrain_core::gap::GapKind;
-use splitbrain_script::{Claim, ClaimSense, Diagnostic, Expectation, SourceSpan};
+use splitbrain_script::{Claim, ClaimSense, Diagnostic, Expectation, PrintedPart, SourceSpan};
 
 use crate::claims::{CheckResult, check_claim, claim_holds, visible_state};
 use crate::commands::expectations::console_claims::check_exit;
@@ -82,7 +82,7 @@ pub(super) fn watch_claim(
     let mut before = None;
     let violation = watch(experiment, duration, move |experiment| {
         // A store may be large, so it is read again only if its digest has changed.
-        if matches!(watched, Claim::Store { .. } | Claim::StoresEqual(_)) {
+        if matches!(watched, Claim::Store { .. } | Claim::StoresEqual(_) | Claim::Printed(PrintedPart::Store, ..)) {
             let now = visible_state(experiment);
             if now.is_some() && now == before {
                 return Ok(None);

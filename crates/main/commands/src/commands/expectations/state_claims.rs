@@ -2,7 +2,7 @@
 
 use splitbrain_core::base::{NodeName, Span, Time, limits};
 use splitbrain_core::gap::{Gap, GapKind};
-use splitbrain_script::Claim;
+use splitbrain_script::{Claim, PrintedPart};
 
 use crate::claims::{CheckResult, check_claim, claim_holds, servers_of, visible_state};
 use crate::command::Statement;
@@ -43,8 +43,11 @@ pub(super) fn check_state(
 /// Returns the part of a server's state that a claim is about, if that is its store or its chain.
 pub(super) fn part_of(claim: &Claim) -> Option<SystemPart> {
     match claim {
-        Claim::StoresEqual(_) | Claim::Store { .. } => Some(SystemPart::Store),
-        Claim::ChainsEqual(_) | Claim::Prefix(_) | Claim::ChainLength(..) => Some(SystemPart::Chain),
+        Claim::StoresEqual(_) | Claim::Store { .. } | Claim::Printed(PrintedPart::Store, ..) => Some(SystemPart::Store),
+        Claim::ChainsEqual(_)
+        | Claim::Prefix(_)
+        | Claim::ChainLength(..)
+        | Claim::Printed(PrintedPart::Chain | PrintedPart::ChainLength, ..) => Some(SystemPart::Chain),
         _ => None,
     }
 }
@@ -98,7 +101,10 @@ fn await_claim(
         let now = visible_state(experiment);
         // The claim is checked again only if its result may have changed. The visible state shows neither responses to
         // operations, nor blocks that leave the store unchanged.
-        if now.is_none() || now != before || matches!(claim, Claim::Answered(_) | Claim::ChainLength(..)) {
+        if now.is_none()
+            || now != before
+            || matches!(claim, Claim::Answered(_) | Claim::ChainLength(..) | Claim::Printed(..))
+        {
             before = now;
             holds = claim_holds(experiment, claim, servers)?;
         }
@@ -135,7 +141,10 @@ pub(super) fn describe_held_claim(
 
 /// Returns whether a claim must hold for each of its servers on its own.
 pub(super) fn is_about_each(claim: &Claim) -> bool {
-    matches!(claim, Claim::Alive(_) | Claim::Store { .. } | Claim::ChainLength(..) | Claim::Term(..))
+    matches!(
+        claim,
+        Claim::Alive(_) | Claim::Store { .. } | Claim::ChainLength(..) | Claim::Term(..) | Claim::Printed(..)
+    )
 }
 
 /// Returns the servers that a claim names. Returns `None` if it names none.

@@ -2,10 +2,12 @@
 
 use splitbrain_core::base::NodeKind;
 
-use crate::arguments::expectation::{Claim, ClaimSense, Expectation, WantedOutput};
+use crate::arguments::comparison::is_operator;
+use crate::arguments::expectation::{Claim, ClaimSense, Expectation, PrintedPart};
 use crate::arguments::kind::{parameter_kinds, with_text};
 use crate::arguments::pattern::OutputPattern;
 use crate::arguments::reader::ArgumentReader;
+use crate::arguments::text_condition::{TextCondition, is_relation};
 use crate::diagnostic::Diagnostic;
 use crate::doubtful_words::without_punctuation;
 use crate::excerpt::in_backquotes;
@@ -15,10 +17,13 @@ use crate::reference::{Role, Target};
 use crate::words::Word;
 
 /// The words with which a claim begins.
-const SUBJECTS: [&str; 14] = [
+const SUBJECTS: [&str; 17] = [
     "get", "leader", "term", "messages", "store", "stores", "chains", "chain", "alive", "answered", "exec", "output",
-    "outputs", "exit",
+    "outputs", "exit", "role", "log", "queue",
 ];
+
+/// The roles that servers report.
+const ROLES: [&str; 4] = ["leader", "follower", "candidate", "learner"];
 
 parameter_kinds! {
     Expectation: Expectation, Claim, |_| "[not] CONDITION".to_owned() => |reader, _, word| {
@@ -49,15 +54,19 @@ impl<'r> ArgumentReader<'r> {
                 self.refuse_as(subject, "expected `stores equal`, found `store equal`", "did you mean `stores`?")
             }
             "store" => self.store_claim(subject, sense),
+            "leader" if self.has_text_relation() => self.printed_claim(PrintedPart::Leader, Vec::new(), subject, sense),
             "leader" => self.leader_claim(subject),
-            "term" => self.term_claim(subject),
+            "term" => self.term_claim(subject, sense),
+            "role" => self.claim_about_each(PrintedPart::Role, subject, sense),
+            "log" => self.claim_about_each(PrintedPart::Log, subject, sense),
+            "queue" => self.claim_about_each(PrintedPart::Queue, subject, sense),
             "messages" => self.message_claim(subject).map(Claim::Messages),
             "stores" => self.equal_servers(subject).map(Claim::StoresEqual),
             "chain" if self.peek().is_some_and(|word| word.text == "equal") => {
                 self.refuse_as(subject, "expected `chains equal`, found `chain equal`", "did you mean `chains`?")
             }
             "chains" => self.equal_servers(subject).map(Claim::ChainsEqual),
-            "chain" => self.chain_claim(subject),
+            "chain" => self.chain_claim(subject, sense),
             "alive" => self.servers_after(subject).map(|(servers, _)| Claim::Alive(servers)),
             "answered" => {
                 let name = self.word_after(subject, "NAME")?;
@@ -67,7 +76,7 @@ impl<'r> ArgumentReader<'r> {
             "output" => {
                 let word = self.word_after(subject, "NODES contains TEXT")?;
                 let nodes = self.listed_targets(None, &word);
-                let wanted = self.wanted_output(&word, sense)?;
+                let wanted = self.text_condition(&word, sense)?;
                 Some(Claim::Output(nodes?, wanted))
             }
             "outputs" => self.equal_servers(subject).map(Claim::OutputsEqual),
@@ -92,24 +101,78 @@ impl<'r> ArgumentReader<'r> {
         let client = self.word_after(subject, "CLIENT KEY == VALUE")?;
         // An unknown client is no reason to stop: the words after it are checked as well.
         let reference = self.known_node(Some(NodeKind::Client), &client);
-        let (key, value) = self.entry_after(&client, sense)?;
-        Some(Claim::Get { client: reference?, key, value })
+        let (key, wanted) = self.entry_after(&client, sense)?;
+        Some(Claim::Get { client: reference?, key, wanted })
     }
 
-    /// Parses `store SERVERS KEY == VALUE`.
+    /// Parses `store SERVERS KEY == VALUE`, or the same without a key.
     fn store_claim(&mut self, subject: &Word<'r>, sense: &mut ClaimSense) -> Option<Claim> {
         let (servers, word) = self.servers_after(subject)?;
-        let (key, value) = self.entry_after(&word, sense)?;
-        Some(Claim::Store { servers, key, value })
+        // A key may be named like an operator.
+        let begins_condition = |word: Option<Word<'_>>| word.is_some_and(|word| is_relation(word.text));
+        if begins_condition(self.peek()) && !begins_condition(self.peek_second()) {
+            return self.printed_claim(PrintedPart::Store, servers, &word, sense);
+        }
+        let (key, wanted) = self.entry_after(&word, sense)?;
+        Some(Claim::Store { servers, key, wanted })
     }
 
-    /// Parses `KEY == VALUE` or `KEY != VALUE` after the word `before`.
-    fn entry_after(&mut self, before: &Word<'_>, sense: &mut ClaimSense) -> Option<(String, String)> {
+    /// Parses a key and the condition on its value, after the word `before`.
+    fn entry_after(&mut self, before: &Word<'_>, sense: &mut ClaimSense) -> Option<(String, TextCondition)> {
         let (word, key) = self.datum_after(before, "KEY == VALUE")?;
+        if self.peek().is_some_and(|word| is_relation(word.text) && !["==", "!="].contains(&word.text)) {
+            return Some((key, self.condition_on_state(&word, sense)?));
+        }
         let equals = self.equals_after(&word, "VALUE")?;
         self.negate_if_unequal(&equals, sense)?;
         let (_, value) = self.datum_after(&equals, "VALUE")?;
-        Some((key, value))
+        Some((key, TextCondition::Equal(value)))
+    }
+
+    /// Returns whether `contains` or `matches` is next.
+    fn has_text_relation(&self) -> bool {
+        self.peek().is_some_and(|word| is_relation(word.text) && !is_operator(word.text))
+    }
+
+    /// Parses servers, and a condition on what is printed for each.
+    fn claim_about_each(&mut self, part: PrintedPart, subject: &Word<'r>, sense: &mut ClaimSense) -> Option<Claim> {
+        let (servers, word) = self.servers_after(subject)?;
+        self.printed_claim(part, servers, &word, sense)
+    }
+
+    /// Parses the condition on a printed part, after the word `before`. Refuses one that could never hold, because its
+    /// negation would check nothing.
+    fn printed_claim(
+        &mut self,
+        part: PrintedPart,
+        servers: Vec<Target>,
+        before: &Word<'r>,
+        sense: &mut ClaimSense,
+    ) -> Option<Claim> {
+        if let (Some(relation), Some(text)) = (self.peek(), self.peek_second()) {
+            let is_equality = ["==", "!="].contains(&relation.text);
+            if is_operator(relation.text) && !is_equality {
+                let expected = "expected `==`, `!=`, `contains` or `matches`";
+                return self.refuse(&relation, "compares only numbers", expected);
+            }
+            if is_equality && part == PrintedPart::Role && !ROLES.contains(&text.text.trim_matches('"')) {
+                return self.refuse(&text, "is not a role", format!("expected one of {}", ROLES.join(", ")));
+            }
+            if is_equality && part != PrintedPart::Role && !text.text.starts_with('"') {
+                let missing = if part == PrintedPart::Store { "name a key before the operator, or " } else { "" };
+                let problem = format!("would be compared with the whole {}", part.word());
+                return self.refuse(&text, &problem, format!("{missing}put that text in double quotes"));
+            }
+        }
+        Some(Claim::Printed(part, servers, self.condition_on_state(before, sense)?))
+    }
+
+    /// Parses a condition on the state of servers. A library without regular expressions can run such a check.
+    fn condition_on_state(&mut self, before: &Word<'_>, sense: &mut ClaimSense) -> Option<TextCondition> {
+        if let Some(word) = self.peek().filter(|word| word.text == "matches" && !cfg!(feature = "regex")) {
+            return self.refuse(&word, "needs the feature `programs` of this library", "enable it, or use `contains`");
+        }
+        self.text_condition(before, sense)
     }
 
     /// Negates the claim if its operator is `!=`. Reports a second negation.
@@ -139,12 +202,15 @@ impl<'r> ArgumentReader<'r> {
         let nodes = self.listed_targets(None, &node);
         let command = self.argument_after(&node, Syntax::Text, "\"COMMAND\"")?;
         let (words, text) = self.command_line("COMMAND", &command)?;
-        let wanted = self.wanted_output(&command, sense)?;
+        let wanted = self.text_condition(&command, sense)?;
         Some(Claim::Exec { nodes: nodes?, command: (text, words), wanted })
     }
 
-    /// Parses `== TEXT`, `contains TEXT` or `matches REGEX` after the word `before`.
-    fn wanted_output(&mut self, before: &Word<'_>, sense: &mut ClaimSense) -> Option<WantedOutput> {
+    /// Parses `== TEXT`, `contains TEXT`, `matches REGEX` or `< N` after the word `before`.
+    fn text_condition(&mut self, before: &Word<'_>, sense: &mut ClaimSense) -> Option<TextCondition> {
+        if self.peek().is_some_and(|word| is_operator(word.text) && !["==", "!="].contains(&word.text)) {
+            return self.number_condition(before).map(TextCondition::Number);
+        }
         let relation = self.word_after(before, "== TEXT")?;
         if !["==", "!=", "contains", "matches"].contains(&relation.text) {
             return self.refuse_in_place_of("==`, `contains` or `matches", &relation);
@@ -159,9 +225,9 @@ impl<'r> ArgumentReader<'r> {
             self.warn_of_unreplaced_names(&word);
         }
         let condition = |text: &str| match relation.text {
-            "==" | "!=" => Ok(WantedOutput::Equal(text.to_owned())),
-            "contains" => Ok(WantedOutput::Containing(text.to_owned())),
-            _ => OutputPattern::new(text).map(WantedOutput::Matching),
+            "==" | "!=" => Ok(TextCondition::Equal(text.to_owned())),
+            "contains" => Ok(TextCondition::Containing(text.to_owned())),
+            _ => OutputPattern::new(text).map(TextCondition::Matching),
         };
         let literal = match condition(&wanted) {
             Ok(literal) => literal,
@@ -174,7 +240,7 @@ impl<'r> ArgumentReader<'r> {
             && has_other_quotes
             && let Ok(bare) = condition(bare)
         {
-            return Some(WantedOutput::Ambiguous { word: wanted, literal: literal.into(), bare: bare.into() });
+            return Some(TextCondition::Ambiguous { word: wanted, literal: literal.into(), bare: bare.into() });
         }
         Some(literal)
     }
@@ -202,8 +268,11 @@ impl<'r> ArgumentReader<'r> {
     }
 
     /// Parses `term SERVERS == N`.
-    fn term_claim(&mut self, subject: &Word<'r>) -> Option<Claim> {
+    fn term_claim(&mut self, subject: &Word<'r>, sense: &mut ClaimSense) -> Option<Claim> {
         let (servers, word) = self.servers_after(subject)?;
+        if self.has_text_relation() {
+            return self.printed_claim(PrintedPart::Term, servers, &word, sense);
+        }
         let wanted = self.number_condition(&word)?;
         let is_leader = servers == [Target::Role(Role::Leader)];
         Some(if is_leader { Claim::LeaderTerm(wanted) } else { Claim::Term(servers, wanted) })
@@ -226,11 +295,17 @@ impl<'r> ArgumentReader<'r> {
         self.listed_targets(Some(NodeKind::Server), &servers)
     }
 
-    /// Parses `chain SERVERS length == N` or `chain S prefix-of S`.
-    fn chain_claim(&mut self, subject: &Word<'r>) -> Option<Claim> {
+    /// Parses `chain SERVERS length == N`, `chain S prefix-of S` or `chain SERVERS contains TEXT`.
+    fn chain_claim(&mut self, subject: &Word<'r>, sense: &mut ClaimSense) -> Option<Claim> {
         let (servers, first) = self.servers_after(subject)?;
+        if self.peek().is_some_and(|word| is_relation(word.text)) {
+            return self.printed_claim(PrintedPart::Chain, servers, &first, sense);
+        }
         let relation = self.word_after(&first, "length|prefix-of")?;
         match relation.text {
+            "length" if self.has_text_relation() => {
+                return self.printed_claim(PrintedPart::ChainLength, servers, &relation, sense);
+            }
             "length" => return Some(Claim::ChainLength(servers, self.number_condition(&relation)?)),
             "prefix-of" => {}
             _ => return self.refuse_in_place_of("length` or `prefix-of", &relation),

@@ -37,6 +37,12 @@ fn leader_or_term(condition: &[&str]) -> Option<String> {
         ["term", "of", rest @ ..] => ("term".to_owned(), rest),
         ["term", servers, number, rest @ ..] if !is_operator(number) => (format!("term {servers} == {number}"), rest),
         [servers, "term" | "ballot", rest @ ..] => (format!("term {servers}"), rest),
+        // A single instant would say less than these words do.
+        ["leader", "stays" | "remains", server, rest @ ..] | [server, "stays", "leader", rest @ ..]
+            if !rest.contains(&"for") =>
+        {
+            return Some(joined(&format!("leader == {server}"), rest) + " for 10s");
+        }
         ["leader", "is" | "stays" | "remains", server, rest @ ..] | [server, "is" | "stays", "leader", rest @ ..] => {
             (format!("leader == {server}"), rest)
         }

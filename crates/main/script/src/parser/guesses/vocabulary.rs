@@ -145,12 +145,9 @@ fn condition(words: &[&str]) -> Option<String> {
         }
         ["no", "leader"] => "leader count == 0".to_owned(),
         ["one" | "single", "leader"] | ["leader", "exists" | "elected"] => "leader count == 1".to_owned(),
-        ["logs", "equal" | "match"] => "chains equal".to_owned(),
-        ["log" | "chain", one, "==", "log" | "chain", other] => format!("chains equal {one},{other}"),
+        ["chain", one, "==", "chain", other] => format!("chains equal {one},{other}"),
         ["store", one, "==", "store", other] => format!("stores equal {one},{other}"),
-        ["log", servers, "length", comparison, count] => format!("chain {servers} length {comparison} {count}"),
-        ["role", server, "==", "leader"] => format!("leader == {server}"),
-        ["role", server, "==", "follower"] | ["role", server, "!=", "leader"] => format!("leader != {server}"),
+        [servers, "is", role @ ("follower" | "candidate" | "learner")] => format!("role {servers} == {role}"),
         ["get", client, key, "is" | "equals", value] => format!("get {client} {key} == {value}"),
         ["get", key, "==", value] if !names_nodes(key) => format!("get c1 {key} == {value}"),
         // A longer word may be a misspelled condition.
@@ -173,6 +170,13 @@ pub(super) fn example_for(words: &[&str]) -> Option<(&'static str, &'static str)
             "to limit the time of a write, start it with `async w = put …`, and then write",
             "expect answered w within 1s",
         )),
+        ["expect", "logs", "equal" | "match", ..] | ["expect", "log", _, "==", "log", ..] => Some((
+            "logs cannot be compared with each other; to compare only their committed blocks, write",
+            "expect chains equal",
+        )),
+        ["expect", "log", _, "length", ..] => {
+            Some(("to count only the committed blocks of a log, write a line such as", "expect chain s1 length == 3"))
+        }
         ["crash", client] if client.parse::<NodeName>().is_ok_and(|node| !node.is_server()) => {
             Some(("clients do not crash; to cut one off from all servers, write a line such as", "isolate c1"))
         }

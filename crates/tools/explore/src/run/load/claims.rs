@@ -1,6 +1,6 @@
 //! Says through what an expectation can see the data of servers, for searches and for sweeps of crash points.
 
-use splitbrain_script::{Claim, Target};
+use splitbrain_script::{Claim, PrintedPart, Target};
 
 /// What an expectation reads.
 #[derive(Clone, Copy)]
@@ -24,6 +24,10 @@ impl<'c> ExaminedData<'c> {
             | Claim::StoresEqual(_)
             | Claim::ChainsEqual(_)
             | Claim::ChainLength(..)
+            | Claim::Printed(
+                PrintedPart::Store | PrintedPart::Chain | PrintedPart::ChainLength | PrintedPart::Log,
+                ..,
+            )
             | Claim::Prefix(_) => Some(Self::State(claim.targets())),
             Claim::Alive(_)
             | Claim::Exit(_)
@@ -32,6 +36,7 @@ impl<'c> ExaminedData<'c> {
             | Claim::OtherLeader(_)
             | Claim::Term(..)
             | Claim::LeaderTerm(_)
+            | Claim::Printed(PrintedPart::Role | PrintedPart::Term | PrintedPart::Leader | PrintedPart::Queue, ..)
             | Claim::Messages(_)
             | Claim::LeaderCount(_) => None,
         }

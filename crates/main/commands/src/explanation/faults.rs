@@ -1,0 +1,103 @@
+//! Names the faults of a period, each with its line.
+
+use splitbrain_core::base::{NodeName, Time};
+
+use crate::explanation::journal::{FaultPeriod, FaultTarget, RunJournal, shown};
+
+/// The most faults in one line. The latest are named.
+const MAX_FAULTS: usize = 4;
+
+/// Returns the faults that were in force at any event from `first` to `last`, or else those before.
+pub(super) fn describe_period<'p>(
+    periods: impl Iterator<Item = &'p FaultPeriod> + Clone,
+    first: u64,
+    last: u64,
+) -> String {
+    let periods = || periods.clone();
+    if let Some(faults) = list(periods().filter(|period| period.overlaps(first, last))) {
+        return format!("faults at that time: {faults}");
+    }
+    match list(periods().filter(|period| period.begun.event <= last)) {
+        Some(faults) => format!("no fault was in force; earlier faults: {faults}"),
+        None => "the run had no fault until then".to_owned(),
+    }
+}
+
+/// Returns a line with the faults that had begun by an event, if there were any.
+pub(super) fn describe_all(journal: &RunJournal, last: u64) -> Option<String> {
+    let faults = list(journal.periods().iter().filter(|period| period.begun.event <= last))?;
+    Some(format!("faults until then: {faults}"))
+}
+
+/// Returns a line with the faults from `first` to `last`, if there were any.
+pub(super) fn describe_since(journal: &RunJournal, first: u64, last: u64) -> Option<String> {
+    let faults = list(journal.periods().iter().filter(|period| period.overlaps(first, last)))?;
+    Some(format!("faults since the first of these writes began: {faults}"))
+}
+
+/// The periods that one command has begun.
+struct CommandFaults<'p> {
+    first: &'p FaultPeriod,
+    nodes: Vec<NodeName>,
+    /// When the last of them has ended.
+    ended: Option<Time>,
+}
+
+fn list<'p>(periods: impl Iterator<Item = &'p FaultPeriod>) -> Option<String> {
+    let mut groups: Vec<CommandFaults<'_>> = Vec::new();
+    for period in periods {
+        let ended = period.ended.map(|ended| ended.at);
+        let nodes = node_of(period.target);
+        match groups.last_mut() {
+            Some(group) if period.command.is_some() && is_of_same_command(group.first, period) => {
+                group.nodes.extend(nodes);
+                group.ended = group.ended.zip(ended).map(|(one, other)| one.max(other));
+            }
+            Some(_) | None => groups.push(CommandFaults { first: period, nodes: Vec::from_iter(nodes), ended }),
+        }
+    }
+    let omitted = groups.len().saturating_sub(MAX_FAULTS);
+    let mut named: Vec<_> = groups[omitted..].iter().map(describe).collect();
+    if omitted > 0 {
+        named.push(format!("and {omitted} earlier"));
+    }
+    if named.is_empty() { None } else { Some(named.join(", ")) }
+}
+
+/// A line in a loop runs several times, and time passes in between.
+fn is_of_same_command(one: &FaultPeriod, other: &FaultPeriod) -> bool {
+    one.command == other.command && one.begun.at == other.begun.at
+}
+
+fn node_of(target: FaultTarget) -> Option<NodeName> {
+    match target {
+        FaultTarget::Links(_) => None,
+        FaultTarget::Down(node) | FaultTarget::Paused(node) | FaultTarget::Disk(node) | FaultTarget::Clock(node) => {
+            Some(node)
+        }
+    }
+}
+
+fn describe(CommandFaults { first, nodes, ended }: &CommandFaults<'_>) -> String {
+    let begun = first.begun.at;
+    let time = match ended {
+        Some(ended) if *ended == begun => format!("at {begun} s"),
+        Some(ended) => format!("{begun} s to {ended} s"),
+        None => format!("since {begun} s"),
+    };
+    let names: Vec<_> = nodes.iter().map(ToString::to_string).collect();
+    let Some((line, text)) = &first.command else {
+        let what = match first.target {
+            FaultTarget::Links(_) => "a fault of links",
+            FaultTarget::Down(_) => "down",
+            FaultTarget::Paused(_) => "paused",
+            FaultTarget::Disk(_) => "with a disk fault",
+            FaultTarget::Clock(_) => "with a clock fault",
+        };
+        return format!("{} {what} ({time})", names.join(" ")).trim_start().to_owned();
+    };
+    // A role or a name from `let` does not show its servers.
+    let is_named = |name: &String| text.split([' ', ',']).any(|word| word == name);
+    let of = if names.iter().all(is_named) { String::new() } else { format!(" of {}", names.join(" ")) };
+    format!("`{}`{of} (line {line}, {time})", shown(text))
+}

@@ -1,0 +1,95 @@
+//! Chooses what to say about an operation, by the way in which it has ended.
+
+use splitbrain_core::store::Operation;
+use splitbrain_core::wire::{Completion, ErrorCode};
+
+use crate::explanation::facts::{Explainer, FailureSubject};
+use crate::explanation::faults;
+use crate::explanation::journal::{OperationEnd, OperationRecord, shown};
+
+impl Explainer<'_> {
+    /// Returns the lines that explain the subject of a failure.
+    pub fn explain(&self, subject: &FailureSubject) -> Vec<String> {
+        match subject {
+            FailureSubject::Operation(index) => self.explain_operation(&self.journal.operations()[*index]),
+            FailureSubject::StoredValue { key, value } => self.explain_value(key, value.as_deref(), None),
+        }
+    }
+
+    /// Returns what has kept an operation from a response, for a message that says already that it had none.
+    pub fn explain_silence(&self, index: usize) -> Vec<String> {
+        self.circumstances(&self.journal.operations()[index])
+    }
+
+    fn explain_operation(&self, record: &OperationRecord) -> Vec<String> {
+        let Some(begun) = record.begun else { return Vec::new() };
+        let mut lines = vec![format!("{} began at {} s, and {}", record.command(), begun.at, self.ending(record))];
+        let key = record.operation.key().to_string();
+        let is_read = matches!(record.operation, Operation::Get { .. });
+        lines.extend(match record.end.as_ref().map(|end| &end.completion) {
+            Some(Completion::Ok(ok)) if is_read => {
+                let value = ok.value.as_ref().map(ToString::to_string);
+                self.explain_value(&key, value.as_deref(), Some(record))
+            }
+            Some(Completion::Error(error)) => match error.code {
+                ErrorCode::KEY_DOES_NOT_EXIST => self.explain_value(&key, None, Some(record)),
+                ErrorCode::PRECONDITION_FAILED | ErrorCode::DEPENDENCIES_NOT_SATISFIED => {
+                    self.explain_key(&key, record)
+                }
+                ErrorCode::NO_SERVER => Vec::from_iter(faults::describe_all(self.journal, begun.event)),
+                _ => self.circumstances(record),
+            },
+            Some(Completion::Ok(_)) if self.follows_checker => self.describe_faults(begun.event, u64::MAX),
+            Some(Completion::Ok(_)) | None => self.circumstances(record),
+        });
+        lines
+    }
+
+    /// Returns how an operation has ended, as the end of a sentence about it.
+    pub(super) fn ending(&self, record: &OperationRecord) -> String {
+        let Some(OperationEnd { moment, completion, server, .. }) = &record.end else {
+            return "had no response yet".to_owned();
+        };
+        let at = moment.at;
+        let server = server.filter(|_| self.knows_servers);
+        let by = server.map(|server| format!(" by {server}")).unwrap_or_default();
+        let Completion::Error(error) = completion else {
+            let verb = if record.written_value().is_some() { "acknowledged" } else { "answered" };
+            return format!("was {verb}{by} at {at} s");
+        };
+        // A failed write has a warning of its own, with this text.
+        let is_telling = self.has_sockets || error.code != ErrorCode::TIMEOUT;
+        let has_reason = is_telling && record.written_value().is_none() && !error.text.is_empty();
+        let reason = if has_reason { format!(": {}", shown(&error.text)) } else { String::new() };
+        match error.code {
+            ErrorCode::TIMEOUT => format!("timed out at {at} s{reason}"),
+            ErrorCode::NO_SERVER => format!("failed, because {} was not connected to any server", record.client),
+            ErrorCode::KEY_DOES_NOT_EXIST => format!("was answered{by} at {at} s, without a value"),
+            code => format!("was answered{by} at {at} s with {}{reason}", code.err_name()),
+        }
+    }
+
+    /// Returns what the client of an operation could reach, and the faults of that time.
+    fn circumstances(&self, record: &OperationRecord) -> Vec<String> {
+        let Some(begun) = record.begun else { return Vec::new() };
+        let last = record.end.as_ref().map_or(u64::MAX, |end| end.moment.event);
+        let mut lines = self.describe_reach(record, begun.event, last);
+        lines.push(faults::describe_period(self.journal.periods().iter(), begun.event, last));
+        lines
+    }
+
+    /// Returns the faults between two events, if the script has injected any. The last event may lie in the future.
+    pub fn describe_faults(&self, first: u64, last: u64) -> Vec<String> {
+        // The exit of a server is a failure of its own.
+        let injected = self.journal.periods().iter().filter(|period| period.command.is_some());
+        if injected.clone().next().is_none() {
+            return Vec::new();
+        }
+        vec![faults::describe_period(injected, first, last)]
+    }
+
+    /// Returns all faults of the run, if it had any.
+    pub fn describe_all_faults(&self) -> Vec<String> {
+        Vec::from_iter(faults::describe_all(self.journal, u64::MAX))
+    }
+}

@@ -1,0 +1,264 @@
+//! Attaches explanations to failures and warnings, and keeps the terminal from showing the same details twice.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use splitbrain_checker::consistency::SHOW_ANY_SCRIPT;
+use splitbrain_core::base::{NodeName, Span, without_values};
+use splitbrain_core::fault::LinkFault;
+use splitbrain_core::trace::Problem;
+use splitbrain_core::wire::{Completion, ErrorCode, ServerRole};
+use splitbrain_orchestrator::SystemPart;
+use splitbrain_protocols::Consistency;
+
+use crate::explanation::{Explainer, FailureSubject, RunJournal, ServersNeeded};
+use crate::state::{Experiment, OperationTicket};
+
+/// The most explanations in a run. Each one reads the whole journal.
+const MAX_EXPLANATIONS: usize = 200;
+
+/// The journal of a run, and what the terminal has shown of it.
+#[derive(Default)]
+pub struct Explanations {
+    /// `None` until the first command is prepared.
+    journal: Option<Rc<RefCell<RunJournal>>>,
+    /// What the failure of the current command would be about.
+    pub subject: Option<FailureSubject>,
+    /// The shortest election timeout that a server has got at its start.
+    pub election_timeout: Option<Span>,
+    count: usize,
+    /// The details that were printed, each with the first line of the script that had them.
+    printed: BTreeMap<String, usize>,
+}
+
+impl Explanations {
+    /// Changes the journal, if the run has one.
+    pub fn edit_journal<T>(&self, edit: impl FnOnce(&mut RunJournal) -> T) -> Option<T> {
+        Some(edit(&mut self.journal.as_ref()?.borrow_mut()))
+    }
+
+    /// Returns the line that had these details before. Otherwise remembers them for `line`.
+    fn earlier_line(&mut self, details: String, line: usize) -> Option<usize> {
+        let earlier = self.printed.get(&details).copied();
+        if earlier.is_none() && self.printed.len() < MAX_EXPLANATIONS {
+            self.printed.insert(details, line);
+        }
+        earlier
+    }
+
+    /// Returns a failure without the details that an earlier one has shown. Logs count as equal if only their numbers
+    /// differ, because each server has its own name and times.
+    fn abridge_details(&mut self, line: usize, text: &str, is_log: bool) -> String {
+        let Some((first, details)) = text.split_once('\n').filter(|(_, details)| details.contains('\n')) else {
+            return text.to_owned();
+        };
+        let compared = if is_log { without_values(details) } else { details.to_owned() };
+        match self.earlier_line(compared, line) {
+            Some(earlier) if is_log => format!("{first}\n  its log is like that above, at line {earlier}"),
+            Some(earlier) => format!("{first}\n  the details are those above, at line {earlier}"),
+            None => text.to_owned(),
+        }
+    }
+
+    /// Returns an explanation as further lines of a message. One line replaces its end, if that was shown before.
+    pub(super) fn abridge(&mut self, line: usize, explanation: &[String]) -> String {
+        let lines = match explanation {
+            [] => Vec::new(),
+            [only] if self.earlier_line(only.clone(), line).is_some() => Vec::new(),
+            [_] => explanation.to_vec(),
+            [first, rest @ ..] => {
+                let whole = self.earlier_line(explanation.join("\n"), line);
+                // The first line of a failure's explanation has the times of its own operation.
+                let end = self.earlier_line(rest.join("\n"), line).filter(|_| rest.len() > 1);
+                match (whole, end) {
+                    (Some(earlier), _) => vec![format!("the explanation is that above, at line {earlier}")],
+                    (None, Some(earlier)) => vec![first.clone(), format!("the rest is as above, at line {earlier}")],
+                    (None, None) => explanation.to_vec(),
+                }
+            }
+        };
+        lines.iter().map(|line| format!("\n  {line}")).collect()
+    }
+}
+
+impl Experiment {
+    /// Begins the journal, unless it has begun. No node may have started.
+    pub fn begin_journal(&mut self) {
+        if self.explanations.journal.is_some() {
+            return;
+        }
+        let journal = Rc::default();
+        self.cluster.add_observer_for_attempt(RunJournal::observer(&journal));
+        self.explanations.journal = Some(journal);
+    }
+
+    /// Makes an operation the subject of the current command's failure.
+    pub fn blame_operation(&mut self, ticket: OperationTicket) {
+        self.explanations.subject = Some(FailureSubject::Operation(ticket.index()));
+    }
+
+    /// Makes the latest operation of a client that subject.
+    pub fn blame_client(&mut self, client: NodeName) {
+        let latest = self.explanations.edit_journal(|journal| journal.latest_of(client)).flatten();
+        self.explanations.subject = latest.map(FailureSubject::Operation);
+    }
+
+    /// Explains a failure: by its subject, or by the operation that a check has found wrong, or by the faults so far.
+    pub(super) fn explain_failure(
+        &mut self,
+        subject: Option<FailureSubject>,
+        problem: Option<&Problem>,
+    ) -> Vec<String> {
+        let now = self.cluster.next_event_number();
+        self.explain_with(|experiment, journal| {
+            let wrong = problem.and_then(|problem| journal.operation_of(*problem.wrong.last()?));
+            let follows_checker = subject.is_none();
+            if let Some(subject) = subject.or(wrong.map(FailureSubject::Operation)) {
+                let index = if let FailureSubject::Operation(index) = subject { Some(index) } else { None };
+                let explainer = Explainer { follows_checker, ..experiment.explainer(journal, index) };
+                let mut lines = explainer.explain(&subject);
+                lines.extend(index.map(|index| experiment.describe_present(&explainer, index)).unwrap_or_default());
+                return lines;
+            }
+            let events = || problem.into_iter().flat_map(|problem| problem.wrong.iter().chain(&problem.witnesses));
+            let first = events().min().copied().unwrap_or(now);
+            let last = events().max().copied().unwrap_or(now);
+            experiment.explainer(journal, None).describe_faults(first, last)
+        })
+    }
+
+    /// Returns a failure with its explanation, as the terminal shows it.
+    pub(super) fn abridge_failure(&mut self, line: usize, text: &str, is_log: bool, explanation: &[String]) -> String {
+        // The script alone may not name the user's servers, but the run directory has their run.
+        let text = match self.settings.server_program.spec() {
+            Some(_) => text.replace(&format!("{SHOW_ANY_SCRIPT} --why"), "to the `show` command below, add --why"),
+            None => text.to_owned(),
+        };
+        self.explanations.abridge_details(line, &text, is_log) + &self.explanations.abridge(line, explanation)
+    }
+
+    /// Explains that an operation has timed out, for a message that says so.
+    pub fn explain_timeout(&mut self, ticket: OperationTicket) -> Vec<String> {
+        let index = ticket.index();
+        self.explain_with(|experiment, journal| {
+            let explainer = experiment.explainer(journal, Some(index));
+            [explainer.explain_silence(index), experiment.describe_present(&explainer, index)].concat()
+        })
+    }
+
+    fn explain_with(&mut self, explain: impl FnOnce(&Self, &RunJournal) -> Vec<String>) -> Vec<String> {
+        self.explanations.count += 1;
+        let Some(journal) = self.explanations.journal.as_ref().filter(|_| self.explanations.count <= MAX_EXPLANATIONS)
+        else {
+            return Vec::new();
+        };
+        let journal = journal.borrow();
+        self.settings.services.describe(|| {
+            // The journal does not see what the trace conceals.
+            if self.cluster.is_trace_concealed() {
+                self.explainer(&journal, None).describe_all_faults()
+            } else {
+                explain(self, &journal)
+            }
+        })
+    }
+
+    /// Returns the explainer for the operation with this index, or for none.
+    fn explainer<'j>(&self, journal: &'j RunJournal, index: Option<usize>) -> Explainer<'j> {
+        let record = index.map(|index| &journal.operations()[index]);
+        let spec = record.and_then(|record| self.cluster.spec_of(record.client));
+        let needed = match self.consistency() {
+            Consistency::Consensus => ServersNeeded::Quorum,
+            Consistency::Eventual if spec.is_some_and(|spec| spec.agreement.is_none()) => ServersNeeded::Unknown,
+            Consistency::Eventual => ServersNeeded::OwnServer,
+        };
+        let replicas = self.replicas();
+        let mut members = self.members();
+        members.retain(|member| replicas.contains(member) || !self.servers.contains(member));
+        let has_workload =
+            self.workloads.caller.is_some() || self.evidence.as_ref().is_some_and(|it| it.has_workload());
+        Explainer {
+            journal,
+            members,
+            needed,
+            follows_checker: false,
+            has_other_writers: self.has_other_writers || has_workload,
+            knows_servers: !record.is_some_and(|it| self.has_client_console(it.client, SystemPart::of(&it.operation))),
+            has_sockets: self.settings.is_sampled(),
+        }
+    }
+
+    /// Returns what only the cluster knows about an operation that has no response. That is its state now, so an
+    /// operation that has ended earlier gets nothing.
+    fn describe_present(&self, explainer: &Explainer<'_>, index: usize) -> Vec<String> {
+        let record = &explainer.journal.operations()[index];
+        let error = match &record.end {
+            None => ErrorCode::TIMEOUT,
+            Some(end) => match &end.completion {
+                Completion::Error(error) if end.moment.at == self.cluster.now() => error.code,
+                Completion::Error(_) | Completion::Ok(_) => return Vec::new(),
+            },
+        };
+        if error == ErrorCode::NO_SERVER {
+            return Vec::from_iter(self.how_to_reconnect(record.client));
+        }
+        if error != ErrorCode::TIMEOUT || explainer.needed != ServersNeeded::Quorum || explainer.lacked_servers(index) {
+            return Vec::new();
+        }
+        self.describe_leaders().into_iter().chain(self.describe_long_delay()).collect()
+    }
+
+    /// Returns who claims to lead, if the servers report that without being asked.
+    fn describe_leaders(&self) -> Option<String> {
+        let role_of = |server: &NodeName| self.cluster.reported_status(*server).role;
+        if self.settings.is_sampled() || self.servers.iter().all(|server| role_of(server).is_none()) {
+            return None;
+        }
+        let leaders = self.servers.iter().filter(|server| role_of(server) == Some(ServerRole::Leader));
+        let leaders: Vec<_> = leaders.map(ToString::to_string).collect();
+        let who = if leaders.is_empty() { "no server".to_owned() } else { leaders.join(" and ") };
+        Some(format!("at that time, {who} claimed to be the leader"))
+    }
+
+    /// Returns a round trip between two servers that takes longer than their election timeout, if there is one.
+    fn describe_long_delay(&self) -> Option<String> {
+        let timeout = self.explanations.election_timeout?;
+        let mut delays = BTreeMap::<_, Span>::new();
+        for ((from, to), state) in self.cluster.link_states() {
+            for rule in
+                state.faults.iter().filter(|rule| rule.is_for_whole_link() && from.is_server() && to.is_server())
+            {
+                if let LinkFault::Delay(delay) = rule.fault {
+                    let round_trip = delays.entry((from.min(to), from.max(to))).or_default();
+                    *round_trip = *round_trip + delay.base;
+                }
+            }
+        }
+        let ((one, other), round_trip) = delays.into_iter().min_by_key(|(_, delay)| std::cmp::Reverse(*delay))?;
+        (round_trip >= timeout).then(|| {
+            format!(
+                "a round trip between {one} and {other} takes {round_trip}, but the servers have started with an \
+                 election timeout of {timeout}; give `cluster` `timeout={}`",
+                round_trip.times(3)
+            )
+        })
+    }
+
+    /// Returns the commands that give a client a server again, if it has none.
+    pub fn how_to_reconnect(&self, client: NodeName) -> Option<String> {
+        if !self.servers_of(client).is_empty() {
+            return None;
+        }
+        // Under gossip another server may lack what the client has written.
+        let server = *self.client_links.last_servers.get(&client)?;
+        let first = if !self.cluster.is_alive(server) {
+            format!("`restart {server}`, then ")
+        } else if self.cluster.is_paused(server) {
+            format!("`resume {server}`, then ")
+        } else {
+            String::new()
+        };
+        Some(format!("to reconnect it, use {first}`joinClient {client} {server}`"))
+    }
+}
