@@ -116,7 +116,10 @@ pub fn check_claim(
         Claim::Store { key, wanted, .. } => check_each(servers, |server| check_value(experiment, server, key, wanted)),
         Claim::Printed(PrintedPart::Leader, _, wanted) => {
             let leader = printed_leader(experiment);
-            let result = CheckResult::of_text(wanted, &leader, format!("the leader `{leader}`"));
+            let result = match experiment.cluster.leader() {
+                Some(_) => CheckResult::of_text(wanted, &leader, format!("the leader `{leader}`")),
+                None => CheckResult::unknown("no leader"),
+            };
             Ok(result.with_state(reported_roles(experiment), "server"))
         }
         Claim::Printed(part, _, wanted) => {
@@ -225,14 +228,17 @@ fn check_each(
     }
     let Some(first) = results.first() else { return Ok(CheckResult::unknown(NO_SERVER)) };
     let holds = if results.iter().all(|result| result.holds == first.holds) { first.holds } else { None };
-    // Details are shown only if they are those of all servers.
-    let has_same_details = results.iter().all(|result| result.subject == first.subject && result.state == first.state);
     let found: Vec<_> = results.iter().map(|result| result.found.as_str()).collect();
     let summary = CheckResult { holds, ..CheckResult::unknown(format!("that {}", found.join(", "))) };
-    if !has_same_details {
-        return Ok(summary);
+    if results.iter().all(|result| result.subject == first.subject && result.state == first.state) {
+        return Ok(CheckResult { state: first.state.clone(), subject: first.subject.clone(), ..summary });
     }
-    Ok(CheckResult { state: first.state.clone(), subject: first.subject.clone(), ..summary })
+    let mut state = Vec::new();
+    for result in results.iter().filter(|result| !result.state.is_empty()) {
+        state.push(format!("{}:", result.found));
+        state.extend_from_slice(&result.state);
+    }
+    Ok(summary.with_state(state, "line"))
 }
 
 fn check_alive(experiment: &Experiment, server: NodeName) -> CheckResult {
@@ -283,6 +289,9 @@ fn check_printed(
     part: PrintedPart,
     wanted: &TextCondition,
 ) -> Result<CheckResult, RunError> {
+    if part == PrintedPart::Role && experiment.unknown_roles.contains(&server) {
+        return Ok(CheckResult::unknown(experiment.render(format_args!("{server} did not say its role"))));
+    }
     let lines = printed_lines(experiment, part, server)?;
     let server = experiment.render(server);
     let lines = match lines.shown() {

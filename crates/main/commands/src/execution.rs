@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use splitbrain_core::base::{NodeName, Span, Time, limits};
-use splitbrain_core::trace::ScriptEvent;
+use splitbrain_core::trace::{EventHeader, ScriptEvent};
 use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_protocols::Consistency;
 use splitbrain_script::Topic;
@@ -46,13 +46,10 @@ pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(),
     }
     experiment.note_intact_disks();
     let earlier_results = experiment.judge.results();
-    let earlier_periods = experiment.explanations.edit_journal(|journal| journal.period_count());
-    statement.action.run(experiment, statement)?;
-    if let Some(earlier) =
-        earlier_periods.filter(|_| is_fault && facts.joins.is_none() && statement.command.name != "restart")
-    {
-        let command = || (statement.place.line, statement.canonical());
-        experiment.explanations.edit_journal(|journal| journal.attribute_faults(earlier, command));
+    if is_fault && !only_heals(statement) && facts.joins.is_none() && statement.command.name != "restart" {
+        run_fault(experiment, statement)?;
+    } else {
+        statement.action.run(experiment, statement)?;
     }
 
     // A check that reports no result must not look like one that passed.
@@ -66,6 +63,17 @@ pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(),
     restore_connections(experiment)?;
     let unused = experiment.cluster.take_unused_link_faults();
     experiment.warn_of_unused(unused)
+}
+
+/// Runs a command that injects a fault, and records its line for explanations.
+fn run_fault(experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+    let earlier = experiment.explanations.edit_journal(|journal| journal.faults.counts());
+    statement.action.run(experiment, statement)?;
+    let Some(earlier) = earlier else { return Ok(()) };
+    let command = (statement.place.line, statement.canonical());
+    let now = EventHeader { event: experiment.cluster.next_event_number(), at: experiment.cluster.now() };
+    experiment.explanations.edit_journal(|journal| journal.faults.attribute(earlier, &command, now));
+    Ok(())
 }
 
 /// Returns whether a command changes servers, links or messages.

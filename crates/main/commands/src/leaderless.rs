@@ -8,6 +8,10 @@ use splitbrain_script::Role;
 use crate::state::Experiment;
 use splitbrain_orchestrator::RunError;
 
+/// The advice for `restart leader`.
+pub const RESTART_OF_LEADER: &str =
+    "a dead server is no longer the leader; write `let old = leader` before it dies, and `restart old`";
+
 /// Refuses the current command, because its `role` needs a leader.
 pub fn refuse_without_leader(experiment: &mut Experiment, role: Role) -> Result<(), RunError> {
     let expired = experiment.election_wait.expired.filter(|(at, _)| *at == experiment.cluster.now());
@@ -15,14 +19,9 @@ pub fn refuse_without_leader(experiment: &mut Experiment, role: Role) -> Result<
         Some((_, limit)) => RunWarning::NoFirstElection(role.word(), limit),
         None => RunWarning::RoleWithoutLeader(role.word()),
     };
-    let reports_role = |server: &NodeName| experiment.cluster.reported_status(*server).role.is_some();
-    let has_reports = has_had_leader(experiment) || experiment.servers.iter().any(reports_role);
-    let is_silent = !experiment.settings.polls_leader() && !has_reports && !voters(experiment).is_empty();
-    experiment.election_wait.lacks_reports |= is_silent;
+    note_missing_roles(experiment);
     if role == Role::Leader && experiment.current_name() == "restart" {
-        let advice =
-            "a dead server is no longer the leader; write `let old = leader` before it dies, and `restart old`";
-        return experiment.refuse_with_details(&warning, advice);
+        return experiment.refuse_with_details(&warning, RESTART_OF_LEADER);
     }
     let advice = obstacle(experiment).unwrap_or_else(|| match expired {
         Some(_) => why_none_was_elected(experiment).to_owned(),
@@ -32,6 +31,14 @@ pub fn refuse_without_leader(experiment: &mut Experiment, role: Role) -> Result<
         }
     });
     experiment.refuse_with_details(&warning, &advice)
+}
+
+/// Notes that the current command needs roles, if the servers report none and nothing has failed before.
+pub fn note_missing_roles(experiment: &mut Experiment) {
+    let reports_role = |server: &NodeName| experiment.cluster.reported_status(*server).role.is_some();
+    let has_reports = has_had_leader(experiment) || experiment.servers.iter().any(reports_role);
+    let is_silent = !experiment.settings.polls_leader() && !has_reports && !voters(experiment).is_empty();
+    experiment.election_wait.lacks_roles |= is_silent && experiment.judge.findings().is_empty();
 }
 
 /// Returns whether the first election is over.

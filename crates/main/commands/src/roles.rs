@@ -25,7 +25,7 @@ use splitbrain_script::{Exclusion, MessagePattern, Role, Target};
 use crate::command::Statement;
 use crate::execution::is_fault;
 use crate::inspection::names;
-use crate::leaderless::refuse_without_leader;
+use crate::leaderless::{RESTART_OF_LEADER, refuse_without_leader};
 use crate::state::{ChoicePurpose, Contradiction, Experiment, RoleChoice, ServerCondition, is_random};
 use splitbrain_orchestrator::{RunError, SimulatedCluster};
 
@@ -278,7 +278,9 @@ fn lacks_leader(experiment: &Experiment, role: Role) -> bool {
 /// Shows the nodes of a role or an exclusion in the transcript. If there are none, the command is refused.
 fn report_nodes(experiment: &mut Experiment, selector: &str, nodes: &[NodeName]) -> Result<(), RunError> {
     if nodes.is_empty() {
-        experiment.refuse(&RunWarning::EmptyRole(selector.to_owned()))
+        let restarts_leader = selector == Role::Leader.word() && experiment.current_name() == "restart";
+        let advice = if restarts_leader { RESTART_OF_LEADER } else { "" };
+        experiment.refuse_with_details(&RunWarning::EmptyRole(selector.to_owned()), advice)
     } else {
         experiment.cluster.record(ScriptEvent::RoleResolved { role: selector, servers: nodes })
     }

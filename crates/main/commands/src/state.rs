@@ -85,6 +85,8 @@ pub struct Experiment {
     pub server_names: Rc<BTreeMap<String, Vec<NodeName>>>,
     pub role_choices: RoleChoices,
     pub election_wait: ElectionWait,
+    /// The servers that did not respond when they were last asked for their role. They count as followers.
+    pub unknown_roles: BTreeSet<NodeName>,
     pub client_links: ClientLinks,
     pub operations: PendingOperations,
     pub sessions: Sessions,
@@ -203,8 +205,8 @@ pub struct ElectionWait {
     pub earlier_messages: Option<SentMessages>,
     /// The time at which the last wait has ended without a leader, and its limit.
     pub expired: Option<(Time, Span)>,
-    /// Whether a role was refused because servers that cannot be asked have reported none.
-    pub lacks_reports: bool,
+    /// Whether a command has needed roles before any failure, and servers that cannot be asked had reported none.
+    pub lacks_roles: bool,
 }
 
 /// A function that runs after every event and every triggered command. It must not let time pass.
@@ -474,7 +476,7 @@ impl Experiment {
     pub fn fault_id(&mut self, statement: &Statement) -> FaultId {
         let line = statement.place.line;
         let text = statement.canonical();
-        self.explanations.edit_journal(|journal| journal.note_link_command((line, text.clone())));
+        self.explanations.edit_journal(|journal| journal.faults.note_link_command((line, text.clone())));
         self.cluster.register_fault(line, statement.typed_name, &text)
     }
 }

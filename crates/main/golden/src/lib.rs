@@ -84,7 +84,7 @@ pub use report::{
 pub use review::Review;
 pub use revisions::has_revision;
 pub use run::Suite;
-pub use scenario::is_scenario;
+pub use scenario::{ScenarioKind, is_scenario};
 pub use script_files::{foreign_files, scripts_below};
 pub use snapshots::{
     GoldenComparison, RunOutput, accept_snapshots, compare_run, compare_snapshots, compares_output,

@@ -329,8 +329,8 @@ pub enum GoldenFault {
     },
     /// The file has CRLF line ends, and equals the output otherwise.
     #[error(
-        "golden file differs only by its CRLF line endings; rerun with --accept, and add `snapshots/** -text` to \
-         .gitattributes so that git does not convert them"
+        "golden file differs only by its CRLF line endings; rerun with --accept, and add `* -text` to \
+         snapshots/.gitattributes so that git does not convert them"
     )]
     LineEnds,
     /// The first line is a comment, but only golden files with wildcards have comments.

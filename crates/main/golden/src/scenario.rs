@@ -10,14 +10,17 @@ use splitbrain_script::Source;
 
 /// The kind of a script that needs no golden files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ScenarioKind {
+pub enum ScenarioKind {
+    /// It is skipped if the system lacks a part that it uses.
     Ordinary,
+    /// Other scripts run only if it passes.
     Prerequisite,
 }
 
 impl ScenarioKind {
     /// Returns the kind that a comment before the first command states. A script that cannot be read has none.
-    pub(super) fn of(script: &Path) -> Option<Self> {
+    #[must_use]
+    pub fn of(script: &Path) -> Option<Self> {
         let source = Source::from_file(script).ok()?;
         let lines = source.lines().map(|line| line.text.trim());
         let mut comments = lines.filter(|line| !line.is_empty() && *line != "---").map_while(comment_in);

@@ -17,4 +17,4 @@ pub use failure_template::{failure_template, telling_lines};
 pub use last_lines::{error_above_stack, error_line, expand_tabs, last_error, last_output};
 pub use sanitizers::{SanitizerReport, is_shadow_legend, sanitizer_reports, scan_for_sanitizer_reports};
 pub use startup_errors::has_startup_error;
-pub use traceback::{exception_in, exception_in_file, running_frame_in};
+pub use traceback::{exception_in, exception_in_file, exception_in_file_after, running_frame_in};

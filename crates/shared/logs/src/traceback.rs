@@ -4,7 +4,7 @@
 //! an exception. Lines are not parsed if a logger has put a prefix before each of them.
 
 use std::fs::File;
-use std::io::Read as _;
+use std::io::{Read as _, Seek as _, SeekFrom};
 use std::path::Path;
 
 use splitbrain_core::base::text::{beginning, is_digits};
@@ -37,8 +37,16 @@ const JVM_PACKAGES: [&str; 8] = ["java.", "javax.", "jdk.", "sun.", "com.sun.", 
 /// Returns the [first exception](exception_in) in the beginning of a file, if the file can be read.
 #[must_use]
 pub fn exception_in_file(log: &Path) -> Option<String> {
+    exception_in_file_after(log, 0)
+}
+
+/// Like [`exception_in_file`], but skips the first `skipped` bytes.
+#[must_use]
+pub fn exception_in_file_after(log: &Path, skipped: u64) -> Option<String> {
+    let mut file = File::open(log).ok()?;
+    file.seek(SeekFrom::Start(skipped)).ok()?;
     let mut bytes = Vec::new();
-    File::open(log).ok()?.take(SEARCHED_BYTES).read_to_end(&mut bytes).ok()?;
+    file.take(SEARCHED_BYTES).read_to_end(&mut bytes).ok()?;
     exception_in(&String::from_utf8_lossy(&bytes))
 }
 

@@ -4,10 +4,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use splitbrain_commands::{Script, Statement, TABLE, check, client_programs, joined_nodes, parse_checked};
+use splitbrain_commands::{
+    Script, Statement, TABLE, check, client_programs, find_unmet_need, joined_nodes, parse_checked,
+};
 use splitbrain_core::base::{SystemError, ToolError, parse_decimal};
 use splitbrain_core::gap::{Gap, GapKind};
-use splitbrain_golden::{SystemFile, compares_output, is_scenario, is_script, scripts_below};
+use splitbrain_golden::{ScenarioKind, SystemFile, compares_output, is_scenario, is_script, scripts_below};
 use splitbrain_script as script;
 use splitbrain_script::{DiagnosticReport, Source};
 
@@ -32,6 +34,8 @@ pub struct GradedScript {
     pub gap: Option<Gap>,
     /// The first words of the commands that `run` gives to servers and clients.
     pub programs: Vec<String>,
+    /// Whether the script is a scenario.
+    pub is_scenario: bool,
 }
 
 pub(super) fn usage_error<T>(text: impl std::fmt::Display) -> Result<T, ToolError> {
@@ -40,7 +44,7 @@ pub(super) fn usage_error<T>(text: impl std::fmt::Display) -> Result<T, ToolErro
 
 /// Reads the scripts in a directory, in the order of their names. `goldens` is the directory with a directory of golden
 /// files for each script that has any, and `program` the command in place of that after `run`. `system` precedes each
-/// script.
+/// script. `skip` gets each scenario that is left out, with what the servers lack for it.
 ///
 /// # Errors
 /// There is no script, or one has an error, runs no program or checks nothing.
@@ -49,6 +53,7 @@ pub fn read_scripts(
     goldens: Option<&Path>,
     program: Option<&str>,
     system: Option<&SystemFile>,
+    mut skip: impl FnMut(&Path, &str),
 ) -> Result<Vec<GradedScript>, ToolError> {
     let Ok(entries) = fs::read_dir(folder) else {
         return usage_error(format!("--scripts: no such directory: {}", folder.display()));
@@ -72,6 +77,16 @@ pub fn read_scripts(
             other.display()
         ));
     }
+    paths.retain(|path| {
+        let need = unmet_need(path, program, system);
+        if let Some(need) = &need {
+            skip(path, need);
+        }
+        need.is_none()
+    });
+    if paths.is_empty() {
+        return usage_error(format!("--scripts: all scenarios in {} were skipped", folder.display()));
+    }
     let read = |path: &PathBuf| match read_script(path, goldens, program, system) {
         Err(ToolError::Invalid(text)) if paths.iter().any(|other| includes(other, path)) => {
             let help = "if it is only meant to be included, move it to a subdirectory";
@@ -89,17 +104,28 @@ pub fn read_scripts(
     Ok(scripts)
 }
 
-/// If a directory has a scenario, as the root of a suite does, adds those of its subdirectories, and removes the files
-/// that scenarios only include.
+/// Adds the scenarios of a directory's subdirectories, and removes the files that scenarios only include.
 fn add_scenarios(folder: &Path, paths: &mut Vec<PathBuf>) -> Result<(), ToolError> {
-    if !paths.iter().any(|path| is_scenario(path)) {
-        return Ok(());
-    }
     let mut scenarios = scripts_below(folder)?;
     scenarios.retain(|path| is_scenario(path));
     paths.retain(|path| !is_scenario(path) && !scenarios.iter().any(|scenario| includes(scenario, path)));
     paths.append(&mut scenarios);
     Ok(())
+}
+
+/// Returns what the servers lack for a scenario, unless the script is no scenario that may be skipped.
+fn unmet_need(path: &Path, program: Option<&str>, system: Option<&SystemFile>) -> Option<String> {
+    if ScenarioKind::of(path)? != ScenarioKind::Ordinary {
+        return None;
+    }
+    let mut source = Source::from_file(path).ok()?;
+    source.system = system.map(|system| system.path.clone());
+    let mut script = script::parse(&TABLE, &source).ok()?;
+    if let Some(program) = program {
+        let text = with_program(&mut script, program).ok()?;
+        script = script::parse(&TABLE, &Source::from_bytes("--program", text.into()).ok()?).ok()?;
+    }
+    find_unmet_need(&script.statements)
 }
 
 fn includes(path: &Path, other: &Path) -> bool {
@@ -175,7 +201,7 @@ fn read_script(
     let lacks_goldens = has_snapshots && goldens.is_some() && golden.is_none();
     let message = "the snapshots were not compared, because --snapshots has no directory for this script";
     let gap = lacks_goldens.then(|| Gap::warning(GapKind::NoEvidence, message));
-    Ok(GradedScript { name, points, text, golden, gap, programs })
+    Ok(GradedScript { name, points, text, golden, gap, programs, is_scenario: is_scenario(path) })
 }
 
 /// Parses a script in lines, and checks it against its servers.

@@ -411,6 +411,10 @@ impl<'j> GradedRun<'j> {
             return Ok(Some(grade_of_report(report, &subject, &self.boxes.rules.limits)));
         }
         match self.outcome.verdict {
+            // The faults that needed a role have not happened.
+            Verdict::Passed if self.script.is_scenario && self.outcome.lacks_roles => {
+                Ok(Some(failed("no server has reported a role; add `role` to `done`")))
+            }
             Verdict::Passed => Ok(None),
             Verdict::Environment | Verdict::Interrupted | Verdict::Mistake => {
                 let reason = self.outcome.stopped.as_deref().and_then(|reason| reason.lines().next());

@@ -115,9 +115,10 @@ fn course(arguments: &GradeArguments) -> Result<Course, ToolError> {
         disk_bytes: arguments.disk_limit << 20,
         wall_seconds: None,
     };
+    let skip = |path: &Path, need: &str| tell(format_args!("skipped {}: {need}", path.display()));
     Ok(Course {
         submissions: arguments.submissions.clone(),
-        scripts: read_scripts(scripts, goldens.as_deref(), program.as_deref(), system.as_ref())?,
+        scripts: read_scripts(scripts, goldens.as_deref(), program.as_deref(), system.as_ref(), skip)?,
         seeds: (first..=last).collect(),
         build: arguments.build.clone(),
         rules: BoxRules { kind: sandbox_kind(arguments)?, limits, shared, hidden },

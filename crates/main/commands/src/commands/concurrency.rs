@@ -352,7 +352,7 @@ fn report_unawaited(
     command: &OperationCommand,
     completion: &Completion,
 ) -> Result<(), RunError> {
-    experiment.blame_operation(ticket);
+    experiment.set_failed_operation(ticket);
     if !command.is_expected_to_time_out {
         experiment.note_completion(command, completion);
     }

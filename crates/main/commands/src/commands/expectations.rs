@@ -29,7 +29,7 @@ pub const CONDITIONS: [(&str, &str); 19] = [
     ("get C KEY == VALUE", "a get by client C returns VALUE, or an error such as ERR_KEY"),
     ("store SERVERS KEY == VALUE", "each server's own store has VALUE; a missing key has ERR_KEY"),
     ("store SERVERS == \"TEXT\"", "`printStore` prints TEXT for each server; likewise `chain`, `log` and `queue`"),
-    ("stores equal [SERVERS]", "all live servers, or these, have the same store"),
+    ("stores equal [SERVERS]", "all running servers, or these, have the same store"),
     ("chains equal [SERVERS]", "they have the same blockchain"),
     ("chain SERVERS length == N", "each server has committed N blocks"),
     ("chain A prefix-of B", "the blockchain of B begins with that of A"),

@@ -63,6 +63,7 @@ pub fn detect_leader(experiment: &mut Experiment) -> Result<(), RunError> {
     if !experiment.settings.polls_leader() {
         return Ok(());
     }
+    experiment.unknown_roles.clear();
     let (servers, others): (Vec<_>, Vec<_>) =
         experiment.servers().into_iter().partition(|server| experiment.settings.has_role(*server));
     for server in others {
@@ -107,6 +108,10 @@ fn run_at_each(experiment: &mut Experiment, servers: &[NodeName], command: &[Str
         if ended.as_ref().is_some_and(EndedCommand::was_not_found) {
             experiment.report_gap(not_found(&command.join(" "), Impact::Undecided))?;
         }
+        let has_exited = ended.as_ref().is_some_and(|ended| matches!(ended.end, CommandEnd::Exited(_)));
+        if !has_exited {
+            experiment.unknown_roles.insert(server);
+        }
         let leads = ended.is_some_and(|ended| ended.end == CommandEnd::Exited(0));
         // Time has passed while the command ran, so the server may have died.
         if experiment.cluster.runs_program(server) {
@@ -122,7 +127,10 @@ fn ask_each(experiment: &mut Experiment, mut servers: Vec<NodeName>) -> Result<(
     for (server, reply) in read_roles(experiment, &servers)? {
         let SampledRole { role, term } = match reply {
             Inspected::Shown(role) => role,
-            Inspected::Failed(_) => SampledRole { role: ServerRole::Follower, term: None },
+            Inspected::Failed(_) => {
+                experiment.unknown_roles.insert(server);
+                SampledRole { role: ServerRole::Follower, term: None }
+            }
             Inspected::NotShown | Inspected::Paused | Inspected::Dead => continue,
         };
         if experiment.cluster.runs_program(server) {

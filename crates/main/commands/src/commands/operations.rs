@@ -177,8 +177,7 @@ pub fn submit(
         experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message))?;
     }
     let operation = if experiment.cluster.capabilities(client).network { with_texts(&operation) } else { operation };
-    let line = experiment.current_line();
-    experiment.explanations.edit_journal(|journal| journal.note_submission(client, operation.clone(), line));
+    experiment.note_submission(client, &operation);
     let ticket = experiment.operations.submit(&mut experiment.cluster, client, operation, limit)?;
     experiment.continue_sessions()?;
     Ok(ticket)
@@ -255,7 +254,7 @@ pub fn report_answer(
     prefix: &str,
 ) -> Result<(), RunError> {
     experiment.note_completion(command, completion);
-    experiment.blame_operation(ticket);
+    experiment.set_failed_operation(ticket);
     if has_failed(command, completion) {
         experiment.note_failure();
     }
@@ -363,8 +362,9 @@ fn explain_failed_read(
     }
     // The other errors of built-in servers say all with their names.
     let has_own_text = experiment.cluster.capabilities(command.client).network && !error.text.is_empty();
-    let needs_words = error.code == ErrorCode::TIMEOUT || has_own_text && error.code != ErrorCode::KEY_DOES_NOT_EXIST;
-    if !needs_words || experiment.reports.expects_success || command.is_expected_to_time_out {
+    let needs_explanation =
+        error.code == ErrorCode::TIMEOUT || has_own_text && error.code != ErrorCode::KEY_DOES_NOT_EXIST;
+    if !needs_explanation || experiment.reports.expects_success || command.is_expected_to_time_out {
         return Ok(());
     }
     let explanation = explain_unless_required(experiment, ticket, error.code);

@@ -84,6 +84,7 @@ impl Command for Stop {
             if let Some(obstacle) = obstacle(&experiment.cluster, server) {
                 experiment.refuse(&obstacle)?;
             } else if experiment.cluster.signal_program(server, signal)? {
+                experiment.explanations.edit_journal(|journal| journal.faults.note_stopping(server));
                 stopping.push(server);
             } else {
                 experiment.refuse(&RunWarning::StopWithoutNetwork(server))?;

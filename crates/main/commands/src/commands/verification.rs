@@ -360,7 +360,7 @@ fn verdict_line(name: &str, verdict: Verdict, text: &str) -> String {
 /// Returns the cause of an undecided check as the transcript shows it.
 fn cause_in_transcript(name: &str, cause: &UndecidedCause) -> UndecidedCause {
     let remedy = if cause.kind == GapKind::NoEvidence && name == "sessions" {
-        "these servers report no stamps, so let a client read a key right after it has written that key"
+        "let a client read a key right after it has written that key"
     } else if cause.kind == GapKind::NoEvidence {
         "put the check after operations that succeed, on servers to which it applies"
     } else {

@@ -1,6 +1,6 @@
 //! What an explanation is about, and what it may rely on.
 
-use splitbrain_core::base::NodeName;
+use splitbrain_core::base::{NodeName, Time};
 
 use crate::explanation::journal::RunJournal;
 
@@ -18,6 +18,9 @@ pub struct Explainer<'j> {
     pub journal: &'j RunJournal,
     /// The replicas, including those that have not started.
     pub members: Vec<NodeName>,
+    /// How many of them are a majority.
+    pub quorum: usize,
+    pub now: Time,
     pub needed: ServersNeeded,
     /// Whether a workload or a command may have written too.
     pub has_other_writers: bool,

@@ -2,10 +2,11 @@
 
 use splitbrain_core::base::{NodeName, Time};
 
-use crate::explanation::journal::{FaultPeriod, FaultTarget, RunJournal, shown};
+use crate::explanation::fault_record::{FaultPeriod, FaultTarget};
+use crate::explanation::journal::{RunJournal, shown};
 
 /// The most faults in one line. The latest are named.
-const MAX_FAULTS: usize = 4;
+const MAX_FAULTS: usize = 6;
 
 /// Returns the faults that were in force at any event from `first` to `last`, or else those before.
 pub(super) fn describe_period<'p>(
@@ -25,13 +26,13 @@ pub(super) fn describe_period<'p>(
 
 /// Returns a line with the faults that had begun by an event, if there were any.
 pub(super) fn describe_all(journal: &RunJournal, last: u64) -> Option<String> {
-    let faults = list(journal.periods().iter().filter(|period| period.begun.event <= last))?;
+    let faults = list(journal.faults.periods().iter().filter(|period| period.begun.event <= last))?;
     Some(format!("faults until then: {faults}"))
 }
 
 /// Returns a line with the faults from `first` to `last`, if there were any.
 pub(super) fn describe_since(journal: &RunJournal, first: u64, last: u64) -> Option<String> {
-    let faults = list(journal.periods().iter().filter(|period| period.overlaps(first, last)))?;
+    let faults = list(journal.faults.periods().iter().filter(|period| period.overlaps(first, last)))?;
     Some(format!("faults since the first of these writes began: {faults}"))
 }
 
@@ -41,6 +42,8 @@ struct CommandFaults<'p> {
     nodes: Vec<NodeName>,
     /// When the last of them has ended.
     ended: Option<Time>,
+    /// Whether the command has other periods, which have ended while these have not, or the reverse.
+    is_partial: bool,
 }
 
 fn list<'p>(periods: impl Iterator<Item = &'p FaultPeriod>) -> Option<String> {
@@ -48,13 +51,18 @@ fn list<'p>(periods: impl Iterator<Item = &'p FaultPeriod>) -> Option<String> {
     for period in periods {
         let ended = period.ended.map(|ended| ended.at);
         let nodes = node_of(period.target);
-        match groups.last_mut() {
-            Some(group) if period.command.is_some() && is_of_same_command(group.first, period) => {
-                group.nodes.extend(nodes);
-                group.ended = group.ended.zip(ended).map(|(one, other)| one.max(other));
-            }
-            Some(_) | None => groups.push(CommandFaults { first: period, nodes: Vec::from_iter(nodes), ended }),
+        let of_command = groups.iter().rev().take_while(|group| is_of_same_command(group.first, period)).count();
+        let others = groups.len() - of_command;
+        let siblings = &mut groups[others..];
+        if let Some(group) = siblings.iter_mut().find(|group| group.ended.is_some() == ended.is_some()) {
+            group.nodes.extend(nodes);
+            group.ended = group.ended.max(ended);
+            continue;
         }
+        for sibling in siblings {
+            sibling.is_partial = true;
+        }
+        groups.push(CommandFaults { first: period, nodes: Vec::from_iter(nodes), ended, is_partial: of_command > 0 });
     }
     let omitted = groups.len().saturating_sub(MAX_FAULTS);
     let mut named: Vec<_> = groups[omitted..].iter().map(describe).collect();
@@ -66,19 +74,22 @@ fn list<'p>(periods: impl Iterator<Item = &'p FaultPeriod>) -> Option<String> {
 
 /// A line in a loop runs several times, and time passes in between.
 fn is_of_same_command(one: &FaultPeriod, other: &FaultPeriod) -> bool {
-    one.command == other.command && one.begun.at == other.begun.at
+    one.command.is_some() && one.command == other.command && one.begun.at == other.begun.at
 }
 
 fn node_of(target: FaultTarget) -> Option<NodeName> {
     match target {
-        FaultTarget::Links(_) => None,
-        FaultTarget::Down(node) | FaultTarget::Paused(node) | FaultTarget::Disk(node) | FaultTarget::Clock(node) => {
-            Some(node)
-        }
+        FaultTarget::Links(_) | FaultTarget::Unspecified => None,
+        FaultTarget::Down(node)
+        | FaultTarget::Paused(node)
+        | FaultTarget::Disk(node)
+        | FaultTarget::ClockRate(node)
+        | FaultTarget::ClockOffset(node)
+        | FaultTarget::Threads(node) => Some(node),
     }
 }
 
-fn describe(CommandFaults { first, nodes, ended }: &CommandFaults<'_>) -> String {
+fn describe(CommandFaults { first, nodes, ended, is_partial }: &CommandFaults<'_>) -> String {
     let begun = first.begun.at;
     let time = match ended {
         Some(ended) if *ended == begun => format!("at {begun} s"),
@@ -92,12 +103,14 @@ fn describe(CommandFaults { first, nodes, ended }: &CommandFaults<'_>) -> String
             FaultTarget::Down(_) => "down",
             FaultTarget::Paused(_) => "paused",
             FaultTarget::Disk(_) => "with a disk fault",
-            FaultTarget::Clock(_) => "with a clock fault",
+            FaultTarget::ClockRate(_) | FaultTarget::ClockOffset(_) => "with a clock fault",
+            FaultTarget::Threads(_) => "with stalled threads",
+            FaultTarget::Unspecified => "a fault",
         };
         return format!("{} {what} ({time})", names.join(" ")).trim_start().to_owned();
     };
     // A role or a name from `let` does not show its servers.
     let is_named = |name: &String| text.split([' ', ',']).any(|word| word == name);
-    let of = if names.iter().all(is_named) { String::new() } else { format!(" of {}", names.join(" ")) };
+    let of = if names.iter().all(is_named) && !is_partial { String::new() } else { format!(" of {}", names.join(" ")) };
     format!("`{}`{of} (line {line}, {time})", shown(text))
 }

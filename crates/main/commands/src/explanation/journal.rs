@@ -1,16 +1,22 @@
-//! Records the facts from which operations are explained: each operation of the script, and each fault with its command.
+//! Records the facts from which operations are explained: the operations of the script, its faults, and the connections
+//! between servers.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 
-use splitbrain_core::base::{ClockRate, NodeName, SystemError, Time};
-use splitbrain_core::fault::{ClockFault, DiskFault};
+use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_core::store::{Operation, Value};
-use splitbrain_core::trace::{Event, EventHeader, FaultChange, Interest, NodeEvent, Observer, OperationEvent};
+use splitbrain_core::trace::{
+    ConnectionEvent, ConnectionName, Event, EventHeader, FaultChange, Interest, NodeEvent, Observer, OperationEvent,
+};
 use splitbrain_core::wire::{Completion, ErrorCode};
 use splitbrain_orchestrator::Quoted;
 
+use crate::explanation::fault_record::FaultRecord;
+
+/// A number after those of all events, which stands for the present.
+pub(super) const LATEST_EVENT: u64 = u64::MAX;
 /// The most writes that are looked for among the changes of stores. Those that never take effect would pile up.
 const MAX_WATCHED_WRITES: usize = 64;
 
@@ -22,20 +28,11 @@ pub struct RunJournal {
     clients: BTreeMap<NodeName, ClientRecords>,
     /// The writes whose value no server has reported yet.
     watched_writes: VecDeque<usize>,
-    /// In the order of their beginnings.
-    periods: Vec<FaultPeriod>,
-    /// The indices of the periods that have not ended.
-    open_periods: BTreeMap<FaultTarget, usize>,
-    /// The command of each fault of links, in the order of their numbers.
-    link_commands: Vec<FaultCommand>,
-    /// On how many links each of those is in force.
-    link_counts: BTreeMap<u64, usize>,
-    /// The changes of links that the next event follows.
-    new_link_changes: Vec<FaultChange>,
-    /// The changes of cuts, each with the event that follows it.
-    cuts: Vec<(u64, FaultChange)>,
-    /// The event in which each node first started.
-    starts: BTreeMap<NodeName, u64>,
+    pub faults: FaultRecord,
+    /// The last event in which each server has opened or accepted a connection with another server.
+    last_connections: BTreeMap<NodeName, u64>,
+    /// For each server and port, the last refusal of another server. `None` once a connection has succeeded there.
+    refusals: BTreeMap<(NodeName, u16), Option<(NodeName, u64)>>,
 }
 
 /// An operation of the script.
@@ -46,10 +43,14 @@ pub struct OperationRecord {
     /// `None` while it waits for an earlier operation of its client.
     pub begun: Option<EventHeader>,
     pub end: Option<OperationEnd>,
+    /// The server of its client at its submission, if the client had exactly one.
+    pub joined: Option<NodeName>,
+    /// Whether a server has responded with an error that leaves the result unknown.
+    pub has_indefinite_error: bool,
     /// When its client got an acknowledgment after the timeout.
-    pub acknowledged_late: Option<Time>,
+    pub acknowledged_late: Option<EventHeader>,
     /// The first server that has reported the written value since the write began.
-    pub applied: Option<(NodeName, Time)>,
+    pub applied: Option<(NodeName, EventHeader)>,
 }
 
 pub struct OperationEnd {
@@ -61,41 +62,19 @@ pub struct OperationEnd {
     pub requests: u64,
 }
 
+/// A port of a server at which another server has found nothing listening.
+pub(super) struct ClosedPort {
+    pub server: NodeName,
+    pub port: u16,
+    pub caller: NodeName,
+}
+
 /// The operations of one client, as indices.
 #[derive(Default)]
 struct ClientRecords {
     waiting: VecDeque<usize>,
     latest: Option<usize>,
     timed_out: Vec<usize>,
-}
-
-/// What a fault affects.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum FaultTarget {
-    /// The links of the command with this number.
-    Links(u64),
-    Down(NodeName),
-    Paused(NodeName),
-    Disk(NodeName),
-    Clock(NodeName),
-}
-
-/// The line and the text of a command.
-pub type FaultCommand = (usize, String);
-
-pub struct FaultPeriod {
-    pub target: FaultTarget,
-    /// `None` if it has begun outside a fault command, as when a server exits.
-    pub command: Option<FaultCommand>,
-    pub begun: EventHeader,
-    pub ended: Option<EventHeader>,
-}
-
-impl FaultPeriod {
-    /// Returns whether the fault was in force at any event from `first` to `last`.
-    pub fn overlaps(&self, first: u64, last: u64) -> bool {
-        self.begun.event <= last && self.ended.is_none_or(|ended| ended.event > first)
-    }
 }
 
 impl OperationRecord {
@@ -110,6 +89,11 @@ impl OperationRecord {
         format!("`{}`", shown(&text))
     }
 
+    /// Returns the event in which it has ended. If it has not, that is after all events so far.
+    pub fn last_event(&self) -> u64 {
+        self.end.as_ref().map_or(LATEST_EVENT, |end| end.moment.event)
+    }
+
     pub fn written_value(&self) -> Option<&Value> {
         match &self.operation {
             Operation::Get { .. } => None,
@@ -121,7 +105,7 @@ impl OperationRecord {
 /// What the script tells the journal.
 impl RunJournal {
     /// Notes an operation, which begins once the earlier ones of its client have ended.
-    pub fn note_submission(&mut self, client: NodeName, operation: Operation, line: usize) {
+    pub fn note_submission(&mut self, client: NodeName, operation: Operation, line: usize, joined: Option<NodeName>) {
         self.clients.entry(client).or_default().waiting.push_back(self.operations.len());
         self.operations.push(OperationRecord {
             client,
@@ -129,24 +113,18 @@ impl RunJournal {
             line,
             begun: None,
             end: None,
+            joined,
+            has_indefinite_error: false,
             acknowledged_late: None,
             applied: None,
         });
     }
 
-    /// Notes the command that gets the next number among the faults of links.
-    pub fn note_link_command(&mut self, command: FaultCommand) {
-        self.link_commands.push(command);
-    }
-
-    pub fn period_count(&self) -> usize {
-        self.periods.len()
-    }
-
-    /// Gives a command the faults of nodes that have begun since there were `earlier` periods.
-    pub fn attribute_faults(&mut self, earlier: usize, command: impl Fn() -> FaultCommand) {
-        for period in &mut self.periods[earlier..] {
-            period.command.get_or_insert_with(&command);
+    /// Notes that the latest operation of a client is about to end with an error that leaves its result unknown. The
+    /// history has that as a timeout.
+    pub fn note_indefinite_error(&mut self, client: NodeName) {
+        if let Some(index) = self.latest_of(client) {
+            self.operations[index].has_indefinite_error = true;
         }
     }
 }
@@ -167,27 +145,17 @@ impl RunJournal {
         self.operations.iter().rposition(|record| record.begun.is_some_and(|begun| begun.event == event))
     }
 
-    pub(super) fn periods(&self) -> &[FaultPeriod] {
-        &self.periods
+    /// Returns the last event in which a server has had a new connection with another server.
+    pub(super) fn last_connection(&self, server: NodeName) -> Option<u64> {
+        self.last_connections.get(&server).copied()
     }
 
-    pub(super) fn has_started(&self, node: NodeName, event: u64) -> bool {
-        self.starts.get(&node).is_some_and(|start| *start <= event)
-    }
-
-    /// Returns the directions that were cut at an event.
-    pub(super) fn cut_links(&self, event: u64) -> BTreeSet<(NodeName, NodeName)> {
-        let mut cuts = BTreeSet::new();
-        for (_, change) in self.cuts.iter().take_while(|(since, _)| *since <= event) {
-            for link in change.links.links() {
-                if change.lifted {
-                    cuts.remove(&(link, change.command));
-                } else {
-                    cuts.insert((link, change.command));
-                }
-            }
-        }
-        cuts.into_iter().map(|(link, _)| link).collect()
+    /// Returns a port that has refused another server since an event, and has never accepted one.
+    pub(super) fn closed_port(&self, since: u64) -> Option<ClosedPort> {
+        self.refusals.iter().find_map(|(&(server, port), refusal)| {
+            let (caller, event) = (*refusal)?;
+            (event >= since).then_some(ClosedPort { server, port, caller })
+        })
     }
 }
 
@@ -226,7 +194,7 @@ impl RunJournal {
                 let Some(position) = records.timed_out.iter().position(is_answered) else { return };
                 let index = records.timed_out.remove(position);
                 if matches!(completion, Completion::Ok(_)) {
-                    self.operations[index].acknowledged_late = Some(moment.at);
+                    self.operations[index].acknowledged_late = Some(moment);
                 }
             }
         }
@@ -242,91 +210,35 @@ impl RunJournal {
         self.watched_writes.push_back(index);
     }
 
-    fn note_stored(&mut self, at: Time, server: NodeName, (key, value): &(Value, Value)) {
+    fn note_stored(&mut self, moment: EventHeader, server: NodeName, (key, value): &(Value, Value)) {
         let is_written = |index: &usize| {
             let record = &self.operations[*index];
             record.operation.key() == key && record.written_value() == Some(value)
         };
         let position = self.watched_writes.iter().position(is_written);
         if let Some(index) = position.and_then(|position| self.watched_writes.remove(position)) {
-            self.operations[index].applied = Some((server, at));
+            self.operations[index].applied = Some((server, moment));
         }
     }
 
-    fn note_node(&mut self, moment: EventHeader, node: NodeName, event: &NodeEvent<'_>) {
+    fn note_connection(&mut self, moment: EventHeader, connection: ConnectionName, event: ConnectionEvent) {
+        let ConnectionName { from, to, port, .. } = connection;
+        if !from.is_server() || !to.is_server() || from == to {
+            return;
+        }
         match event {
-            NodeEvent::Step { changes, .. } => {
-                for entry in &changes.store {
-                    self.note_stored(moment.at, node, entry);
+            ConnectionEvent::Opened => {
+                self.last_connections.extend([(from, moment.event), (to, moment.event)]);
+                self.refusals.insert((to, port), None);
+            }
+            ConnectionEvent::Refused => {
+                let refusal = (from, moment.event);
+                if let Some(last) = self.refusals.entry((to, port)).or_insert(Some(refusal)) {
+                    *last = refusal;
                 }
             }
-            NodeEvent::Started { .. } => {
-                self.starts.entry(node).or_insert(moment.event);
-                self.close(FaultTarget::Down(node), moment);
-            }
-            NodeEvent::Died { .. } => {
-                self.close(FaultTarget::Paused(node), moment);
-                self.open(FaultTarget::Down(node), moment, None);
-            }
-            NodeEvent::Paused => self.open(FaultTarget::Paused(node), moment, None),
-            NodeEvent::Resumed => self.close(FaultTarget::Paused(node), moment),
-            NodeEvent::DiskFault { fault, .. } => self.note_disk_fault(FaultTarget::Disk(node), moment, *fault),
-            NodeEvent::ClockFault(ClockFault::Rate { rate }) => {
-                self.close(FaultTarget::Clock(node), moment);
-                if *rate != ClockRate::TRUE {
-                    self.open(FaultTarget::Clock(node), moment, None);
-                }
-            }
-            NodeEvent::ClockFault(ClockFault::Jump { .. }) => self.add_instant(FaultTarget::Clock(node), moment),
-            _ => {}
+            ConnectionEvent::Asked | ConnectionEvent::Reset { .. } | ConnectionEvent::Closed { .. } => {}
         }
-    }
-
-    fn note_disk_fault(&mut self, disk: FaultTarget, moment: EventHeader, fault: DiskFault) {
-        match fault {
-            DiskFault::Heal => self.close(disk, moment),
-            DiskFault::Torn | DiskFault::Flip { .. } | DiskFault::Wipe => self.add_instant(disk, moment),
-            DiskFault::Lie | DiskFault::Fail(_) | DiskFault::Full | DiskFault::Slow { .. } => {
-                self.open(disk, moment, None);
-            }
-        }
-    }
-
-    fn note_link_changes(&mut self, moment: EventHeader) {
-        for change in std::mem::take(&mut self.new_link_changes) {
-            let links = change.links.links().count();
-            let count = self.link_counts.entry(change.command).or_default();
-            *count = if change.lifted { count.saturating_sub(links) } else { *count + links };
-            let target = FaultTarget::Links(change.command);
-            if *count == 0 {
-                self.link_counts.remove(&change.command);
-                self.close(target, moment);
-            } else {
-                let command = self.link_commands.get(change.command as usize - 1).cloned();
-                self.open(target, moment, command);
-            }
-            if change.fault == "cut" {
-                self.cuts.push((moment.event, change));
-            }
-        }
-    }
-
-    /// Begins a period, unless the target has one.
-    fn open(&mut self, target: FaultTarget, begun: EventHeader, command: Option<FaultCommand>) {
-        if !self.open_periods.contains_key(&target) {
-            self.open_periods.insert(target, self.periods.len());
-            self.periods.push(FaultPeriod { target, command, begun, ended: None });
-        }
-    }
-
-    fn close(&mut self, target: FaultTarget, moment: EventHeader) {
-        if let Some(index) = self.open_periods.remove(&target) {
-            self.periods[index].ended = Some(moment);
-        }
-    }
-
-    fn add_instant(&mut self, target: FaultTarget, moment: EventHeader) {
-        self.periods.push(FaultPeriod { target, command: None, begun: moment, ended: Some(moment) });
     }
 }
 
@@ -335,19 +247,22 @@ struct JournalWriter(Rc<RefCell<RunJournal>>);
 impl Observer for JournalWriter {
     fn observe(&mut self, moment: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         let mut journal = self.0.borrow_mut();
-        if !journal.new_link_changes.is_empty() {
-            journal.note_link_changes(moment);
-        }
+        journal.faults.observe(moment, event);
         match event {
-            Event::Node(node, event) => journal.note_node(moment, *node, event),
+            Event::Node(node, NodeEvent::Step { changes, .. }) => {
+                for entry in &changes.store {
+                    journal.note_stored(moment, *node, entry);
+                }
+            }
             Event::Operation(client, event) => journal.note_operation(moment, *client, event),
+            Event::Connection(connection, event) => journal.note_connection(moment, *connection, *event),
             _ => {}
         }
         Ok(())
     }
 
     fn note_link_faults(&mut self, faults: &[FaultChange]) {
-        self.0.borrow_mut().new_link_changes.extend_from_slice(faults);
+        self.0.borrow_mut().faults.note_link_changes(faults);
     }
 
     fn interests(&self) -> &'static [Interest] {

@@ -6,7 +6,9 @@
 //!
 //! Deliberately missing: guesses at bugs in servers, and whether a whole history is legal, which the checkers decide.
 
+mod connections;
 mod facts;
+mod fault_record;
 mod faults;
 mod journal;
 mod operations;

@@ -5,7 +5,7 @@ use splitbrain_core::wire::{Completion, ErrorCode};
 
 use crate::explanation::facts::{Explainer, FailureSubject};
 use crate::explanation::faults;
-use crate::explanation::journal::{OperationEnd, OperationRecord, shown};
+use crate::explanation::journal::{LATEST_EVENT, OperationEnd, OperationRecord, shown};
 
 impl Explainer<'_> {
     /// Returns the lines that explain the subject of a failure.
@@ -39,7 +39,7 @@ impl Explainer<'_> {
                 ErrorCode::NO_SERVER => Vec::from_iter(faults::describe_all(self.journal, begun.event)),
                 _ => self.circumstances(record),
             },
-            Some(Completion::Ok(_)) if self.follows_checker => self.describe_faults(begun.event, u64::MAX),
+            Some(Completion::Ok(_)) if self.follows_checker => self.describe_faults(begun.event, record.last_event()),
             Some(Completion::Ok(_)) | None => self.circumstances(record),
         });
         lines
@@ -57,11 +57,14 @@ impl Explainer<'_> {
             let verb = if record.written_value().is_some() { "acknowledged" } else { "answered" };
             return format!("was {verb}{by} at {at} s");
         };
-        // A failed write has a warning of its own, with this text.
-        let is_telling = self.has_sockets || error.code != ErrorCode::TIMEOUT;
-        let has_reason = is_telling && record.written_value().is_none() && !error.text.is_empty();
+        // A failed write has a warning of its own, with this text. The timeout of a built-in client says nothing new.
+        let is_informative = self.has_sockets || error.code != ErrorCode::TIMEOUT;
+        let has_reason = is_informative && record.written_value().is_none() && !error.text.is_empty();
         let reason = if has_reason { format!(": {}", shown(&error.text)) } else { String::new() };
         match error.code {
+            ErrorCode::TIMEOUT if record.has_indefinite_error => {
+                format!("got an error at {at} s, which leaves its result unknown")
+            }
             ErrorCode::TIMEOUT => format!("timed out at {at} s{reason}"),
             ErrorCode::NO_SERVER => format!("failed, because {} was not connected to any server", record.client),
             ErrorCode::KEY_DOES_NOT_EXIST => format!("was answered{by} at {at} s, without a value"),
@@ -72,16 +75,16 @@ impl Explainer<'_> {
     /// Returns what the client of an operation could reach, and the faults of that time.
     fn circumstances(&self, record: &OperationRecord) -> Vec<String> {
         let Some(begun) = record.begun else { return Vec::new() };
-        let last = record.end.as_ref().map_or(u64::MAX, |end| end.moment.event);
-        let mut lines = self.describe_reach(record, begun.event, last);
-        lines.push(faults::describe_period(self.journal.periods().iter(), begun.event, last));
+        let mut lines = self.describe_reach(record, begun);
+        lines.extend(self.describe_connections(begun.event));
+        lines.push(faults::describe_period(self.journal.faults.periods().iter(), begun.event, record.last_event()));
         lines
     }
 
     /// Returns the faults between two events, if the script has injected any. The last event may lie in the future.
     pub fn describe_faults(&self, first: u64, last: u64) -> Vec<String> {
         // The exit of a server is a failure of its own.
-        let injected = self.journal.periods().iter().filter(|period| period.command.is_some());
+        let injected = self.journal.faults.periods().iter().filter(|period| !period.is_own_exit);
         if injected.clone().next().is_none() {
             return Vec::new();
         }
@@ -90,6 +93,6 @@ impl Explainer<'_> {
 
     /// Returns all faults of the run, if it had any.
     pub fn describe_all_faults(&self) -> Vec<String> {
-        Vec::from_iter(faults::describe_all(self.journal, u64::MAX))
+        Vec::from_iter(faults::describe_all(self.journal, LATEST_EVENT))
     }
 }

@@ -5,7 +5,10 @@ use splitbrain_core::wire::{Completion, ErrorCode};
 
 use crate::explanation::facts::{Explainer, ServersNeeded};
 use crate::explanation::faults;
-use crate::explanation::journal::{OperationRecord, shown};
+use crate::explanation::journal::{LATEST_EVENT, OperationRecord, shown};
+
+/// The most writes that are named as the possible sources of a value.
+const MAX_SOURCES: usize = 3;
 
 /// The writes of one key that had begun by some event, in the order of their beginnings.
 struct KeyWrites<'j> {
@@ -39,26 +42,42 @@ impl<'j> Explainer<'j> {
         reader: Option<&OperationRecord>,
     ) -> Vec<String> {
         let writes = self.writes_of(key, reader);
-        let sources = value.map(|value| writes.of_value(value)).unwrap_or_default();
-        let source = sources.iter().copied().rfind(|write| !is_refused(write)).or(sources.last().copied());
+        let (refused, sources): (Vec<_>, Vec<_>) =
+            value.map(|value| writes.of_value(value)).unwrap_or_default().into_iter().partition(|it| is_refused(it));
+        let mut named = sources[sources.len().saturating_sub(MAX_SOURCES)..].to_vec();
         let mut lines = Vec::new();
-        match (value, source) {
-            (Some(value), Some(source)) => {
-                let last = if sources.len() > 1 { "last " } else { "" };
-                lines.push(format!("`{}` was {last}written by {}", shown(value), self.describe_write(source)));
+        match (value.map(shown), &sources[..], refused.last()) {
+            (Some(value), [source], _) => {
+                lines.push(format!("`{value}` was written by {}", self.describe_write(source)))
             }
-            (Some(value), None) => {
-                lines.push(self.describe_absence(&format!("`{}` to `{}`", shown(value), shown(key))))
+            (Some(value), [_, _, ..], _) => {
+                lines.push(format!("`{value}` may come from any of {} writes, such as:", sources.len()));
+                lines.extend(named.iter().map(|source| format!("  {}", self.describe_write(source))));
             }
-            (None, _) if writes.all.is_empty() => lines.push(self.describe_absence(&format!("`{}`", shown(key)))),
-            (None, _) => {}
+            (Some(value), [], Some(write)) => {
+                lines.push(format!("`{value}` is only in a refused write: {}", self.describe_write(write)));
+                named.push(write);
+            }
+            (Some(value), [], None) => lines.push(self.describe_absence(&format!("`{value}` to `{}`", shown(key)))),
+            (None, ..) if writes.all.is_empty() => lines.push(self.describe_absence(&format!("`{}`", shown(key)))),
+            (None, ..) => {}
         }
-        let named = self.describe_other_writes(&writes, source, &mut lines);
-        let is_explained = value.is_none() || source.is_some();
-        if let Some(reader) = reader.filter(|_| is_explained && !self.has_other_writers && !self.follows_checker) {
-            lines.extend(self.judge_read(reader, &writes, &sources));
+        self.describe_other_writes(&writes, &mut named, &mut lines);
+        if self.has_other_writers && !named.is_empty() {
+            lines.push("commands and workloads may have written the key too".to_owned());
         }
-        lines.extend(self.describe_faults_since(source.into_iter().chain(named), writes.last));
+        let is_explained = value.is_none() || !sources.is_empty();
+        if let Some(reader) = reader
+            && is_explained
+            && !self.has_other_writers
+            && !self.follows_checker
+        {
+            lines.extend(self.describe_legality(reader, &writes, &sources));
+        }
+        if let Some(latest) = writes.last_acknowledged() {
+            lines.extend(self.describe_connections(beginning_of(latest)));
+        }
+        lines.extend(self.describe_faults_since(&named, writes.last));
         lines
     }
 
@@ -66,14 +85,15 @@ impl<'j> Explainer<'j> {
     pub(super) fn explain_key(&self, key: &str, reader: &OperationRecord) -> Vec<String> {
         let writes = self.writes_of(key, Some(reader));
         let mut lines = Vec::new();
-        let named = self.describe_other_writes(&writes, None, &mut lines);
-        lines.extend(self.describe_faults_since(named.into_iter(), writes.last));
+        let mut named = Vec::new();
+        self.describe_other_writes(&writes, &mut named, &mut lines);
+        lines.extend(self.describe_faults_since(&named, writes.last));
         lines
     }
 
     fn writes_of(&self, key: &str, reader: Option<&OperationRecord>) -> KeyWrites<'j> {
-        let first = reader.and_then(|reader| reader.begun).map_or(u64::MAX, |begun| begun.event);
-        let last = reader.and_then(|reader| reader.end.as_ref()).map_or(u64::MAX, |end| end.moment.event);
+        let first = reader.and_then(|reader| reader.begun).map_or(LATEST_EVENT, |begun| begun.event);
+        let last = reader.map_or(LATEST_EVENT, OperationRecord::last_event);
         let is_wanted = |record: &&OperationRecord| {
             let has_begun = record.begun.is_some_and(|begun| begun.event < last && begun.event != first);
             has_begun && record.written_value().is_some() && record.operation.key().to_string() == key
@@ -83,54 +103,65 @@ impl<'j> Explainer<'j> {
         KeyWrites { all, first, last }
     }
 
-    /// Adds lines for the last acknowledged write and the last write, unless they are `source`. Returns those writes.
+    /// Adds lines for the last acknowledged write and the last attempt, unless they are among the `named` writes.
     fn describe_other_writes(
         &self,
         writes: &KeyWrites<'j>,
-        source: Option<&OperationRecord>,
+        named: &mut Vec<&'j OperationRecord>,
         lines: &mut Vec<String>,
-    ) -> Vec<&'j OperationRecord> {
-        let is_source = |write: &OperationRecord| source.is_some_and(|source| std::ptr::eq(source, write));
-        let mut named = Vec::new();
-        if let Some(write) = writes.last_acknowledged().filter(|write| !is_source(write)) {
-            lines.push(format!("the last acknowledged write of the key is {}", self.describe_write(write)));
-            named.push(write);
+    ) {
+        let Some(last) = writes.all.last().copied() else { return };
+        if let [source] = named[..]
+            && std::ptr::eq(source, last)
+            && writes.last_acknowledged().is_none_or(|latest| std::ptr::eq(latest, last))
+        {
+            lines.push("that is the last write of the key".to_owned());
+            return;
         }
-        match writes.all.last().copied() {
-            Some(write) if is_source(write) && named.is_empty() => {
-                lines.push("that is the last write of the key".to_owned())
-            }
-            Some(write) if !is_source(write) && !writes.is_acknowledged(write) => {
-                lines.push(format!("the last write of the key is {}", self.describe_write(write)));
-                named.push(write);
-            }
-            Some(_) | None => {}
+        if let Some(latest) = writes.last_acknowledged().filter(|latest| !contains(named, latest)) {
+            let is_later = |write: &&OperationRecord| acknowledgment_of(write) > acknowledgment_of(latest);
+            let which = if writes.all.iter().any(is_later) { "another" } else { "the last acknowledged" };
+            lines.push(format!("{which} write of the key is {}", self.describe_write(latest)));
+            named.push(latest);
         }
-        named
+        if !contains(named, last) {
+            lines.push(format!("the last attempt to write the key is {}", self.describe_write(last)));
+            named.push(last);
+        }
     }
 
     /// Returns what the promise of the servers says about a read of the value that `sources` have written.
-    fn judge_read(
+    fn describe_legality(
         &self,
         reader: &OperationRecord,
         writes: &KeyWrites<'j>,
         sources: &[&OperationRecord],
     ) -> Option<String> {
         let latest = writes.last_acknowledged()?;
-        if sources.iter().any(|source| std::ptr::eq(*source, latest)) {
+        if contains(sources, latest) {
             return None;
         }
-        if let Some(source) = sources.iter().rfind(|source| has_timed_out(source)) {
+        let may_be_late = |source: &&&OperationRecord| has_timed_out(source) && !took_effect_before(source, latest);
+        if let Some(source) = sources.iter().rfind(may_be_late) {
             let client = source.client;
             let remedy = if self.needed == ServersNeeded::Quorum && !self.has_sockets {
                 format!("; `leave {client}` stops the retries of {client}")
             } else {
                 String::new()
             };
-            return Some(format!("a write that has timed out may take effect later, even after other writes{remedy}"));
+            return Some(format!("a write without a result may take effect later, even after other writes{remedy}"));
         }
-        let precedes =
-            |source: &&OperationRecord| acknowledgment_of(source).is_some_and(|end| end < beginning_of(latest));
+        let overlaps = |source: &&OperationRecord| {
+            acknowledgment_of(source).is_some_and(|end| end > beginning_of(latest))
+                && beginning_of(source) < latest.last_event()
+        };
+        if sources.iter().any(overlaps) {
+            return Some("these writes overlapped, so either may have taken effect last".to_owned());
+        }
+        let precedes = |source: &&OperationRecord| {
+            let late = source.acknowledged_late.map(|late| late.event);
+            acknowledgment_of(source).or(late).is_some_and(|end| end < beginning_of(latest))
+        };
         if !sources.iter().all(precedes) {
             return None;
         }
@@ -161,11 +192,11 @@ impl<'j> Explainer<'j> {
         if acknowledgment_of(write).is_some() {
             return text;
         }
-        if let Some((server, at)) = write.applied {
-            text += &format!("; {server} first had its value at {at} s");
+        if let Some((server, applied)) = write.applied {
+            text += &format!("; {server} first had its value at {} s", applied.at);
         }
-        if let Some(at) = write.acknowledged_late {
-            text += &format!("; {} got a late acknowledgment at {at} s", write.client);
+        if let Some(late) = write.acknowledged_late {
+            text += &format!("; {} got a late acknowledgment at {} s", write.client, late.at);
         }
         text
     }
@@ -175,17 +206,24 @@ impl<'j> Explainer<'j> {
         format!("no `put` or `cas` of the script has written {what}{others}")
     }
 
-    fn describe_faults_since<'r>(
-        &self,
-        writes: impl Iterator<Item = &'r OperationRecord>,
-        last: u64,
-    ) -> Option<String> {
-        faults::describe_since(self.journal, writes.map(beginning_of).min()?, last)
+    fn describe_faults_since(&self, writes: &[&OperationRecord], last: u64) -> Option<String> {
+        let first = writes.iter().map(|write| beginning_of(write)).min()?;
+        faults::describe_since(self.journal, first, last)
     }
 }
 
+fn contains(writes: &[&OperationRecord], wanted: &OperationRecord) -> bool {
+    writes.iter().any(|write| std::ptr::eq(*write, wanted))
+}
+
+/// Returns whether a write that has timed out is known to have taken effect before another one began.
+fn took_effect_before(write: &OperationRecord, other: &OperationRecord) -> bool {
+    let applied = write.applied.map(|(_, applied)| applied);
+    applied.into_iter().chain(write.acknowledged_late).any(|effect| effect.event < beginning_of(other))
+}
+
 fn beginning_of(write: &OperationRecord) -> u64 {
-    write.begun.map_or(u64::MAX, |begun| begun.event)
+    write.begun.map_or(LATEST_EVENT, |begun| begun.event)
 }
 
 /// Returns the event in which a write has ended with success.

@@ -30,6 +30,9 @@ pub struct ScriptFinding {
     pub text: String,
     /// What proves it, line by line: operations with their answers, what servers hold, or the end of a log.
     pub evidence: Vec<String>,
+    /// What the run has recorded about the failed operation and the faults, line by line.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub explanation: Vec<String>,
     /// The [summary](Problem::summary) of the first problem.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub summary: Option<String>,

@@ -139,7 +139,7 @@ impl Runner {
             tested_services: self.tested_services(),
             depends_on_revision: self.cluster().depends_on_revision(),
             has_awaited_election: self.experiment.election_wait.has_waited,
-            lacks_roles: self.experiment.election_wait.lacks_reports,
+            lacks_roles: self.experiment.election_wait.lacks_roles,
             is_debuggable: self.is_debuggable(result.as_ref().err()),
             uses_real_time: self.cluster().goes_by_wall_clock(),
             unacknowledged_workloads: self.experiment.judge.unacknowledged_workloads(),

@@ -7,16 +7,20 @@ use std::rc::Rc;
 use splitbrain_checker::consistency::SHOW_ANY_SCRIPT;
 use splitbrain_core::base::{NodeName, Span, without_values};
 use splitbrain_core::fault::LinkFault;
+use splitbrain_core::store::Operation;
 use splitbrain_core::trace::Problem;
 use splitbrain_core::wire::{Completion, ErrorCode, ServerRole};
-use splitbrain_orchestrator::SystemPart;
+use splitbrain_logs::exception_in_file_after;
+use splitbrain_orchestrator::{Quoted, SystemPart};
 use splitbrain_protocols::Consistency;
 
 use crate::explanation::{Explainer, FailureSubject, RunJournal, ServersNeeded};
 use crate::state::{Experiment, OperationTicket};
 
-/// The most explanations in a run. Each one reads the whole journal.
+/// The most failures that are explained in a run, and the most timeouts. Each explanation reads the whole journal.
 const MAX_EXPLANATIONS: usize = 200;
+/// The advised election timeout is this many round trips.
+const ROUND_TRIPS_PER_ELECTION: u64 = 3;
 
 /// The journal of a run, and what the terminal has shown of it.
 #[derive(Default)]
@@ -27,7 +31,10 @@ pub struct Explanations {
     pub subject: Option<FailureSubject>,
     /// The shortest election timeout that a server has got at its start.
     pub election_timeout: Option<Span>,
-    count: usize,
+    failures: usize,
+    timeouts: usize,
+    /// The index of each client's last operation, and the lengths of the servers' logs at its submission.
+    log_lengths: BTreeMap<NodeName, (usize, Vec<(NodeName, u64)>)>,
     /// The details that were printed, each with the first line of the script that had them.
     printed: BTreeMap<String, usize>,
 }
@@ -55,7 +62,9 @@ impl Explanations {
         };
         let compared = if is_log { without_values(details) } else { details.to_owned() };
         match self.earlier_line(compared, line) {
-            Some(earlier) if is_log => format!("{first}\n  its log is like that above, at line {earlier}"),
+            Some(earlier) if is_log => {
+                format!("{first}\n  its log differs only in numbers from that above, at line {earlier}")
+            }
             Some(earlier) => format!("{first}\n  the details are those above, at line {earlier}"),
             None => text.to_owned(),
         }
@@ -64,9 +73,7 @@ impl Explanations {
     /// Returns an explanation as further lines of a message. One line replaces its end, if that was shown before.
     pub(super) fn abridge(&mut self, line: usize, explanation: &[String]) -> String {
         let lines = match explanation {
-            [] => Vec::new(),
-            [only] if self.earlier_line(only.clone(), line).is_some() => Vec::new(),
-            [_] => explanation.to_vec(),
+            [] | [_] => explanation.to_vec(),
             [first, rest @ ..] => {
                 let whole = self.earlier_line(explanation.join("\n"), line);
                 // The first line of a failure's explanation has the times of its own operation.
@@ -93,13 +100,32 @@ impl Experiment {
         self.explanations.journal = Some(journal);
     }
 
+    /// Notes an operation that the current command is about to submit.
+    pub fn note_submission(&mut self, client: NodeName, operation: &Operation) {
+        let line = self.current_line();
+        let joined = match self.client_links.servers_of(client)[..] {
+            [only] => Some(only),
+            _ => None,
+        };
+        let noted = self.explanations.edit_journal(|journal| {
+            journal.note_submission(client, operation.clone(), line, joined);
+            journal.operations().len() - 1
+        });
+        // The logs of other servers are searched as a whole, for a hint.
+        if let Some(index) = noted.filter(|_| self.settings.is_sampled()) {
+            let length_of = |server: &NodeName| Some((*server, self.cluster.log_path(*server)?.metadata().ok()?.len()));
+            let lengths = self.servers.iter().filter_map(length_of).collect();
+            self.explanations.log_lengths.insert(client, (index, lengths));
+        }
+    }
+
     /// Makes an operation the subject of the current command's failure.
-    pub fn blame_operation(&mut self, ticket: OperationTicket) {
+    pub fn set_failed_operation(&mut self, ticket: OperationTicket) {
         self.explanations.subject = Some(FailureSubject::Operation(ticket.index()));
     }
 
     /// Makes the latest operation of a client that subject.
-    pub fn blame_client(&mut self, client: NodeName) {
+    pub fn set_failed_client(&mut self, client: NodeName) {
         let latest = self.explanations.edit_journal(|journal| journal.latest_of(client)).flatten();
         self.explanations.subject = latest.map(FailureSubject::Operation);
     }
@@ -110,6 +136,10 @@ impl Experiment {
         subject: Option<FailureSubject>,
         problem: Option<&Problem>,
     ) -> Vec<String> {
+        self.explanations.failures += 1;
+        if self.explanations.failures > MAX_EXPLANATIONS {
+            return Vec::new();
+        }
         let now = self.cluster.next_event_number();
         self.explain_with(|experiment, journal| {
             let wrong = problem.and_then(|problem| journal.operation_of(*problem.wrong.last()?));
@@ -118,7 +148,9 @@ impl Experiment {
                 let index = if let FailureSubject::Operation(index) = subject { Some(index) } else { None };
                 let explainer = Explainer { follows_checker, ..experiment.explainer(journal, index) };
                 let mut lines = explainer.explain(&subject);
-                lines.extend(index.map(|index| experiment.describe_present(&explainer, index)).unwrap_or_default());
+                lines.extend(
+                    index.map(|index| experiment.describe_current_cluster(&explainer, index)).unwrap_or_default(),
+                );
                 return lines;
             }
             let events = || problem.into_iter().flat_map(|problem| problem.wrong.iter().chain(&problem.witnesses));
@@ -140,19 +172,19 @@ impl Experiment {
 
     /// Explains that an operation has timed out, for a message that says so.
     pub fn explain_timeout(&mut self, ticket: OperationTicket) -> Vec<String> {
+        self.explanations.timeouts += 1;
+        if self.explanations.timeouts > MAX_EXPLANATIONS {
+            return Vec::new();
+        }
         let index = ticket.index();
         self.explain_with(|experiment, journal| {
             let explainer = experiment.explainer(journal, Some(index));
-            [explainer.explain_silence(index), experiment.describe_present(&explainer, index)].concat()
+            [explainer.explain_silence(index), experiment.describe_current_cluster(&explainer, index)].concat()
         })
     }
 
-    fn explain_with(&mut self, explain: impl FnOnce(&Self, &RunJournal) -> Vec<String>) -> Vec<String> {
-        self.explanations.count += 1;
-        let Some(journal) = self.explanations.journal.as_ref().filter(|_| self.explanations.count <= MAX_EXPLANATIONS)
-        else {
-            return Vec::new();
-        };
+    fn explain_with(&self, explain: impl FnOnce(&Self, &RunJournal) -> Vec<String>) -> Vec<String> {
+        let Some(journal) = &self.explanations.journal else { return Vec::new() };
         let journal = journal.borrow();
         self.settings.services.describe(|| {
             // The journal does not see what the trace conceals.
@@ -181,6 +213,8 @@ impl Experiment {
         Explainer {
             journal,
             members,
+            quorum: self.majority(),
+            now: self.cluster.now(),
             needed,
             follows_checker: false,
             has_other_writers: self.has_other_writers || has_workload,
@@ -191,7 +225,7 @@ impl Experiment {
 
     /// Returns what only the cluster knows about an operation that has no response. That is its state now, so an
     /// operation that has ended earlier gets nothing.
-    fn describe_present(&self, explainer: &Explainer<'_>, index: usize) -> Vec<String> {
+    fn describe_current_cluster(&self, explainer: &Explainer<'_>, index: usize) -> Vec<String> {
         let record = &explainer.journal.operations()[index];
         let error = match &record.end {
             None => ErrorCode::TIMEOUT,
@@ -203,10 +237,24 @@ impl Experiment {
         if error == ErrorCode::NO_SERVER {
             return Vec::from_iter(self.how_to_reconnect(record.client));
         }
-        if error != ErrorCode::TIMEOUT || explainer.needed != ServersNeeded::Quorum || explainer.lacked_servers(index) {
+        if explainer.lacked_servers(index) {
             return Vec::new();
         }
-        self.describe_leaders().into_iter().chain(self.describe_long_delay()).collect()
+        let mut lines = Vec::from_iter(self.describe_exception(record.client, index));
+        if error == ErrorCode::TIMEOUT && explainer.needed == ServersNeeded::Quorum {
+            lines.extend(self.describe_leaders());
+            lines.extend(self.describe_long_delay(explainer));
+        }
+        lines
+    }
+
+    /// Returns the first exception that a server with sockets has logged since an operation was submitted.
+    fn describe_exception(&self, client: NodeName, index: usize) -> Option<String> {
+        let (_, lengths) = self.explanations.log_lengths.get(&client).filter(|(last, _)| *last == index)?;
+        lengths.iter().find_map(|&(server, length)| {
+            let exception = exception_in_file_after(self.cluster.log_path(server)?, length)?;
+            Some(format!("meanwhile, {server} logged an exception: {}", Quoted::whole(&exception)))
+        })
     }
 
     /// Returns who claims to lead, if the servers report that without being asked.
@@ -221,28 +269,40 @@ impl Experiment {
         Some(format!("at that time, {who} claimed to be the leader"))
     }
 
-    /// Returns a round trip between two servers that takes longer than their election timeout, if there is one.
-    fn describe_long_delay(&self) -> Option<String> {
+    /// Returns the fastest round trip to a quorum, if even that takes longer than the election timeout of the servers.
+    fn describe_long_delay(&self, explainer: &Explainer<'_>) -> Option<String> {
         let timeout = self.explanations.election_timeout?;
-        let mut delays = BTreeMap::<_, Span>::new();
+        let round_trips = self.round_trips();
+        let mut running = explainer.members.clone();
+        running.retain(|member| self.cluster.is_running(*member));
+        let slowest_of_quorum = |one: NodeName| {
+            let to = |other: NodeName| round_trips.get(&(one.min(other), one.max(other))).copied().unwrap_or_default();
+            let mut trips: Vec<_> = running.iter().map(|other| (to(*other), one, *other)).collect();
+            trips.sort();
+            trips.get(explainer.quorum - 1).copied()
+        };
+        let (round_trip, one, other) = running.iter().copied().filter_map(slowest_of_quorum).min()?;
+        (round_trip >= timeout).then(|| {
+            format!(
+                "a round trip between {one} and {other} takes {round_trip}, but the servers were given an election \
+                 timeout of {timeout}; give `cluster` `timeout={}`",
+                round_trip.times(ROUND_TRIPS_PER_ELECTION)
+            )
+        })
+    }
+
+    /// Returns the sum of the delays in both directions for each pair of nodes that has any. The lower node is first.
+    fn round_trips(&self) -> BTreeMap<(NodeName, NodeName), Span> {
+        let mut round_trips = BTreeMap::<_, Span>::new();
         for ((from, to), state) in self.cluster.link_states() {
-            for rule in
-                state.faults.iter().filter(|rule| rule.is_for_whole_link() && from.is_server() && to.is_server())
-            {
+            for rule in state.faults.iter().filter(|rule| rule.is_for_whole_link()) {
                 if let LinkFault::Delay(delay) = rule.fault {
-                    let round_trip = delays.entry((from.min(to), from.max(to))).or_default();
+                    let round_trip = round_trips.entry((from.min(to), from.max(to))).or_default();
                     *round_trip = *round_trip + delay.base;
                 }
             }
         }
-        let ((one, other), round_trip) = delays.into_iter().min_by_key(|(_, delay)| std::cmp::Reverse(*delay))?;
-        (round_trip >= timeout).then(|| {
-            format!(
-                "a round trip between {one} and {other} takes {round_trip}, but the servers have started with an \
-                 election timeout of {timeout}; give `cluster` `timeout={}`",
-                round_trip.times(3)
-            )
-        })
+        round_trips
     }
 
     /// Returns the commands that give a client a server again, if it has none.

@@ -372,9 +372,11 @@ impl Experiment {
             origin: self.origin_note(),
             text: first,
             evidence,
+            explanation: explanation.clone(),
             summary,
         };
-        self.reports.fail_response(format_args!("failed: {finding}"));
+        let explained: String = explanation.iter().map(|line| format!("\n  {line}")).collect();
+        self.reports.fail_response(format_args!("failed: {finding}{explained}"));
         self.judge.add_finding(finding);
         self.cluster.record(ScriptEvent::Finding {
             line,

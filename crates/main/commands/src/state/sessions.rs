@@ -222,6 +222,7 @@ impl Experiment {
             AttemptEnd::Answered(completion) => return Progress::Ended(completion),
             AttemptEnd::Unknown(reason) if !is_probe && !session.is_read() => {
                 let text = self.render(format_args!("{node}: {reason}"));
+                self.explanations.edit_journal(|journal| journal.note_indefinite_error(session.client()));
                 return Progress::Ended(session.error(ErrorCode::TIMEOUT, text));
             }
             AttemptEnd::Unknown(reason) | AttemptEnd::Refused(reason) => reason,

@@ -14,7 +14,7 @@ use crate::report::description::{Detail, details};
 /// The most further cases that are named under a failure.
 const CASES_NAMED: usize = 3;
 /// The most earlier failures that a new one is compared with.
-const GROUPS_COMPARED: usize = 200;
+const MAX_GROUPS_COMPARED: usize = 200;
 
 /// Failures in the order of their cases. `T` is what a report shows of the first case of each group.
 #[derive(Default)]
@@ -73,7 +73,7 @@ impl<T> FailureGroups<T> {
     /// Adds a case to the group of an equal failure, and returns what is shown of that. `None` if there is none.
     pub(super) fn join(&mut self, outcome: &CaseOutcome) -> Option<&T> {
         let symptoms = Symptoms::of(outcome);
-        let group = self.0.iter_mut().rev().take(GROUPS_COMPARED).find(|group| group.symptoms == symptoms)?;
+        let group = self.0.iter_mut().rev().take(MAX_GROUPS_COMPARED).find(|group| group.symptoms == symptoms)?;
         let case = &outcome.case;
         let name = if case.script == group.script { case.variant() } else { case.shown() };
         group.others.push(visible(name.trim_start()));

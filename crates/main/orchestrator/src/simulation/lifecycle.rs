@@ -65,6 +65,12 @@ impl SimulatedCluster {
         self.nodes.get_mut(name)?.readiness()
     }
 
+    /// Returns the log of a live node's process.
+    #[must_use]
+    pub fn log_path(&self, name: NodeName) -> Option<&std::path::Path> {
+        Some(self.process(name)?.log())
+    }
+
     /// Returns the last lines that a program with a network of its own has written to its log since it was started.
     #[must_use]
     pub fn log_since_start(&mut self, name: NodeName) -> Vec<String> {

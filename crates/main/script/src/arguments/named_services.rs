@@ -31,8 +31,9 @@ impl ArgumentReader<'_> {
         let is_letter = |c: char| c.is_ascii_lowercase();
         let is_hostname = name.chars().all(|c| is_letter(c) || c.is_ascii_digit() || c == '-');
         if !is_hostname || !name.starts_with(is_letter) || !name.ends_with(is_letter) || name.len() > MAX_NAME_BYTES {
-            let expected =
-                format!("use at most {MAX_NAME_BYTES} lowercase letters, digits and `-`, with a letter at both ends");
+            let expected = format!(
+                "use at most {MAX_NAME_BYTES} lowercase letters, digits and `-`, with a letter at both ends; for other host names, give `run` the option `names=`"
+            );
             return self.refuse(word, "is not a valid service name", expected);
         }
         // The first member of a service `s` would be `s1`, which is a node ID.

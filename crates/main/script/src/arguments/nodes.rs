@@ -127,7 +127,10 @@ impl<'r> ArgumentReader<'r> {
     /// Parses the number of nodes that this line joins.
     fn new_nodes(&mut self, kind: NodeKind, bounds: RangeInclusive<u32>, word: &Word<'_>) -> ReadValue<u32> {
         let Some(number) = parse_number(word.text).filter(|number| bounds.contains(number)) else {
-            let expected = format!("expected an integer from {} to {}", bounds.start(), bounds.end());
+            let mut expected = format!("expected an integer from {} to {}", bounds.start(), bounds.end());
+            if word.text.contains(',') {
+                expected += "; to try several, declare `param n = 3 | 5`, and write `$n` here";
+            }
             let reason = if word.text.len() > 1 && word.text.starts_with('0') { ": it has a leading zero" } else { "" };
             return self.refuse(word, &format!("is not a valid number of {kind}s{reason}"), expected);
         };

@@ -511,7 +511,8 @@ impl<A> Expander<A> {
         }
         if !self.statements.iter().any(|statement| statement.command.name == RUN) {
             let message = format!("the system file {} has no `run` line", path.display());
-            return refuse(message, place, "add `run \"COMMAND\"` to it; see `master help manual own-system`");
+            let help = "add `run \"COMMAND\"` to the system file, or uncomment an example there; see `master help manual own-system`";
+            return refuse(message, place, help);
         }
         Ok(())
     }

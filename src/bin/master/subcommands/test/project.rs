@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 use splitbrain_core::base::SystemError;
-use splitbrain_golden::{SCRIPTS, SNAPSHOTS};
+use splitbrain_golden::{SCRIPTS, SNAPSHOTS, is_scenario, scripts_below};
 
 use crate::arguments::TestArguments;
 use crate::shared::output::tell;
@@ -25,7 +25,8 @@ pub fn enter_project(arguments: &mut TestArguments) -> Result<(), SystemError> {
         whole.strip_prefix(project).map_or_else(|_| whole.clone(), Path::to_owned)
     };
     // Any other script runs here, where its commands may expect their files.
-    if !arguments.paths.iter().all(|path| has_golden_files(project, &from_project(path))) {
+    let is_of_project = |path: &Path| has_golden_files(project, path) || has_scenarios(project, path);
+    if !arguments.paths.iter().all(|path| is_of_project(&from_project(path))) {
         return Ok(());
     }
     let TestArguments { paths, system, junit, html, summary, .. } = arguments;
@@ -59,4 +60,13 @@ fn has_golden_files(project: &Path, path: &Path) -> bool {
     let Ok(name) = path.strip_prefix(SCRIPTS) else { return false };
     let golden: PathBuf = project.join(SNAPSHOTS).join(name);
     golden.is_dir() || golden.with_extension("").is_dir()
+}
+
+/// Returns whether a path is a scenario of the project, or a directory with one.
+fn has_scenarios(project: &Path, path: &Path) -> bool {
+    if !path.starts_with(SCRIPTS) {
+        return false;
+    }
+    let path = project.join(path);
+    is_scenario(&path) || scripts_below(&path).is_ok_and(|scripts| scripts.iter().any(|script| is_scenario(script)))
 }

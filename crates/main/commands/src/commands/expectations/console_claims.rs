@@ -39,7 +39,13 @@ pub(super) fn check_output(
     {
         return Ok(experiment.settings.services.describe(|| too_much_output(*node)));
     }
-    let Some(FailingNode { node, holds }) = failure else { return Ok(passed(nodes, sense)) };
+    let Some(FailingNode { node, holds }) = failure else {
+        if let Some((node, _)) = nodes.iter().zip(&searches).find(|(_, search)| search.lacks_number) {
+            let found = format_args!("that the output of {node} is not a number");
+            return Ok(CheckResult::unknown(experiment.render(found)));
+        }
+        return Ok(passed(nodes, sense));
+    };
     if let Some(output) = experiment.cluster.console_output(node)?
         && let TextCondition::Ambiguous { word, literal, .. } = wanted
         && !has_match(view(output), 0, literal)
@@ -87,6 +93,8 @@ struct OutputSearch {
     has_matched: bool,
     /// Whether a match may have been in output that was out of view.
     has_missed_output: bool,
+    /// Whether the condition is on a number, and the output is none.
+    lacks_number: bool,
 }
 
 impl OutputSearch {
@@ -97,6 +105,9 @@ impl OutputSearch {
             let before = before.unwrap_or(0);
             self.has_matched = has_match(output, before, wanted);
             self.has_missed_output |= may_hide_match(output, before, wanted);
+            if let TextCondition::Number(_) = wanted {
+                self.lacks_number = wanted.decide(&without_sdk_banner(complete_lines(output.text))).is_none();
+            }
         }
         self.has_matched
     }

@@ -4,7 +4,8 @@ use splitbrain_core::base::{NodeName, Span, Time, limits};
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::{Exhibit, Problem};
 use splitbrain_core::wording::CommandFailure;
-use splitbrain_script::{Claim, ClaimSense, MessageCountClaim, Target, TextCondition};
+use splitbrain_protocols::Consistency;
+use splitbrain_script::{Claim, ClaimSense, Expectation, MessageCountClaim, Target, TextCondition};
 
 use crate::claims::CheckResult;
 use crate::command::Statement;
@@ -17,6 +18,7 @@ use crate::execution::report_held_exits;
 use crate::explanation::FailureSubject;
 use crate::inspection::quoted;
 use crate::judge::{CheckOutcome, CheckViolation, UndecidedCause};
+use crate::leaderless::note_missing_roles;
 use crate::roles::{Eligible, resolve_targets};
 use crate::state::{Experiment, NamedOperation};
 use splitbrain_orchestrator::{RunError, SimulatedCluster};
@@ -202,6 +204,9 @@ fn describe_failure(
         return Ok(CheckOutcome::Undecided(UndecidedCause::new(kind, message)));
     }
     experiment.explanations.subject = result.subject;
+    if expectation.claim.is_about_leaders() {
+        note_missing_roles(experiment);
+    }
     let within = within.map_or_else(String::new, |within| format!(" within {within}"));
     let duration = duration.map_or_else(String::new, |duration| format!(" for {duration}"));
     let state: String = result.state.iter().map(|line| format!("\n  {line}")).collect();
@@ -220,11 +225,24 @@ fn describe_failure(
     } else if let Some(node) = paused {
         experiment
             .render(format_args!("\n  a paused node cannot respond; `resume {node}` first, or check only the others"))
+    } else if is_built_in_gossip(experiment) && compares_data(expectation) {
+        "\n  gossip sends each write once; only `stabilize` makes servers exchange what they have missed".to_owned()
     } else {
         String::new()
     };
     let problem = Problem::from(format!("{failure}{state}{hint}")).identified_as(failure.frozen() + &state);
     Ok(CheckOutcome::Violated(CheckViolation::Problem(Box::new(Problem { exhibit, ..problem }))))
+}
+
+fn is_built_in_gossip(experiment: &Experiment) -> bool {
+    let settings = &experiment.settings;
+    let is_built_in = settings.server_program.spec().is_none() && !settings.has_own_machine();
+    is_built_in && experiment.consistency() == Consistency::Eventual
+}
+
+/// Returns whether an expectation requires that servers have the same data.
+fn compares_data(expectation: &Expectation) -> bool {
+    expectation.sense == ClaimSense::Holds && matches!(expectation.claim, Claim::StoresEqual(_) | Claim::ChainsEqual(_))
 }
 
 fn first_paused(experiment: &Experiment, nodes: &[NodeName]) -> Option<NodeName> {

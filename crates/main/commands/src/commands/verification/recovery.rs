@@ -365,7 +365,7 @@ pub(super) fn probe_clients(
                 if let Some(cause) = experiment.sessions.last_timeout_of(*client) {
                     text += &format!("; the last attempt: {cause}");
                 }
-                experiment.blame_client(*client);
+                experiment.set_failed_client(*client);
                 let has_wrong_value = completion.as_ref().is_some_and(claims_other_state);
                 return Ok(Some(FailedProbe { operation, text, has_wrong_value }));
             }
