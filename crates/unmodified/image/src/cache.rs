@@ -2,7 +2,7 @@
 //!
 //! | entry | content |
 //! |---|---|
-//! | `ID/root`, `ID/config.json` | an image. It appears by a rename when it is complete, and never changes. |
+//! | `ID/root`, `ID/config.json` | an image. It appears by a rename when it is complete. Its root never changes. |
 //! | `STAMP.source` | a link to the image in a verified archive or layout, so that later runs need not read that |
 //! | `lock` | held while anything is added or removed |
 //! | `partial` | what is being added or removed |
@@ -122,8 +122,12 @@ impl ImageCache {
         let ImageManifest { id, config, layers, .. } = ImageManifest::find(&source)?;
         let budget = UnpackBudget::new(is_interrupted);
         let complete = self.directory.join(id.hex());
-        if load(&complete).is_ok() {
+        if complete.join(CONFIG).is_file() && complete.join(ROOT).is_dir() {
             read_layers(&source, &layers, None, &budget)?;
+            // An earlier version has saved fewer fields. Other runs may be reading the file.
+            let partial = self.directory.join(PARTIAL);
+            fs::write(&partial, serde_json::to_vec(&config)?)?;
+            fs::rename(partial, complete.join(CONFIG))?;
             return Ok(id);
         }
         let partial = TemporaryDirectory::adopt(self.directory.join(PARTIAL));
@@ -173,7 +177,11 @@ fn load(directory: &Path) -> io::Result<UnpackedImage> {
     let now = Timespec { tv_sec: 0, tv_nsec: UTIME_NOW };
     // A read-only cache is still useful.
     let _ = utimensat(CWD, directory, &Timestamps { last_access: now, last_modification: now }, AtFlags::empty());
-    let config = serde_json::from_slice(&fs::read(directory.join(CONFIG))?)?;
+    let fields: serde_json::Value = serde_json::from_slice(&fs::read(directory.join(CONFIG))?)?;
+    if fields.get("StopSignal").is_none() {
+        return Err(io::Error::other("an earlier version has not saved the stop signal"));
+    }
+    let config = serde_json::from_value(fields)?;
     Ok(UnpackedImage { root: directory.join(ROOT).canonicalize()?, config })
 }
 

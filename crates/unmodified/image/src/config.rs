@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use nix::sys::signal::Signal;
 use serde::{Deserialize, Serialize};
 
 const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
@@ -16,6 +17,7 @@ pub struct ImageConfig {
     working_dir: Option<String>,
     user: Option<String>,
     volumes: Option<serde_json::Map<String, serde_json::Value>>,
+    stop_signal: Option<String>,
 }
 
 impl ImageConfig {
@@ -52,6 +54,21 @@ impl ImageConfig {
     #[must_use]
     pub fn user(&self) -> &str {
         self.user.as_deref().unwrap_or_default()
+    }
+
+    /// Returns the signal that stops the program.
+    ///
+    /// # Errors
+    /// The image names a real-time signal, or none that exists. The error is that name.
+    pub fn stop_signal(&self) -> Result<Signal, String> {
+        let Some(name) = self.stop_signal.as_deref().filter(|name| !name.is_empty()) else {
+            return Ok(Signal::SIGTERM);
+        };
+        let signal = match name.parse::<i32>() {
+            Ok(number) => Signal::try_from(number),
+            Err(_) => format!("SIG{}", name.to_uppercase().trim_start_matches("SIG")).parse(),
+        };
+        signal.map_err(|_| name.to_owned())
     }
 
     /// Returns the paths of the declared volumes.

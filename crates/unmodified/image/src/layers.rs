@@ -24,6 +24,7 @@ use crate::limits::UnpackBudget;
 use crate::manifest::{ImageLayer, digest_in_name};
 use crate::source::{ImageSource, in_file, normalized, truncated};
 
+const TAR_BLOCK_BYTES: u64 = 512;
 const WHITEOUT_PREFIX: &[u8] = b".wh.";
 const OPAQUE_WHITEOUT: &str = ".wh..wh..opq";
 
@@ -59,14 +60,29 @@ fn read_layer(
     let mut stream = BufReader::new(source.file(&layer.file)?);
     let mut decoded = budget.meter(Compression::of(&mut stream)?.decode(&mut stream));
     let mut content = DigestReader::new(&mut decoded);
-    for entry in Archive::new(&mut content as &mut dyn Read).entries()? {
-        let mut entry =
-            entry.map_err(|error| io::Error::other(format!("the layer is damaged: {:?}", error.to_string())))?;
+    let mut counted = (&mut content).take(u64::MAX);
+    let mut end_of_last_entry = 0;
+    let mut damage = None;
+    for entry in Archive::new(&mut counted as &mut dyn Read).entries()? {
+        let mut entry = match entry {
+            Ok(entry) => entry,
+            Err(error) => {
+                damage = Some(error);
+                break;
+            }
+        };
         budget.admit(entry.size())?;
+        end_of_last_entry = entry.raw_file_position() + entry.size();
         if let Some(tree) = &mut tree {
             let name = entry.path()?.into_owned();
             tree.apply(&name, &mut entry).map_err(in_file(&name.to_string_lossy()))?;
         }
+    }
+    // Older versions of umoci leave out the padding after the last file.
+    let length = u64::MAX - counted.limit();
+    let lacks_only_padding = (end_of_last_entry..end_of_last_entry.next_multiple_of(TAR_BLOCK_BYTES)).contains(&length);
+    if let Some(error) = damage.filter(|_| !lacks_only_padding) {
+        return Err(io::Error::other(format!("the layer is damaged: {:?}", error.to_string())));
     }
     if let Some(tree) = tree {
         tree.of_this_layer.clear();

@@ -52,6 +52,16 @@ struct OciDocument {
 #[derive(Deserialize)]
 struct OciDescriptor {
     digest: BlobDigest,
+    platform: Option<OciPlatform>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct OciPlatform {
+    os: String,
+    architecture: String,
+    /// The level of CPU that it needs, such as `v3`. The baseline is the first in alphabetical order.
+    variant: String,
 }
 
 /// Attestations and other artifacts lack some fields, and so match no host.
@@ -72,6 +82,16 @@ struct LayerDigests {
 impl OciDescriptor {
     fn file(&self) -> String {
         format!("blobs/sha256/{}", self.digest.hex())
+    }
+
+    fn is_foreign(&self) -> bool {
+        self.platform.is_some() && self.variant_for_host().is_none()
+    }
+
+    /// Returns the variant of CPU, if the descriptor names the platform of this host.
+    fn variant_for_host(&self) -> Option<&str> {
+        let OciPlatform { os, architecture, variant } = self.platform.as_ref()?;
+        (format!("{os}/{architecture}") == IMAGE_PLATFORM).then_some(variant)
     }
 }
 
@@ -117,10 +137,16 @@ impl ImageManifest {
     fn read(source: &ImageSource, files: ImageFiles) -> io::Result<Self> {
         let (id, ConfigFile { os, architecture, config, rootfs }) = read_json(source, &files.config)?;
         let platform = format!("{os}/{architecture}");
-        let names = files.layers.unwrap_or_default();
+        let mut names = files.layers.unwrap_or_default();
         let digests = rootfs.diff_ids.unwrap_or_default();
         if platform == IMAGE_PLATFORM && names.len() != digests.len() {
             return Err(io::Error::other("its manifest and its configuration list different numbers of layers"));
+        }
+        // Docker 25.0.0 lists the layers in a wrong order. Its layers are uncompressed, so their names identify them.
+        let named =
+            |digest: &BlobDigest| names.iter().find(|name| digest_in_name(name).as_ref() == Some(digest)).cloned();
+        if let Some(ordered) = digests.iter().map(named).collect() {
+            names = ordered;
         }
         let layers = names.into_iter().zip(digests).map(|(file, content_digest)| ImageLayer { file, content_digest });
         Ok(Self { id, config: config.unwrap_or_default(), layers: layers.collect(), platform })
@@ -131,6 +157,12 @@ fn list_images(source: &ImageSource) -> io::Result<Vec<ImageFiles>> {
     let mut images = if source.has(OCI_INDEX) { list_oci_images(source)? } else { Vec::new() };
     // Some versions of Docker leave an image without a tag out of the OCI index.
     if images.is_empty() && source.has(DOCKER_INDEX) {
+        let (_, index): (_, serde_json::Value) = read_json(source, DOCKER_INDEX)?;
+        if index.get("schemaVersion").is_some() {
+            return Err(io::Error::other(
+                "it has the format `dir:` of skopeo; convert it with `skopeo copy dir:DIRECTORY oci-archive:FILE`",
+            ));
+        }
         (_, images) = read_json(source, DOCKER_INDEX)?;
     } else if !source.has(OCI_INDEX) {
         return Err(io::Error::other(format!(
@@ -143,18 +175,31 @@ fn list_images(source: &ImageSource) -> io::Result<Vec<ImageFiles>> {
 
 fn list_oci_images(source: &ImageSource) -> io::Result<Vec<ImageFiles>> {
     let mut images = Vec::new();
-    let mut unread = vec![OCI_INDEX.to_owned()];
+    // Each comes with whether its index says that it is for another platform.
+    let mut unread = vec![(OCI_INDEX.to_owned(), false)];
     for _ in 0..MAX_MANIFESTS {
-        let Some(name) = unread.pop() else { return Ok(images) };
+        let Some((name, is_foreign)) = unread.pop() else { return Ok(images) };
         let (_, OciDocument { manifests, config, layers }) = read_json(source, &name)?;
+        let mut manifests = manifests.unwrap_or_default();
         // An index also lists the platforms that were never pulled.
-        unread.extend(manifests.iter().flatten().map(OciDescriptor::file).filter(|file| source.has(file)));
-        if let Some(config) = config {
+        manifests.retain(|manifest| source.has(&manifest.file()));
+        // The top index may list unrelated images. Any other lists builds of one image.
+        if name != OCI_INDEX {
+            keep_baseline_variant(&mut manifests);
+        }
+        unread.extend(manifests.iter().map(|manifest| (manifest.file(), manifest.is_foreign())));
+        if let Some(config) = config.filter(|config| !is_foreign || source.has(&config.file())) {
             let layers = layers.map(|layers| layers.iter().map(OciDescriptor::file).collect());
             images.push(ImageFiles { config: config.file(), layers });
         }
     }
     Err(io::Error::other(format!("it exceeds the limit of {MAX_MANIFESTS} manifests")))
+}
+
+/// Of the builds for this host, keeps the one that runs on most CPUs. A run then does not depend on the host's.
+fn keep_baseline_variant(manifests: &mut Vec<OciDescriptor>) {
+    let baseline = manifests.iter().filter_map(OciDescriptor::variant_for_host).min().map(str::to_owned);
+    manifests.retain(|manifest| manifest.variant_for_host().is_none_or(|variant| Some(variant) == baseline.as_deref()));
 }
 
 fn read_json<T: DeserializeOwned>(source: &ImageSource, name: &str) -> io::Result<(BlobDigest, T)> {

@@ -231,6 +231,70 @@ fn a_bad_image_is_refused_with_its_reason() {
     check(fixture.open("layout"), "another architecture or system (linux/s390x)");
     fixture.index(&["a:1", "a:2"].map(|entry| fixture.manifest(IMAGE_PLATFORM, &[layer(entry)], gzip)));
     check(fixture.open("layout"), "it has 2 images");
+    fs::remove_file(fixture.path("layout/index.json")).unwrap();
+    fs::write(fixture.path("layout/manifest.json"), r#"{"schemaVersion": 2}"#).unwrap();
+    check(fixture.open("layout"), "skopeo copy dir:");
+}
+
+#[test]
+fn a_layer_may_lack_its_padding_but_no_content() {
+    let whole = layer("a:1 b:234");
+    for length in 1_537..1_545 {
+        let fixture = Fixture::with_layers(&[whole[..length].to_vec()]);
+        let files = fixture.open("layout").ok().map(|image| listing(&image.root));
+        assert_eq!(files.as_deref(), (length >= 1_539).then_some("a:1 b:234"), "{length}");
+    }
+}
+
+#[test]
+fn of_the_builds_of_one_image_the_baseline_of_this_host_runs() {
+    let fixture = Fixture::new();
+    let build = |platform: &str, variant: &str, entry| {
+        let (os, architecture) = platform.split_once('/').unwrap();
+        let mut manifest = fixture.manifest(platform, &[layer(entry)], gzip);
+        manifest["platform"] = json!({"os": os, "architecture": architecture, "variant": variant});
+        manifest
+    };
+    let mut without_config =
+        fixture.blob(json!({"config": {"digest": format!("sha256:{:064}", 0)}}).to_string().as_bytes());
+    without_config["platform"] = json!({"os": "linux", "architecture": "s390x"});
+    fixture.index(&[build(IMAGE_PLATFORM, "v3", "a:3"), without_config, build(IMAGE_PLATFORM, "", "a:1")]);
+    assert_eq!(listing(&fixture.open("layout").unwrap().root), "a:1");
+}
+
+#[test]
+fn the_configuration_orders_uncompressed_layers() {
+    let fixture = Fixture::new();
+    let ordered = fixture.manifest(IMAGE_PLATFORM, &[layer("a:1"), layer("a:2")], <[u8]>::to_vec);
+    let file = fixture.path("layout/blobs/sha256").join(&ordered["digest"].as_str().unwrap()["sha256:".len()..]);
+    let mut manifest: Value = serde_json::from_slice(&fs::read(file).unwrap()).unwrap();
+    manifest["layers"].as_array_mut().unwrap().reverse();
+    fixture.index(&[fixture.blob(manifest.to_string().as_bytes())]);
+    assert_eq!(listing(&fixture.open("layout").unwrap().root), "a:2");
+}
+
+#[test]
+fn an_image_that_an_earlier_version_has_unpacked_gets_its_stop_signal() {
+    let fixture = Fixture::with_layers(&[layer("a:1")]);
+    let root = fixture.open("layout").unwrap().root;
+    let config = root.with_file_name("config.json");
+    fs::write(&config, r#"{"Cmd": null}"#).unwrap();
+    let inode = root.metadata().unwrap().ino();
+    assert_eq!(fixture.open("layout").unwrap().root.metadata().unwrap().ino(), inode);
+    assert!(fs::read_to_string(config).unwrap().contains("StopSignal"));
+}
+
+#[test]
+fn a_stop_signal_has_the_forms_of_docker() {
+    let signal = |name: &str| {
+        let config: crate::config::ImageConfig = serde_json::from_value(json!({"StopSignal": name})).unwrap();
+        config.stop_signal().map(|signal| signal.as_str())
+    };
+    for name in ["SIGQUIT", "quit", "3"] {
+        assert_eq!(signal(name), Ok("SIGQUIT"));
+    }
+    assert_eq!(signal(""), Ok("SIGTERM"));
+    assert_eq!(signal("SIGRTMIN+3"), Err("SIGRTMIN+3".to_owned()));
 }
 
 #[test]
