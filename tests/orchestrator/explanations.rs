@@ -29,6 +29,13 @@ fn each_kind_of_result_is_explained() {
         (GOSSIP, "partition s1 c1 | s2 s3 c2; put c1 y 1; expect get c2 y == 1; put c2 y 2; expect get c1 y == 2"),
         (GOSSIP, "crash s1; restart s1; expect get c1 x == 1"),
         (GOSSIP, "cut c1 s1; must get c1 x"),
+        (GOSSIP, "cut c1 s1; async a = get c1 x; expect answered a within 1s; heal"),
+        (GOSSIP, "cut s1 -> c1; put c1 x 2; heal; stabilize; cut s1 s2; cut s1 s3; put c1 x 3; expect get c2 x == 3"),
+        (GOSSIP, "cut s1 s2; put c1 y 1; heal; wait 1min; expect stores equal; expect store all contains z:"),
+        (RAFT, "isolate c1; put c1 x 1; leave c1; expect get c2 x == 2"),
+        (RAFT, "hold * *; async w = must put c1 x 2; wait 10ms; crash s1,s2; heal; wait 9980ms; restart s1; await w"),
+        (RAFT, "delay c1 * 200ms; async w = put c1 x 2; put c2 x 3; await w; expect get c2 x == 3"),
+        (RAFT, "clock s1 jump +5s; disk all slow 1ms; disk all full; must put c1 x 2"),
     ];
     let mut text = String::new();
     for (start, rest) in cases {
@@ -91,6 +98,13 @@ fn a_comparison_without_its_kind_of_value_passes_in_neither_sense() {
         for prefix in ["expect", "expect not"] {
             assert_eq!(run(&start, &format!("{prefix} {claim}")).0, 1, "{prefix} {claim}");
         }
+    }
+}
+
+#[test]
+fn no_text_is_compared_with_a_missing_leader() {
+    for claim in ["expect leader matches .", "expect not leader contains s"] {
+        assert_eq!(run(RAFT, &format!("kill all; {claim}")).0, 1, "{claim}");
     }
 }
 

@@ -98,8 +98,8 @@ fn every_fault_kind_has_a_script() {
             assert!(text.lines().any(|line| gives(command, line)), "{script} gives no `{}`", command.name);
         }
         let lines: Vec<_> = texts.iter().flat_map(|text| text.lines()).filter(|line| gives(command, line)).collect();
-        // These need the supervisor, so `supervisor/disks.rs` has their scripts.
-        for word in choices(command).into_iter().filter(|word| !["at", "fail"].contains(word)) {
+        // These need the supervisor, so `supervisor/` has their scripts.
+        for word in choices(command).into_iter().filter(|word| !["at", "fail", "sync"].contains(word)) {
             let is_shown = lines.iter().any(|line| line.split([' ', '(', ')', ',']).any(|found| found == word));
             assert!(is_shown, "no script of `{}` gives `{word}`", command.name);
         }

@@ -231,3 +231,60 @@ fn an_upgrade_that_would_have_no_effect_is_reported() {
         assert!(!output.status.success() && String::from_utf8_lossy(&output.stderr).contains(message), "{output:?}");
     }
 }
+
+#[needs(busybox, tar, namespaces, ptrace)]
+#[test]
+fn stop_sends_the_signal_of_the_image_to_its_main_process_only() {
+    let project = project_with_root();
+    let entrypoint = r#"
+        case $1 in
+          server) trap 'echo saved >/db/state; exit 0' USR1; echo up; while :; do sleep 1; done ;;
+          exec) exec sh /entry server ;;
+          wrapper) sh /entry server; echo ended ;;
+          worker) trap : USR1; echo up; /bin/sleep 3 && echo saved >/db/state ;;
+        esac
+    "#;
+    project.write("root/entry", entrypoint);
+    save(&project, "a.tar", &json!({"Entrypoint": ["sh", "/entry"], "StopSignal": "SIGUSR1"}));
+    let stop = |role: &str, options: &str| {
+        let script = format!(
+            "run {role} image=a.tar ready=up\ncluster servers=1\nstop s1 {options}\nexpect exec s1 \"cat /db/state\" == saved\n"
+        );
+        golden(&run(&project, &["--deny-warnings", "s.txt"], &script))
+    };
+    for role in ["exec", "worker"] {
+        assert_in_order(&stop(role, ""), &["exit code: 0"]);
+    }
+    assert_in_order(&stop("wrapper", ""), &["exit code: 1", "let it `exec` the server"]);
+    assert_in_order(&stop("exec", "signal=WINCH"), &["exit code: 1", "within 10s of SIGWINCH"]);
+}
+
+#[needs(busybox, namespaces, ptrace)]
+#[test]
+fn a_lost_installation_is_named_and_can_be_synced() {
+    let project = project_with_root();
+    let entrypoint =
+        "[ -e /db/version ] || { echo 1 >/db/version; echo local >/db/rules; sync; echo remote >>/db/rules; }
+                      echo start >>/db/log; cat /etc/edited; echo x >/etc/edited; echo up; exec sleep 999";
+    project.write("root/entry", entrypoint);
+    let crash = |before: &str| {
+        let script = format!(
+            "run \"sh /entry\" image=root volumes=/db ready=up\ncluster servers=1\n{before}\n\
+             exec s1 \"sh -c 'echo x >/db/recent'\"\ncrash s1\nrestart s1\n! exec s1 \"cat /db/recent\"\n\
+             expect exec s1 \"cat /db/rules\" contains remote\n"
+        );
+        golden(&run(&project, &["--deny-warnings", "s.txt"], &script))
+    };
+    let lost = [
+        "exit code: 1",
+        "the crash of s1 lost ",
+        "db/rules",
+        "read afterwards; it also lost",
+        "db/log",
+        "`disk s1 sync`",
+    ];
+    assert_in_order(&crash("wait 10min"), &lost);
+    for before in ["disk s1 sync", "kill s1\ndisk s1 sync\nrestart s1"] {
+        assert_in_order(&crash(before), &["exit code: 0"]);
+    }
+}

@@ -80,7 +80,8 @@ fn every_fault_command_and_each_of_its_forms_has_a_case() {
         let parameters = command.parameters.iter().filter(|parameter| parameter.syntax == Syntax::Choice);
         let forms = parameters.filter(|parameter| parameter.key().is_none() && parameter.keyword().is_none());
         let forms = forms.flat_map(|parameter| &parameter.choices).filter_map(|choice| choice.split(' ').next());
-        for form in forms.chain([command.name]) {
+        // `disk sync` is no fault.
+        for form in forms.filter(|form| *form != "sync").chain([command.name]) {
             if !lines.iter().any(|words| words[0] == command.name && words.contains(&form)) {
                 missing.push((command.name, form));
             }

@@ -154,4 +154,37 @@ fn a_scenario_with_a_leader_is_skipped_if_no_server_reports_a_role() {
     project.write("my-store.txt", format!("run \"python3 {server}\" agreement consensus\n"));
     let output = master(&project, "test --system my-store.txt --filter two-leaders");
     assert_says(&output, 5, "no server has reported a role; add `role` to `done`");
+
+    let test = |lines: &str| {
+        project.write("scripts/a.txt", format!("# master test: scenario\ncluster servers=3 clients=1\n{lines}\n"));
+        master(&project, "test --system my-store.txt scripts/a.txt")
+    };
+    assert_says(&test("expect leader count == 1 within 1s"), 5, "1 skipped");
+    assert_says(&test("expect get c1 x == 1\ncrash leader"), 1, "1 failed");
+}
+
+#[needs(python3)]
+#[test]
+fn grading_skips_what_the_system_lacks_and_gives_no_points_without_a_fault() {
+    let project = Project::new();
+    let server = quoted(Path::new(ROOT).join("examples/register.py"));
+    project.write("my-store.txt", format!("run \"python3 {server}\" agreement consensus\n"));
+    project.write("ada/.keep", "");
+    for (name, fault) in [("plain", ""), ("role", "kill leader"), ("sockets", "stop s2")] {
+        let script = format!("# master test: scenario\ncluster servers=3 clients=1\n{fault}\nmust put c1 x 1\n");
+        project.write(format!("suite/safety/{name}.txt"), script);
+    }
+    let output = master(&project, "grade --box off --scripts suite --system my-store.txt --out results ada");
+    assert_says(&output, 0, "skipped suite/safety/sockets.txt: this `stop` needs servers with sockets");
+    assert_says(&output, 0, "1 of 2 runs passed");
+}
+
+#[test]
+fn a_scenario_finds_its_project_from_a_subdirectory() {
+    let project = project_with_suite("eventual");
+    for path in [".", "concurrent-writes.txt"] {
+        let directory = project.join("scripts/eventual/safety");
+        let output = project.master(&["test", path]).current_dir(directory).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+    }
 }

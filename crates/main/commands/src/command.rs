@@ -90,6 +90,8 @@ pub struct CommandFacts<'c> {
     pub waits_for: Option<Span>,
     /// The fault that it injects, if a search must know of it.
     pub fault: Option<ScriptedFault>,
+    /// Whether it is no fault, although its command usually is.
+    pub is_harmless: bool,
     /// The mark that it sets for a search.
     pub fault_mark: Option<FaultMark>,
     /// Whether the result of this check comes after the command: at the end of a workload, or from a golden file. Any

@@ -9,6 +9,7 @@ use splitbrain_protocols::Consistency;
 use splitbrain_script::Topic;
 
 use crate::command::Statement;
+use crate::explanation::FaultTarget;
 use crate::judge::CheckOutcome;
 use crate::state::{Experiment, HeldExit, PendingWhen, WorkloadRun};
 use splitbrain_orchestrator::{ConsoleWait, DiskExit, FaultSource, NodeExit, RunError, SimulatedCluster};
@@ -46,7 +47,11 @@ pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(),
     }
     experiment.note_intact_disks();
     let earlier_results = experiment.judge.results();
-    if is_fault && !only_heals(statement) && facts.joins.is_none() && statement.command.name != "restart" {
+    if is_fault
+        && !only_heals(statement)
+        && facts.joins.is_none()
+        && !["restart", "nominate"].contains(&statement.command.name)
+    {
         run_fault(experiment, statement)?;
     } else {
         statement.action.run(experiment, statement)?;
@@ -68,11 +73,18 @@ pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(),
 /// Runs a command that injects a fault, and records its line for explanations.
 fn run_fault(experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
     let earlier = experiment.explanations.edit_journal(|journal| journal.faults.counts());
+    let earlier_findings = experiment.judge.findings().len();
     statement.action.run(experiment, statement)?;
     let Some(earlier) = earlier else { return Ok(()) };
+    let has_failed = experiment.judge.findings().len() > earlier_findings;
     let command = (statement.place.line, statement.canonical());
     let now = EventHeader { event: experiment.cluster.next_event_number(), at: experiment.cluster.now() };
-    experiment.explanations.edit_journal(|journal| journal.faults.attribute(earlier, &command, now));
+    experiment.explanations.edit_journal(|journal| {
+        if journal.faults.counts() == earlier && !has_failed {
+            journal.faults.add_instant(FaultTarget::Unspecified, now);
+        }
+        journal.faults.attribute(earlier, &command);
+    });
     Ok(())
 }
 
@@ -82,6 +94,7 @@ pub fn is_fault(statement: &Statement) -> bool {
     matches!(statement.command.topic, Topic::Servers | Topic::Network | Topic::Messages)
         && statement.command.nested.is_none()
         && statement.command.name != "intercept"
+        && !statement.action.facts().is_harmless
 }
 
 /// Returns whether a command can only end faults, so that it explains no failure.

@@ -12,7 +12,11 @@ use splitbrain_orchestrator::{ReadinessSigns, RunError};
 /// Lets time pass until newly started servers are ready, if `run` says how they show it: with `port` they listen at
 /// this port, with `ready` they have written this text.
 pub fn await_readiness(experiment: &mut Experiment, limit: Option<Span>) -> Result<(), RunError> {
-    if has_readiness_conditions(experiment) { await_startup(experiment, limit) } else { Ok(()) }
+    if has_readiness_conditions(experiment) {
+        return await_startup(experiment, limit);
+    }
+    let now = experiment.cluster.now();
+    experiment.cluster.end_setups(now)
 }
 
 /// Returns whether a server is still expected to show that it is ready.
@@ -26,7 +30,8 @@ fn has_readiness_conditions(experiment: &mut Experiment) -> bool {
 pub fn await_startup(experiment: &mut Experiment, limit: Option<Span>) -> Result<(), RunError> {
     let default_limit = if has_readiness_conditions(experiment) { limits::LISTENING } else { limits::INIT_TIMEOUT };
     let limit = limit.unwrap_or(default_limit);
-    let deadline = experiment.cluster.now() + limit;
+    let began = experiment.cluster.now();
+    let deadline = began + limit;
     let mut loopback_since = BTreeMap::new();
     // The node that progress notices name, with the guard that keeps it there.
     let mut awaited = None;
@@ -34,7 +39,9 @@ pub fn await_startup(experiment: &mut Experiment, limit: Option<Span>) -> Result
     loop {
         let next_report = report_loopback_listeners(experiment, &mut loopback_since)?;
         let mut until = next_report.unwrap_or(deadline).min(deadline);
-        let Some(&node) = experiment.cluster.unready_nodes().first() else { return Ok(()) };
+        let Some(&node) = experiment.cluster.unready_nodes().first() else {
+            return experiment.cluster.end_setups(began);
+        };
         if awaited.as_ref().is_none_or(|(known, _)| *known != node) {
             let what = if experiment.cluster.readiness(node).is_some() { "be ready" } else { "respond to `init`" };
             let waits = experiment.cluster.interruption().waits();

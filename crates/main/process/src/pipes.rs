@@ -54,6 +54,8 @@ pub struct NodePipes {
     /// Whether only a supervisor writes to the pipe. It writes only responses, and the pipe ends with it, so the master
     /// need not poll.
     pub is_supervisor: bool,
+    /// See [`HostedProcess::stop_signal`].
+    pub stop_signal: Result<Signal, String>,
     /// Present from `init` until a program under test has answered it.
     listener: Option<ListenerMonitor>,
 }
@@ -92,6 +94,7 @@ impl NodePipes {
             is_debugged: false,
             is_ended: false,
             is_supervisor: false,
+            stop_signal: Ok(Signal::SIGTERM),
             listener: None,
         };
         // This comes after `pipes` exists, because an early return then drops them, which ends the process.
@@ -158,6 +161,10 @@ impl HostedProcess for NodePipes {
     fn log(&self) -> &Path {
         self.log.flush();
         &self.log.path
+    }
+
+    fn stop_signal(&self) -> Result<Signal, String> {
+        self.stop_signal.clone()
     }
 
     fn last_log_lines(&self, offset: u64) -> Vec<String> {

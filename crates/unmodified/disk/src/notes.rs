@@ -15,6 +15,8 @@ pub struct FileNotes {
     pub space: Space,
     /// The files that it has written elsewhere.
     pub outside: OutsideFiles,
+    /// The paths in the data directory of which a crash has undone a change, and that nobody has read since.
+    pub unread_losses: std::collections::BTreeSet<String>,
 }
 
 impl FileNotes {

@@ -214,6 +214,14 @@ impl OutsideFiles {
         };
     }
 
+    /// Notes that the files that were written so far are setup. One counts as data again once it is written.
+    pub fn end_setup(&mut self) {
+        // Stores into a mapping are not seen, so they may come at any time.
+        for file in self.files.values_mut().filter(|file| !file.is_mapped && file.survival.is_none()) {
+            file.writer = None;
+        }
+    }
+
     /// Notes that the server accepts connections.
     pub fn note_listener(&mut self) {
         self.has_listened = true;

@@ -117,7 +117,10 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         if let Some(messages) = backlog.take() {
             supervisor.catch_up(*name, now * MICROSECOND, messages)?;
         }
-        let deadline = run_unless_refused(&mut supervisor, now)?;
+        let mut deadline = run_unless_refused(&mut supervisor, now)?;
+        if supervisor.kill_rest_of_image()? {
+            deadline = run_unless_refused(&mut supervisor, now)?;
+        }
         if let Some(why) = supervisor.host_refusal.get() {
             output.events([SupervisorEvent::HostRefused(why.to_owned())]);
             return output.send().map(|()| ExitCode::FAILURE);
@@ -125,6 +128,8 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         output.events(supervisor.take_suspicion_after_wipe().map(SupervisorEvent::Observed));
         let calls = supervisor.disk.iter_mut().flat_map(Disk::take_calls);
         output.events(calls.map(SupervisorEvent::DiskCall));
+        let reads = supervisor.disk.iter_mut().flat_map(Disk::take_reads_of_losses);
+        output.events(reads.map(|file| SupervisorEvent::Observed(Observation::LossRead(file))));
         let loops = supervisor.spin.take_observations();
         let stalls = supervisor.stalls.iter_mut().flat_map(Stalls::take_observations);
         let gaps = supervisor.disk.iter_mut().flat_map(Disk::take_gaps).map(Observation::Gap);

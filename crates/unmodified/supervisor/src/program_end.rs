@@ -6,6 +6,7 @@ use std::io;
 use nix::libc;
 use nix::sys::signal::{self, kill};
 use splitbrain_container::WENT_INTO_BACKGROUND;
+use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::wire::supervisor::{SupervisorEvent, crash_signal};
 
 use crate::ids::Pid;
@@ -25,14 +26,49 @@ impl Supervisor {
         self.network.is_some() && program.is_some_and(|program| program.has_execed())
     }
 
-    /// Sends a signal to the program's process group, on behalf of the master.
+    /// Sends a signal to the program, on behalf of the master. In an image, only `SIGKILL` reaches more than the main
+    /// process.
     pub fn signal_program(&mut self, signal: Signal) -> io::Result<()> {
         if self.program.termination_request.replace(TerminationRequest::Master) != Some(TerminationRequest::Master) {
             // The program has survived whatever a command did to its processes.
             self.program.crash = ShutdownCrash::None;
         }
+        let recipients = if self.is_in_image && signal != Signal::SIGKILL {
+            Vec::from_iter(self.program.pid)
+        } else {
+            self.program_processes()
+        };
+        self.signal_each(recipients, signal)
+    }
+
+    /// Kills what is left of an image whose main process the master has stopped, as the end of a container does.
+    /// Returns whether anything was left.
+    pub fn kill_rest_of_image(&mut self) -> io::Result<bool> {
+        let was_stopped = self.program.termination_request == Some(TerminationRequest::Master);
+        if !self.is_in_image || !was_stopped || self.program.pid.is_some() {
+            return Ok(false);
+        }
+        let rest = self.program_processes();
+        if rest.is_empty() {
+            return Ok(false);
+        }
+        if let Some(ExitReason::Killed(signal)) = self.program.unreported_end
+            && crash_signal(signal.0).is_none()
+        {
+            let node = self.hostname();
+            let message = format!(
+                "the main process of {node} has no handler for the stop signal, so its other processes were killed \
+                 without one; if it is a start script, let it `exec` the server"
+            );
+            self.unreported_gaps.push(Gap::warning(GapKind::NoEvidence, message));
+        }
+        self.signal_each(rest, Signal::SIGKILL)?;
+        Ok(true)
+    }
+
+    fn signal_each(&mut self, recipients: Vec<Pid>, signal: Signal) -> io::Result<()> {
         let standard = signal::Signal::try_from(signal.0)?;
-        for pid in self.program_group() {
+        for pid in recipients {
             if signal == Signal::SIGKILL {
                 release_robust_futexes_of(self, pid);
             }
@@ -47,7 +83,13 @@ impl Supervisor {
         Ok(())
     }
 
-    fn program_group(&self) -> Vec<Pid> {
+    /// Returns the program's process group. In an image, returns all processes except those of commands.
+    fn program_processes(&self) -> Vec<Pid> {
+        if self.is_in_image {
+            let mut processes = self.tasks.live_processes();
+            processes.retain(|pid| self.tasks[*pid].command.is_none());
+            return processes;
+        }
         self.program.pgid.map(|pgid| self.tasks.process_group(pgid)).unwrap_or_default()
     }
 
@@ -81,7 +123,8 @@ impl Supervisor {
     /// Reports the program's exit, if any. After `stop`, this waits until its process group is empty.
     pub fn report_program_exit(&mut self) {
         let Some(end) = &self.program.unreported_end else { return };
-        if self.program.termination_request == Some(TerminationRequest::Master) && !self.program_group().is_empty() {
+        if self.program.termination_request == Some(TerminationRequest::Master) && !self.program_processes().is_empty()
+        {
             return;
         }
         let wait_status = match end {

@@ -1,4 +1,4 @@
-//! `disk`: gives a server's disk a fault, or clears its faults.
+//! `disk`: gives a server's disk a fault, clears its faults, or syncs it.
 
 use splitbrain_core::base::NodeName;
 use splitbrain_core::fault::{DiskAccess, DiskFault};
@@ -18,7 +18,7 @@ arguments! {
     /// `disk SERVERS FAULT [in "FILE"] [lookahead=off]`
     pub struct Disk {
         servers: Servers,
-        fault: DiskFaultChoice,
+        fault: DiskAction,
         file: Option<Text> => behind("in"),
         lookahead: Option<NoLookahead> => key_and_name("lookahead", "LOOKAHEAD"),
     }
@@ -39,22 +39,27 @@ impl Choices for DiskAccessChoice {
     }
 }
 
-/// The words for a [`DiskFault`].
-pub struct DiskFaultChoice;
+/// What `disk` does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DiskAction {
+    Fault(DiskFault),
+    Sync,
+}
 
-impl Choices for DiskFaultChoice {
-    type Chosen = DiskFault;
+impl Choices for DiskAction {
+    type Chosen = Self;
 
-    fn choices() -> Vec<Choice<Self::Chosen>> {
+    fn choices() -> Vec<Choice<Self>> {
         vec![
-            Choice::word("lie", DiskFault::Lie),
-            Choice::word("torn", DiskFault::Torn),
-            Choice::with::<Number>("flip", "OFFSET", |offset| DiskFault::Flip { offset }),
-            Choice::word("full", DiskFault::Full),
-            Choice::with::<Duration>("slow", "TIME", |by| DiskFault::Slow { by }),
-            Choice::with::<DiskAccessChoice>("fail", "CALLS", DiskFault::Fail),
-            Choice::word("wipe", DiskFault::Wipe),
-            Choice::word("heal", DiskFault::Heal),
+            Choice::word("lie", Self::Fault(DiskFault::Lie)),
+            Choice::word("torn", Self::Fault(DiskFault::Torn)),
+            Choice::with::<Number>("flip", "OFFSET", |offset| Self::Fault(DiskFault::Flip { offset })),
+            Choice::word("full", Self::Fault(DiskFault::Full)),
+            Choice::with::<Duration>("slow", "TIME", |by| Self::Fault(DiskFault::Slow { by })),
+            Choice::with::<DiskAccessChoice>("fail", "CALLS", |access| Self::Fault(DiskFault::Fail(access))),
+            Choice::word("wipe", Self::Fault(DiskFault::Wipe)),
+            Choice::word("heal", Self::Fault(DiskFault::Heal)),
+            Choice::word("sync", Self::Sync),
         ]
     }
 }
@@ -63,7 +68,7 @@ impl Command for Disk {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "disk",
-            summary: "Inject a fault into a server's disk, or clear its disk faults.",
+            summary: "Inject a fault into a server's disk, clear its disk faults, or sync it.",
             details: "`lie`: syncs report success but save nothing, so the data is lost at the next crash. `torn`: at \
                       the next crash, only half of the last unsynced append stays on the disk. `flip`: flip one bit of \
                       the byte at OFFSET in the file named `log` on the server's disk. `full`: appends fail, and the \
@@ -76,7 +81,8 @@ impl Command for Disk {
                       supervisor, the faults act on the syscalls in its data directory. `torn` then lets the seed choose \
                       what survives, `full` returns ENOSPC, and `slow` blocks only the thread that syncs. `fail` is only \
                       for such programs: writes, syncs or reads return EIO. `in` selects the file for `flip`, or the \
-                      files for `fail`, by a path in the data directory that may contain `*`. See \
+                      files for `fail`, by a path in the data directory that may contain `*`. `sync` is no fault, and \
+                      only for such programs: it makes all that they have written durable, such as an installation. See \
                       `master help manual disks`. `slow` affects timeouts as `delay` does, which explains `lookahead`.",
             example: "disk s1 slow 50ms",
             scripts: &[
@@ -95,7 +101,7 @@ impl Command for Disk {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         self.note_delay(&mut experiment.settings);
-        let fault = self.fault;
+        let Some(fault) = self.injected() else { return self.sync(experiment, statement) };
         let eligible: Eligible =
             if fault == DiskFault::Wipe { |cluster, server| !cluster.runs_program(server) } else { |_, _| true };
         for server in resolve_targets(experiment, statement, &self.servers, eligible)? {
@@ -117,20 +123,20 @@ impl Command for Disk {
     }
 
     fn prepare(&self, settings: &mut Settings) {
-        settings.wants_disks |= self.fault != DiskFault::Wipe;
-        settings.has_wipe_command |= self.fault == DiskFault::Wipe;
-        settings.may_fail_reads |= self.fault == DiskFault::Fail(DiskAccess::Reads);
+        settings.wants_disks |= self.injected() != Some(DiskFault::Wipe);
+        settings.has_wipe_command |= self.injected() == Some(DiskFault::Wipe);
+        settings.may_fail_reads |= self.injected() == Some(DiskFault::Fail(DiskAccess::Reads));
         if self.lookahead.is_none() && settings.timeout.is_none() {
             self.note_delay(settings);
         }
     }
 
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
-        if self.lookahead.is_some() && !matches!(self.fault, DiskFault::Slow { .. }) {
+        if self.lookahead.is_some() && !matches!(self.injected(), Some(DiskFault::Slow { .. })) {
             return Some(Diagnostic::new("`lookahead` applies only to the fault `slow`", place).help("remove it"));
         }
         let file = self.file.as_ref()?;
-        if !matches!(self.fault, DiskFault::Flip { .. } | DiskFault::Fail(_)) {
+        if !matches!(self.injected(), Some(DiskFault::Flip { .. } | DiskFault::Fail(_))) {
             let text = "`in` applies only to the faults `flip` and `fail`";
             return Some(Diagnostic::new(text, place).label("this fault affects the whole disk"));
         }
@@ -149,29 +155,49 @@ impl Command for Disk {
     }
 
     fn facts(&self) -> CommandFacts<'_> {
-        let fault = match (&self.servers[..], self.fault) {
-            ([Target::Node(server)], DiskFault::Torn) => Some(ScriptedFault::TornDisk(server.name)),
+        let fault = match (&self.servers[..], self.injected()) {
+            ([Target::Node(server)], Some(DiskFault::Torn)) => Some(ScriptedFault::TornDisk(server.name)),
             _ => None,
         };
-        CommandFacts { fault, ..CommandFacts::default() }
+        CommandFacts { fault, is_harmless: self.fault == DiskAction::Sync, ..CommandFacts::default() }
     }
 }
 
 impl Disk {
+    fn injected(&self) -> Option<DiskFault> {
+        match self.fault {
+            DiskAction::Fault(fault) => Some(fault),
+            DiskAction::Sync => None,
+        }
+    }
+
+    fn sync(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        for server in resolve_targets(experiment, statement, &self.servers, |_, _| true)? {
+            match self.obstacle(&experiment.cluster, server) {
+                Some(failure) => experiment.report_finding(&failure)?,
+                None => experiment.cluster.sync_disk(server)?,
+            }
+        }
+        Ok(())
+    }
+
     /// Lets timeouts allow for a slow disk.
     fn note_delay(&self, settings: &mut Settings) {
-        if let DiskFault::Slow { by } = self.fault {
+        if let Some(DiskFault::Slow { by }) = self.injected() {
             settings.largest_disk_delay = settings.largest_disk_delay.max(by);
         }
     }
 
     /// Returns why a server's disk cannot have this fault.
     fn obstacle(&self, cluster: &SimulatedCluster, server: NodeName) -> Option<CommandFailure> {
-        match (self.fault, cluster.has_program_disk(server)) {
-            (DiskFault::Wipe, _) => None,
+        match (self.injected(), cluster.has_program_disk(server)) {
+            (Some(DiskFault::Wipe), _) => None,
             _ if !cluster.can_lose_power(server) => Some(CommandFailure::WritesNotReported(server)),
-            (DiskFault::Fail(_), false) => Some(CommandFailure::OnlyForSupervised(server, "`fail`".to_owned())),
-            (DiskFault::Flip { .. }, true) if self.file.is_none() => Some(CommandFailure::FlipWithoutFile(server)),
+            (None, false) => Some(CommandFailure::OnlyForSupervised(server, "`sync`".to_owned())),
+            (Some(DiskFault::Fail(_)), false) => Some(CommandFailure::OnlyForSupervised(server, "`fail`".to_owned())),
+            (Some(DiskFault::Flip { .. }), true) if self.file.is_none() => {
+                Some(CommandFailure::FlipWithoutFile(server))
+            }
             _ => None,
         }
     }

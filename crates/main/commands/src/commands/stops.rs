@@ -1,5 +1,7 @@
 //! `stop`: asks the programs of servers to end, on machines that live on.
 
+use std::collections::BTreeMap;
+
 use nix::sys::signal::Signal;
 use splitbrain_core::base::{NodeName, Span, Time, limits};
 use splitbrain_core::wording::{CommandFailure, RunWarning};
@@ -47,9 +49,7 @@ impl Choices for EndingSignal {
     type Chosen = Self;
 
     fn choices() -> Vec<Choice<Self>> {
-        let signals =
-            [("TERM", Signal::SIGTERM), ("INT", Signal::SIGINT), ("QUIT", Signal::SIGQUIT), ("KILL", Signal::SIGKILL)];
-        signals.into_iter().map(|(word, signal)| Choice::word(word, Self(signal))).collect()
+        Signal::iterator().map(|signal| Choice::word(signal.as_str().trim_start_matches("SIG"), Self(signal))).collect()
     }
 }
 
@@ -59,8 +59,9 @@ impl Command for Stop {
             name: "stop",
             phase: Phase::TakesTime,
             summary: "Send SIGTERM to TCP or UDP servers, and wait for them to exit. For others, use `kill`.",
-            details: "The servers must have been started with `run \"…\" network=ip`. The signal is sent to the \
-                      program's whole process group. If a program has not exited after TIME (10s by default), it is \
+            details: "The servers must have been started with `run \"…\" network=ip`. SIGNAL is a name such as INT or USR1. It is sent to the \
+                      program's whole process group. An image stops as in Docker: its STOPSIGNAL is the default, only \
+                      its main process gets the signal, and its other processes are killed when that exits. If a program has not exited after TIME (10s by default), it is \
                       killed and the run fails; with `timeout=kill` it is only killed, as by a service manager. \
                       The run also fails if a process crashes meanwhile, for example with \
                       SIGSEGV or SIGABRT. `signal=KILL` kills the program immediately. The server's host stays \
@@ -73,9 +74,9 @@ impl Command for Stop {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        let EndingSignal(signal) = self.signal.unwrap_or(EndingSignal(Signal::SIGTERM));
         let limit = self.time.unwrap_or(limits::STOPPING);
         let mut stopping = Vec::new();
+        let mut signals = BTreeMap::new();
         for server in resolve_targets(experiment, statement, &self.servers, SimulatedCluster::runs_program)? {
             // Its restart policy would bring it back.
             if experiment.restarts.cancel(server) && !experiment.cluster.runs_program(server) {
@@ -83,9 +84,16 @@ impl Command for Stop {
             }
             if let Some(obstacle) = obstacle(&experiment.cluster, server) {
                 experiment.refuse(&obstacle)?;
-            } else if experiment.cluster.signal_program(server, signal)? {
-                experiment.explanations.edit_journal(|journal| journal.faults.note_stopping(server));
+                continue;
+            }
+            let signal = match self.signal {
+                Some(EndingSignal(signal)) => signal,
+                None => experiment.cluster.usual_stop_signal(server)?,
+            };
+            experiment.explanations.edit_journal(|journal| journal.faults.note_stopping(server));
+            if experiment.cluster.signal_program(server, signal)? {
                 stopping.push(server);
+                signals.insert(server, signal);
             } else {
                 experiment.refuse(&RunWarning::StopWithoutNetwork(server))?;
             }
@@ -95,7 +103,11 @@ impl Command for Stop {
             experiment.cluster.signal_program(server, Signal::SIGKILL)?;
             if self.timeout != Some(StopTimeout::Kill) {
                 experiment.note_failure();
-                experiment.report_finding(&CommandFailure::StopTimedOut(server, limit, signal.as_str().to_owned()))?;
+                experiment.report_finding(&CommandFailure::StopTimedOut(
+                    server,
+                    limit,
+                    signals[&server].to_string(),
+                ))?;
             }
             let deadline = experiment.cluster.present() + limits::STOPPING;
             await_ends(experiment, &[server], deadline)?;

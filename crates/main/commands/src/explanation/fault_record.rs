@@ -87,11 +87,8 @@ impl FaultRecord {
         FaultCounts { periods: self.periods.len(), link_commands: self.link_commands.len() }
     }
 
-    /// Gives a command the faults that have begun since it began. If there are none, it is a fault at the moment `now`.
-    pub fn attribute(&mut self, earlier: FaultCounts, command: &FaultCommand, now: EventHeader) {
-        if self.counts() == earlier {
-            self.add_instant(FaultTarget::Unspecified, now);
-        }
+    /// Gives a command the faults that have begun since it began.
+    pub fn attribute(&mut self, earlier: FaultCounts, command: &FaultCommand) {
         for period in self.periods[earlier.periods..].iter_mut().filter(|period| !period.is_own_exit) {
             period.command.get_or_insert_with(|| command.clone());
         }
@@ -250,7 +247,7 @@ impl FaultRecord {
         }
     }
 
-    fn add_instant(&mut self, target: FaultTarget, moment: EventHeader) {
+    pub fn add_instant(&mut self, target: FaultTarget, moment: EventHeader) {
         self.periods.push(FaultPeriod {
             target,
             command: None,

@@ -16,4 +16,5 @@ mod reach;
 mod values;
 
 pub use facts::{Explainer, FailureSubject, ServersNeeded};
+pub use fault_record::FaultTarget;
 pub use journal::RunJournal;

@@ -153,12 +153,14 @@ impl Explainer<'_> {
         if self.needed != ServersNeeded::Quorum || best >= self.quorum {
             return None;
         }
+        let has_inner_cuts = best < reached.len();
         let reached = listed(&reached);
         let best = counted(best as u64, "connected server");
+        let outcome = if has_inner_cuts { "cuts between those left it" } else { "that gave it" };
         let quorum = self.quorum;
         let members = self.members.len();
         Some(format!(
-            "{client} could reach {reached}{obstacles}; that gave it {best}, but the quorum is {quorum} of {members}"
+            "{client} could reach {reached}{obstacles}; {outcome} {best}, but the quorum is {quorum} of {members}"
         ))
     }
 

@@ -179,7 +179,7 @@ impl<'j> Explainer<'j> {
                 Some(if server_of(latest) == Some(server) {
                     format!("{server} has acknowledged that write itself, so this happens only if it has lost it{conflict}")
                 } else {
-                    format!("eventual consistency allows this if that write has not reached {server} yet{conflict}")
+                    format!("eventual consistency allows this if that write has not reached {server}{conflict}")
                 })
             }
             ServersNeeded::Unknown => None,

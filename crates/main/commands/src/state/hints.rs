@@ -3,11 +3,12 @@
 //! Each hint is reported once: below the next finding, or else as a gap. That is not an event, so
 //! the transcript and the trace of a run that passes do not depend on hints.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use splitbrain_core::base::{NodeName, counted};
+use splitbrain_core::base::{NodeName, counted, listed};
 use splitbrain_core::gap::{Gap, GapKind, MAY_NOT_REPEAT};
 use splitbrain_core::wire::printed::on_one_line;
+use splitbrain_core::wire::program_disk::DiskLoss;
 use splitbrain_core::wire::supervisor::{PausedThread, SpinLoop};
 
 use splitbrain_orchestrator::SimulatedCluster;
@@ -16,6 +17,8 @@ use splitbrain_orchestrator::SimulatedCluster;
 const MAX_EXCEPTIONS: usize = 3;
 /// The most failures for which hints are searched. Each search reads the logs of all servers.
 const MAX_SCANS: usize = 10;
+/// The most lines about what crashes have lost.
+const MAX_LOSS_HINTS: usize = 3;
 /// The most stalls that are described below a finding.
 const MAX_STALLS: usize = 5;
 /// The pauses of a thread may explain a finding if they are this share of the run's time, in percent.
@@ -37,6 +40,17 @@ pub fn certificate_hint(cluster: &SimulatedCluster, node: NodeName) -> String {
     )
 }
 
+fn describe_losses(read: &[DiskLoss], unread: &[DiskLoss]) -> String {
+    if read.is_empty() {
+        return format!("{}, for lack of `fsync`", DiskLoss::summary(unread));
+    }
+    let mut text = format!("{}, for lack of `fsync`, in files that were read afterwards", DiskLoss::summary(read));
+    if !unread.is_empty() {
+        text += &format!("; it also lost {}", DiskLoss::summary(unread));
+    }
+    text
+}
+
 fn after_comma(text: Option<&str>) -> String {
     text.map(|text| format!(", {text}")).unwrap_or_default()
 }
@@ -48,7 +62,8 @@ pub struct Hints {
     reported_exceptions: BTreeSet<String>,
     reported_loops: BTreeSet<SpinLoop>,
     reported_pauses: BTreeSet<NodeName>,
-    reported_losses: BTreeSet<NodeName>,
+    /// For each server, how many of its crashes with losses were reported.
+    reported_losses: BTreeMap<NodeName, u64>,
     has_reported_answer: bool,
     has_reported_date: bool,
     has_reported_silence: bool,
@@ -71,11 +86,7 @@ impl Hints {
         let mut hints = self.take_bug_hints(cluster);
         hints.extend(self.take_parked_loops(cluster));
         hints.extend(self.take_paused_threads(cluster));
-        for (node, lost) in &cluster.conduct().crash_losses {
-            if self.reported_losses.insert(*node) {
-                hints.push(Hint { text: format!("the crash of {node} lost {lost}, for lack of `fsync`"), cause: None });
-            }
-        }
+        hints.extend(self.take_losses(cluster).into_iter().map(|text| Hint { text, cause: None }));
         hints.extend(self.take_stalls(cluster).into_iter().map(|text| Hint { text, cause: None }));
         if let Some(text) = self.take_silence(cluster) {
             hints.push(Hint { cause: Some(text.clone()), text });
@@ -93,6 +104,38 @@ impl Hints {
         let hints = cluster.services().describe(|| self.take_bug_hints(cluster));
         gaps.extend(hints.into_iter().map(|hint| Gap::warning(GapKind::Other, hint.text)));
         gaps
+    }
+
+    /// Returns what new crashes have lost, beginning with the files that were read afterwards.
+    fn take_losses(&mut self, cluster: &SimulatedCluster) -> Vec<String> {
+        let mut servers_by_loss: Vec<(String, Vec<NodeName>)> = Vec::new();
+        let mut uninstalled = None;
+        for (server, known) in &cluster.conduct().crash_losses {
+            if self.reported_losses.insert(*server, known.crashes) == Some(known.crashes) {
+                continue;
+            }
+            let (read, unread): (Vec<_>, Vec<_>) =
+                known.losses.iter().cloned().partition(|loss| known.read_files.contains(&loss.file));
+            let installed = cluster.installation_calls(*server).unwrap_or(0);
+            if known.losses.iter().flat_map(|loss| &loss.calls).any(|call| *call <= installed) {
+                uninstalled.get_or_insert(*server);
+            }
+            let text = describe_losses(&read, &unread);
+            match servers_by_loss.iter_mut().find(|(other, _)| *other == text) {
+                Some((_, servers)) => servers.push(*server),
+                None => servers_by_loss.push((text, vec![*server])),
+            }
+        }
+        let describe =
+            |(text, servers): &(String, Vec<NodeName>)| format!("the crash of {} lost {text}", listed(servers));
+        let mut hints: Vec<_> = servers_by_loss.iter().take(MAX_LOSS_HINTS).map(describe).collect();
+        hints.extend(uninstalled.map(|server| {
+            format!(
+                "{server} wrote some of that before it was first ready; if that is its installation, put \
+                 `disk {server} sync` after its start"
+            )
+        }));
+        hints
     }
 
     /// Returns the last stalls, which may explain a race.

@@ -46,7 +46,9 @@ enum FaultStep {
     Release,
     Pause(NodeName),
     Resume(NodeName),
-    Signal(NodeName, Signal),
+    /// Sends the program its usual stop signal.
+    Stop(NodeName),
+    Kill(NodeName),
     /// Resets the connections of a server that is still shutting down.
     Disconnect(NodeName),
     /// Kills a server that is still shutting down.
@@ -77,7 +79,7 @@ impl InterceptCommand {
             let drained = begin + DRAIN_TIME.min(duration);
             let killed = begin + limits::STOPPING.min(duration);
             [
-                (begin, Signal(node, self::Signal::SIGTERM)),
+                (begin, Stop(node)),
                 (drained, Disconnect(node)),
                 (drained, Release),
                 (killed, FinishStop(node)),
@@ -86,7 +88,7 @@ impl InterceptCommand {
         };
         match fault {
             VictimFault::Pause => vec![(Span(0), Pause(node)), (duration, Resume(node))],
-            VictimFault::Kill => vec![(Span(0), Signal(node, self::Signal::SIGKILL)), (duration, Restart(node))],
+            VictimFault::Kill => vec![(Span(0), Kill(node)), (duration, Restart(node))],
             VictimFault::Crash => vec![(Span(0), Crash(node)), (duration, Restart(node))],
             VictimFault::Stop { times } => {
                 (0..times).flat_map(|round| stop_at((duration + UPTIME).times(round))).collect()
@@ -142,8 +144,12 @@ impl Experiment {
                 cluster.pause(node, self.intercepts.commands[id].line)
             }
             FaultStep::Resume(node) if cluster.is_paused(node) => cluster.resume(node).map(drop),
-            FaultStep::Signal(node, signal) if cluster.runs_program(node) => {
+            FaultStep::Stop(node) if cluster.runs_program(node) => {
+                let signal = cluster.usual_stop_signal(node)?;
                 cluster.signal_program(node, signal).map(drop)
+            }
+            FaultStep::Kill(node) if cluster.runs_program(node) => {
+                cluster.signal_program(node, Signal::SIGKILL).map(drop)
             }
             FaultStep::Disconnect(node) if cluster.is_stopping(node) => {
                 let links: Vec<_> = cluster.node_names().into_iter().flat_map(|other| both_ways(node, other)).collect();

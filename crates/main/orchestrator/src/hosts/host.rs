@@ -3,6 +3,7 @@
 use std::any::Any;
 use std::path::Path;
 
+use nix::sys::signal::Signal;
 use splitbrain_core::base::SystemError;
 use splitbrain_core::wire::control::{Inspect, InspectOk};
 use splitbrain_core::wire::envelope::StepHeader;
@@ -104,7 +105,13 @@ pub trait HostedProcess {
     /// Returns the file with its standard error.
     fn log(&self) -> &Path;
 
-    /// Returns the last lines of that file, ignoring its first `offset` bytes.
+    /// Returns the signal that asks its program to exit: that of its image, or else `SIGTERM`.
+    ///
+    /// # Errors
+    /// The image names a signal that cannot be sent. The error is that name.
+    fn stop_signal(&self) -> Result<Signal, String>;
+
+    /// Returns the last lines of its log, ignoring its first `offset` bytes.
     fn last_log_lines(&self, offset: u64) -> Vec<String>;
 
     /// Returns the error of this machine if its disk is too full for the node's files. No node can work then.

@@ -22,6 +22,8 @@ use crate::simulation::sanitizers::Sanitizers;
 
 /// The most types of messages that are remembered for one sender.
 const MAX_TYPES: usize = 64;
+/// The most lost changes that are remembered for one server.
+const MAX_LOSSES: usize = 10_000;
 /// The most spin loops that are remembered.
 const MAX_SPIN_LOOPS: usize = 64;
 /// A storm is this many messages of one type from one server within [`STORM_WINDOW`], and at least
@@ -36,8 +38,8 @@ pub struct Conduct {
     programs: BTreeMap<NodeName, ProgramConduct>,
     /// The logs of these servers, and of all programs on terminals.
     pub(crate) logs: BTreeMap<NodeName, PathBuf>,
-    /// What the last crash has taken from each program on a terminal, if anything.
-    pub crash_losses: BTreeMap<NodeName, String>,
+    /// What crashes have taken from each supervised program, if anything.
+    pub crash_losses: BTreeMap<NodeName, CrashLosses>,
     /// The reports of sanitizers, such as AddressSanitizer.
     pub sanitizers: Sanitizers,
     callers: BTreeMap<NodeName, CallerRequests>,
@@ -52,6 +54,17 @@ pub struct Conduct {
     pub spin_loops: BTreeMap<SpinLoop, NodeName>,
     /// The thread of each node that its supervisor has paused for longest.
     pub paused_threads: BTreeMap<NodeName, PausedThread>,
+}
+
+/// The unsynced changes that a server has lost.
+#[derive(Default)]
+pub struct CrashLosses {
+    /// How many crashes have lost any.
+    pub crashes: u64,
+    /// Oldest first.
+    pub losses: Vec<DiskLoss>,
+    /// The files among those that were read afterwards, or found missing.
+    pub read_files: BTreeSet<String>,
 }
 
 /// Far more messages of one type from one server than the requests of clients explain.
@@ -125,11 +138,19 @@ impl Conduct {
         self.programs.contains_key(&server)
     }
 
-    pub(super) fn note_crash(&mut self, node: NodeName, losses: &[DiskLoss]) {
+    pub(super) fn note_crash(&mut self, node: NodeName, losses: Vec<DiskLoss>) {
         if losses.is_empty() {
-            self.crash_losses.remove(&node);
-        } else {
-            self.crash_losses.insert(node, DiskLoss::summary(losses));
+            return;
+        }
+        let known = self.crash_losses.entry(node).or_default();
+        known.crashes += 1;
+        let room = MAX_LOSSES - known.losses.len();
+        known.losses.extend(losses.into_iter().take(room));
+    }
+
+    pub(super) fn note_loss_read(&mut self, node: NodeName, file: String) {
+        if let Some(known) = self.crash_losses.get_mut(&node) {
+            known.read_files.insert(file);
         }
     }
 

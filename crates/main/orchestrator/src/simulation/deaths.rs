@@ -111,9 +111,7 @@ impl SimulatedCluster {
             ))?;
             if let Some(losses) = undone {
                 self.record(Event::Node(name, NodeEvent::DiskLost(&losses)))?;
-                if self.has_terminal(name) {
-                    self.conduct.note_crash(name, &losses);
-                }
+                self.conduct.note_crash(name, losses);
             }
             self.watches.note_death(name);
         }

@@ -1,6 +1,6 @@
 //! The disks of supervised programs: passes faults to the supervisors, records their disk calls, and decides crashes.
 
-use splitbrain_core::base::NodeName;
+use splitbrain_core::base::{NodeName, Time};
 use splitbrain_core::fault::CrashPoint;
 use splitbrain_core::trace::{Death, Event, NodeEvent};
 use splitbrain_core::wire::program_disk::{CallFault, CrashOutcome, DiskOrder};
@@ -62,12 +62,42 @@ impl SimulatedCluster {
         for crash in self.crashes_at_calls.iter_mut().filter(|crash| crash.server == name) {
             crash.keeps_server_down = false;
         }
+        let now = self.now;
         let node = self.node(name);
+        node.disk.program.started_at = Some(now);
         if !node.capabilities().supervisor {
             node.disk.note_setup(None);
         }
         let Some(setup) = node.disk.program.setup.clone() else { return Ok(()) };
         self.record(Event::Node(name, NodeEvent::DiskOrdered(&DiskOrder::Begin(setup))))
+    }
+
+    /// Notes that the script has waited for the servers that started at `since` or later. In an image, what they have
+    /// written so far is setup.
+    ///
+    /// # Errors
+    /// If a node broke the protocol, or died.
+    pub fn end_setups(&mut self, since: Time) -> Result<(), RunError> {
+        for name in self.node_names() {
+            let has_just_started = self.node(name).disk.program.started_at.take().is_some_and(|start| start >= since);
+            let Some(spec) = self.spec_of(name).filter(|spec| spec.image.is_some() && has_just_started) else {
+                continue;
+            };
+            // Without such a sign, the first writes may be data.
+            let says_when_ready = spec.port.is_some() || spec.ready.is_some();
+            let disk = &mut self.node(name).disk.program;
+            disk.installation_calls.get_or_insert(disk.calls);
+            if says_when_ready {
+                self.report_file_change(name, &DiskOrder::EndSetup)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns how many disk calls a server in an image had made when it was first ready.
+    #[must_use]
+    pub fn installation_calls(&self, name: NodeName) -> Option<u64> {
+        self.nodes.get(name)?.disk.program.installation_calls
     }
 
     /// Tells a supervisor before its step how the faults of its disk have changed.
@@ -158,6 +188,16 @@ impl SimulatedCluster {
         self.unreported_gaps.extend(gaps);
         let unused_fault = self.node(name).disk.use_up_torn(had_unsynced_changes);
         Ok(DiskAfterCrash { undone: Some(losses), unused_fault, ..DiskAfterCrash::default() })
+    }
+
+    /// Makes everything durable that a supervised server has written so far.
+    ///
+    /// # Errors
+    /// If the node broke the protocol, or died.
+    pub fn sync_disk(&mut self, name: NodeName) -> Result<(), RunError> {
+        // The next supervisor of a dead server then begins with an empty undo log.
+        self.node(name).disk.program.has_saved_log = false;
+        self.report_file_change(name, &DiskOrder::Sync)
     }
 
     /// Tells the supervisor of a live node what the master has done to its files.

@@ -1,8 +1,10 @@
 //! Programs with a network of their own that end while their machines live on: others can still connect there, and are
 //! refused. The machine ends with the next start of the program, or when the script kills it.
 
+use std::io;
+
 use nix::sys::signal::Signal;
-use splitbrain_core::base::NodeName;
+use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::{Death, Event, NodeEvent};
 use splitbrain_core::wire::supervisor::CRASH_SIGNALS;
@@ -36,8 +38,21 @@ impl SimulatedCluster {
         self.nodes.get(name).is_some_and(|node| node.stop_signal.is_some())
     }
 
-    /// Sends a signal to the program of a live node with a network of its own, and to the processes of its group. Its
-    /// end is no surprise then. Returns whether there is such a program.
+    /// Returns the signal that asks a node's program to exit.
+    ///
+    /// # Errors
+    /// If its image names a signal that cannot be sent.
+    pub fn usual_stop_signal(&self, name: NodeName) -> Result<Signal, RunError> {
+        let signal = self.process(name).map_or(Ok(Signal::SIGTERM), HostedProcess::stop_signal);
+        signal.map_err(|signal| {
+            let why = format!("its image's stop signal {signal:?} is not supported; give `stop` the option `signal=`");
+            SystemError::while_trying(|| self.services.render(format_args!("stop {name}")))(io::Error::other(why))
+                .into()
+        })
+    }
+
+    /// Sends a signal to the program of a live node with a network of its own, and outside an image to the processes of
+    /// its group. Its end is no surprise then. Returns whether there is such a program.
     ///
     /// # Errors
     /// If the node broke the protocol, or died.
@@ -172,13 +187,14 @@ impl SimulatedCluster {
         Some(CommandFailure::CrashDuringShutdown(name, signal, self.log_since_start(name)))
     }
 
-    /// An exit code after SIGTERM may be that of a panic, but correct programs use such codes too.
+    /// An exit code after the usual stop signal may be that of a panic, but correct programs use such codes too.
     fn warn_of_exit_code(&mut self, name: NodeName, end: &ProgramEnd) {
         if let Some(code @ 1..128) = end.code
-            && self.node(name).stop_signal == Some(Signal::SIGTERM)
+            && let Some(signal) = self.node(name).stop_signal
+            && self.usual_stop_signal(name).is_ok_and(|usual| usual == signal)
         {
             let message = self.services.render(format_args!(
-                "{name} exited with code {code} after SIGTERM, so its shutdown may have failed; see its log, and exit \
+                "{name} exited with code {code} after {signal}, so its shutdown may have failed; see its log, and exit \
                  with 0 after a clean shutdown"
             ));
             self.unreported_gaps.push(Gap::warning(GapKind::NoEvidence, message));

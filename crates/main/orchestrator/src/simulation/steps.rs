@@ -234,6 +234,7 @@ impl SimulatedCluster {
                 Observation::Assertion(report) => self.assertions.note(name, self.now, report),
                 Observation::AssertionOutput(output) => self.assertions.note_output(name, incarnation, output),
                 Observation::Stall(stall) => stalls.push(stall),
+                Observation::LossRead(file) => self.conduct.note_loss_read(name, file),
                 Observation::Gap(gap) => self.unreported_gaps.push(gap),
                 Observation::Suspicion(gap) => _ = self.suspected_gaps.insert((name, incarnation), gap),
             }

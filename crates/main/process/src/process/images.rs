@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::{fs, io};
 
+use nix::sys::signal::Signal;
 use splitbrain_container::{EmulatedMounts, FOLDER_OF_NODES, ImageMounts, RawPath};
 use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_core::node_options::UserIds;
@@ -41,6 +42,7 @@ pub(super) struct ImageStart {
     pub environment: Vec<(String, String)>,
     pub user_ids: UserIds,
     pub mounts: ImageMounts,
+    pub stop_signal: Result<Signal, String>,
 }
 
 impl Processes {
@@ -86,7 +88,8 @@ impl Processes {
         let user = spec.user.as_ref().map(|user| self.hosts.fill_in_at_start(user, name, &data));
         let account = ImageAccount::find(&image.root, user.as_deref().unwrap_or(image.config.user()))?;
         let environment = image.config.environment(&self.hosts.services.name_of(name), &account.home);
-        Ok(ImageStart { words, environment, user_ids: account.ids, mounts: self.image_mounts(name, spec, image)? })
+        let mounts = self.image_mounts(name, spec, image)?;
+        Ok(ImageStart { words, environment, user_ids: account.ids, mounts, stop_signal: image.config.stop_signal() })
     }
 
     fn image_mounts(&mut self, name: NodeName, spec: &ImageSpec, image: &UnpackedImage) -> io::Result<ImageMounts> {

@@ -71,9 +71,10 @@ impl Processes {
         let log_start = launcher.log_length();
         let directory = if words.is_empty() { None } else { program.folder.path().map(fill_in) };
         let private = self.private_directories(name, program, directory.as_deref(), image.as_ref())?;
-        let (pipes, directories) = launcher.start_with_network(network, &variables, &words, &private)?;
+        let (mut pipes, directories) = launcher.start_with_network(network, &variables, &words, &private)?;
         launcher.collect_stacks_of(&pipes);
-        if let Some(ImageStart { mounts, .. }) = image {
+        if let Some(ImageStart { mounts, stop_signal, .. }) = image {
+            pipes.stop_signal = stop_signal;
             let [root, ..] = directories;
             self.image_roots.get_mut(&name).expect("the image was prepared").keep(mounts, root);
         } else {

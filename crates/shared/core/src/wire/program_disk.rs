@@ -133,6 +133,10 @@ pub enum DiskOrder {
     },
     /// The data directory was wiped.
     Forget,
+    /// Everything that was written so far is durable, whatever faults the disk has.
+    Sync,
+    /// The server is ready. What it has written outside its data directory since its start is setup, and not data.
+    EndSetup,
 }
 
 /// A disk call, or a read that a fault has made fail.

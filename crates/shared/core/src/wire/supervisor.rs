@@ -203,6 +203,8 @@ pub enum Observation {
     Gap(Gap),
     /// A gap that the program may still disprove. Only the last one of an incarnation counts.
     Suspicion(Option<Gap>),
+    /// A process has read this file in the data directory, or has found it missing, after a crash undid a change of it.
+    LossRead(String),
 }
 
 /// What tells the master whether a program has finished its response to a typed line.

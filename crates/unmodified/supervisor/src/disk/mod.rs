@@ -77,6 +77,8 @@ pub struct Disk {
     /// The calls of this step, for the master.
     unreported_calls: Vec<DiskCall>,
     unreported_gaps: Vec<Gap>,
+    /// The files with losses that were read in this step.
+    unreported_reads: Vec<String>,
     reported_uses: BTreeSet<OutsideUse>,
     /// The syncs of a slow disk, in the order of their ends.
     running_syncs: VecDeque<RunningSync>,
@@ -163,6 +165,7 @@ impl Disk {
             calls,
             unreported_calls: Vec::new(),
             unreported_gaps: Vec::new(),
+            unreported_reads: Vec::new(),
             reported_uses: BTreeSet::new(),
             running_syncs: VecDeque::new(),
             mappings: 0,
@@ -194,6 +197,20 @@ impl Disk {
     /// Takes the gaps that the master has not seen.
     pub fn take_gaps(&mut self) -> impl Iterator<Item = Gap> {
         self.unreported_gaps.drain(..)
+    }
+
+    /// Takes the files with losses that were read, and that the master has not heard of.
+    pub fn take_reads_of_losses(&mut self) -> impl Iterator<Item = String> {
+        self.unreported_reads.drain(..)
+    }
+
+    /// Notes that a process reads a file, or finds it missing. A crash may have undone a change of it.
+    fn note_read_of_loss(&mut self, path: &Path) {
+        if self.notes.unread_losses.is_empty() {
+            return;
+        }
+        let name = self.name_at(path).or_else(|| self.name_of_entry(path));
+        self.unreported_reads.extend(name.and_then(|name| self.notes.unread_losses.take(&name)));
     }
 
     /// Notes a new file. The host may have given it the inode of a deleted one, whose notes no longer apply.

@@ -5,8 +5,9 @@ use std::{fs, io};
 use splitbrain_core::gap::Gap;
 use splitbrain_core::wire::program_disk::{DiskOrder, KeptChanges};
 use splitbrain_core::wire::supervisor::{Observation, SupervisorEvent};
-use splitbrain_disk::{HostInode, PowerLoss, UndoLog};
+use splitbrain_disk::{HostInode, PowerLoss, SyncTarget, UndoLog};
 
+use crate::disk::mappings::is_mapped_by;
 use crate::disk::{Disk, DiskContext, NOTES_FILE, gaps};
 use crate::time::Nanoseconds;
 
@@ -30,6 +31,13 @@ impl Disk {
                 }
             }
             DiskOrder::Forget => drop(self.take_log()),
+            DiskOrder::EndSetup => self.notes.outside.end_setup(),
+            DiskOrder::Sync => {
+                self.log.forget_uncopied_mappings(is_mapped_by(context.tasks));
+                let sync = self.log.start_sync(SyncTarget::Everything);
+                self.log.finish_sync(sync);
+                self.notes.outside.note_sync(SyncTarget::Everything, self.log.model());
+            }
             DiskOrder::LosePower { is_torn, keeps } => {
                 self.log.keep(keeps.unwrap_or(KeptChanges::Nothing));
                 let pids: Vec<_> = context.tasks.processes().map(|(_, process)| process.virtual_pid.0).collect();
@@ -38,6 +46,7 @@ impl Disk {
                 }
                 let tearing = is_torn.then(|| self.tearing.numbered(self.calls));
                 let loss = self.take_log().lose_power(&self.root, tearing)?;
+                self.notes.unread_losses.extend(loss.losses.iter().map(|loss| loss.file.clone()));
                 return Ok(Some(loss));
             }
         }

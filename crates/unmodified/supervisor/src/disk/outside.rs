@@ -154,6 +154,9 @@ impl Disk {
         inode: HostInode,
         flags: OFlags,
     ) {
+        if can_read_old_data(flags) {
+            self.note_read_of_loss(path);
+        }
         let is_for_logging = flags.contains(OFlags::APPEND) && self.notes.outside.may_be_log(inode);
         if can_read_old_data(flags) && !is_for_logging {
             self.note_outside_path(context, path, inode);
@@ -188,6 +191,9 @@ impl Disk {
 
     /// Notes that a process opens or examines a path, which may be in the data directory.
     pub(super) fn note_lookup(&mut self, path: &Path) {
+        if !self.notes.unread_losses.is_empty() && !path.exists() {
+            self.note_read_of_loss(path);
+        }
         if !self.notes.outside.is_disk_unread() {
             return;
         }

@@ -225,7 +225,7 @@ fn describe_failure(
     } else if let Some(node) = paused {
         experiment
             .render(format_args!("\n  a paused node cannot respond; `resume {node}` first, or check only the others"))
-    } else if is_built_in_gossip(experiment) && compares_data(expectation) {
+    } else if compares_data(expectation) && is_undisturbed_gossip(experiment) {
         "\n  gossip sends each write once; only `stabilize` makes servers exchange what they have missed".to_owned()
     } else {
         String::new()
@@ -234,10 +234,11 @@ fn describe_failure(
     Ok(CheckOutcome::Violated(CheckViolation::Problem(Box::new(Problem { exhibit, ..problem }))))
 }
 
-fn is_built_in_gossip(experiment: &Experiment) -> bool {
+/// Returns whether the built-in gossip servers run, and no link has a fault or a message.
+fn is_undisturbed_gossip(experiment: &Experiment) -> bool {
     let settings = &experiment.settings;
     let is_built_in = settings.server_program.spec().is_none() && !settings.has_own_machine();
-    is_built_in && experiment.consistency() == Consistency::Eventual
+    is_built_in && experiment.consistency() == Consistency::Eventual && experiment.cluster.link_states().is_empty()
 }
 
 /// Returns whether an expectation requires that servers have the same data.
