@@ -3,6 +3,7 @@
 mod consoles;
 mod dumps;
 mod examples;
+mod explanations;
 mod files;
 mod operations;
 mod scenarios;

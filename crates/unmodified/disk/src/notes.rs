@@ -1,5 +1,6 @@
 //! What is known about a node's files across all its incarnations. Unlike the undo log, it outlives a power loss.
 
+use std::collections::BTreeSet;
 use std::io;
 
 use serde::{Deserialize, Serialize};
@@ -16,7 +17,7 @@ pub struct FileNotes {
     /// The files that it has written elsewhere.
     pub outside: OutsideFiles,
     /// The paths in the data directory of which a crash has undone a change, and that nobody has read since.
-    pub unread_losses: std::collections::BTreeSet<String>,
+    pub unread_losses: BTreeSet<String>,
 }
 
 impl FileNotes {

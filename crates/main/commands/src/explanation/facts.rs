@@ -28,6 +28,8 @@ pub struct Explainer<'j> {
     pub follows_checker: bool,
     /// Whether the record names the server of an operation. A client program chooses that itself.
     pub knows_servers: bool,
+    /// Whether the servers run a user's program, and none has sent a message to another server or a service.
+    pub are_programs_silent: bool,
     /// Whether the servers have sockets. Otherwise the clients are built in: they send a write again after its timeout,
     /// and their errors say nothing of the servers.
     pub has_sockets: bool,

@@ -14,11 +14,10 @@ pub(super) fn describe_period<'p>(
     first: u64,
     last: u64,
 ) -> String {
-    let periods = || periods.clone();
-    if let Some(faults) = list(periods().filter(|period| period.overlaps(first, last))) {
+    if let Some(faults) = list(periods.clone().filter(|period| period.overlaps(first, last))) {
         return format!("faults at that time: {faults}");
     }
-    match list(periods().filter(|period| period.begun.event <= last)) {
+    match list(periods.filter(|period| period.begun.event <= last)) {
         Some(faults) => format!("no fault was in force; earlier faults: {faults}"),
         None => "the run had no fault until then".to_owned(),
     }

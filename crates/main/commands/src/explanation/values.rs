@@ -48,7 +48,7 @@ impl<'j> Explainer<'j> {
         let mut lines = Vec::new();
         match (value.map(shown), &sources[..], refused.last()) {
             (Some(value), [source], _) => {
-                lines.push(format!("`{value}` was written by {}", self.describe_write(source)))
+                lines.push(format!("`{value}` was written by {}", self.describe_write(source)));
             }
             (Some(value), [_, _, ..], _) => {
                 lines.push(format!("`{value}` may come from any of {} writes, such as:", sources.len()));

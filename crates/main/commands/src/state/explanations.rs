@@ -131,10 +131,12 @@ impl Experiment {
     }
 
     /// Explains a failure: by its subject, or by the operation that a check has found wrong, or by the faults so far.
+    /// `is_of_check` is false for the failure of a program, which its log explains.
     pub(super) fn explain_failure(
         &mut self,
         subject: Option<FailureSubject>,
         problem: Option<&Problem>,
+        is_of_check: bool,
     ) -> Vec<String> {
         self.explanations.failures += 1;
         if self.explanations.failures > MAX_EXPLANATIONS {
@@ -156,7 +158,10 @@ impl Experiment {
             let events = || problem.into_iter().flat_map(|problem| problem.wrong.iter().chain(&problem.witnesses));
             let first = events().min().copied().unwrap_or(now);
             let last = events().max().copied().unwrap_or(now);
-            experiment.explainer(journal, None).describe_faults(first, last)
+            let explainer = experiment.explainer(journal, None);
+            let mut lines = if is_of_check { explainer.describe_all_connections() } else { Vec::new() };
+            lines.extend(explainer.describe_faults(first, last));
+            lines
         })
     }
 
@@ -219,6 +224,7 @@ impl Experiment {
             follows_checker: false,
             has_other_writers: self.has_other_writers || has_workload,
             knows_servers: !record.is_some_and(|it| self.has_client_console(it.client, SystemPart::of(&it.operation))),
+            are_programs_silent: self.settings.server_program.spec().is_some() && self.cluster.server_messages() == 0,
             has_sockets: self.settings.is_sampled(),
         }
     }

@@ -109,7 +109,7 @@ impl Hints {
     /// Returns what new crashes have lost, beginning with the files that were read afterwards.
     fn take_losses(&mut self, cluster: &SimulatedCluster) -> Vec<String> {
         let mut servers_by_loss: Vec<(String, Vec<NodeName>)> = Vec::new();
-        let mut uninstalled = None;
+        let mut first_with_lost_setup = None;
         for (server, known) in &cluster.conduct().crash_losses {
             if self.reported_losses.insert(*server, known.crashes) == Some(known.crashes) {
                 continue;
@@ -118,7 +118,7 @@ impl Hints {
                 known.losses.iter().cloned().partition(|loss| known.read_files.contains(&loss.file));
             let installed = cluster.installation_calls(*server).unwrap_or(0);
             if known.losses.iter().flat_map(|loss| &loss.calls).any(|call| *call <= installed) {
-                uninstalled.get_or_insert(*server);
+                first_with_lost_setup.get_or_insert(*server);
             }
             let text = describe_losses(&read, &unread);
             match servers_by_loss.iter_mut().find(|(other, _)| *other == text) {
@@ -129,7 +129,7 @@ impl Hints {
         let describe =
             |(text, servers): &(String, Vec<NodeName>)| format!("the crash of {} lost {text}", listed(servers));
         let mut hints: Vec<_> = servers_by_loss.iter().take(MAX_LOSS_HINTS).map(describe).collect();
-        hints.extend(uninstalled.map(|server| {
+        hints.extend(first_with_lost_setup.map(|server| {
             format!(
                 "{server} wrote some of that before it was first ready; if that is its installation, put \
                  `disk {server} sync` after its start"

@@ -354,7 +354,7 @@ impl Experiment {
         let is_printed = self.count_message(line, text);
         let is_about_operation = matches!(kind, FailureKind::Command | FailureKind::FailedProbe { .. });
         let subject = self.explanations.subject.take_if(|_| is_about_operation && program.is_none());
-        let explanation = self.explain_failure(subject, problems.first());
+        let explanation = self.explain_failure(subject, problems.first(), program.is_none());
         let abridged =
             if is_printed { self.abridge_failure(line, text, program.is_some(), &explanation) } else { String::new() };
         let is_hang = program == Some(ProgramFailure::NotReady);
