@@ -190,6 +190,10 @@ impl Reader {
                 self.add_step(moment, node, StepKind::Started { text, is_restart }, None);
             }
             ("killed" | "crashed" | "refused", Some(node)) => self.die(moment, node, line),
+            // A client may just have done its job.
+            ("ended", Some(node)) if node.is_server() => {
+                self.add_step(moment, node, StepKind::Died("exited".to_owned()), None);
+            }
             ("paused", Some(node)) => self.add_step(moment, node, StepKind::Paused, None),
             ("resumed", Some(node)) => self.add_step(moment, node, StepKind::Resumed, None),
             ("disk" | "clock", Some(node)) => {

@@ -23,8 +23,10 @@ const END_BYTES: usize = 1024 * 1024;
 /// The most bytes of lines that are kept between the beginning and the end.
 const BETWEEN_BYTES: usize = 256 * 1024;
 /// The kinds of events that are kept there, besides all with a change of the faults of links.
-const KEPT_KINDS: [&str; 11] =
-    ["finding", "warning", "started", "killed", "crashed", "undone", "refused", "paused", "resumed", "disk", "clock"];
+const KEPT_KINDS: [&str; 12] = [
+    "finding", "warning", "started", "killed", "crashed", "ended", "undone", "refused", "paused", "resumed", "disk",
+    "clock",
+];
 
 /// A file of a record. Clones write to the same file.
 #[derive(Clone)]
