@@ -12,7 +12,7 @@ use std::time::SystemTime;
 
 use serde::{Deserialize, Serialize};
 use splitbrain_core::wire::program_disk::{DiskCall, DiskModel, DiskOperation};
-use splitbrain_os::file_names::{is_cache, is_lock, is_log};
+use splitbrain_os::file_names::{is_cache, is_lock, is_log, may_hold_data};
 use splitbrain_os::marker_files::may_be_data_name;
 use splitbrain_os::platform::platform;
 
@@ -334,7 +334,7 @@ impl OutsideFiles {
         };
         // A file that is gone carries no data across the crash.
         let is_same = fs::metadata(access).is_ok_and(|now| platform().birth_time(access, &now) == file.created);
-        (is_same && !is_lock(&file.path) && !self.holds_pid(access)).then(|| (usage, file.path.clone()))
+        (is_same && may_hold_data(&file.path, access) && !self.holds_pid(access)).then(|| (usage, file.path.clone()))
     }
 
     /// Returns whether an actor is the tested system, and not one of its clients.
