@@ -462,5 +462,5 @@ fn truncated_record_is_shown_up_to_its_end() {
 fn a_server_whose_program_has_exited_is_drawn_as_dead() {
     let script = "run \"sleep 1000\" network=ip\ncluster servers=1\nstop s1\nwait 1s\nrestart s1\n";
     let drawn = shown(script, &[]);
-    assert!(drawn.contains("exited") && drawn.contains("restarted"), "{drawn}");
+    assert!(drawn.contains("exited") && drawn.contains("starts again"), "{drawn}");
 }

@@ -248,7 +248,7 @@ fn stop_sends_the_signal_of_the_image_to_its_main_process_only() {
     save(&project, "a.tar", &json!({"Entrypoint": ["sh", "/entry"], "StopSignal": "SIGUSR1"}));
     let stop = |role: &str, options: &str| {
         let script = format!(
-            "run {role} image=a.tar ready=up\ncluster servers=1\nstop s1 {options}\nexpect exec s1 \"cat /db/state\" == saved\n"
+            "run \"{role}\" image=a.tar ready=up\ncluster servers=1\nstop s1 {options}\nexpect exec s1 \"cat /db/state\" == saved\n"
         );
         golden(&run(&project, &["--deny-warnings", "s.txt"], &script))
     };

@@ -36,7 +36,7 @@ const CLIENT: &str = r#"
 import socket, sys
 link = socket.create_connection((sys.argv[1], 7000))
 link.sendall((" ".join(sys.argv[2:]) + "\n").encode())
-print(link.makefile().readlines(1)[0], end="")
+print(link.makefile().readline(), end="")
 "#;
 
 #[needs(python3, ptrace)]

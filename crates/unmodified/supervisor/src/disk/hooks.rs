@@ -293,9 +293,12 @@ impl Supervisor {
         }
     }
 
-    pub fn note_lookup_on_disk(&mut self, path: &Path) {
+    pub fn note_lookup_on_disk(&mut self, path: &Path, flags: OFlags) {
         if let Some(disk) = &mut self.disk {
             disk.note_lookup(path);
+            if !flags.contains(OFlags::CREATE) {
+                disk.note_needed_file(path);
+            }
         }
     }
 

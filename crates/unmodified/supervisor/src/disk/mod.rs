@@ -204,6 +204,13 @@ impl Disk {
         self.unreported_reads.drain(..)
     }
 
+    /// Notes that a process needs a file to exist. A crash may have undone its creation.
+    pub fn note_needed_file(&mut self, path: &Path) {
+        if !self.notes.unread_losses.is_empty() && !path.exists() {
+            self.note_read_of_loss(path);
+        }
+    }
+
     /// Notes that a process reads a file, or finds it missing. A crash may have undone a change of it.
     fn note_read_of_loss(&mut self, path: &Path) {
         if self.notes.unread_losses.is_empty() {

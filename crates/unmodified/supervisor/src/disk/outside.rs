@@ -191,9 +191,6 @@ impl Disk {
 
     /// Notes that a process opens or examines a path, which may be in the data directory.
     pub(super) fn note_lookup(&mut self, path: &Path) {
-        if !self.notes.unread_losses.is_empty() && !path.exists() {
-            self.note_read_of_loss(path);
-        }
         if !self.notes.outside.is_disk_unread() {
             return;
         }

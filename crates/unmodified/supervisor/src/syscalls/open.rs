@@ -76,7 +76,7 @@ fn open_path(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg, flags: u
             {
                 return open_substitute(supervisor, tid, call, file, flags.bits().cast_signed());
             }
-            supervisor.note_lookup_on_disk(&path.for_supervisor);
+            supervisor.note_lookup_on_disk(&path.for_supervisor, flags);
             // Whether `O_DIRECT` works depends on the file system, and it makes no difference to a node.
             let mut allowed = flags - OFlags::DIRECT;
             if may_overwrite(flags) && supervisor.is_output_at(tid, &path.for_supervisor) {

@@ -7,6 +7,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use nix::libc;
+use rustix::fs::OFlags;
 use rustix::io::Errno;
 use splitbrain_container::FOLDER_OF_NODES;
 use splitbrain_disk::HostInode;
@@ -159,7 +160,7 @@ fn report_status(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg, flag
         }
         PathTarget::Host(path) => path,
     };
-    supervisor.note_lookup_on_disk(&path.for_supervisor);
+    supervisor.note_lookup_on_disk(&path.for_supervisor, OFlags::PATH);
     let sees_alike = path.given.is_empty() || !supervisor.tasks.process_of(tid).has_own_view;
     match path.metadata() {
         _ if supervisor.terminal.is_some() && path.given == TERMINAL_PATH.as_bytes() => {
