@@ -36,7 +36,9 @@ const CLIENT: &str = r#"
 import socket, sys
 link = socket.create_connection((sys.argv[1], 7000))
 link.sendall((" ".join(sys.argv[2:]) + "\n").encode())
-print(link.makefile().readline(), end="")
+response = link.makefile().readline()
+print(response, end="")
+sys.exit(0 if response else "no response")
 "#;
 
 #[needs(python3, ptrace)]
@@ -54,7 +56,11 @@ fn a_failure_names_missing_connections_and_exceptions() {
     assert_says(&try_bug("none", ""), 0, "");
     assert_says(&try_bug("alone", ""), 1, "no server has sent a message to another");
     assert_says(&try_bug("port", ""), 1, "s2 has refused s1 at port 7001");
-    assert_says(&try_bug("none", "kill s2\nrestart s2\nmust put c1 x a"), 1, "s2 has had no connection with another");
+    assert_says(
+        &try_bug("none", "kill s2\nrestart s2\njoinClient c2 s2\nmust put c1 x a"),
+        1,
+        "s2 has had no connection with another",
+    );
     let output = try_bug("numbers", "");
     assert_says(&output, 1, "which leaves its result unknown");
     assert_says(&output, 1, "meanwhile, s1 logged an exception: ValueError");

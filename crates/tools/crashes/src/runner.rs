@@ -126,6 +126,9 @@ fn failure_of(
             return Err(SystemError { attempt: format!("run {name}"), source: io::Error::other(stopped) });
         }
         (_, Some(finding)) => {
+            // The report has a line of its own for what the crash has lost.
+            let mut finding = finding.clone();
+            finding.evidence.retain(|line| !finding.details.losses.contains(line));
             let mut text = format!("{name}:{}: {finding}", finding.line);
             // The finding of an `exec` has only the exit code.
             if finding.evidence.is_empty() {

@@ -81,6 +81,19 @@ impl<'j> Explainer<'j> {
         lines
     }
 
+    /// Returns the event in which the last acknowledged write of a key began, if a read has found something else.
+    pub fn unseen_write(&self, index: usize) -> Option<u64> {
+        let reader = &self.journal.operations()[index];
+        let found = match &reader.end.as_ref()?.completion {
+            Completion::Ok(ok) if reader.written_value().is_none() => ok.value.as_ref(),
+            Completion::Error(error) if error.code == ErrorCode::KEY_DOES_NOT_EXIST => None,
+            Completion::Ok(_) | Completion::Error(_) => return None,
+        };
+        let latest = self.writes_of(&reader.operation.key().to_string(), Some(reader)).last_acknowledged()?;
+        let is_seen = latest.written_value().map(ToString::to_string) == found.map(ToString::to_string);
+        (!is_seen).then(|| beginning_of(latest))
+    }
+
     /// Names the last writes of a key, for a response that depends on its value without showing it.
     pub(super) fn explain_key(&self, key: &str, reader: &OperationRecord) -> Vec<String> {
         let writes = self.writes_of(key, Some(reader));

@@ -75,6 +75,8 @@ pub struct FailureDetails {
     pub output: Vec<String>,
     /// Whether a fault has made load fail before, on which the check may have relied.
     pub follows_failed_load: bool,
+    /// The lines of the evidence that say what crashes have lost.
+    pub losses: Vec<String>,
     /// Empty unless the run saves stacks.
     pub hung: Vec<HungThread>,
 }

@@ -165,6 +165,16 @@ impl Experiment {
         })
     }
 
+    /// Returns the event in which the last acknowledged write of a key began, if a failed read has not found its value.
+    pub(super) fn unseen_write(&self, subject: &FailureSubject) -> Option<u64> {
+        let FailureSubject::Operation(index) = *subject else { return None };
+        if self.explanations.failures >= MAX_EXPLANATIONS || self.cluster.is_trace_concealed() {
+            return None;
+        }
+        let journal = self.explanations.journal.as_ref()?.borrow();
+        self.explainer(&journal, Some(index)).unseen_write(index)
+    }
+
     /// Returns a failure with its explanation, as the terminal shows it.
     pub(super) fn abridge_failure(&mut self, line: usize, text: &str, is_log: bool, explanation: &[String]) -> String {
         // The script alone may not name the user's servers, but the run directory has their run.

@@ -86,7 +86,6 @@ impl Hints {
         let mut hints = self.take_bug_hints(cluster);
         hints.extend(self.take_parked_loops(cluster));
         hints.extend(self.take_paused_threads(cluster));
-        hints.extend(self.take_losses(cluster).into_iter().map(|text| Hint { text, cause: None }));
         hints.extend(self.take_stalls(cluster).into_iter().map(|text| Hint { text, cause: None }));
         if let Some(text) = self.take_silence(cluster) {
             hints.push(Hint { cause: Some(text.clone()), text });
@@ -107,7 +106,7 @@ impl Hints {
     }
 
     /// Returns what new crashes have lost, beginning with the files that were read afterwards.
-    fn take_losses(&mut self, cluster: &SimulatedCluster) -> Vec<String> {
+    pub fn take_losses(&mut self, cluster: &SimulatedCluster) -> Vec<String> {
         let mut servers_by_loss: Vec<(String, Vec<NodeName>)> = Vec::new();
         let mut first_with_lost_setup = None;
         for (server, known) in &cluster.conduct().crash_losses {

@@ -333,7 +333,7 @@ impl Experiment {
         violation: RenderedViolation,
         program: Option<ProgramFailure>,
     ) -> Result<(), RunError> {
-        let RenderedViolation { kind, text, frozen, problems } = violation;
+        let RenderedViolation { kind, text, frozen, mut problems } = violation;
         let certificate_error = self.node_commands.certificate_error.take();
         if self.expects_failure() {
             return self.fail_as_expected(|| frozen);
@@ -341,8 +341,9 @@ impl Experiment {
         let services = &self.settings.services;
         let text = services.describe(|| self.cluster.explain_by_sanitizers(&text));
         let (hints, cause) = services.describe(|| self.hints.for_finding(&self.cluster, certificate_error));
-        let text = &(text + &hints);
-        let shown = &problems[..problems.len().min(Problem::MAX_SHOWN)];
+        let losses = services.describe(|| self.hints.take_losses(&self.cluster));
+        let lost: String = losses.iter().map(|line| format!("\n  {line}")).collect();
+        let text = &(text + &lost + &hints);
         let line = self.current_line();
         let (first, evidence) = text.split_once('\n').unwrap_or((text, ""));
         let evidence = evidence.lines().map(|line| line.strip_prefix("  ").unwrap_or(line).to_owned()).collect();
@@ -354,12 +355,17 @@ impl Experiment {
         let is_printed = self.count_message(line, text);
         let is_about_operation = matches!(kind, FailureKind::Command | FailureKind::FailedProbe { .. });
         let subject = self.explanations.subject.take_if(|_| is_about_operation && program.is_none());
+        if let (Some(subject), [problem]) = (&subject, &mut problems[..]) {
+            problem.witnesses.extend(self.unseen_write(subject));
+        }
+        let shown = &problems[..problems.len().min(Problem::MAX_SHOWN)];
         let explanation = self.explain_failure(subject, problems.first(), program.is_none());
         let abridged =
             if is_printed { self.abridge_failure(line, text, program.is_some(), &explanation) } else { String::new() };
         let is_hang = program == Some(ProgramFailure::NotReady);
         let stacks = if is_printed { self.save_stacks(text, is_hang, None) } else { StackDigest::default() };
         details.hung = stacks.hung;
+        details.losses = losses;
         details.follows_failed_load = self.judge.has_excused_load() && program.is_none() && check != "must";
         let finding = ScriptFinding {
             details,

@@ -122,7 +122,9 @@ function causesOf(problem, finding) {
   const kind = problem.exhibit?.kind;
   if (kind === undefined || kind === "expectation") row("operation", ...wrong.map((place) => operationLink(place)));
   if (kind !== "elements" && kind !== "cycle") row("answered by", ...wrong.flatMap((place) => answerOf(place) ?? []).map(messageLink));
-  row(kind === "elements" || wrong.length === 0 ? "written by" : "misses", ...missed.map((place) => operationLink(place)));
+  // A read that surprises an expectation may be legal.
+  const relation = kind === "expectation" ? "last acknowledged write" : "misses";
+  row(kind === "elements" || wrong.length === 0 ? "written by" : relation, ...missed.map((place) => operationLink(place)));
   const named = [...wrong, ...missed];
   const last = wrong.length > 0 ? Math.max(...wrong.map(endOf)) : missed.length > 0 ? finding.event : finding.wrongAt;
   const first = Math.min(last - 1, ...named.map((place) => run.begun[place]));
