@@ -58,6 +58,12 @@ fn folder() -> Project {
     folder
 }
 
+/// Removes the lines that list faults, because their times differ in real time.
+fn without_fault_times(output: &str) -> String {
+    let lists_faults = |line: &str| line.starts_with("  faults ") || line.starts_with("  no fault was in force");
+    output.split_inclusive('\n').filter(|line| !lists_faults(line)).collect()
+}
+
 /// Returns what a script prints, in virtual time if this machine has that, and checks that it prints the same in real time.
 fn output_in_both_times(script: &str) -> String {
     output_in_both_times_after(script, |output| output)
@@ -66,7 +72,7 @@ fn output_in_both_times(script: &str) -> String {
 /// Like [`output_in_both_times`], but `normalize` first removes from each output what may differ in real time.
 fn output_in_both_times_after(script: &str, normalize: fn(String) -> String) -> String {
     let folder = folder();
-    let output_for = |time| normalize(golden(&folder.run(&["--time", time], script)));
+    let output_for = |time| normalize(without_fault_times(&golden(&folder.run(&["--time", time], script))));
     let (first, in_real_time) = (output_for("auto"), output_for("wall"));
     assert_eq!(first.replace(" --time auto", ""), in_real_time.replace(" --time wall", ""));
     first
