@@ -142,15 +142,20 @@ impl ScriptCheck {
 
     /// Reports a command that the servers cannot serve. In a system file, that is an error of the description itself.
     fn report_need(&mut self, statement: &Statement, error: Option<Diagnostic>) {
-        if let Some(error) = error.as_ref().filter(|_| !statement.is_of_system) {
+        if let Some(error) = &error
+            && !statement.is_of_system
+        {
             let needing_sockets = statement.and_nested().find(|one| one.action.facts().needs.network);
             // No line turns a server of the node protocol into one with sockets.
-            self.unmet_needs.push(match needing_sockets.filter(|_| !self.is_networked()) {
-                Some(command) => format!("this `{}` needs servers with sockets", command.typed_name),
-                None => {
-                    format!("{}; {}", error.message, error.help.as_ref().unwrap_or(&error.label).replace('\n', "; "))
-                }
-            });
+            let need = if let Some(command) = needing_sockets
+                && !self.is_networked()
+            {
+                format!("this `{}` needs servers with sockets", command.typed_name)
+            } else {
+                let remedy = error.help.as_ref().unwrap_or(&error.label).replace('\n', "; ");
+                format!("{}; {remedy}", error.message)
+            };
+            self.unmet_needs.push(need);
         }
         self.report(error);
     }

@@ -149,7 +149,7 @@ pub enum StepKind {
         /// Whether it has run before.
         is_restart: bool,
     },
-    /// The node died: `killed`, `crashed`, or `refused` if it exited by itself because of its disk. With `exited`, only
+    /// The node died: `killed`, `crashed`, or `refused` if it exited because of its disk. With `exited`, only
     /// its program has ended.
     Died(String),
     /// The node was paused.

@@ -50,7 +50,7 @@ pub struct FaultPeriod {
     pub target: FaultTarget,
     /// `None` if it has begun outside a fault command, as a scheduled crash does.
     pub command: Option<FaultCommand>,
-    /// Whether a server has exited by itself.
+    /// Whether a server has exited without the script's request.
     pub is_own_exit: bool,
     pub begun: EventHeader,
     pub ended: Option<EventHeader>,

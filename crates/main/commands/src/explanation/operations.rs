@@ -51,7 +51,7 @@ impl Explainer<'_> {
             return "had no response yet".to_owned();
         };
         let at = moment.at;
-        let server = server.filter(|_| self.knows_servers);
+        let server = if self.knows_servers { *server } else { None };
         let by = server.map(|server| format!(" by {server}")).unwrap_or_default();
         let Completion::Error(error) = completion else {
             let verb = if record.written_value().is_some() { "acknowledged" } else { "answered" };

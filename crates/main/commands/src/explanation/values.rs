@@ -42,8 +42,8 @@ impl<'j> Explainer<'j> {
         reader: Option<&OperationRecord>,
     ) -> Vec<String> {
         let writes = self.writes_of(key, reader);
-        let (refused, sources): (Vec<_>, Vec<_>) =
-            value.map(|value| writes.of_value(value)).unwrap_or_default().into_iter().partition(|it| is_refused(it));
+        let with_value = value.map(|value| writes.of_value(value)).unwrap_or_default();
+        let (refused, sources): (Vec<_>, Vec<_>) = with_value.into_iter().partition(|write| is_refused(write));
         let mut named = sources[sources.len().saturating_sub(MAX_SOURCES)..].to_vec();
         let mut lines = Vec::new();
         match (value.map(shown), &sources[..], refused.last()) {

@@ -77,11 +77,13 @@ impl Explanations {
             [first, rest @ ..] => {
                 let whole = self.earlier_line(explanation.join("\n"), line);
                 // The first line of a failure's explanation has the times of its own operation.
-                let end = self.earlier_line(rest.join("\n"), line).filter(|_| rest.len() > 1);
+                let end = self.earlier_line(rest.join("\n"), line);
                 match (whole, end) {
                     (Some(earlier), _) => vec![format!("the explanation is that above, at line {earlier}")],
-                    (None, Some(earlier)) => vec![first.clone(), format!("the rest is as above, at line {earlier}")],
-                    (None, None) => explanation.to_vec(),
+                    (None, Some(earlier)) if rest.len() > 1 => {
+                        vec![first.clone(), format!("the rest is as above, at line {earlier}")]
+                    }
+                    (None, _) => explanation.to_vec(),
                 }
             }
         };
@@ -112,7 +114,9 @@ impl Experiment {
             journal.operations().len() - 1
         });
         // The logs of other servers are searched as a whole, for a hint.
-        if let Some(index) = noted.filter(|_| self.settings.is_sampled()) {
+        if let Some(index) = noted
+            && self.settings.is_sampled()
+        {
             let length_of = |server: &NodeName| Some((*server, self.cluster.log_path(*server)?.metadata().ok()?.len()));
             let lengths = self.servers.iter().filter_map(length_of).collect();
             self.explanations.log_lengths.insert(client, (index, lengths));
