@@ -558,10 +558,8 @@ fn a_file_that_survives_a_wipe_causes_a_warning() {
         let output = grade_with_wipe("ip", &format!("echo 2 > {file}"));
         assert!(output.starts_with("exit code: 1") && output.contains(&format!("such as {file:?}")), "{output}");
     }
-    for commands in ["touch /tmp/voted", "echo s2 > /tmp/voted.lock"] {
-        let output = grade_with_wipe("ip", commands);
-        assert!(output.starts_with("exit code: 1") && output.contains(r#"such as "/tmp/voted"#), "{output}");
-    }
+    let output = grade_with_wipe("ip", "echo s2 > /tmp/voted.lock");
+    assert!(output.starts_with("exit code: 1") && output.contains(r#"such as "/tmp/voted.lock"#), "{output}");
     let output = grade_with_wipe("ip", "touch /tmp/server.log; cp input $1; mkdir -p $GOCACHE; cp input $GOCACHE");
     assert!(output.starts_with("exit code: 0") && output.contains("1 of 1 run passed"), "{output}");
 }

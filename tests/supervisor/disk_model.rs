@@ -125,10 +125,6 @@ fn only_data_that_a_server_reads_back_leaves_checks_undecided() {
         ("ln -s /tmp/db $1/db; sync; echo 1 > $1/db", "cat $1/db", Undecided),
         ("echo 1 > new; sync new; mv new db; sync .", "cat db", Warning),
         ("echo 1 | dd of=db oflag=dsync", "cat db", Warning),
-        ("mkdir db; touch db/key", "ls db", Warning),
-        ("mkdir db; touch $1/new; mv $1/new db/key", "ls db", Warning),
-        ("mkdir scratch; touch scratch/a", "rm -r scratch", Clean),
-        ("mkdir db; touch db/LOCK db/server.log", "ls db . /tmp", Clean),
         ("echo 1 >> events", "echo 2 >> events", Clean),
         ("echo 1 >> events 2>&1", "cat events", Clean),
         ("echo 1 > settings", "echo 2 > settings; cat settings", Clean),
@@ -139,14 +135,13 @@ fn only_data_that_a_server_reads_back_leaves_checks_undecided() {
     ] {
         assert_server(&format!("echo 1 > $1/state; {first}"), CRASH, again, expected);
     }
-    assert_server("echo 1 > db", CRASH, "true", Warning);
-    assert_server("echo 1 > server.log", CRASH, "true", Clean);
+    assert_server("echo 1 > db", CRASH, "true", Clean);
 }
 
 #[needs(grep, ptrace)]
 #[test]
 fn commands_may_keep_records_outside_the_disk_but_not_the_store() {
-    let cases = [("db", "", Clean), ("db", " at call 1", Clean), ("db.lock", "", Undecided)];
+    let cases = [("db", "", Clean), ("db", " at call 1", Clean), ("/tmp/db", "", Undecided)];
     for (file, crash, expected) in sample(2, cases) {
         let (write, check) =
             (shell(&format!("echo 1 > /tmp/keys; echo 1 > {file}")), shell("grep -q 1 /tmp/keys; test -e db || true"));
@@ -155,43 +150,13 @@ fn commands_may_keep_records_outside_the_disk_but_not_the_store() {
     }
 }
 
-#[needs(ptrace)]
-#[test]
-fn a_file_that_commands_read_instead_of_the_disk_is_a_warning() {
-    let write = "exec s1 \"sh -c 'echo 1 > {data}/settings; sync; echo 1 > /tmp/db'\"\n";
-    let cases = [
-        (&["cat /tmp/db"][..], Warning),
-        (&["cat /tmp/db {data}/settings"], Clean),
-        (&["cat {data}/settings", "cat /tmp/db"], Clean),
-        (&["sh -c 'cat /tmp/db; test ! -e {data}/lost/file'"], Clean),
-    ];
-    for (reads, expected) in sample(3, cases) {
-        let reads = reads.iter().map(|read| format!("exec s1 \"{read}\"\n")).collect::<Vec<_>>().concat();
-        assert_outcome(Project::new().path(), &[IDLE, write, CRASH, &reads].concat(), expected);
-    }
-}
-
-#[needs(python3, ptrace)]
-#[test]
-fn an_unsynced_file_with_random_access_is_not_a_record() {
-    let directory = Project::new();
-    let store = "import os\nos.pwrite(os.open('/tmp/db', os.O_CREAT | os.O_RDWR), b'1', 0)\n";
-    directory.write("store.py", store);
-    let write = "exec s1 \"python3 store.py\"\n";
-    let script = [IDLE, &shell("echo 1 > settings; sync"), write, CRASH, &shell("cat settings /tmp/db")];
-    assert_outcome(directory.path(), &script.concat(), Warning);
-}
-
 #[needs(grep, ptrace)]
 #[test]
-fn an_unsynced_file_of_the_server_that_a_command_reads_back_is_a_warning() {
-    let cases = [("echo 1 > /tmp/keys", Warning), ("echo 1 > /tmp/keys; sync /tmp/keys /tmp", Clean)];
-    for (write, expected) in sample(2, cases) {
-        let server = format!("test -e /tmp/keys || {{ echo 1 > {{data}}/db; {write}; }}; exec sleep infinity");
-        let check = shell("grep -q 1 /tmp/keys");
-        let script = format!("run \"sh -c '{server}'\" network=ip\ncluster servers=1\nwait 1s\n{CRASH}{check}");
-        assert_outcome(Project::new().path(), &script, expected);
-    }
+fn a_command_may_read_what_the_server_has_written() {
+    let server = "test -e /tmp/events || echo 1 > /tmp/events; exec sleep infinity";
+    let check = shell("grep -q 1 /tmp/events");
+    let script = format!("run \"sh -c '{server}'\" network=ip\ncluster servers=1\nwait 1s\n{CRASH}{check}");
+    assert_outcome(Project::new().path(), &script, Clean);
 }
 
 #[needs(ptrace)]

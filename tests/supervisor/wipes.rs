@@ -30,12 +30,11 @@ fn a_server_that_reads_its_old_data_gets_a_warning() {
         ("echo row >> /tmp/rows; cat /tmp/rows", WIPE, "/tmp/rows"),
         ("cat /tmp/rows; echo row > $1/new; mv $1/new /tmp/rows", WIPE, "/tmp/rows"),
         (r#"perl -e 'open F, "+>>/tmp/wal.log"; seek F, 0, 0; <F>; print F 1'"#, WIPE, "/tmp/wal.log"),
-        (r#"perl -e 'open F, "+>>/tmp/rows"; truncate F, 0; print F 1'"#, WIPE, "/tmp/rows"),
+        (r#"perl -e 'open F, "+</tmp/rows" or open F, ">/tmp/rows"; truncate F, 0; print F 1'"#, WIPE, "/tmp/rows"),
         ("cat shared; echo row >> shared", WIPE, "shared"),
         ("cat /tmp/rows.lock; echo row >> /tmp/rows.lock", WIPE, "/tmp/rows.lock"),
         ("cat /tmp/rows.lock; seq 1000 >> /tmp/rows.lock", WIPE, "/tmp/rows.lock"),
         ("cat .cache; echo row >> .cache", WIPE, ".cache"),
-        ("mkdir -p .cache/db; cat .cache/db/rows; echo row >> .cache/db/rows", WIPE, ".cache/db/rows"),
     ];
     for (commands, faults, file) in sample(3, cases) {
         let output = output_of("virtual", commands, faults);
@@ -54,7 +53,7 @@ fn other_files_cause_no_warning() {
         ("echo row > /tmp/rows; cat /tmp/rows", WIPE),
         ("rm -f /tmp/rows; echo row >> /tmp/rows; cat /tmp/rows", WIPE),
         ("truncate -s0 /tmp/rows; echo row >> /tmp/rows; cat /tmp/rows", WIPE),
-        (r#"perl -e 'open F, "+>>/tmp/server.log"; print F 1'"#, WIPE),
+        (r#"perl -e 'open F, "+>>/tmp/events"; print F 1'"#, WIPE),
         ("cat /tmp/db.pid; echo $$ > /tmp/db.pid", WIPE),
         ("cat /tmp/db.lock; (echo ' '$$ $(hostname); date) > /tmp/db.lock", WIPE),
         ("mkdir -p .cache/uv; cat .cache/uv/index; echo 1 >> .cache/uv/index", WIPE),
@@ -67,76 +66,13 @@ fn other_files_cause_no_warning() {
     }
 }
 
-/// Stores whose files the server never reads, each with the start of the name that it finds. These hold with and
-/// without the supervisor.
-const NAME_STORES: [(&str, Option<&str>); 40] = [
-    ("mkdir -p db; ls db; mktemp -p db", Some("db/tmp.")),
-    ("mkdir -p db; echo db/*; echo 1 > db/key", Some("db/key")),
-    ("echo db/*; mkdir -p db/key", Some("db/key")),
-    ("echo term-*; touch term-1", Some("term-1")),
-    ("test -e voted; touch voted", Some("voted")),
-    ("test -r voted; touch voted", Some("voted")),
-    ("cat voted; touch voted", Some("voted")),
-    ("dd if=/dev/null of=voted conv=excl", Some("voted")),
-    ("readlink term || ln -s 1 term", Some("term")),
-    ("test -f voted || echo s2 > voted", Some("voted")),
-    ("test -f events; echo 1 >> events; test -s voted || echo s2 > voted", Some("voted")),
-    ("echo s2 | dd of=voted conv=excl", Some("voted")),
-    ("perl -e 'symlink 2, q(voted)'", Some("voted")),
-    ("test -e .cache/db/voted; mkdir -p .cache/db; touch .cache/db/voted", Some(".cache/db/voted")),
-    ("test -f voted || echo s2 > voted; rm -f link; ln -s voted link", Some("voted")),
-    ("test -f voted || echo s2 > voted; ln voted link; rm link", Some("voted")),
-    ("test -f events && mv events events.1; echo 1 >> events", None),
-    ("test -x program || install server.sh program", None),
-    ("echo 1 > new; ln new config; rm new", None),
-    ("mkdir scratch; test -d scratch", None),
-    ("cp server.sh config; cat config", None),
-    ("test -f events; sleep 0.01; echo 1 >> events", None),
-    ("echo 1 >> events; test -f events", None),
-    ("test -f status; echo 1 > new; mv new status", None),
-    ("test -f program && rm program; echo 1 > program", None),
-    ("test -s db.pid; test -f db.pid || echo $$ > db.pid", None),
-    ("stat . /tmp /run /dev/shm /dev/null $HOME $TMPDIR $SPLITBRAIN_DATA $SPLITBRAIN_DATA/..", None),
-    ("mkdir -p flags; touch flags/ready", None),
-    ("mkdir -p src/logs; echo pass >> src/server.py; ls src", None),
-    ("readlink leader || ln -s s2/7 leader", Some("leader")),
-    ("mkdir -p db; ls db; echo 1 >> db/0001.log", Some("db/0001.log")),
-    ("mkdir -p db; echo 1 >> db/key; ls db; truncate -s0 db/key", Some("db/key")),
-    ("rm -rf scratch; mkdir scratch; touch scratch/a", None),
-    (": > new; mv new ready; ln -sf missing current", None),
-    ("mkdir -p var/logs; touch errors.txt var/logs/s1.txt; ls . var var/logs", None),
-    (": > ready; test -e ready", None),
-    ("test -e db.lock; touch db.lock", None),
-    ("mkdir -p scratch; echo 1 >> events; ls . scratch", None),
-    ("mkdir -p output; ls output; touch output/server.log.1", None),
-    ("ln -sfn $SPLITBRAIN_DATA/missing link; readlink link", None),
-];
-
-fn assert_warns_of_old_names(output_of: impl Fn(&str) -> String) {
-    for (commands, name) in sample(5, NAME_STORES) {
-        let output = output_of(commands);
-        let is_right = match name {
-            Some(name) => output.starts_with("exit code: 1") && output.contains(&format!("s1 found {name}")),
-            None => output.starts_with("exit code: 0"),
-        };
-        assert!(is_right, "{commands}\n{output}");
-    }
-}
-
-#[needs(perl, ptrace)]
-#[test]
-fn a_server_that_finds_its_old_names_gets_a_warning() {
-    assert_warns_of_old_names(|commands| output_of("virtual", commands, WIPE));
-}
-
 #[needs(ptrace)]
 #[test]
 fn a_server_that_moves_old_files_into_its_data_directory_gets_a_warning() {
     let cases = [
         ("ln rows $1/rows; echo row >> rows", "rows"),
-        ("mv $(hostname).log $1; ln -s 7 $(hostname).log", "s1.log"),
         ("mv rows-$(hostname) $1/rows; echo row >> rows-$(hostname)", "rows-s1"),
-        ("mv $(hostname) $1/db; mkdir $(hostname); echo row > $(hostname)/rows", "s1"),
+        ("mv $(hostname) $1/db; mkdir $(hostname); echo row > $(hostname)/rows", "s1/rows"),
     ];
     for (commands, file) in sample(2, cases) {
         let output = output_of("virtual", commands, WIPE);
@@ -167,7 +103,7 @@ const WITHOUT_SUPERVISOR: [(&str, &str, Option<&str>); 21] = [
     ("mv rows $D/rows; cat $D/rows; echo row >> rows", WIPE, Some("rows")),
     ("echo row >> rows; ln rows $D/rows || cp rows $D/rows; cat $D/rows", WIPE, Some("rows")),
     ("cat rows.lock; echo row >> rows.lock", WIPE, Some("s1 read rows.lock")),
-    ("mkdir -p .cache/db; cat .cache/db/rows; echo row >> .cache/db/rows", WIPE, Some("s1 read .cache/db/rows")),
+    ("test -e rows; ls; echo row >> rows", WIPE, None),
     ("mkdir -p .cache/uv; cat .cache/uv/index; echo 1 >> .cache/uv/index", WIPE, None),
     ("ln input $D/rows; cat $D/rows", WIPE, None),
     (SHARED_STORE, "kill s1\nrestart s1\n", None),
@@ -205,7 +141,6 @@ fn assert_warns_only_of_old_data(node: Unsupervised) {
         };
         assert!(is_right, "{node:?}: {commands}\n{faults}{output}");
     }
-    assert_warns_of_old_names(|commands| unsupervised_output(plain_master, node, commands, WIPE));
 }
 
 #[needs(namespaces, perl)]

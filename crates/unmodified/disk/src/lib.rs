@@ -40,7 +40,7 @@ mod uncopied;
 pub use kept::{KeptChange, LogLimit};
 pub use log::{CallLabel, FileChange, LOG_BYTES, PreparedChange, StartedSync, SyncTarget, UndoLog};
 pub use notes::FileNotes;
-pub use outside::{Actor, MAX_OUTSIDE_FILES, OutsideFiles, OutsideUse};
+pub use outside::{MAX_OUTSIDE_FILES, OutsideFiles, RecoveredFile};
 pub use power_loss::PowerLoss;
 pub use space::{Space, SpaceChange};
 pub use tree::HostInode;

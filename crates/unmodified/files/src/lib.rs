@@ -10,6 +10,8 @@
 //!
 //! Only `undo.rs` changes a user's file, and only if the journal explains every change of that file.
 //!
+//! `survivors.rs` decides when a file outside the data directory defeats a crash or a wipe.
+//!
 //! Deliberately missing: protection from the nodes' own writes, which reach the user's files as they would without
 //! splitbrain.
 
@@ -21,6 +23,7 @@ mod originals;
 mod recorder;
 mod removals;
 mod saving;
+mod survivors;
 #[cfg(test)]
 mod tests;
 mod undo;
@@ -31,4 +34,5 @@ pub use moved_files::{NodeDirectories, SAVED_FILES};
 pub use originals::{UserFiles, entries_below, files_below};
 pub use recorder::{ChangeRecorder, PendingChange};
 pub use removals::RemovalRecorder;
+pub use survivors::{Actor, SurvivedFault, SurvivorRead, is_in_cache};
 pub use undo::{OutsideChanges, UndoObstacle};

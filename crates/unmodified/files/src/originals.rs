@@ -14,11 +14,12 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::SystemTime;
 
-use splitbrain_os::marker_files::STICKY;
 use splitbrain_os::platform::platform;
 
 use crate::original_file::{Fingerprint, OriginalFile, REMOVED_FILES};
 
+/// The mode bit of directories that all users share, such as `/tmp`.
+const STICKY: u32 = 0o1000;
 /// The number of entries that are listed below one of the user's directories, nearest first.
 const MAX_LISTED: usize = 10_000;
 /// How many of them get a sample of their content.

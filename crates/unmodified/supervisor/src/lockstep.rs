@@ -20,7 +20,7 @@ use splitbrain_core::wire::supervisor::{BACKLOG, BATCH_MARK, Observation, PAUSED
 use splitbrain_os::diagnostic_log;
 
 use crate::disk::Disk;
-use crate::disk::wipe_state::Wipe;
+use crate::disk::Wipe;
 use crate::machine::credentials::Credentials;
 use crate::master_pipe;
 use crate::network::Network;
@@ -125,7 +125,6 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
             output.events([SupervisorEvent::HostRefused(why.to_owned())]);
             return output.send().map(|()| ExitCode::FAILURE);
         }
-        output.events(supervisor.take_suspicion_after_wipe().map(SupervisorEvent::Observed));
         let calls = supervisor.disk.iter_mut().flat_map(Disk::take_calls);
         output.events(calls.map(SupervisorEvent::DiskCall));
         let reads = supervisor.disk.iter_mut().flat_map(Disk::take_reads_of_losses);
@@ -254,7 +253,7 @@ fn start(config: &SupervisorConfig, argv: &[String], rng_seed: Draw) -> io::Resu
         supervisor.syscall_log = Some(SyscallLog::create(log)?);
     }
     if let Some(after_incarnation) = config.wiped_after_incarnation {
-        supervisor.last_wipe = Some(Wipe::new(shown_name.clone(), after_incarnation));
+        supervisor.last_wipe = Some(Wipe { node_name: shown_name.clone(), after_incarnation });
     }
     if let Some(disk) = &config.disk {
         let data =

@@ -19,7 +19,7 @@ use crate::clock::Clock;
 use crate::console::ConsoleProgress;
 use crate::debugger::state::Debugger;
 use crate::disk::Disk;
-use crate::disk::wipe_state::Wipe;
+use crate::disk::Wipe;
 use crate::ids::{Pid, Tid, VirtualPid};
 use crate::machine::credentials::Credentials;
 use crate::machine::host_entries::state::HostEntries;

@@ -93,7 +93,7 @@ impl Experiment {
 
     /// Reports the gaps that programs can cause until they have exited.
     pub fn report_gaps_of_programs(&mut self) -> Result<(), RunError> {
-        let gaps = self.cluster.take_file_gaps();
+        let gaps = self.cluster.gaps_after_wipes();
         self.report_gaps(gaps)?;
         self.report_sanitizer_gaps()
     }

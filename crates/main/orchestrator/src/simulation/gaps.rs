@@ -27,11 +27,10 @@ impl SimulatedCluster {
         self.spawner.fallbacks()
     }
 
-    /// Takes the gaps about files outside the data directories. Programs can cause or disprove them until they exit.
-    pub fn take_file_gaps(&mut self) -> Vec<Gap> {
-        let mut gaps = self.spawner.gaps_after_wipes();
-        gaps.extend(std::mem::take(&mut self.suspected_gaps).into_values().flatten());
-        gaps
+    /// Returns the gaps about files that have survived a wipe. Programs can cause them until they exit.
+    #[must_use]
+    pub fn gaps_after_wipes(&self) -> Vec<Gap> {
+        self.spawner.gaps_after_wipes()
     }
 
     /// Saves the user's files that nodes have moved, and returns a gap for each such node. The nodes must have ended.

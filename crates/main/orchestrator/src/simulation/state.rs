@@ -97,8 +97,6 @@ pub struct SimulatedCluster {
     pub(super) stalls: StallLog,
     /// The gaps that the script has yet to report.
     pub(super) unreported_gaps: Vec<Gap>,
-    /// The gaps that count unless their programs disprove them before the run ends.
-    pub(super) suspected_gaps: BTreeMap<(NodeName, Incarnation), Option<Gap>>,
     /// The TCP connections between programs in virtual time.
     pub(super) connections: Connections,
     /// The TCP connections that `reset` can end, in virtual and real time.

@@ -236,7 +236,6 @@ impl SimulatedCluster {
                 Observation::Stall(stall) => stalls.push(stall),
                 Observation::LossRead(file) => self.conduct.note_loss_read(name, file),
                 Observation::Gap(gap) => self.unreported_gaps.push(gap),
-                Observation::Suspicion(gap) => _ = self.suspected_gaps.insert((name, incarnation), gap),
             }
         }
         Ok(stalls)

@@ -8,11 +8,10 @@ use std::path::{Path, PathBuf};
 
 use splitbrain_container::{WipeFinding, WipeMonitorConfig, path_outside_node};
 use splitbrain_core::base::NodeName;
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::run_directory::OwnerAccess;
-use splitbrain_files::entries_below;
-use splitbrain_os::file_names::may_hold_data;
-use splitbrain_os::marker_files::{is_marker, may_be_data_name};
+use splitbrain_files::{SurvivorRead, entries_below};
+use splitbrain_os::file_content::FileContent;
 
 use crate::confinement::ScratchDirectory;
 use crate::first_starts::await_file_time;
@@ -53,20 +52,30 @@ impl Processes {
         self.wipes.insert(name, LastWipe(wipe));
     }
 
+    /// Returns the gap of the first old file that matters, or else says that files could not be watched.
     pub(super) fn wipe_gap(&self, node: NodeName) -> Option<Gap> {
-        let finding = self.last_wipe(node)?.most_serious_finding()?;
         let name = self.hosts.services.name_of(node);
-        Some(match finding {
-            WipeFinding::OldFile(path) => old_data_gap(&name, "read", &self.path_for_user(&path)),
-            WipeFinding::OldName(path) | WipeFinding::Suspected(path) => {
-                old_data_gap(&name, "found", &self.path_for_user(&path))
+        let mut blindness = None;
+        for finding in self.last_wipe(node)?.read_findings() {
+            let (action, path, content) = match finding {
+                WipeFinding::OldFile(path, content) => ("read", self.path_for_user(&path), content),
+                WipeFinding::MovedIntoData(path, content) => {
+                    ("used the moved or linked file", Path::new("{data}").join(path), content)
+                }
+                WipeFinding::IoUring => {
+                    blindness.get_or_insert(format!("`io_uring` hides which files {name} opens"));
+                    continue;
+                }
+                WipeFinding::Unwatched => {
+                    blindness.get_or_insert(format!("this host does not show which files {name} opens"));
+                    continue;
+                }
+            };
+            if let Some(impact) = SurvivorRead::after_wipe(&path, content).impact() {
+                return Some(old_data_gap(&name, action, &path, impact));
             }
-            WipeFinding::MovedIntoData(path) => {
-                old_data_gap(&name, "used the moved or linked file", &Path::new("{data}").join(path))
-            }
-            WipeFinding::IoUring => unwatched_gap(&format!("`io_uring` hides which files {name} opens")),
-            WipeFinding::Unwatched => unwatched_gap(&format!("this host does not show which files {name} opens")),
-        })
+        }
+        blindness.as_deref().map(unwatched_gap)
     }
 
     fn path_for_user(&self, in_node: &Path) -> PathBuf {
@@ -76,20 +85,20 @@ impl Processes {
     }
 }
 
-fn old_data_gap(node: &str, action: &str, path: &Path) -> Gap {
+fn old_data_gap(node: &str, action: &str, path: &Path, impact: Impact) -> Gap {
     let message = format!(
         "{node} {action} {}, which was written after its first start and has survived the wipe, because `wipe` empties \
          only the data directory; keep the server's files in {{data}} or $SPLITBRAIN_DATA, and create its inputs \
          before it starts, or as new files after the wipe",
         path.to_string_lossy().escape_debug()
     );
-    Gap::warning(GapKind::DataOutsideDisk, message)
+    Gap::new(GapKind::DataOutsideDisk, impact, message)
 }
 
 fn unwatched_gap(cause: &str) -> Gap {
     let message = format!(
-        "{cause}, so it may have recovered from the wipe with files outside its data directory; see \"After a wipe\" \
-         in `master help manual disks`"
+        "{cause}, so it may have recovered from the wipe with files outside its data directory; see `master help \
+         manual disks`"
     );
     Gap::warning(GapKind::HostFallback, message)
 }
@@ -100,22 +109,15 @@ pub(super) fn data_files(directory: &ScratchDirectory) -> Vec<PathBuf> {
     let written = entries_below(&directory.on_host, usize::MAX).filter_map(|(path, file)| {
         let relative = path.strip_prefix(&directory.on_host).expect("it was found there");
         let in_node = Path::new(directory.in_node).join(relative);
-        let may_be_data = if is_marker(&path, &file) {
-            may_be_data_name(&in_node)
-        } else {
-            file.is_file() && may_hold_data(&in_node, &path)
-        };
-        let is_input =
-            directory.original.as_ref().is_some_and(|root| is_unchanged_copy(&path, &file, &root.join(relative)));
+        let may_be_data =
+            file.is_file() && SurvivorRead::after_wipe(&in_node, FileContent::of(&path)).impact().is_some();
+        let is_input = directory.original.as_ref().is_some_and(|root| is_unchanged_copy(&file, &root.join(relative)));
         (may_be_data && !is_input).then_some(in_node)
     });
     written.collect()
 }
 
-fn is_unchanged_copy(path: &Path, copy: &Metadata, original: &Path) -> bool {
-    if copy.is_symlink() {
-        return path.read_link().ok() == original.read_link().ok();
-    }
+fn is_unchanged_copy(copy: &Metadata, original: &Path) -> bool {
     let Ok(original) = original.symlink_metadata() else { return false };
     original.len() == copy.len() && original.modified().ok() == copy.modified().ok()
 }

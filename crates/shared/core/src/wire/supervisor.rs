@@ -201,8 +201,6 @@ pub enum Observation {
     Stall(Stall),
     /// Something could not be simulated or read.
     Gap(Gap),
-    /// A gap that the program may still disprove. Only the last one of an incarnation counts.
-    Suspicion(Option<Gap>),
     /// A process has read this file in the data directory, or has found it missing, after a crash undid a change of it.
     LossRead(String),
 }

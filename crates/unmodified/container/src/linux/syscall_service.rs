@@ -72,7 +72,7 @@ pub(super) fn serve_program(program: UnixStream, wipe: &WipeMonitorConfig) -> io
 /// Lets the guard see the files that this thread opens, and those of all programs that it starts.
 pub(super) fn forward_to_guard(guard: &UnixStream, wipe: &WipeMonitorConfig) -> io::Result<()> {
     set_no_new_privs()?;
-    match stop_syscalls(&[&WATCHED_SYSCALLS[..], &NAME_CHANGES].concat()) {
+    match stop_syscalls(&WATCHED_SYSCALLS) {
         Ok(listener) => send_descriptors(guard, &[listener.as_fd()], b"-"),
         Err(_) => wipe.report(&WipeFinding::Unwatched),
     }
@@ -136,16 +136,11 @@ fn reply_to(
     if caller.is_none() && !listener.is_waiting(syscall) {
         return SyscallReply::Fail(libc::EPERM);
     }
-    let name_change = native_number(syscall, &NAME_CHANGES);
-    let watched = name_change.or_else(|| native_number(syscall, &WATCHED_SYSCALLS));
-    let reply = match monitor.zip(watched) {
-        Some((monitor, number)) => monitor.reply_to(number, caller.as_ref()),
-        None => SyscallReply::Execute,
-    };
-    match (reply, name_change) {
-        (SyscallReply::Execute, Some(number)) if links == HostLinks::Present => {
-            reply_to_name_change(number, caller.as_ref())
-        }
-        (reply, _) => reply,
+    if let Some((monitor, number)) = monitor.zip(native_number(syscall, &WATCHED_SYSCALLS)) {
+        return monitor.reply_to(number, caller.as_ref());
+    }
+    match native_number(syscall, &NAME_CHANGES) {
+        Some(number) if links == HostLinks::Present => reply_to_name_change(number, caller.as_ref()),
+        Some(_) | None => SyscallReply::Execute,
     }
 }

@@ -4,7 +4,8 @@ use std::path::Path;
 
 use splitbrain_core::base::grouped;
 use splitbrain_core::gap::{Gap, GapKind, Impact};
-use splitbrain_disk::{KeptChange, LOG_BYTES, LogLimit, MAX_OUTSIDE_FILES, OutsideUse};
+use splitbrain_disk::{KeptChange, LOG_BYTES, LogLimit, MAX_OUTSIDE_FILES, RecoveredFile};
+use splitbrain_files::SurvivedFault;
 
 use crate::disk::ROOT;
 
@@ -33,31 +34,23 @@ pub fn of_kept_change(node: &str, KeptChange { path, limit }: &KeptChange) -> Ga
     Gap::new(GapKind::DiskModelLimit, Impact::LaterChecks, message)
 }
 
-pub fn of_outside_file(node: &str, usage: OutsideUse, path: &Path, is_in_image: bool) -> Gap {
-    let file = path.to_string_lossy().escape_debug().to_string();
-    let (impact, cause) = match usage {
-        OutsideUse::UnsyncedData => {
-            (Impact::LaterChecks, format!("read unsynced data in {file} that was written before its crash"))
-        }
-        OutsideUse::SyncedData => (Impact::Warning, format!("read data in {file} that was synced before its crash")),
-        OutsideUse::PossibleRecord => (
-            Impact::Warning,
-            format!("wrote unsynced data to {file} before its crash, which a command read afterwards"),
-        ),
-        OutsideUse::PossibleData => {
-            (Impact::Warning, format!("wrote {file} before its crash, and no data in {{data}}"))
-        }
-        OutsideUse::OnlySource => {
-            (Impact::Warning, format!("ran a command after its crash that read {file} and nothing in {{data}}"))
-        }
-        OutsideUse::ListedName => {
-            (Impact::Warning, format!("listed the empty file {file}, which it had created before its crash"))
-        }
-        OutsideUse::NotFollowed => {
-            let count = grouped(MAX_OUTSIDE_FILES as u64);
-            (Impact::LaterChecks, format!("wrote {file} and at least {count} other files outside {{data}}"))
-        }
+pub fn of_recovered_file(node: &str, RecoveredFile { path, fault, impact }: &RecoveredFile, is_in_image: bool) -> Gap {
+    let file = escaped(path);
+    let cause = if *fault == SurvivedFault::CrashBeforeSync {
+        format!("read unsynced data in {file} that was written before its crash")
+    } else {
+        format!("read data in {file} that was synced before its crash")
     };
+    of_outside_file(node, *impact, &cause, is_in_image)
+}
+
+pub fn of_unfollowed_file(node: &str, path: &Path, is_in_image: bool) -> Gap {
+    let count = grouped(MAX_OUTSIDE_FILES as u64);
+    let cause = format!("wrote {} and at least {count} other files outside {{data}}", escaped(path));
+    of_outside_file(node, Impact::LaterChecks, &cause, is_in_image)
+}
+
+fn of_outside_file(node: &str, impact: Impact, cause: &str, is_in_image: bool) -> Gap {
     let remedy = if is_in_image {
         "add the file's directory to the option `volumes`"
     } else {
@@ -72,22 +65,23 @@ pub fn of_outside_file(node: &str, usage: OutsideUse, path: &Path, is_in_image: 
 #[derive(Clone, Copy)]
 pub enum OldFileUse {
     Read,
-    /// It has seen the file's name.
-    Found,
+
     MovedIntoData,
 }
 
-/// This is only a warning, because a server may be meant to restore its data from an archive of its own.
-pub fn of_file_older_than_wipe(node: &str, usage: OldFileUse, path: &Path) -> Gap {
-    let file = path.to_string_lossy().escape_debug().to_string();
+pub fn of_file_older_than_wipe(node: &str, usage: OldFileUse, path: &Path, impact: Impact) -> Gap {
+    let file = escaped(path);
     let cause = match usage {
         OldFileUse::Read => format!("read {file}, which it had opened for writing"),
-        OldFileUse::Found => format!("found {file}, which it had created or written"),
         OldFileUse::MovedIntoData => format!("moved or linked {file} into {{data}}, and had written it"),
     };
     let message = format!(
         "{node} {cause} before the wipe, but `wipe` empties only {{data}}; \
          pass {{data}} to the program as its data directory, and keep scratch files in /run"
     );
-    Gap::warning(GapKind::DataOutsideDisk, message)
+    Gap::new(GapKind::DataOutsideDisk, impact, message)
+}
+
+fn escaped(path: &Path) -> String {
+    path.to_string_lossy().escape_debug().to_string()
 }

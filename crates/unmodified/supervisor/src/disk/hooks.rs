@@ -293,19 +293,9 @@ impl Supervisor {
         }
     }
 
-    pub fn note_lookup_on_disk(&mut self, path: &Path, flags: OFlags) {
+    pub fn note_needed_file(&mut self, path: &Path) {
         if let Some(disk) = &mut self.disk {
-            disk.note_lookup(path);
-            if !flags.contains(OFlags::CREATE) {
-                disk.note_needed_file(path);
-            }
-        }
-    }
-
-    pub fn note_listing(&mut self, tid: Tid, directory: &Path) {
-        self.check_listing_after_wipe(tid, directory);
-        if let Some(disk) = &mut self.disk {
-            disk.note_outside_listing(&self.tasks, &mut self.inodes, tid, directory);
+            disk.note_needed_file(path);
         }
     }
 

@@ -12,7 +12,7 @@
 //! | a use of another file | `follow_if_outside`, `note_outside_*` | `outside.rs` |
 //! | a control message | `on_disk_order` | `orders.rs` |
 //!
-//! `gaps.rs` words what a crash could not test. `wipes.rs` and `wipe_state.rs` find data that a wipe has missed.
+//! `gaps.rs` words what a crash could not test. `wipes.rs` finds data that a wipe has missed.
 
 pub mod descriptor_state;
 mod gaps;
@@ -25,7 +25,6 @@ mod outside;
 pub mod syncs;
 #[cfg(test)]
 mod tests;
-pub mod wipe_state;
 mod wipes;
 pub mod writes;
 
@@ -40,9 +39,8 @@ use splitbrain_core::base::Draw;
 use splitbrain_core::fault::DiskAccess;
 use splitbrain_core::gap::Gap;
 use splitbrain_core::wire::program_disk::{ActiveDiskFaults, CallFault, DiskCall, DiskOperation, DiskSetup};
-use splitbrain_disk::{
-    CallLabel, FileNotes, HostInode, LogLimit, OutsideUse, PreparedChange, Space, StartedSync, UndoLog,
-};
+use splitbrain_disk::{CallLabel, FileNotes, HostInode, LogLimit, PreparedChange, Space, StartedSync, UndoLog};
+use splitbrain_files::SurvivedFault;
 use splitbrain_os::platform::platform;
 
 use crate::descriptors::{Descriptor, FileKind, fd_link};
@@ -79,7 +77,7 @@ pub struct Disk {
     unreported_gaps: Vec<Gap>,
     /// The files with losses that were read in this step.
     unreported_reads: Vec<String>,
-    reported_uses: BTreeSet<OutsideUse>,
+    reported_survivals: BTreeSet<SurvivedFault>,
     /// The syncs of a slow disk, in the order of their ends.
     running_syncs: VecDeque<RunningSync>,
     /// How often a file was mapped for writing.
@@ -89,6 +87,13 @@ pub struct Disk {
     tearing: Draw,
     /// Once this is set, no thread runs any more.
     has_lost_power: bool,
+}
+
+/// The latest wipe of a node's data directory.
+pub struct Wipe {
+    /// The name of the node in messages.
+    pub node_name: String,
+    pub after_incarnation: u64,
 }
 
 struct RunningSync {
@@ -166,7 +171,7 @@ impl Disk {
             unreported_calls: Vec::new(),
             unreported_gaps: Vec::new(),
             unreported_reads: Vec::new(),
-            reported_uses: BTreeSet::new(),
+            reported_survivals: BTreeSet::new(),
             running_syncs: VecDeque::new(),
             mappings: 0,
             renames: 0,

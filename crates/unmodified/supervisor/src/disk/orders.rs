@@ -77,8 +77,8 @@ impl Disk {
         for change in self.log.kept_changes(&self.root)? {
             self.unreported_gaps.push(gaps::of_kept_change(&self.node_name, &change));
         }
-        if let Some((usage, path)) = self.notes.outside.lose_power(self.has_lost_power, pids) {
-            self.report_outside_file(usage, &path);
+        if let Some(path) = self.notes.outside.lose_power(self.has_lost_power, pids) {
+            self.unreported_gaps.push(gaps::of_unfollowed_file(&self.node_name, &path, self.volumes.is_some()));
         }
         Ok(std::mem::take(&mut self.unreported_gaps))
     }

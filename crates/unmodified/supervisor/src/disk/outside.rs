@@ -1,7 +1,8 @@
 //! Tells [`splitbrain_disk::OutsideFiles`] what the node does with files outside its data directory.
 //!
 //! This adds no ptrace stop, because that would change the order of threads. `pread` and read-only mappings do not
-//! stop, so a file counts as read when it is opened for reading.
+//! stop, so a file counts as read when it is opened for reading. A file that is opened for appending counts only when
+//! `read` is called, because loggers often ask for read access and never use it.
 
 use std::fs::{self, Metadata};
 use std::os::unix::fs::MetadataExt as _;
@@ -9,14 +10,13 @@ use std::path::{Path, PathBuf};
 
 use nix::libc;
 use rustix::fs::OFlags;
-use splitbrain_disk::{Actor, HostInode, LogLimit, OutsideUse, SyncTarget};
-use splitbrain_os::marker_files::{entries_that_may_be_data, is_listed_by_runtimes, only_replaces_files};
+use splitbrain_disk::{HostInode, LogLimit, SyncTarget};
+use splitbrain_files::Actor;
 
 use crate::descriptors::fd_link;
 use crate::disk::writes::RequestedWrite;
 use crate::disk::{Disk, DiskContext, gaps, real_path};
 use crate::ids::{Fd, Tid};
-use crate::machine::inodes::Inodes;
 use crate::namespaces::state::EmulatedNamespaces;
 use crate::network::is_script_command;
 use crate::tasks::Tasks;
@@ -36,18 +36,17 @@ pub(super) fn shown(real: &Path, namespaces: Option<&EmulatedNamespaces>) -> Pat
 pub(super) fn actor_of(tasks: &Tasks, tid: Tid) -> Actor {
     match tasks.process_of(tid).command {
         Some(command) if is_script_command(command) => Actor::Script,
-        Some(_) => Actor::Request,
-        None => Actor::Server,
+        Some(_) | None => Actor::Server,
     }
 }
 
-pub(super) fn can_read_old_data(flags: OFlags) -> bool {
+fn can_read_old_data(flags: OFlags) -> bool {
     !flags.intersects(OFlags::WRONLY | OFlags::TRUNC | OFlags::EXCL)
 }
 
-/// Returns whether the names that a thread finds may be the server's data.
-pub(super) fn may_use_names(tasks: &Tasks, tid: Tid) -> bool {
-    actor_of(tasks, tid) != Actor::Script && !only_replaces_files(format!("/proc/{tid}").as_ref())
+/// Returns whether an `open` with these flags counts as a read.
+pub(super) fn counts_as_read(flags: OFlags) -> bool {
+    can_read_old_data(flags) && !flags.contains(OFlags::APPEND)
 }
 
 fn is_stderr(tid: Tid, file: HostInode) -> bool {
@@ -55,13 +54,6 @@ fn is_stderr(tid: Tid, file: HostInode) -> bool {
 }
 
 impl Disk {
-    /// Reports only the first file of each use, since a store may have thousands.
-    pub(super) fn report_outside_file(&mut self, usage: OutsideUse, path: &Path) {
-        if self.reported_uses.insert(usage) {
-            self.unreported_gaps.push(gaps::of_outside_file(&self.node_name, usage, path, self.volumes.is_some()));
-        }
-    }
-
     /// Follows a file that was created or opened for writing, if it is outside and survives a crash.
     pub(super) fn follow_if_outside(&mut self, context: DiskContext<'_>, path: &Path, flags: OFlags) {
         let Some(real) = real_path(path) else { return };
@@ -119,9 +111,6 @@ impl Disk {
 
     pub(super) fn note_outside_write(&mut self, tasks: &Tasks, tid: Tid, inode: HostInode, request: &RequestedWrite) {
         let outside = &mut self.notes.outside;
-        if request.offset.is_some() {
-            outside.note_random_access(inode);
-        }
         if !outside.has_unsynced_data(inode) && is_stderr(tid, inode) {
             // This is a log, whatever its name is and whoever reads it.
             outside.forget(inode);
@@ -157,8 +146,7 @@ impl Disk {
         if can_read_old_data(flags) {
             self.note_read_of_loss(path);
         }
-        let is_for_logging = flags.contains(OFlags::APPEND) && self.notes.outside.may_be_log(inode);
-        if can_read_old_data(flags) && !is_for_logging {
+        if counts_as_read(flags) {
             self.note_outside_path(context, path, inode);
             self.note_outside_read(context.tasks, tid, inode, path);
         }
@@ -166,43 +154,10 @@ impl Disk {
 
     /// Notes a read of a file, which the supervisor reaches by the path `access`.
     pub(super) fn note_outside_read(&mut self, tasks: &Tasks, tid: Tid, file: HostInode, access: &Path) {
-        if let Some((usage, path)) = self.notes.outside.note_read(actor_of(tasks, tid), file, access) {
-            self.report_outside_file(usage, &path);
-        }
-    }
-
-    /// Notes that a thread lists a directory, which may be a store of empty files from before a crash.
-    pub(super) fn note_outside_listing(&mut self, tasks: &Tasks, inodes: &mut Inodes, tid: Tid, directory: &Path) {
-        if !self.notes.outside.has_surviving_names() || !may_use_names(tasks, tid) {
-            return;
-        }
-        // Servers keep a marker there to tell a restart from their first start.
-        if is_listed_by_runtimes(directory) {
-            return;
-        }
-        let of_server = entries_that_may_be_data(directory)
-            .filter(|(_, file)| !is_stderr(tid, HostInode::of(file)))
-            .filter(|(_, file)| inodes.first_server_write(HostInode::of(file)).is_some());
-        if let Some(path) = of_server.filter_map(|(path, file)| self.notes.outside.surviving_marker(&file, &path)).min()
-        {
-            self.report_outside_file(OutsideUse::ListedName, &path);
-        }
-    }
-
-    /// Notes that a process opens or examines a path, which may be in the data directory.
-    pub(super) fn note_lookup(&mut self, path: &Path) {
-        if !self.notes.outside.is_disk_unread() {
-            return;
-        }
-        // The directories above a missing file may be lost too.
-        if path.ancestors().any(|entry| self.name_of_entry(entry).is_some()) {
-            self.notes.outside.note_disk_lookup();
-        }
-    }
-
-    pub fn note_end_of_script_command(&mut self) {
-        if let Some((usage, path)) = self.notes.outside.note_command_end() {
-            self.report_outside_file(usage, &path);
+        let Some(recovered) = self.notes.outside.check_read(actor_of(tasks, tid), file, access) else { return };
+        // A store may have thousands of files.
+        if self.reported_survivals.insert(recovered.fault) {
+            self.unreported_gaps.push(gaps::of_recovered_file(&self.node_name, &recovered, self.volumes.is_some()));
         }
     }
 

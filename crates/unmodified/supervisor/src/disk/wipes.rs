@@ -8,22 +8,18 @@ use std::time::UNIX_EPOCH;
 
 use rustix::fs::OFlags;
 use splitbrain_container::FOLDER_OF_NODES;
-use splitbrain_core::wire::supervisor::Observation;
-use splitbrain_disk::{Actor, HostInode};
-use splitbrain_files::entries_below;
-use splitbrain_os::file_names::{belongs_to_runtime, is_lock, is_log, may_hold_data};
-use splitbrain_os::marker_files::{
-    entries_that_may_be_data, is_marker, may_be_data_name, may_serve_as_marker, real_path_of_entry,
-};
+use splitbrain_disk::HostInode;
+use splitbrain_files::{Actor, SurvivorRead, entries_below};
+use splitbrain_os::file_content::FileContent;
 use splitbrain_os::platform::platform;
 
 use crate::descriptors::{Descriptor, fd_link};
 use crate::disk::gaps::OldFileUse;
-use crate::disk::outside::{actor_of, can_read_old_data, may_use_names, shown};
+use crate::disk::outside::{actor_of, counts_as_read, shown};
 use crate::disk::{gaps, real_path, root_of};
 use crate::ids::Tid;
 use crate::machine::inodes::ServerWrite;
-use crate::machine::paths::{HostPath, PathTarget};
+use crate::machine::paths::HostPath;
 use crate::state::Supervisor;
 
 /// Returns the real birth time of a file in nanoseconds, or 0 if the file system has none.
@@ -34,7 +30,7 @@ fn host_birth(path: &Path, file: &Metadata) -> u64 {
 
 /// Before and after a wipe.
 impl Supervisor {
-    /// Notes that a thread has created an entry, or opened a file for writing.
+    /// Notes that a thread has created a file, or opened a file for writing.
     pub fn note_writer(&mut self, tid: Tid, path: &HostPath, flags: OFlags) {
         let Ok(file) = path.metadata() else { return };
         let inode = HostInode::of(&file);
@@ -44,7 +40,6 @@ impl Supervisor {
         // What the script's commands write is an input, or a record of the test.
         if actor_of(&self.tasks, tid) != Actor::Script {
             self.inodes.note_server_write(inode, host_birth(&path.for_supervisor, &file));
-            self.note_change_after_wipe(tid, inode);
         }
     }
 
@@ -61,14 +56,8 @@ impl Supervisor {
 impl Supervisor {
     /// Checks an existing file that a thread is about to open.
     pub fn check_open_after_wipe(&mut self, tid: Tid, path: &Path, file: &Metadata, flags: OFlags) {
-        let reads_data = can_read_old_data(flags) && file.is_file() && file.len() > 0;
-        if !reads_data || !self.needs_wipe_checks(tid) {
-            return;
-        }
-        let Some(name) = self.name_if_older_than_wipe(path, file) else { return };
-        let is_for_logging = flags.contains(OFlags::APPEND) && is_log(&name);
-        if !is_for_logging && may_hold_data(&name, path) {
-            self.warn_of_old_file(OldFileUse::Read, &name);
+        if counts_as_read(flags) && self.needs_wipe_checks(tid) {
+            self.check_use_after_wipe(OldFileUse::Read, path, file);
         }
     }
 
@@ -78,71 +67,6 @@ impl Supervisor {
             let path = fd_link(tid, file.fd);
             if let Ok(metadata) = fs::metadata(&path) {
                 self.check_open_after_wipe(tid, path.as_ref(), &metadata, OFlags::RDONLY);
-            }
-        }
-    }
-
-    /// Checks a syscall whose result shows whether a path exists.
-    pub fn check_lookup_after_wipe(&mut self, tid: Tid, target: &PathTarget) {
-        let PathTarget::Host(path) = target else { return };
-        if path.given.is_empty() || !self.needs_wipe_checks(tid) {
-            return;
-        }
-        let Ok(file) = path.metadata() else { return };
-        if self.write_before_wipe(HostInode::of(&file)).is_none() || !may_use_names(&self.tasks, tid) {
-            return;
-        }
-        if is_marker(&path.for_supervisor, &file) {
-            self.check_name_after_wipe(&path.for_supervisor, &file);
-        } else if may_serve_as_marker(&file) {
-            self.suspect(&path.for_supervisor, &file);
-        }
-    }
-
-    fn suspect(&mut self, path: &Path, file: &Metadata) {
-        let Some(name) = self.name_if_older_than_wipe(path, file).filter(|name| may_be_data_name(name)) else { return };
-        let inode = HostInode::of(file);
-        if let Some(wipe) = &mut self.last_wipe
-            && wipe.examined.insert(inode)
-        {
-            wipe.suspects.push_back((inode, name));
-        }
-    }
-
-    /// Notes that a thread writes or renames a file.
-    pub fn note_change_after_wipe(&mut self, tid: Tid, file: HostInode) {
-        if self.needs_wipe_checks(tid)
-            && self.write_before_wipe(file).is_some()
-            && let Some(wipe) = &mut self.last_wipe
-        {
-            wipe.changed.insert(file);
-        }
-    }
-
-    /// Returns news for the master about the first old file that the server has found, and has left as it is.
-    pub fn take_suspicion_after_wipe(&mut self) -> Option<Observation> {
-        while let Some(&(inode, _)) = self.last_wipe.as_ref()?.suspects.front() {
-            let is_old = self.write_before_wipe(inode).is_some();
-            let wipe = self.last_wipe.as_mut()?;
-            if is_old && !wipe.changed.contains(&inode) && !wipe.has_warned {
-                break;
-            }
-            wipe.suspects.pop_front();
-        }
-        let wipe = self.last_wipe.as_mut()?;
-        let suspect = wipe.suspects.front().map(|(_, name)| name);
-        if suspect == wipe.reported.as_ref() {
-            return None;
-        }
-        wipe.reported = suspect.cloned();
-        let gap = suspect.map(|name| gaps::of_file_older_than_wipe(&wipe.node_name, OldFileUse::Found, name));
-        Some(Observation::Suspicion(gap))
-    }
-
-    pub(super) fn check_listing_after_wipe(&mut self, tid: Tid, directory: &Path) {
-        if self.needs_wipe_checks(tid) && may_use_names(&self.tasks, tid) {
-            for (path, entry) in entries_that_may_be_data(directory) {
-                self.check_name_after_wipe(&path, &entry);
             }
         }
     }
@@ -158,26 +82,25 @@ impl Supervisor {
         }
         let Ok(root) = from.symlink_metadata() else { return };
         let below = root.is_dir().then(|| entries_below(from, usize::MAX));
-        let moved = below.into_iter().flatten().chain([(from.to_owned(), root)]);
-        let old_names = moved.filter_map(|(path, entry)| {
-            let name = self.name_if_older_than_wipe(&path, &entry)?;
-            let is_exempt_name = is_lock(&name) || belongs_to_runtime(&name);
-            let may_be_data = if entry.is_file() { may_hold_data(&name, &path) } else { !is_exempt_name };
-            may_be_data.then_some(name)
-        });
-        if let Some(name) = old_names.min() {
-            self.warn_of_old_file(OldFileUse::MovedIntoData, &name);
+        let mut moved: Vec<_> = below.into_iter().flatten().chain([(from.to_owned(), root)]).collect();
+        // The order of a listing depends on the host.
+        moved.sort_by(|(one, _), (other, _)| one.cmp(other));
+        for (path, entry) in moved {
+            self.check_use_after_wipe(OldFileUse::MovedIntoData, &path, &entry);
         }
     }
 
-    fn check_name_after_wipe(&mut self, path: &Path, entry: &Metadata) {
-        if let Some(name) = self.name_if_older_than_wipe(path, entry).filter(|name| may_be_data_name(name)) {
-            self.warn_of_old_file(OldFileUse::Found, &name);
+    fn check_use_after_wipe(&mut self, usage: OldFileUse, path: &Path, file: &Metadata) {
+        let Some(name) = self.name_if_older_than_wipe(path, file) else { return };
+        let Some(impact) = SurvivorRead::after_wipe(&name, FileContent::of(path)).impact() else { return };
+        // Each start gets only one warning, since a store may have thousands of files.
+        if let Some(wipe) = self.last_wipe.take() {
+            self.unreported_gaps.push(gaps::of_file_older_than_wipe(&wipe.node_name, usage, &name, impact));
         }
     }
 
     fn needs_wipe_checks(&self, tid: Tid) -> bool {
-        self.last_wipe.as_ref().is_some_and(|wipe| !wipe.has_warned) && actor_of(&self.tasks, tid) != Actor::Script
+        self.last_wipe.is_some() && actor_of(&self.tasks, tid) == Actor::Server
     }
 
     fn is_in_data_directory(&self, real: &Path) -> bool {
@@ -191,10 +114,10 @@ impl Supervisor {
 
     /// Returns the path for the user of an outside file that the server has written before the wipe.
     fn name_if_older_than_wipe(&mut self, path: &Path, file: &Metadata) -> Option<PathBuf> {
-        if self.write_before_wipe(HostInode::of(file))?.host_birth != host_birth(path, file) {
+        if !file.is_file() || self.write_before_wipe(HostInode::of(file))?.host_birth != host_birth(path, file) {
             return None;
         }
-        let real = real_path_of_entry(path, file)?;
+        let real = real_path(path)?;
         // An image has a new root after a wipe, and its volumes are in the data directory.
         if self.is_in_image && !real.starts_with(FOLDER_OF_NODES) {
             return None;
@@ -202,13 +125,5 @@ impl Supervisor {
         let name = shown(&real, self.namespaces.as_ref());
         // A command of the script may have moved an archive into the data directory.
         (!self.is_in_data_directory(&real)).then_some(name)
-    }
-
-    fn warn_of_old_file(&mut self, usage: OldFileUse, name: &Path) {
-        // Each start gets only one warning, since a store may have thousands of files.
-        if let Some(wipe) = self.last_wipe.as_mut().filter(|wipe| !wipe.has_warned) {
-            wipe.has_warned = true;
-            self.unreported_gaps.push(gaps::of_file_older_than_wipe(&wipe.node_name, usage, name));
-        }
     }
 }

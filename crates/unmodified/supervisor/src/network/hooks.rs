@@ -262,13 +262,8 @@ impl Supervisor {
             ExitReason::Unsupported(_) | ExitReason::Spinning(_) => 1,
         };
         match network.on_process_exit(pid, code) {
-            Some(EndedCommand::Script) => {
-                if let Some(disk) = &mut self.disk {
-                    disk.note_end_of_script_command();
-                }
-            }
             Some(EndedCommand::Request { stderr }) => self.sanitizers.scan_request(&stderr),
-            Some(EndedCommand::Adapter) | None => {}
+            Some(EndedCommand::Script | EndedCommand::Adapter) | None => {}
         }
     }
 

@@ -137,7 +137,6 @@ fn list(supervisor: &mut Supervisor, tid: Tid, file: &Descriptor) -> Option<List
     match &file.kind {
         FileKind::Directory => {
             let directory = PathBuf::from(fd_link(tid, file.fd));
-            supervisor.note_listing(tid, &directory);
             let mut entries = list_host_directory(supervisor, &directory)?;
             show_virtual_types(supervisor, tid, file.fd, &mut entries);
             Some(entries.into())

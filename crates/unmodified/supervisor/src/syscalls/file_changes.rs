@@ -5,7 +5,7 @@ use std::fs::Metadata;
 use std::path::Path;
 
 use nix::libc;
-use rustix::fs::{AtFlags, CWD, OFlags};
+use rustix::fs::{AtFlags, CWD};
 use rustix::io::Errno;
 use splitbrain_disk::{FileChange, HostInode};
 
@@ -77,7 +77,6 @@ pub fn symlinkat(supervisor: &mut Supervisor, call: &Syscall, _target: Address, 
 
 fn create(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg) -> Handled {
     let target = supervisor.locate(call.tid, call, arg, LastLink::Entry)?;
-    supervisor.check_lookup_after_wipe(call.tid, &target);
     let PathTarget::Host(path) = target else { return Err(Errno::EXIST) };
     supervisor.before_change(&path.for_supervisor, LastLink::Entry);
     let change = supervisor.begin_name_change(FileChange::Create(&path.for_supervisor))?;
@@ -85,7 +84,6 @@ fn create(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg) -> Handled 
     on_success(supervisor.with_host_path(tid, call, arg, &path)?, move |supervisor, result| {
         supervisor.finish_change(change);
         note_new_entry(supervisor, &path);
-        supervisor.note_writer(tid, &path, OFlags::empty());
         Ok(result)
     })
 }
@@ -179,9 +177,6 @@ fn link_or_rename(
     let from = &old.for_supervisor;
     let to = &new.for_supervisor;
     supervisor.check_move_after_wipe(call.tid, from, to);
-    if !is_link && let Some(file) = &file {
-        supervisor.note_change_after_wipe(call.tid, HostInode::of(file));
-    }
     if is_exchange {
         supervisor.check_move_after_wipe(call.tid, to, from);
     }

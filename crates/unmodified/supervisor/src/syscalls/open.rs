@@ -10,8 +10,6 @@ use nix::libc;
 use rustix::fs::{Mode, OFlags};
 use rustix::io::Errno;
 use splitbrain_disk::{FileChange, HostInode};
-use splitbrain_os::file_names::JVM_PERF_DATA;
-use splitbrain_os::marker_files::tests_existence;
 
 use crate::abi::Address;
 use crate::action::SyscallAction::{Block, PassThrough, Throttle};
@@ -33,6 +31,9 @@ use crate::syscalls::directories::{BYTECODE_CACHE, hides_cache};
 use crate::syscalls::file_changes::note_new_entry;
 use crate::terminal::CONTROLLING_TERMINAL;
 use crate::wait::{Channel, EventWait, Wait, WaitReason};
+
+/// The prefix of the directory in which the JVM names a file after its pid.
+const JVM_PERF_DATA: &str = "/tmp/hsperfdata_";
 
 pub fn open(supervisor: &mut Supervisor, call: &Syscall, _path: Address, flags: u32) -> Handled {
     open_path(supervisor, call, PathArg::FIRST, flags)
@@ -59,9 +60,6 @@ fn open_path(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg, flags: u
     } else {
         supervisor.locate(tid, call, arg, last_link)?
     };
-    if tests_existence(flags.bits().cast_signed()) {
-        supervisor.check_lookup_after_wipe(tid, &target);
-    }
     match target {
         PathTarget::Virtual(file) => {
             check_virtual_open(&file, flags)?;
@@ -76,7 +74,9 @@ fn open_path(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg, flags: u
             {
                 return open_substitute(supervisor, tid, call, file, flags.bits().cast_signed());
             }
-            supervisor.note_lookup_on_disk(&path.for_supervisor, flags);
+            if !flags.contains(OFlags::CREATE) {
+                supervisor.note_needed_file(&path.for_supervisor);
+            }
             // Whether `O_DIRECT` works depends on the file system, and it makes no difference to a node.
             let mut allowed = flags - OFlags::DIRECT;
             if may_overwrite(flags) && supervisor.is_output_at(tid, &path.for_supervisor) {

@@ -7,7 +7,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use nix::libc;
-use rustix::fs::OFlags;
+
 use rustix::io::Errno;
 use splitbrain_container::FOLDER_OF_NODES;
 use splitbrain_disk::HostInode;
@@ -148,7 +148,6 @@ fn report_status(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg, flag
         _ if flags & !KNOWN_FLAGS != 0 => return Err(Errno::INVAL),
         _ => supervisor.locate(tid, call, arg, LastLink::of_at_flags(flags as u64))?,
     };
-    supervisor.check_lookup_after_wipe(tid, &target);
     let report = move |supervisor: &Supervisor, status: FileStatus| match number {
         libc::SYS_statx => supervisor.memory(tid).write(result, &status.to_statx()).map(|()| 0),
         _ => supervisor.memory(tid).write(result, &status.to_stat()).map(|()| 0),
@@ -160,7 +159,7 @@ fn report_status(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg, flag
         }
         PathTarget::Host(path) => path,
     };
-    supervisor.note_lookup_on_disk(&path.for_supervisor, OFlags::PATH);
+    supervisor.note_needed_file(&path.for_supervisor);
     let sees_alike = path.given.is_empty() || !supervisor.tasks.process_of(tid).has_own_view;
     match path.metadata() {
         _ if supervisor.terminal.is_some() && path.given == TERMINAL_PATH.as_bytes() => {
@@ -249,7 +248,6 @@ pub fn faccessat2(
 fn check_access(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg, mode: i32, flags: u64) -> Handled {
     let asks_to_write = mode & libc::W_OK != 0;
     let target = supervisor.locate(call.tid, call, arg, LastLink::of_at_flags(flags))?;
-    supervisor.check_lookup_after_wipe(call.tid, &target);
     match target {
         PathTarget::Virtual(file) => {
             let missing = mode.cast_unsigned() & !status_of_virtual(supervisor, &file).mode & 0o7;
@@ -280,7 +278,6 @@ pub fn readlinkat(
 fn report_link(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg, buffer: Address, room: i32) -> Handled {
     let room = usize::try_from(room).ok().filter(|room| *room > 0).ok_or(Errno::INVAL)?;
     let link = supervisor.locate(call.tid, call, arg, LastLink::Keep)?;
-    supervisor.check_lookup_after_wipe(call.tid, &link);
     let target = match link {
         PathTarget::Virtual(VirtualFile { content: Content::Link(target), .. }) => target.into_bytes(),
         PathTarget::Virtual(_) => return Err(Errno::INVAL),
