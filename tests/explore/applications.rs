@@ -8,30 +8,30 @@ use test_series::one_of;
 use crate::support::binary::golden;
 use crate::support::project::Project;
 
-const SHOP: &str = include_str!("shop.txt");
+pub const SHOP: &str = include_str!("shop.txt");
 const COUNTS_STARTS: &str = "run \"sh -c 'echo >> {data}/starts; exec sleep infinity'\" network=ip\ncluster servers=1\n\
                              nemesis for 5s\nwait 1s\nexec s1 \"sh check {data}\"\n";
-const EXPLORE: &str = "explore --script s.txt --out found";
+pub const EXPLORE: &str = "explore --script s.txt --out found";
 
-fn shop(script: &str) -> Project {
+pub fn shop(script: &str) -> Project {
     let project = Project::with_program("shop", "cc tests/explore/shop.c");
     project.write("s.txt", script);
     project
 }
 
 #[track_caller]
-fn master(project: &Project, arguments: &str, code: i32) -> String {
+pub fn master(project: &Project, arguments: &str, code: i32) -> String {
     let output = project.run_line(arguments);
     assert_eq!(output.status.code(), Some(code), "{arguments}: {}", golden(&output));
     golden(&output)
 }
 
 #[track_caller]
-fn assert_says(report: &str, words: &str) {
+pub fn assert_says(report: &str, words: &str) {
     assert!(Vec::from_iter(report.split_whitespace()).join(" ").contains(words), "no `{words}` in {report}");
 }
 
-fn field<'r>(report: &'r str, label: &str) -> &'r str {
+pub fn field<'r>(report: &'r str, label: &str) -> &'r str {
     report.lines().find_map(|line| line.strip_prefix(label)).expect(report)
 }
 
@@ -73,8 +73,9 @@ fn shards_add_up_to_the_whole_sweep_with_its_recovery_calls_and_accepted_failure
     let project = shop(SHOP);
     let sweep = format!("{EXPLORE} --set bug=trusts-lookup --calls lose-reply,lose-request");
     let report = master(&project, &format!("{sweep} --findings 9"), 1);
-    assert_eq!(report.matches("\nid: ").count(), 1, "{report}");
-    let sweep = format!("{sweep} --accept {}=known", field(&report, "id: "));
+    let ids = report.lines().filter_map(|line| line.strip_prefix("id: "));
+    let options: Vec<_> = ids.map(|id| format!("--accept {id}=known")).collect();
+    let sweep = format!("{sweep} {}", options.join(" "));
     let report = master(&project, &sweep, 0);
     assert_says(&report, "schedules: known");
     assert_says(&report, "failed, but accepted: lose-");

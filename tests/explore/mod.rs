@@ -11,3 +11,4 @@ mod power;
 mod readiness;
 mod scope;
 mod search;
+mod sweeps;

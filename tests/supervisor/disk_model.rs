@@ -153,7 +153,7 @@ fn commands_may_keep_records_outside_the_disk_but_not_the_store() {
 #[needs(grep, ptrace)]
 #[test]
 fn a_command_may_read_what_the_server_has_written() {
-    let server = "test -e /tmp/events || echo 1 > /tmp/events; exec sleep infinity";
+    let server = "echo 1 > {data}/db; test -e /tmp/events || echo 1 > /tmp/events; exec sleep infinity";
     let check = shell("grep -q 1 /tmp/events");
     let script = format!("run \"sh -c '{server}'\" network=ip\ncluster servers=1\nwait 1s\n{CRASH}{check}");
     assert_outcome(Project::new().path(), &script, Clean);

@@ -288,3 +288,44 @@ fn a_lost_installation_is_named_and_can_be_synced() {
         assert_in_order(&crash(before), &["exit code: 0"]);
     }
 }
+
+/// Like the scripts of public images, it edits the configuration after `initdb`, and syncs none of that.
+const FIRST_START: &str = r#"set -e
+if [ ! -s /db/main/PG_VERSION ]; then
+  initdb --auth trust --no-locale --wal-segsize 1 /db/main
+  echo 'host all all all trust' >> /db/main/pg_hba.conf
+  echo "listen_addresses = '*'" > /tmp/postgresql.conf
+fi
+exec postgres -D /db/main -k '' -c config_file=/tmp/postgresql.conf"#;
+
+#[needs(busybox, tar, pg_ctlcluster, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_database_with_a_first_start_script_survives_stop_kill_and_crash() {
+    let project = project_with_root();
+    project.write("root/start.sh", FIRST_START);
+    let programs = project.shell(
+        "version=$(ls -d /usr/lib/postgresql/* | tail -n 1); rm root/db/seed; mkdir -m 1777 root/tmp; chmod 777 root/db
+         files=\"$version/bin/initdb $version/bin/postgres $version/bin/psql $version/lib/plpgsql.so $version/lib/dict_snowball.so\"
+         cp -rL --parents $files /usr/share/postgresql/${version##*/}/*.* /usr/share/postgresql/*/extension/plpgsql* root
+         cp -r --parents /usr/share/postgresql/*/timezonesets /usr/share/postgresql/*/tsearch_data /usr/share/zoneinfo/UTC root
+         for library in $(ldd $files | grep -o ' /[^ :]*\\|^\t/[^ ]*' | sort -u); do cp --parents $library root; done
+         printf %s $version/bin",
+    );
+    let config = json!({"Cmd": ["sh", "/start.sh"], "Env": [format!("PATH=/bin:{programs}")], "User": "app",
+                        "Volumes": {"/db": {}}, "StopSignal": "SIGINT"});
+    save(&project, "db.tar", &config);
+    let query = |sql: &str| format!("exec db \"psql -h db -Atc '{sql}' postgres\"");
+    let script_with = |setup: &str, faults: &[&str]| {
+        let mut script =
+            format!("run \"\" image=db.tar port=5432 ready=\"ready to accept\"\ncluster service=db servers=1\n{setup}");
+        script += &format!("{}\n", query("create table t (n int)"));
+        for (earlier, fault) in faults.iter().enumerate() {
+            script += &format!("{}\n{fault} db\nrestart db\n", query("insert into t values (1)"));
+            script += &format!("expect {} == {}\n", query("select count(*) from t"), earlier + 1);
+        }
+        golden(&run(&project, &["s.txt", "--deny-warnings"], &script))
+    };
+    assert_in_order(&script_with("disk db sync\n", &["stop", "kill", "crash"]), &["exit code: 0"]);
+    assert_in_order(&script_with("", &["crash"]), &["exit code: 1", "pg_hba.conf", "disk db1 sync"]);
+}

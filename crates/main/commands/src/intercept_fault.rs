@@ -2,6 +2,7 @@
 
 use splitbrain_core::base::Span;
 use splitbrain_orchestrator::{CallParty, PacketAction};
+use splitbrain_proxy::CallEvent;
 
 /// Longer than most timeouts and leases, which are at most a minute.
 const LONG: Option<Span> = Some(Span::seconds(65));
@@ -34,7 +35,7 @@ pub enum VictimFault {
 
 #[allow(missing_docs, reason = "each has a summary")]
 impl InterceptFault {
-    pub const ALL: [&Self; 14] = [
+    pub const ALL: [&Self; 17] = [
         &Self::LOSE_REPLY,
         &Self::LOSE_REQUEST,
         &Self::KILL_CALLER,
@@ -49,6 +50,9 @@ impl InterceptFault {
         &Self::OUTAGE,
         &Self::CRASH_CALLER,
         &Self::CRASH_CALLEE,
+        &Self::HTTP_503,
+        &Self::HTTP_504,
+        &Self::TRUNCATE_REPLY,
     ];
 
     pub const LOSE_REPLY: Self = Self {
@@ -188,6 +192,36 @@ impl InterceptFault {
         process: Some((CallParty::Callee, VictimFault::Crash)),
         duration: SHORT,
     };
+
+    pub const HTTP_503: Self = Self {
+        word: "http-503",
+        summary: "An HTTP request is not executed. The caller gets status 503 with an HTML body.",
+        clause: "CALLER gets status 503 for NAME, which CALLEE has not executed",
+        sender: CallParty::Caller,
+        packet: PacketAction::HttpError("503 Service Unavailable"),
+        process: None,
+        duration: None,
+    };
+
+    pub const HTTP_504: Self = Self {
+        word: "http-504",
+        summary: "An HTTP request is executed, but the caller gets status 504 with an HTML body.",
+        clause: "CALLER gets status 504 for NAME, which CALLEE has executed",
+        sender: CallParty::Callee,
+        packet: PacketAction::HttpError("504 Gateway Timeout"),
+        process: None,
+        duration: None,
+    };
+
+    pub const TRUNCATE_REPLY: Self = Self {
+        word: "truncate-reply",
+        summary: "The request is executed, but the connection is closed normally in the middle of the reply.",
+        clause: "the reply to NAME from CALLER to CALLEE is truncated",
+        sender: CallParty::Callee,
+        packet: PacketAction::Truncate,
+        process: None,
+        duration: None,
+    };
 }
 
 impl InterceptFault {
@@ -207,6 +241,18 @@ impl InterceptFault {
     #[must_use]
     pub fn is_power_loss(&self) -> bool {
         matches!(self.process, Some((_, VictimFault::Crash)))
+    }
+
+    /// Returns whether a sweep has it only if the user names it.
+    #[must_use]
+    pub fn is_opt_in(&self) -> bool {
+        self.is_power_loss() || matches!(self.packet, PacketAction::HttpError(_) | PacketAction::Truncate)
+    }
+
+    /// Returns whether the protocol of a request or reply allows it.
+    #[must_use]
+    pub fn applies_to(&self, event: &CallEvent) -> bool {
+        self.packet.applies_to(event)
     }
 
     /// Describes the fault at a call, as a clause that can follow "if".

@@ -7,6 +7,9 @@ use splitbrain_script::{Diagnostic, SourceSpan, nearest};
 
 use splitbrain_orchestrator::is_service_list;
 
+/// Stands for the number of the fault period in a command at a node. No other language is likely to have this text, so
+/// it changes no script that is older than it.
+pub const ROUND_PLACEHOLDER: &str = "{nemesis.round}";
 /// The placeholders in commands of servers with a network of their own.
 const KNOWN: [&str; 5] = ["{name}", "{id}", "{address}", "{data}", "{servers:PATTERN}"];
 /// The words in `PATTERN` that are replaced by a property of each server.
@@ -26,6 +29,15 @@ pub fn check_placeholder_spelling<'t>(
          {in_pattern} with that server's values"
     );
     Some(diagnostic.label(format!("this command contains `{typed}`; did you mean `{meant}`?")).help(help))
+}
+
+/// Returns an error if a text in which it is not replaced has [`ROUND_PLACEHOLDER`].
+pub fn refuse_round_placeholder(text: &str, place: SourceSpan) -> Option<Diagnostic> {
+    if !text.contains(ROUND_PLACEHOLDER) {
+        return None;
+    }
+    let error = Diagnostic::new(format!("`{ROUND_PLACEHOLDER}` is replaced only in the command of `exec`"), place);
+    Some(error.help("pass it to a command, and let that command use or compare it"))
 }
 
 /// Returns the first misspelt placeholder of a text, and the known one that it resembles.

@@ -12,6 +12,7 @@ mod conclusions;
 mod evidence;
 mod explanations;
 mod failure_details;
+mod fired_calls;
 mod gaps;
 mod hints;
 mod intercepts;

@@ -37,8 +37,8 @@ pub(super) fn shown_body(kind: &str, body: &str, calls: &mut CallTracker, now: T
     let words = in_words(data);
     Some(match events.first() {
         // In a narrow column, a position would hide the data, which says more.
-        Some(CallEvent { name, reply: None }) if name.is_position => body_with(&format!("{words} [{}]", name.text)),
-        Some(CallEvent { name, reply: None }) if !words.starts_with(&*name.text) => {
+        Some(CallEvent { name, reply: None, .. }) if name.is_position => body_with(&format!("{words} [{}]", name.text)),
+        Some(CallEvent { name, reply: None, .. }) if !words.starts_with(&*name.text) => {
             body_with(&format!("[{}] {words}", name.text))
         }
         Some(_) | None => body_with(&words),

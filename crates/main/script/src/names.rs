@@ -178,6 +178,10 @@ impl KnownNames {
 
     /// Records a use of a name.
     pub(super) fn note(&mut self, name_use: NameUse, name: &str, place: SourceSpan) {
+        // The name of an operation that was awaited may be given to another one.
+        if name_use == NameUse::Begins && self.named.remove(&(NameUse::Awaits, name.to_owned())).is_some() {
+            self.named.remove(&(NameUse::Begins, name.to_owned()));
+        }
         self.named.entry((name_use, name.to_owned())).or_insert(place);
     }
 }

@@ -8,7 +8,8 @@
 mod encode;
 
 pub use encode::{
-    acknowledgment_packet, icmp_packet, octets_of, reset_packet, split_into_segments, tcp_packet, udp_packet,
+    acknowledgment_packet, closing_packet, icmp_packet, octets_of, reset_packet, split_into_segments, tcp_packet,
+    udp_packet,
 };
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};

@@ -64,6 +64,7 @@ pub use search::{
     program::ProgramSearch,
     report::{ReportedSchedule, SearchReport, SearchedPart, merge},
     saving::{file_name, save_new, summary_of},
+    sweep::SweepOverview,
 };
 pub use shrink::Counterexample;
 pub use switches::{ScheduleCheck, ScheduleFault, SearchSwitches};

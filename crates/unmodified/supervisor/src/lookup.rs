@@ -41,12 +41,22 @@ impl Supervisor {
     pub fn examine(&self, tid: Tid, fd: Fd) -> Result<Descriptor, Errno> {
         let (metadata, dup) = self.status_and_dup(tid, fd)?;
         let kind = metadata.as_ref().map_or(FileKind::Unknown, |file| self.kind_of(tid, fd, file, dup.as_ref()));
-        let dup = dup.map(OwnedFd::from);
-        Ok(Descriptor {
+        let dup = if kind.can_block() { dup.map(OwnedFd::from).map(Rc::new) } else { None };
+        let inode = metadata.as_ref().map(HostInode::of).unwrap_or_default();
+        Ok(self.new_descriptor(fd, kind, inode, dup))
+    }
+
+    /// Enters a new fd that cannot block into the table, which saves its first lookup.
+    pub fn note_descriptor(&self, tid: Tid, fd: Fd, kind: FileKind, inode: HostInode) {
+        self.tasks.process_of(tid).descriptors.insert(Rc::new(self.new_descriptor(fd, kind, inode, None)));
+    }
+
+    fn new_descriptor(&self, fd: Fd, kind: FileKind, inode: HostInode, dup: Option<Rc<OwnedFd>>) -> Descriptor {
+        Descriptor {
             id: self.poller.next_id(),
             fd,
-            inode: metadata.as_ref().map(HostInode::of).unwrap_or_default(),
-            dup: if kind.can_block() { dup.map(Rc::new) } else { None },
+            inode,
+            dup,
             kind,
             registration: Cell::new(None),
             eventfd_id: OnceCell::new(),
@@ -54,7 +64,7 @@ impl Supervisor {
             listing: RefCell::new(None),
             on_disk: DescriptorOnDisk::default(),
             is_path_only: OnceCell::new(),
-        })
+        }
     }
 
     /// Without `pidfd_getfd`, only the files that may block are duplicated.

@@ -29,6 +29,7 @@ use crate::machine::host_entries::state::HostEntries;
 use crate::machine::inodes::Inodes;
 use crate::machine::ipc_ids::IpcIds;
 use crate::machine::paths::LastLink;
+use crate::machine::real_stat::RealStat;
 use crate::machine::virtual_files::Substitutes;
 use crate::namespaces::files::emulate_mounts;
 use crate::placement::state::MappingPlacement;
@@ -92,6 +93,7 @@ impl Supervisor {
             network: None,
             disk: None,
             last_wipe: None,
+            real_stat: RealStat::default(),
             unreported_gaps: Vec::new(),
             namespaces: None,
             credentials: None,

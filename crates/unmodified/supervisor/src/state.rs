@@ -25,6 +25,7 @@ use crate::machine::credentials::Credentials;
 use crate::machine::host_entries::state::HostEntries;
 use crate::machine::inodes::Inodes;
 use crate::machine::ipc_ids::IpcIds;
+use crate::machine::real_stat::RealStat;
 use crate::machine::virtual_files::Substitutes;
 use crate::memory::UserMemory;
 use crate::namespaces::state::EmulatedNamespaces;
@@ -70,6 +71,7 @@ pub struct Supervisor {
     pub random: Random,
     pub inodes: Inodes,
     pub substitutes: Substitutes,
+    pub real_stat: RealStat,
     pub assertions: AssertionFiles,
     pub sanitizers: NodeSanitizers,
     pub ipc_ids: IpcIds,

@@ -68,7 +68,8 @@ pub struct ExploreArguments {
     #[arg(long, help = faults_help(), value_parser = fault_kinds(), value_delimiter = ',', default_value = FaultKind::DEFAULT.name, conflicts_with_all = ["protocol", "plant"])]
     pub faults: Vec<&'static FaultKind>,
     /// Sweep the calls between the servers, instead of trying random schedules: run without faults, and then try each
-    /// fault at each kind of request (see `master help manual calls`) [default: all but crash-caller and crash-callee].
+    /// fault at each kind of request (see `master help manual calls`) [default: all but crash-caller, crash-callee,
+    /// http-503, http-504 and truncate-reply].
     #[arg(long, value_name = "FAULTS", num_args = 0..=1, value_delimiter = ',', value_parser = call_faults(), requires = "program",
           conflicts_with_all = ["protocol", "plant", "scope", "faults", "recovery_limit", "majority_serves", "restart_after_full_disk"])]
     pub calls: Option<Vec<&'static InterceptFault>>,

@@ -6,9 +6,10 @@ use std::io::{self, IsTerminal as _};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
+use splitbrain_commands::ROUND_PLACEHOLDER;
 use splitbrain_console::{erase_progress, show_progress};
 use splitbrain_core::base::counted;
-use splitbrain_explore::{CampaignEvent, Counterexample, summary_of};
+use splitbrain_explore::{CampaignEvent, Counterexample, SweepOverview, summary_of};
 
 use crate::shared::output::tell;
 
@@ -16,6 +17,8 @@ use crate::shared::output::tell;
 const TERMINAL_INTERVAL: Duration = Duration::from_secs(1);
 /// The time between two updates in a log, which keeps every line.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
+/// A sweep that spends less time on start-up is not worth a change of its script.
+const MIN_TIME_FOR_ADVICE: Duration = Duration::from_secs(30);
 
 /// Prints progress at intervals. Dropping it removes the line from the terminal.
 pub struct ProgressLine {
@@ -62,6 +65,8 @@ pub struct SearchProgress {
 
     /// The time limit of the search.
     limit: Option<Duration>,
+    /// How many schedules run at once.
+    jobs: usize,
     counts: Mutex<Counts>,
 }
 
@@ -79,10 +84,11 @@ struct Counts {
 
 impl SearchProgress {
     /// Starts the progress of a search with this number of schedules.
-    pub fn begin(seeds: u64, limit: Option<u64>) -> Self {
+    pub fn begin(seeds: u64, limit: Option<u64>, jobs: usize) -> Self {
         Self {
             line: ProgressLine::begin(),
             limit: limit.map(Duration::from_secs),
+            jobs,
             counts: Mutex::new(Counts { seeds, ..Counts::default() }),
         }
     }
@@ -97,6 +103,7 @@ impl SearchProgress {
                 counts.found += u64::from(outcome.failure.is_some() && is_new);
                 counts.states = states;
             }
+            CampaignEvent::Surveyed(overview) => return tell(overview_notice(overview, self.jobs)),
             CampaignEvent::Planned(seeds) => {
                 counts.seeds = seeds;
                 return;
@@ -127,11 +134,40 @@ impl SearchProgress {
         {
             parts.push(format!("about {} left", in_words(left)));
         }
-        let speed = if rate > 0.0 && rate < 1.0 { format!("{:.0}/min", 60.0 * rate) } else { format!("{rate:.0}/s") };
-        parts.push(speed);
+        if rate >= 1.0 {
+            parts.push(format!("{rate:.0}/s"));
+        } else if 60.0 * rate >= 1.0 {
+            parts.push(format!("{:.0}/min", 60.0 * rate));
+        }
         parts.push(format!("states: {states}"));
         parts
     }
+}
+
+/// Returns the calls and the size of a sweep. Its time is a lower bound, because each fault adds a recovery.
+fn overview_notice(overview: &SweepOverview, jobs: usize) -> String {
+    let SweepOverview { calls, schedules, rounds, setup_time, round_time } = overview;
+    let mut text = format!("notice: the fault period has {}:", counted(calls.len() as u64, "call"));
+    for (call, requests) in calls {
+        text += &format!("\n  {call} ({})", counted(*requests, "request"));
+    }
+    let setups = setup_time.mul_f64(*schedules as f64);
+    let total = setups + round_time.mul_f64(rounds.unwrap_or(*schedules) as f64);
+    let with_rounds = rounds.map(|rounds| format!(" with {}", counted(rounds, "round"))).unwrap_or_default();
+    text += &format!(
+        "\nnotice: the sweep has at least {}{with_rounds}, and takes at least {} with {}",
+        counted(*schedules, "schedule"),
+        in_words(total.div_f64(jobs as f64).max(Duration::from_secs(1))),
+        counted(jobs as u64, "job")
+    );
+    if rounds.is_none() && setup_time > round_time && setups >= MIN_TIME_FOR_ADVICE {
+        text += &format!(
+            "\nnotice: start-up takes {:.0}% of that; put `{ROUND_PLACEHOLDER}` into the IDs of the load, so that many \
+             faults share one start (see `master help manual applications`)",
+            100.0 * setups.div_duration_f64(total)
+        );
+    }
+    text
 }
 
 /// Writes a duration in its greatest unit of which there are at least two.

@@ -53,7 +53,7 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, ToolError> {
     let subject = subject_of(arguments, script.as_ref()).map_err(SearchError::from)?;
     warn_of_useless(arguments, &subject);
     let part = searched_part(arguments, &subject, script.as_ref());
-    let progress = SearchProgress::begin(part.seeds.count(), arguments.wall_limit);
+    let progress = SearchProgress::begin(part.seeds.count(), arguments.wall_limit, arguments.jobs());
     let limits = WallLimits { step: arguments.step_limit, run: None };
     let result = Campaign {
         subject: &subject,
@@ -83,7 +83,7 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, ToolError> {
     if has_ended_early && report.schedules == 0 && !interruption.happened() {
         tell("warning: no schedule finished within --wall-limit, so there is no result; raise the limit");
     } else if has_ended_early && arguments.shard.is_none() && report.schedules < report.seeds() {
-        let next = report.first + report.schedules;
+        let next = report.first_untried.unwrap_or(report.first + report.schedules);
         let last = arguments.seeds.last;
         tell(format_args!("notice: the search stopped early; continue it with `--seeds {next}..{last}`"));
     }

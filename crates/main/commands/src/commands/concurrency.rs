@@ -32,7 +32,8 @@ impl Command for Async {
         CommandInfo {
             name: "async",
             summary: "Start a client operation or an `exec` in the background.",
-            details: "Use `await NAME` to wait for the result. Each client runs its background operations one at a \
+            details: "Use `await NAME` to wait for the result. After that, NAME may be used again. \
+                      Each client runs its background operations one at a \
                       time, in order. Background `exec` commands, by contrast, run concurrently. At the end of the \
                       script, the run waits for all pending operations. The result of a background `get` is printed \
                       only by `await`. If the script never awaits the `get`, a warning is printed.",

@@ -20,7 +20,7 @@ use splitbrain_script::{
 
 use crate::command::{Command, CommandFacts, LeaderUse, NodeNeeds, Statement, SystemNeed};
 use crate::commands::expectations::state_claims::{is_about_each, part_of};
-use crate::placeholders::check_placeholder_spelling;
+use crate::placeholders::{check_placeholder_spelling, refuse_round_placeholder};
 use crate::state::{Experiment, Settings};
 use splitbrain_orchestrator::RunError;
 
@@ -187,7 +187,8 @@ impl Command for Expect {
             return Some(error);
         }
         match &self.that.claim {
-            Claim::Exec { command: (_, words), .. } => check_placeholder_spelling(words, place),
+            Claim::Exec { command: (_, words), wanted, .. } => check_placeholder_spelling(words, place)
+                .or_else(|| refuse_round_placeholder(&wanted.to_string(), place)),
             Claim::Messages(messages) => {
                 message_counts::argument_error(messages, self.that.sense, self.time, self.duration, place)
             }

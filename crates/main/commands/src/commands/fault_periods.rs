@@ -41,7 +41,8 @@ impl Command for MarkFaults {
                       same as `wait TIME`. In any run, the lines between `nemesis begin` and `nemesis end` are load: a \
                       line that is typed at a console does not wait for the program, and an `exec` that was started \
                       in a period may fail, with a warning, if a period has had a fault before the command ended. \
-                      `expect` and `must` remain checks.",
+                      `expect` and `must` remain checks. In the command of `exec`, `{nemesis.round}` is the number of \
+                      the last `nemesis begin`, from 1. A sweep of calls repeats a period that uses it.",
             example: "nemesis for 10s",
             ..CommandInfo::default()
         }
@@ -53,6 +54,7 @@ impl Command for MarkFaults {
             (FaultMark::For(time), false) => return wait(experiment, time),
             (FaultMark::Begin, false) => {
                 experiment.fault_periods.is_open = true;
+                experiment.node_commands.rounds += 1;
                 experiment.cluster.begin_fault_period();
             }
             (FaultMark::End, true) => {

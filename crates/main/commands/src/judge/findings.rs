@@ -77,6 +77,8 @@ pub struct FailureDetails {
     pub follows_failed_load: bool,
     /// The lines of the evidence that say what crashes have lost.
     pub losses: Vec<String>,
+    /// The lines that show the calls which `intercept` has hit, and what their callers logged afterwards.
+    pub fired_calls: Vec<String>,
     /// Empty unless the run saves stacks.
     pub hung: Vec<HungThread>,
 }

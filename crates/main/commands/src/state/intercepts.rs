@@ -11,6 +11,7 @@ use splitbrain_proxy::both_ways;
 
 use crate::intercept_fault::{InterceptFault, VictimFault};
 use crate::state::Experiment;
+use crate::state::fired_calls::FiredCall;
 
 /// How long programs get to react to the end of a fault. Many retry within 30 seconds.
 const RECOVERY_TIME: Span = Span::seconds(35);
@@ -24,6 +25,8 @@ const UPTIME: Span = Span::seconds(20);
 pub struct Intercepts {
     /// The index of a command is the ID of its trap.
     pub commands: Vec<InterceptCommand>,
+    /// The calls at which faults have begun, in that order.
+    pub(super) fired: Vec<FiredCall>,
     /// What is still to do, each with the index of its command.
     steps: BTreeMap<Time, Vec<(usize, FaultStep)>>,
     /// When the programs have had their time to recover from all faults so far.
@@ -107,6 +110,7 @@ impl Experiment {
             let [caller, callee] = [call.caller, call.callee].map(|node| self.render(node));
             let text = &command.fault.describe(&caller, &callee, &call.event.name.text, Some(command.duration));
             self.cluster.record(ScriptEvent::ConditionMet { text, display: text })?;
+            self.intercepts.fired.push(FiredCall::new(&self.cluster, call));
             self.judge.note_triggered_fault();
             self.intercepts.needs_health_check = true;
             self.last_fault = Some(now);

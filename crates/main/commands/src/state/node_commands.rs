@@ -15,6 +15,8 @@ use splitbrain_orchestrator::{
     CommandKind, CommandResult, LiveOutput, NodeCommand, OutputTail, RunError, SimulatedCluster,
 };
 
+use crate::placeholders::ROUND_PLACEHOLDER;
+
 /// Identifies a command that was started at a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct CommandTicket(u64);
@@ -104,6 +106,8 @@ pub struct NodeCommands {
     pub certificate_error: Option<NodeName>,
     /// Whether a fault period has had a fault. Nothing excuses load that has failed before.
     pub may_excuse_load: bool,
+    /// How many fault periods have begun.
+    pub rounds: u64,
     /// No time limit counts before this.
     limits_count_from: Time,
 }
@@ -128,7 +132,9 @@ impl NodeCommands {
     ) -> Result<Option<CommandTicket>, RunError> {
         // Placeholders stay in the record, because `{data}` is another directory in each run.
         let text = words.join(" ");
-        let words: Vec<_> = words.iter().map(|word| cluster.fill_in(word, node)).collect();
+        let round = self.rounds.max(1).to_string();
+        let words: Vec<_> =
+            words.iter().map(|word| cluster.fill_in(&word.replace(ROUND_PLACEHOLDER, &round), node)).collect();
         let number = self.started + 1;
         if cluster.capabilities(node).network {
             cluster.record(Event::Node(node, NodeEvent::CommandStarted { number, text: &text }))?;

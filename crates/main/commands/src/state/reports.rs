@@ -15,6 +15,7 @@ use splitbrain_core::wording::{CommandFailure, RunWarning, identifier_of};
 use splitbrain_script::Phase;
 
 use crate::judge::{FailureDetails, ProgramFailure, RenderedViolation, ScriptFinding};
+use crate::state::fired_calls::describe_fired_calls;
 use crate::state::{Experiment, OperationCommand, OperationTicket, StartedCommands};
 use splitbrain_orchestrator::{RunError, ShownBlock, StackDigest};
 use splitbrain_proxy::FaultId;
@@ -366,6 +367,7 @@ impl Experiment {
         let stacks = if is_printed { self.save_stacks(text, is_hang, None) } else { StackDigest::default() };
         details.hung = stacks.hung;
         details.losses = losses;
+        details.fired_calls = describe_fired_calls(&self.intercepts.fired, &self.cluster, |node| self.render(node));
         details.follows_failed_load = self.judge.has_excused_load() && program.is_none() && check != "must";
         let finding = ScriptFinding {
             details,

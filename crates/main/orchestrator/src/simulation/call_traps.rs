@@ -42,6 +42,8 @@ pub struct SeenCall {
     pub is_in_period: bool,
     /// How many traps were triggered before it.
     pub earlier_faults: usize,
+    /// Whether it has triggered the next trap.
+    pub is_trapped: bool,
 }
 
 /// One of the two nodes of a call.
@@ -85,6 +87,18 @@ pub enum PacketAction {
     Silence,
     /// It waits with all later packets of its direction, until the call is released.
     Hold,
+    /// The packet is lost. The caller gets an HTTP response with this status and a FIN, and the callee gets a RST.
+    HttpError(&'static str),
+    /// The caller gets a part of the reply and a FIN, and the callee gets a RST.
+    Truncate,
+}
+
+impl PacketAction {
+    /// Returns whether it can happen to the packet of this request or reply.
+    #[must_use]
+    pub fn applies_to(self, event: &CallEvent) -> bool {
+        !matches!(self, Self::HttpError(_)) || event.expects_http_response
+    }
 }
 
 impl SeenCall {
@@ -105,6 +119,7 @@ impl CallTrap {
             None => self.name == *event.name.text,
         };
         has_name
+            && self.action.applies_to(event)
             && event.reply.is_some() == (self.sender == CallParty::Callee)
             && (self.reply.is_none() || self.reply == event.reply)
             && self.callers.contains(caller)

@@ -3,7 +3,7 @@
 //! Deliberately missing: what a fault does to processes, and when it ends. That is up to whoever has set the trap.
 
 use splitbrain_core::base::NodeName;
-use splitbrain_core::ip::{IpPacket, Segment, acknowledgment_packet};
+use splitbrain_core::ip::{IpPacket, Segment, acknowledgment_packet, closing_packet};
 use splitbrain_core::trace::{LossReason, MessageEvent};
 use splitbrain_proxy::{CallEvent, InjectedReset, SendKind};
 
@@ -26,12 +26,20 @@ impl SimulatedCluster {
         };
         let events = tracker.note_sent(&segment, self.now);
         match self.trigger_trap(message, events) {
-            Some((id, PacketAction::Hold)) => self.calls.held.entry(segment.ends()).or_default().0 = id,
-            Some((_, action @ (PacketAction::Reset | PacketAction::Silence))) => {
+            Some((id, PacketAction::Hold, _)) => self.calls.held.entry(segment.ends()).or_default().0 = id,
+            Some((_, action @ (PacketAction::Reset | PacketAction::Silence), _)) => {
                 self.break_connection(message, &segment, action)?;
                 return Ok(true);
             }
-            Some((_, PacketAction::Pass)) | None => {}
+            Some((_, PacketAction::HttpError(status), call)) => {
+                self.close_with_reply(message, &segment, &call, http_error(status).as_bytes())?;
+                return Ok(true);
+            }
+            Some((_, PacketAction::Truncate, call)) => {
+                self.close_with_reply(message, &segment, &call, &segment.data[..call.event.truncated_length])?;
+                return Ok(true);
+            }
+            Some((_, PacketAction::Pass, _)) | None => {}
         }
         let Some((_, held)) = self.calls.held.get_mut(&segment.ends()) else { return Ok(false) };
         held.push(HeldMessage { message: message.clone(), has_arrived: false });
@@ -40,20 +48,28 @@ impl SimulatedCluster {
     }
 
     /// Counts the events of a packet, which triggers at most one trap.
-    fn trigger_trap(&mut self, message: &MessageDue, events: Vec<CallEvent>) -> Option<(usize, PacketAction)> {
+    fn trigger_trap(
+        &mut self,
+        message: &MessageDue,
+        events: Vec<CallEvent>,
+    ) -> Option<(usize, PacketAction, SeenCall)> {
         let mut found = None;
         for event in events {
             let (caller, callee) =
                 if event.reply.is_none() { (message.from, message.to) } else { (message.to, message.from) };
             let earlier_faults = self.calls.history.len();
-            let call = SeenCall { caller, callee, event, is_in_period: self.calls.is_in_period, earlier_faults };
+            let is_in_period = self.calls.is_in_period;
+            let mut call = SeenCall { caller, callee, event, is_in_period, earlier_faults, is_trapped: false };
             let is_due = |trap: &CallTrap| {
                 trap.skipped == 0
                     && trap.matches(&call)
                     && trap.victim.is_none_or(|it| self.is_undisturbed(call.node(it)))
             };
-            if let Some((&id, _)) = self.calls.traps.iter().find(|(_, trap)| is_due(trap)) {
-                found.get_or_insert((id, call.clone()));
+            if let Some((&id, _)) = self.calls.traps.iter().find(|(_, trap)| is_due(trap))
+                && found.is_none()
+            {
+                call.is_trapped = true;
+                found = Some((id, call.clone()));
             }
             for trap in self.calls.traps.values_mut().filter(|trap| trap.matches(&call)) {
                 trap.skipped = trap.skipped.saturating_sub(1);
@@ -64,8 +80,8 @@ impl SimulatedCluster {
         }
         let (id, call) = found?;
         self.calls.history.push(id);
-        self.calls.triggered.push((id, call));
-        Some((id, self.calls.traps.remove(&id)?.action))
+        self.calls.triggered.push((id, call.clone()));
+        Some((id, self.calls.traps.remove(&id)?.action, call))
     }
 
     fn is_undisturbed(&self, node: NodeName) -> bool {
@@ -94,6 +110,31 @@ impl SimulatedCluster {
         Ok(())
     }
 
+    /// Ends a connection as a proxy would: in place of this packet, the caller gets a last reply.
+    fn close_with_reply(
+        &mut self,
+        message: &MessageDue,
+        segment: &Segment<'_>,
+        call: &SeenCall,
+        reply: &[u8],
+    ) -> Result<(), RunError> {
+        self.lose(message, LossReason::Drop)?;
+        let (from, to) = segment.ends();
+        let acknowledged = segment.acknowledged().unwrap_or(0);
+        let (port, packet) = if call.event.reply.is_some() {
+            (from.port(), closing_packet(from, to, segment.number, acknowledged, reply))
+        } else {
+            (to.port(), closing_packet(to, from, acknowledged, segment.end(), reply))
+        };
+        let mut packets = self.open_connections.reset_one(segment);
+        packets.retain(|reset| reset.link.1 == call.callee);
+        packets.push(InjectedReset { link: (call.callee, call.caller), port, packet });
+        for packet in packets {
+            self.inject_reset(packet)?;
+        }
+        Ok(())
+    }
+
     /// Sends on the packets that a trap has held.
     ///
     /// # Errors
@@ -103,4 +144,11 @@ impl SimulatedCluster {
         let Some((_, held)) = direction.and_then(|ends| self.calls.held.remove(&ends)) else { return Ok(()) };
         self.send_on(held, SendKind::Released)
     }
+}
+
+/// Returns the response of a load balancer. Its body is HTML, whatever the API would return.
+fn http_error(status: &str) -> String {
+    let body = format!("<html><body><h1>{status}</h1></body></html>\n");
+    let headers = format!("Content-Type: text/html\r\nContent-Length: {}\r\nConnection: close", body.len());
+    format!("HTTP/1.1 {status}\r\n{headers}\r\n\r\n{body}")
 }

@@ -71,6 +71,12 @@ impl SimulatedCluster {
         Some(self.process(name)?.log())
     }
 
+    /// Returns the log of a node that is or was a process. All its incarnations append to it.
+    #[must_use]
+    pub fn log_file(&self, name: NodeName) -> Option<std::path::PathBuf> {
+        self.spawner.log_of(name)
+    }
+
     /// Returns the last lines that a program with a network of its own has written to its log since it was started.
     #[must_use]
     pub fn log_since_start(&mut self, name: NodeName) -> Vec<String> {

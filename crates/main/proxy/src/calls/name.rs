@@ -7,6 +7,8 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// A longer name is shortened, and ends with a hash.
 const MAX_CHARACTERS: usize = 64;
+/// How much of a request is kept for messages.
+pub(super) const MAX_SHOWN_BYTES: usize = 500;
 
 /// What the requests of one kind have in common.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -15,8 +17,16 @@ pub struct CallName {
     pub text: Arc<str>,
     /// What the call probably does.
     pub purpose: CallPurpose,
-    /// Whether it gives only the position of the request in its connection, because the protocol is unknown.
+    /// Whether it gives only a position in a connection, and so does not tell operations apart.
     pub is_position: bool,
+}
+
+/// A request with its name.
+#[derive(Clone, Debug)]
+pub(super) struct NamedRequest {
+    pub name: CallName,
+    /// Its beginning with its values, on one line.
+    pub text: Arc<str>,
 }
 
 /// What a call probably does. A sweep begins with the first of these.
@@ -64,6 +74,10 @@ impl CallName {
         Self { text: plain.into(), purpose, is_position: false }
     }
 
+    pub(super) fn of_position(text: &str) -> Self {
+        Self { is_position: true, ..Self::new(text, CallPurpose::Write) }
+    }
+
     /// Names commands that are sent together. A batch has the same name whatever its size.
     pub(super) fn joined(parts: &[Self]) -> Option<Self> {
         let purpose = parts.iter().map(|part| part.purpose).min()?;
@@ -74,6 +88,37 @@ impl CallName {
             }
         }
         Some(Self::new(&texts.join("; "), purpose))
+    }
+}
+
+impl NamedRequest {
+    pub fn new(name: CallName, request: &[u8]) -> Self {
+        let shown = &request[..request.len().min(MAX_SHOWN_BYTES)];
+        let mut text = String::new();
+        for byte in shown.trim_ascii() {
+            match byte {
+                b' ' | b'\t' | b'\r' | b'\n' if text.ends_with(' ') => {}
+                b' ' | b'\t' | b'\r' | b'\n' => text.push(' '),
+                b'!'..=b'~' => text.push(char::from(*byte)),
+                _ => text += &format!("\\x{byte:02x}"),
+            }
+        }
+        if shown.len() < request.len() {
+            text += "...";
+        }
+        Self { name, text: text.into() }
+    }
+
+    /// Returns a request that is shown by its name, because it may have a password.
+    pub fn without_text(name: CallName) -> Self {
+        Self { text: Arc::clone(&name.text), name }
+    }
+
+    /// See [`CallName::joined`].
+    pub fn joined(parts: &[Self]) -> Option<Self> {
+        let name = CallName::joined(&Vec::from_iter(parts.iter().map(|part| part.name.clone())))?;
+        let text = Vec::from_iter(parts.iter().map(|part| &*part.text)).join("; ");
+        Some(Self::new(name, text.as_bytes()))
     }
 }
 

@@ -1,8 +1,11 @@
 //! Names the requests of PostgreSQL's simple and extended query protocols by their statements.
+//!
+//! The replies that count are the messages `ReadyForQuery`, because an implicit transaction commits just before one.
 
 use std::collections::BTreeMap;
 
-use super::name::{CallName, CallPurpose, ReplyKind, key_template};
+use super::framing::{Answers, ReplyPacket, RequestPacket, take_bytes};
+use super::name::{CallName, CallPurpose, NamedRequest, ReplyKind, key_template};
 use super::sql;
 
 /// The first half of the code in a request for encryption or cancellation.
@@ -15,7 +18,21 @@ pub(super) struct PostgresSession {
     has_started: bool,
     requests: MessageReader,
     replies: MessageReader,
-    prepared: BTreeMap<Vec<u8>, CallName>,
+    /// Whether the first `ReadyForQuery` has come, and no replication has begun. Replies are counted only then.
+    is_ready: bool,
+    /// How many messages of the caller get a `ReadyForQuery`, and how many have got it.
+    sync_points: u64,
+    ready_count: u64,
+    /// Whether a statement follows the last of those messages.
+    has_open_statement: bool,
+    /// Whether the last message asks for the output so far, without a commit.
+    has_flushed: bool,
+    is_simple_query: bool,
+    /// Whether the callee waits for the rows of `COPY`.
+    is_copying: bool,
+    /// What the messages since the last counted reply have shown.
+    outcome: Option<ReplyKind>,
+    prepared: BTreeMap<Vec<u8>, NamedRequest>,
     last_statement: Option<CallName>,
     /// The first statement of the transaction that has changed rows. It tells one `COMMIT` from another.
     first_write: Option<CallName>,
@@ -37,7 +54,7 @@ pub(super) fn is_startup(data: &[u8]) -> bool {
 }
 
 /// Names a notification that comes without a request.
-pub(super) fn pushed(data: &[u8]) -> Option<CallName> {
+fn pushed(data: &[u8]) -> Option<CallName> {
     let messages = MessageReader::default().split(data);
     if !data.starts_with(b"A\0") || messages.iter().any(|(tag, _)| *tag != b'A') {
         return None;
@@ -48,92 +65,165 @@ pub(super) fn pushed(data: &[u8]) -> Option<CallName> {
 }
 
 impl PostgresSession {
-    pub fn begins_encryption(&self, reply: &[u8]) -> bool {
-        !self.has_started && matches!(reply, b"S" | b"G")
+    pub fn is_within_request(&self) -> bool {
+        self.requests.is_within_message()
     }
 
-    /// Returns `None` for data that continues a request, or ends the session.
-    pub fn request(&mut self, data: &[u8]) -> Option<CallName> {
+    pub fn request(&mut self, data: &[u8]) -> RequestPacket {
         if !self.has_started {
             self.has_started = data.get(4..6) != Some(&NEGOTIATION);
-            return self.has_started.then(|| CallName::new("connect", CallPurpose::Session));
+            return if self.has_started {
+                RequestPacket::Begins(session_call("connect"), 0..=0)
+            } else {
+                RequestPacket::Unnamed
+            };
         }
         let mut statements = Vec::new();
         let mut setup = None;
         for (tag, body) in self.requests.split(data) {
+            self.count_request(tag);
             match tag {
-                b'Q' => statements.push(sql::name_of(string(body, 0))),
+                b'Q' => statements.push(statement(string(body, 0))),
                 b'P' => {
-                    self.prepared.insert(string(body, 0).to_vec(), sql::name_of(string(body, 1)));
+                    self.prepared.insert(string(body, 0).to_vec(), statement(string(body, 1)));
                     setup = Some("prepare");
                 }
                 b'B' => statements.extend(self.prepared.get(string(body, 1)).cloned()),
-                b'c' => statements.push(CallName::new("end of COPY", CallPurpose::Write)),
+                b'c' => statements.push(NamedRequest::without_text(CallName::new("end of COPY", CallPurpose::Write))),
                 b'p' => setup = Some("authenticate"),
                 // The others belong to a statement that one of these names.
                 _ => {}
             }
         }
-        let Some(name) = CallName::joined(&statements) else {
-            return setup.map(|setup| CallName::new(setup, CallPurpose::Session));
+        let Some(request) = self.call_of(&statements).or_else(|| setup.map(session_call)) else {
+            return RequestPacket::Unnamed;
         };
-        self.last_statement = Some(name.clone());
-        if !name.text.eq_ignore_ascii_case("COMMIT") {
-            return Some(name);
-        }
-        Some(match &self.first_write {
-            Some(write) => CallName::new(&format!("COMMIT of {}", write.text), CallPurpose::Write),
-            None => CallName::new("COMMIT", CallPurpose::Read),
-        })
+        let reply = self.sync_points + u64::from(self.has_open_statement);
+        RequestPacket::Begins(request, reply..=reply)
     }
 
-    /// Returns `None` for a notice, which a statement may send long before it has its effect.
-    pub fn reply(&mut self, data: &[u8]) -> Option<ReplyKind> {
+    fn count_request(&mut self, tag: u8) {
+        if tag == b'Q' || tag == b'E' {
+            self.is_simple_query = tag == b'Q';
+        }
+        let is_sync_point = match tag {
+            b'Q' | b'F' => true,
+            // The callee ignores `Sync` among the rows.
+            b'S' => !self.is_copying,
+            // The end of the rows, or their failure, ends a simple query.
+            b'c' | b'f' => std::mem::take(&mut self.is_copying) && self.is_simple_query,
+            _ => false,
+        };
+        if is_sync_point {
+            self.sync_points += 1;
+            self.has_open_statement = false;
+        } else if b"PBEc".contains(&tag) {
+            self.has_open_statement = true;
+        }
+        self.has_flushed = tag == b'H';
+    }
+
+    fn call_of(&mut self, statements: &[NamedRequest]) -> Option<NamedRequest> {
+        let mut request = NamedRequest::joined(statements)?;
+        self.last_statement = Some(request.name.clone());
+        if request.name.text.eq_ignore_ascii_case("COMMIT") {
+            request.name = match &self.first_write {
+                Some(write) => CallName::new(&format!("COMMIT of {}", write.text), CallPurpose::Write),
+                None => CallName::new("COMMIT", CallPurpose::Read),
+            };
+        }
+        Some(request)
+    }
+
+    pub fn reply(&mut self, data: &[u8]) -> ReplyPacket {
+        let mut packet = ReplyPacket { truncated_length: data.len() / 2, ..ReplyPacket::default() };
         if !self.has_started {
-            return None;
+            packet.switches_protocol = matches!(data, b"S" | b"G");
+            return packet;
         }
+        if !self.replies.is_within_message() {
+            packet.pushed = pushed(data);
+        }
+        let is_flushed = self.has_flushed && self.ready_count == self.sync_points;
+        let mut is_uncounted = !self.is_ready || is_flushed;
         let messages = self.replies.split(data);
-        if messages.iter().all(|(tag, _)| *tag == b'N') {
-            return None;
+        // A statement may send a notice long before it has its effect.
+        if packet.pushed.is_some() || messages.iter().all(|(tag, _)| *tag == b'N') {
+            return packet;
         }
-        let mut kind = ReplyKind::Data;
         for (tag, body) in messages {
+            self.note_outcome(tag, body);
             match tag {
-                b'E' => kind = ReplyKind::Error,
-                b'C' if body.ends_with(b" 0\0") => kind = ReplyKind::Empty,
-                b'C' if self.first_write.is_none() => {
-                    self.first_write = self.last_statement.clone().filter(|name| name.purpose == CallPurpose::Write);
+                b'Z' => self.count_ready(&mut packet),
+                // The callee asks for rows, or begins to replicate.
+                b'G' | b'W' => {
+                    self.is_copying = true;
+                    self.is_ready = tag == b'G';
+                    self.sync_points = self.ready_count;
+                    is_uncounted = true;
                 }
-                b'Z' if body == b"I" => self.first_write = None,
-                // Rows and descriptions say nothing about the outcome.
+                b'E' if body.split(|byte| *byte == 0).any(|field| field == b"VFATAL") => is_uncounted = true,
                 _ => {}
             }
         }
-        Some(kind)
+        if is_uncounted {
+            packet.answers = Answers::All(self.outcome.take().unwrap_or(ReplyKind::Data));
+        }
+        packet
+    }
+
+    fn count_ready(&mut self, packet: &mut ReplyPacket) {
+        // An error ends `COPY` early.
+        self.is_copying = false;
+        let was_ready = std::mem::replace(&mut self.is_ready, true);
+        let kind = self.outcome.take().unwrap_or(ReplyKind::Data);
+        if was_ready && self.ready_count < self.sync_points {
+            self.ready_count += 1;
+            packet.kinds.push((self.ready_count, kind));
+            packet.answers = Answers::UpTo(self.ready_count);
+        }
+    }
+
+    fn note_outcome(&mut self, tag: u8, body: &[u8]) {
+        match tag {
+            b'E' => self.outcome = Some(ReplyKind::Error),
+            b'C' if body.ends_with(b" 0\0") => self.outcome = Some(ReplyKind::Empty),
+            b'C' if self.first_write.is_none() => {
+                self.first_write = self.last_statement.clone().filter(|name| name.purpose == CallPurpose::Write);
+            }
+            b'Z' if body == b"I" => self.first_write = None,
+            // Rows and descriptions say nothing about the outcome.
+            _ => {}
+        }
     }
 }
 
+fn statement(text: &[u8]) -> NamedRequest {
+    NamedRequest::new(sql::name_of(text), text)
+}
+
+fn session_call(name: &str) -> NamedRequest {
+    NamedRequest::without_text(CallName::new(name, CallPurpose::Session))
+}
+
 impl MessageReader {
+    fn is_within_message(&self) -> bool {
+        !self.header.is_empty() || self.missing > 0
+    }
+
     /// Returns the type of each message whose header ends in this data, with as much of its body as is there.
     fn split<'d>(&mut self, mut data: &'d [u8]) -> Vec<(u8, &'d [u8])> {
         let mut messages = Vec::new();
-        self.take_body(&mut data);
+        take_bytes(&mut data, &mut self.missing);
         while let Some(byte) = data.split_off_first() {
             self.header.push(*byte);
             if let Ok([tag, length @ ..]) = <[u8; 5]>::try_from(&self.header[..]) {
                 self.header.clear();
                 self.missing = (u32::from_be_bytes(length) as usize).saturating_sub(length.len());
-                messages.push((tag, self.take_body(&mut data)));
+                messages.push((tag, take_bytes(&mut data, &mut self.missing)));
             }
         }
         messages
-    }
-
-    fn take_body<'d>(&mut self, data: &mut &'d [u8]) -> &'d [u8] {
-        let (body, rest) = data.split_at(self.missing.min(data.len()));
-        self.missing -= body.len();
-        *data = rest;
-        body
     }
 }
 

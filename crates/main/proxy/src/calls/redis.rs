@@ -1,6 +1,10 @@
-//! Names the requests of redis by their command and first key.
+//! Counts the commands and replies of redis, and names its requests by their command and first key.
 
-use super::name::{CallName, CallPurpose, ReplyKind, key_template, short_hash};
+use std::collections::VecDeque;
+
+use super::framing::{Answers, ReplyPacket, RequestPacket};
+use super::name::{CallName, CallPurpose, MAX_SHOWN_BYTES, NamedRequest, ReplyKind, key_template, short_hash};
+use super::resp::{RespReader, ValueBoundary};
 
 /// Their arguments are no keys, and may be passwords.
 const SESSION_COMMANDS: [&str; 10] =
@@ -9,15 +13,115 @@ const READ_COMMANDS: [&str; 14] = [
     "GET", "MGET", "EXISTS", "TTL", "PTTL", "HGET", "HMGET", "HGETALL", "LLEN", "LRANGE", "SMEMBERS", "ZRANGE", "SCAN",
     "TIME",
 ];
-const EMPTY_REPLIES: [&[u8]; 6] = [b"$-1\r", b"*-1\r", b"*0\r", b":0\r", b"%0\r", b"_\r"];
+/// After these, a command no longer has exactly one reply.
+const STREAMING_COMMANDS: [&str; 10] = [
+    "SUBSCRIBE",
+    "PSUBSCRIBE",
+    "SSUBSCRIBE",
+    "UNSUBSCRIBE",
+    "PUNSUBSCRIBE",
+    "SUNSUBSCRIBE",
+    "MONITOR",
+    "SYNC",
+    "PSYNC",
+    "REPLCONF",
+];
+const EMPTY_REPLIES: [&[u8]; 6] = [b"$-1", b"*-1", b"*0", b":0", b"%0", b"_"];
 
-/// Returns `None` for data that continues a request.
-pub(super) fn request(mut data: &[u8]) -> Option<CallName> {
-    let mut names = Vec::new();
-    while let Some(words) = take_array(&mut data) {
-        names.extend(name_of(&words));
+/// The state of a connection.
+#[derive(Debug, Default)]
+pub(super) struct RedisSession {
+    requests: RespReader,
+    replies: RespReader,
+    /// How many have begun.
+    command_count: u64,
+    reply_count: u64,
+    is_in_transaction: bool,
+    /// For each complete command without a reply, whether only a later `EXEC` executes it.
+    is_queued: VecDeque<bool>,
+    is_streaming: bool,
+}
+
+impl RedisSession {
+    pub fn is_within_request(&self) -> bool {
+        self.requests.is_within_value()
     }
-    CallName::joined(&names)
+
+    pub fn request(&mut self, data: &[u8]) -> RequestPacket {
+        let continues = self.is_within_request();
+        let first = self.command_count + 1;
+        for boundary in self.requests.read(data) {
+            match boundary {
+                ValueBoundary::Begins(_) => self.command_count += 1,
+                ValueBoundary::Ends(words) => self.note_command(&words),
+            }
+        }
+        let is_within_first_line = self.is_within_request() && !self.requests.has_begun_value();
+        let last = self.command_count + u64::from(is_within_first_line);
+        if continues {
+            return RequestPacket::Continues(last);
+        }
+        request(data).map_or(RequestPacket::Unnamed, |request| RequestPacket::Begins(request, first..=last))
+    }
+
+    fn note_command(&mut self, words: &[String]) {
+        let command = words.first().map_or("", String::as_str);
+        match command {
+            "MULTI" => self.is_in_transaction = true,
+            "EXEC" | "DISCARD" | "RESET" => self.is_in_transaction = false,
+            _ => self.is_streaming |= STREAMING_COMMANDS.contains(&command) || words == ["CLIENT", "REPLY"],
+        }
+        if !self.is_streaming {
+            self.is_queued.push_back(self.is_in_transaction);
+        }
+    }
+
+    pub fn reply(&mut self, data: &[u8]) -> ReplyPacket {
+        // The snapshot for a replica breaks the framing.
+        let is_framed = !self.replies.has_untyped_line;
+        let continues_message = is_framed && self.replies.is_within_value();
+        let pushed = if continues_message { None } else { pushed(data) };
+        let truncated_length = data.len() / 2;
+        let mut packet = ReplyPacket { pushed, continues_message, truncated_length, ..ReplyPacket::default() };
+        for boundary in self.replies.read(data) {
+            match boundary {
+                ValueBoundary::Begins(line) if !line.starts_with(b">") => self.note_reply(&line, &mut packet),
+                ValueBoundary::Begins(_) | ValueBoundary::Ends(_) => {}
+            }
+        }
+        if self.is_streaming || !is_framed {
+            let first_line = data.split(|byte| *byte == b'\r').next().unwrap_or_default();
+            packet.answers = if continues_message { Answers::Nothing } else { Answers::All(kind_of(first_line)) };
+        }
+        packet
+    }
+
+    fn note_reply(&mut self, line: &[u8], packet: &mut ReplyPacket) {
+        // redis also sends an error before it closes a connection, unasked.
+        let Some(is_queued) = self.is_queued.pop_front() else { return };
+        self.reply_count += 1;
+        packet.kinds.push((self.reply_count, kind_of(line)));
+        // A caller that has sent nothing more is waiting for `QUEUED`.
+        let has_sent_more = self.command_count > self.reply_count || self.is_within_request();
+        if !is_queued || !has_sent_more {
+            packet.answers = Answers::UpTo(self.reply_count);
+        }
+    }
+}
+
+/// Names the commands with which a packet begins.
+pub(super) fn request(mut data: &[u8]) -> Option<NamedRequest> {
+    let mut commands = Vec::new();
+    while let Some(words) = take_array(&mut data) {
+        let Some(name) = name_of(&words) else { continue };
+        if name.purpose == CallPurpose::Session {
+            commands.push(NamedRequest::without_text(name));
+        } else {
+            let shown: Vec<_> = words.iter().map(|word| &word[..word.len().min(MAX_SHOWN_BYTES)]).collect();
+            commands.push(NamedRequest::new(name, &shown.join(&b' ')));
+        }
+    }
+    NamedRequest::joined(&commands)
 }
 
 fn name_of(words: &[&[u8]]) -> Option<CallName> {
@@ -43,10 +147,11 @@ fn name_of(words: &[&[u8]]) -> Option<CallName> {
     Some(CallName::new(&text, purpose))
 }
 
-pub(super) fn reply(data: &[u8]) -> ReplyKind {
-    if data.starts_with(b"-") {
+/// Classifies a reply by its first line.
+fn kind_of(line: &[u8]) -> ReplyKind {
+    if line.starts_with(b"-") {
         ReplyKind::Error
-    } else if EMPTY_REPLIES.iter().any(|empty| data.starts_with(empty)) {
+    } else if EMPTY_REPLIES.contains(&line) {
         ReplyKind::Empty
     } else {
         ReplyKind::Data
@@ -54,7 +159,7 @@ pub(super) fn reply(data: &[u8]) -> ReplyKind {
 }
 
 /// Names a message for a subscriber.
-pub(super) fn pushed(mut data: &[u8]) -> Option<CallName> {
+fn pushed(mut data: &[u8]) -> Option<CallName> {
     match take_array(&mut data)?[..] {
         [b"message" | b"smessage", channel, _] | [b"pmessage", channel, _, _] => {
             Some(CallName::new(&format!("SUBSCRIBE {}", key_template(channel)), CallPurpose::Write))

@@ -4,10 +4,16 @@ use proptest::prelude::*;
 
 use super::*;
 
+mod executed;
+
 const STARTUP: &[u8] = b"\0\0\0\x09\0\x03\0\0\0";
 
 fn ask(conversation: &mut Conversation, data: &[u8]) -> String {
-    conversation.request(data, 80, Time(0)).map(|event| event.name.text.to_string()).unwrap_or_default()
+    conversation.request(data, 0, Time(0)).map(|event| event.name.text.to_string()).unwrap_or_default()
+}
+
+fn answer(conversation: &mut Conversation, data: &[u8]) -> Vec<CallEvent> {
+    conversation.replies(data, 0, Time(0))
 }
 
 fn postgres(tag: u8, body: &str) -> Vec<u8> {
@@ -35,7 +41,7 @@ fn names_have_no_values() {
         ("incr a 1\r\n", "incr"),
         ("PRI * HTTP/2.0\r\n", "request 1 on port 80"),
     ] {
-        assert_eq!(ask(&mut Conversation::default(), request.as_bytes()), name);
+        assert_eq!(ask(&mut Conversation::new(80), request.as_bytes()), name);
     }
     let statement = b"INSERT /* 7 */ INTO \"t\"\n VALUES (1.5, 'it''s'), (-2, $1);";
     assert_eq!(&*sql::name_of(statement).text, "INSERT INTO t VALUES (?)");
@@ -43,38 +49,82 @@ fn names_have_no_values() {
 
 #[test]
 fn a_commit_is_named_by_the_first_statement_that_has_changed_rows() {
-    let conversation = &mut Conversation::default();
+    let conversation = &mut Conversation::new(80);
     assert_eq!(ask(conversation, STARTUP), "connect");
     assert_eq!(ask(conversation, &postgres(b'P', "s\0DELETE FROM jobs\0")), "prepare");
     for (tag, kind, commit) in
         [("DELETE 1\0", ReplyKind::Data, "COMMIT of DELETE FROM jobs"), ("DELETE 0\0", ReplyKind::Empty, "COMMIT")]
     {
-        conversation.replies(&postgres(b'Z', "I"));
-        assert_eq!(ask(conversation, &postgres(b'B', "\0s\0")), "DELETE FROM jobs");
-        assert_eq!(conversation.replies(&postgres(b'C', tag))[0].reply, Some(kind));
+        answer(conversation, &postgres(b'Z', "I"));
+        let request = [postgres(b'B', "\0s\0"), postgres(b'S', "")].concat();
+        assert_eq!(ask(conversation, &request), "DELETE FROM jobs");
+        assert_eq!(answer(conversation, &postgres(b'C', tag)), []);
+        assert_eq!(answer(conversation, &postgres(b'Z', "T"))[0].reply, Some(kind));
         assert_eq!(ask(conversation, &postgres(b'Q', "COMMIT\0")), commit);
     }
 }
 
 #[test]
+fn a_copy_leaves_later_replies_with_their_requests() {
+    let messages = |tags: &str| Vec::from_iter(tags.bytes().flat_map(|tag| postgres(tag, "\0\0")));
+    // Requests and replies in turn: a simple and an extended `COPY`, and both with an error before their ends.
+    for turns in ["Q G dc CZ", "PBES 12G dcS CZ", "Q G d EZ c N", "PBES 12G d E cS Z"] {
+        let conversation = &mut Conversation::new(80);
+        ask(conversation, STARTUP);
+        answer(conversation, &messages("RZ"));
+        for pair in Vec::from_iter(turns.split(' ')).chunks(2) {
+            ask(conversation, &messages(pair[0]));
+            answer(conversation, &messages(pair[1]));
+        }
+        for statement in ["DROP TABLE a", "DROP TABLE b"] {
+            ask(conversation, &postgres(b'Q', statement));
+            let replies = answer(conversation, &messages("CZ"));
+            assert_eq!(replies.last().map(|reply| &*reply.request), Some(statement), "{turns}");
+        }
+    }
+}
+
+#[test]
+fn a_response_before_the_end_of_its_request_is_no_reply() {
+    let conversation = &mut Conversation::new(80);
+    ask(conversation, b"PUT /a HTTP/1.1\r\nContent-Length: 4\r\n\r\n12");
+    assert_eq!(answer(conversation, b"HTTP/1.1 413 No\r\nContent-Length: 0\r\n\r\n"), []);
+    ask(conversation, b"34");
+    ask(conversation, b"GET /b HTTP/1.1\r\n\r\n");
+    let replies = answer(conversation, b"HTTP/1.1 204 OK\r\n\r\n");
+    assert_eq!(Vec::from_iter(replies.iter().map(|reply| &*reply.name.text)), ["GET /b"]);
+}
+
+#[test]
+fn a_shown_request_has_values_but_no_credentials() {
+    for (request, shown) in [
+        ("POST /a?b=1 HTTP/1.1\r\nAuthorization: secret\r\n\r\n{\"c\":\n2}", "POST /a?b=1 HTTP/1.1 {\"c\": 2}"),
+        (&redis(&["AUTH secret", "SET a \x1b"]), "AUTH; SET a \\x1b"),
+    ] {
+        assert_eq!(&*Conversation::new(80).request(request.as_bytes(), 0, Time(0)).unwrap().request, shown);
+    }
+}
+
+#[test]
 fn encrypted_requests_are_named_by_their_position() {
-    let conversation = &mut Conversation::default();
+    let conversation = &mut Conversation::new(80);
     ask(conversation, b"\0\0\0\x08\x04\xd2\x16\x2f");
-    conversation.replies(b"S");
+    answer(conversation, b"S");
     assert_eq!(ask(conversation, b"\x16\x03"), "request 1 on port 80");
     assert_eq!(ask(conversation, b"more"), "");
-    conversation.replies(b"\x16\x03");
+    answer(conversation, b"\x16\x03");
     assert_eq!(ask(conversation, b"\x17\x03"), "request 2 on port 80");
 }
 
 #[test]
 fn later_data_without_a_request_is_a_push() {
-    let conversation = &mut Conversation::default();
+    let conversation = &mut Conversation::new(80);
     ask(conversation, b"SUB orders 1\r\n");
-    assert_eq!(conversation.push(80, Time(5_000)), None);
-    conversation.replies(b"+OK");
-    assert_eq!(conversation.push(80, Time(7_000)), None);
-    assert_eq!(&*conversation.push(80, Time(20_000)).unwrap().name.text, "push on port 80");
+    let mut names =
+        |time| Vec::from_iter(conversation.replies(b"+OK", 0, Time(time)).into_iter().map(|it| it.name.text));
+    assert_eq!(names(5_000), ["SUB".into()]);
+    assert_eq!(names(7_000), []);
+    assert_eq!(names(20_000), ["push on port 80".into()]);
 }
 
 proptest! {
@@ -83,13 +133,13 @@ proptest! {
         first in prop::sample::select(vec![STARTUP, b"GET / HTTP/1.1\r\n", b"*1\r\n$1\r\na\r\n", b"a\n"]),
         texts in prop::collection::vec("([-*$'/\"E1 \r\n\0é{]|.){0,80}", 1..5),
     ) {
-        let conversation = &mut Conversation::default();
+        let conversation = &mut Conversation::new(80);
         ask(conversation, first);
         for text in texts {
             for data in [postgres(b'Q', &text), redis(&[&text]).into(), format!("GET {text} HTTP/1.1").into(), text.into()] {
                 let name = ask(conversation, &data);
                 prop_assert!(name.len() <= 64 && name.is_ascii() && !name.contains(['"', '$', '\n']));
-                conversation.replies(&data);
+                answer(conversation, &data);
             }
         }
     }

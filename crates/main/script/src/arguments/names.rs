@@ -115,14 +115,18 @@ impl ArgumentReader<'_> {
     fn new_name(&mut self, name_use: NameUse, name: &Word<'_>) -> ReadValue<String> {
         // Golden files whose names differ only in case would be one file on macOS and Windows.
         let key = if name_use == NameUse::Snapshot { name.text.to_ascii_lowercase() } else { name.text.to_owned() };
-        if let Some(first) = self.known.first_use(name_use, &key) {
+        let is_free = name_use == NameUse::Begins && self.known.first_use(NameUse::Awaits, &key).is_some();
+        if let Some(first) = self.known.first_use(name_use, &key)
+            && !is_free
+        {
             let things = if name_use == NameUse::Snapshot { "snapshots" } else { "operations" };
             self.report(name.range.clone(), |_, place| {
                 let error = Diagnostic::new(format!("two {things} are named {}", in_backquotes(name.text)), place)
                     .label("used again here")
                     .also(first, "the name is first used here");
                 let help = "snapshot names become file names, so each must be unique, ignoring letter case";
-                if name_use == NameUse::Snapshot { error.help(help) } else { error }
+                let reuse = "choose another name, or `await` the first operation before this line";
+                error.help(if name_use == NameUse::Snapshot { help } else { reuse })
             });
         }
         self.parsed.new_names.others.push((name_use, key));

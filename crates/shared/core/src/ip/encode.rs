@@ -103,6 +103,14 @@ pub fn acknowledgment_packet(from: SocketAddr, to: SocketAddr, sequence: u32, ac
     tcp_packet(from, to, Marks::default(), header, &[])
 }
 
+/// Returns a packet with the last data of a stream, and the flag FIN.
+#[must_use]
+pub fn closing_packet(from: SocketAddr, to: SocketAddr, sequence: u32, acknowledgement: u32, data: &[u8]) -> Vec<u8> {
+    let flags = Segment::ACK | Segment::PSH | Segment::FIN;
+    let header = TcpHeader { sequence, acknowledgement, flags, window: u16::MAX, ..TcpHeader::default() };
+    tcp_packet(from, to, Marks::default(), header, data)
+}
+
 /// Returns the bytes of an address of either family.
 #[must_use]
 pub fn octets_of(address: IpAddr) -> Vec<u8> {

@@ -139,6 +139,12 @@ impl Plan {
         self.lines.iter().map(|line| &line.action)
     }
 
+    /// Returns the faults at calls that a sweep has added.
+    #[cfg(feature = "processes")]
+    pub(crate) fn intercepts(&self) -> impl Iterator<Item = &crate::action::intercept::InterceptAction> {
+        self.actions().filter_map(|action| if let Action::Intercept(fault) = action { Some(&**fault) } else { None })
+    }
+
     /// Returns whether the search has added a `nominate`.
     #[must_use]
     pub fn has_nomination(&self) -> bool {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display, Formatter};
 
 use serde::{Deserialize, Serialize};
+use splitbrain_core::base::counted;
 
 const COLUMNS: usize = 80;
 
@@ -14,8 +15,26 @@ pub struct CallTally {
     pub results: BTreeMap<String, BTreeMap<String, CallResult>>,
     /// Those of them that a run without faults does not make.
     pub recovery: BTreeSet<String>,
-    /// The calls that a run without faults makes after that period.
+    /// The calls that come after that period, in any run.
     pub after_period: BTreeSet<String>,
+    /// The calls that come before that period.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub before_period: BTreeSet<String>,
+    /// The writes that servers make only after a fault, and in some run only after the period.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub late_recovery: BTreeSet<String>,
+    /// For each call with a result, which of its requests have had a fault.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub requests: BTreeMap<String, RequestTally>,
+}
+
+/// The requests of one call in the fault period.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RequestTally {
+    /// How many there are without faults, or at most in a recovery.
+    pub count: u64,
+    /// The numbers of those that have had a fault of their own, from 1.
+    pub tried: BTreeSet<u64>,
 }
 
 /// What a fault at a call has led to, from the best to the worst.
@@ -52,6 +71,11 @@ impl CallTally {
         self.results.values().filter(|results| results.is_empty()).count() as u64
     }
 
+    /// Returns a write of a recovery that has had no fault, because it comes too late.
+    pub fn first_untested_late_write(&self) -> Option<&str> {
+        self.late_recovery.iter().find(|call| !self.results.contains_key(*call)).map(String::as_str)
+    }
+
     /// Marks the failure of a single schedule as accepted.
     pub fn accept_failures(&mut self) {
         for result in self.results.values_mut().flat_map(BTreeMap::values_mut) {
@@ -62,6 +86,13 @@ impl CallTally {
     pub fn add(&mut self, other: &Self) {
         self.recovery.extend(other.recovery.iter().cloned());
         self.after_period.extend(other.after_period.iter().cloned());
+        self.before_period.extend(other.before_period.iter().cloned());
+        self.late_recovery.extend(other.late_recovery.iter().cloned());
+        for (call, requests) in &other.requests {
+            let known = self.requests.entry(call.clone()).or_default();
+            known.count = known.count.max(requests.count);
+            known.tried.extend(&requests.tried);
+        }
         for (call, results) in &other.results {
             let known = self.results.entry(call.clone()).or_default();
             for (fault, &result) in results {
@@ -88,10 +119,20 @@ impl Display for CallTally {
                 }
                 writeln!(f, "{line}")?;
             }
+            if let Some(RequestTally { count, tried }) = self.requests.get(call) {
+                let tried = tried.len() as u64;
+                writeln!(f, "  {tried} of {} tried", counted(tried.max(*count), "request"))?;
+            }
         }
         for call in self.after_period.iter().filter(|call| !self.results.contains_key(*call)) {
             writeln!(f, "{call}\n  not tested: it comes only outside the fault period")?;
         }
-        Ok(())
+        // Migrations may have hundreds of calls.
+        let is_listed = |call: &String| self.results.contains_key(call) || self.after_period.contains(call);
+        let early: Vec<_> = self.before_period.iter().filter(|call| !is_listed(call)).collect();
+        if !early.is_empty() {
+            writeln!(f, "not tested, because they come only before the fault period:")?;
+        }
+        early.into_iter().try_for_each(|call| writeln!(f, "  {call}"))
     }
 }

@@ -1,6 +1,7 @@
 //! The finding of a run: the one form in which searches and shrinkers pass on what has gone wrong.
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -31,6 +32,8 @@ pub struct Finding {
     pub is_debuggable: bool,
     /// What tells it from others of its kind, and what else may explain it.
     pub details: Box<FailureDetails>,
+    /// In a sweep, the calls whose faults lead to it.
+    pub calls: BTreeSet<String>,
 }
 
 /// Why a run has failed.
@@ -59,9 +62,24 @@ pub enum FailureCause {
     Environment,
 }
 
+impl FailureCause {
+    /// Returns whether the failure says something about the servers.
+    #[must_use]
+    pub fn is_finding(self) -> bool {
+        !matches!(self, Self::InvalidScript | Self::Environment)
+    }
+}
+
 impl Finding {
     pub(crate) fn new(cause: FailureCause, kind: &str, text: String) -> Self {
-        Self { cause, kind: kind.to_owned(), text, is_debuggable: false, details: Box::default() }
+        Self {
+            cause,
+            kind: kind.to_owned(),
+            text,
+            is_debuggable: false,
+            details: Box::default(),
+            calls: BTreeSet::new(),
+        }
     }
 
     /// Returns whether both failures have the same identity.
@@ -85,6 +103,16 @@ impl Finding {
     /// Returns the short form of its identity. Users keep it in `--accept`, so it must stay as it is.
     #[must_use]
     pub fn id(&self) -> String {
+        let symptom = self.symptom_id();
+        if self.calls.is_empty() {
+            return symptom;
+        }
+        short_hash(&Vec::from_iter([&symptom].into_iter().chain(&self.calls).map(String::as_str)))
+    }
+
+    /// Returns the ID that it has at any call. Sweeps of earlier releases have printed this one.
+    #[must_use]
+    pub fn symptom_id(&self) -> String {
         let FailureIdentity { line, service, end, messages } = &self.details.identity;
         let parts: Vec<_> = [&self.kind, line, service, end, &self.details.particulars]
             .into_iter()
@@ -98,6 +126,13 @@ impl Finding {
     #[must_use]
     pub fn exact_id(&self) -> String {
         short_hash(&[&self.id(), &self.details.verbatim])
+    }
+
+    /// Returns whether an ID, exact or not, covers it at any call.
+    #[must_use]
+    pub fn has_symptom(&self, id: &str) -> bool {
+        let symptom = self.symptom_id();
+        id == symptom || id == short_hash(&[&symptom, &self.details.verbatim])
     }
 
     pub(super) fn invalid_script(text: String) -> Self {
@@ -122,6 +157,9 @@ impl Finding {
         }
         if failed.details.follows_failed_load {
             text += "\n  load in the fault period had failed before, which a check must allow for";
+        }
+        for line in &failed.details.fired_calls {
+            text += &format!("\n  {line}");
         }
         let mut details = Box::new(failed.details.clone());
         if details.verbatim.is_empty() && failed.program.is_none() {

@@ -99,6 +99,12 @@ impl LiveRun {
         }
     }
 
+    /// Returns how many commands, requests and typed lines of the load have failed so far.
+    #[cfg(feature = "processes")]
+    pub(crate) fn failed_load(&self) -> u64 {
+        self.load.as_ref().map_or(0, |load| load.counts().failed)
+    }
+
     /// Counts something that the generator has done.
     pub fn count(&mut self, name: &str) {
         *self.events.entry(name.to_owned()).or_default() += 1;

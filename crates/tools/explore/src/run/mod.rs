@@ -79,8 +79,10 @@ pub struct ScheduleOutcome {
     pub failure: Option<Finding>,
     /// The ID of that failure, if a search reports only the first schedule with each.
     pub failure_id: Option<String>,
-    /// The failure of the run, if the user has accepted it. It is then not in `failure`.
-    pub accepted: Option<Finding>,
+    /// The failures that the user has accepted, which are not in `failure`. Only rounds can have several.
+    pub accepted: Vec<Finding>,
+    /// The number by which users know the schedule, if the search runs it in another order.
+    pub number: Option<u64>,
     /// Whether the search has no such schedule, and no later one.
     pub is_past_end: bool,
     /// How many steps the nodes took.

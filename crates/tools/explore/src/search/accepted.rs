@@ -10,7 +10,7 @@ use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::wire::printed::on_one_line;
 
 use crate::run::ScheduleOutcome;
-use crate::run::finding::{FailureCause, Finding};
+use crate::run::finding::Finding;
 
 const ID_DIGITS: usize = 8;
 const MAX_MESSAGES: usize = 20;
@@ -20,7 +20,7 @@ const MAX_MESSAGE_LINES: usize = 3;
 /// A value of `--accept`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AcceptedFailure {
-    /// A [`Finding::id`] or a [`Finding::exact_id`].
+    /// A [`Finding::id`] or a [`Finding::exact_id`], with or without the calls.
     pub id: String,
     /// Why the user accepts it.
     pub reason: String,
@@ -42,11 +42,11 @@ struct AcceptedMessage {
 /// Gives the failure of a program's schedule its ID, or sets the failure aside if it is accepted.
 pub(super) fn identify(outcome: &mut ScheduleOutcome, accepted: &[AcceptedFailure]) {
     let Some(failure) = &outcome.failure else { return };
-    if matches!(failure.cause, FailureCause::InvalidScript | FailureCause::Environment) {
+    if !failure.cause.is_finding() {
         return;
     }
     if accepted.iter().any(|known| known.covers(failure)) {
-        outcome.accepted = outcome.failure.take();
+        outcome.accepted.extend(outcome.failure.take());
         outcome.tally.calls.accept_failures();
         // The run has ended at the failure, so it is no evidence for a pass.
         outcome.tally.unjudged = 1;
@@ -58,7 +58,7 @@ pub(super) fn identify(outcome: &mut ScheduleOutcome, accepted: &[AcceptedFailur
 
 impl AcceptedFailure {
     pub(super) fn covers(&self, failure: &Finding) -> bool {
-        self.id == failure.id() || self.id == failure.exact_id()
+        self.id == failure.id() || self.id == failure.exact_id() || failure.has_symptom(&self.id)
     }
 
     /// Counts a schedule. They must come in the order of their seeds.
@@ -69,7 +69,10 @@ impl AcceptedFailure {
         if !with_numbers.is_empty() {
             let last = with_numbers[with_numbers.len().saturating_sub(MAX_MESSAGE_LINES)..].join(" | ");
             let text = on_one_line(&beginning(&last, MAX_MESSAGE_CHARACTERS)).into_owned();
-            self.add_message(AcceptedMessage { seed, exact_id: failure.exact_id(), text });
+            // An ID that covers every call must not list the same message for each.
+            let calls = if failure.has_symptom(&self.id) { BTreeSet::new() } else { failure.calls.clone() };
+            let exact_id = Finding { calls, ..failure.clone() }.exact_id();
+            self.add_message(AcceptedMessage { seed, exact_id, text });
         }
     }
 

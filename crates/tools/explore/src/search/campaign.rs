@@ -26,7 +26,7 @@ use crate::search::processes::{ProgramRunner, is_same_on_processes};
 use crate::search::program::ProgramSearch;
 use crate::search::report::{ReportedSchedule, SearchReport, SearchedPart};
 use crate::search::saving::file_name;
-use crate::search::sweep::CallSweep;
+use crate::search::sweep::{CallSweep, SweepOverview};
 use crate::search::{ScheduleRunner, Search, search};
 use crate::shrink::Counterexample;
 use crate::shrink::repeat::FailureCount;
@@ -68,6 +68,8 @@ pub enum CampaignEvent<'e> {
     Tried(&'e ScheduleOutcome, u64),
     /// A program has failed. Shrinking may take minutes, because each attempt starts its processes again.
     Shrinking(&'e Counterexample),
+    /// The run without faults of a sweep has passed.
+    Surveyed(&'e SweepOverview),
     /// A sweep has this many schedules, as far as is known.
     Planned(u64),
     /// A shorter plan is about to run.
@@ -116,7 +118,7 @@ impl Campaign<'_> {
             if search.call_faults.is_empty() {
                 return Ok((None, search.run_baseline(&runner)));
             }
-            let (sweep, baseline) = CallSweep::begin(&search.schedule, &search.call_faults, &runner);
+            let (sweep, baseline) = CallSweep::begin(search, self.part.seeds, self.part.findings, &runner);
             Ok((Some(sweep), baseline))
         })?;
         let report = match baseline {
@@ -142,12 +144,18 @@ impl Campaign<'_> {
         common_gaps: &[SearchGap],
         sweep: Option<&CallSweep<'_>>,
     ) -> Result<(SearchReport, bool), SearchError> {
+        if let Some(sweep) = sweep {
+            (self.notify)(CampaignEvent::Surveyed(&sweep.overview));
+        }
         let options = Search {
             seeds: self.part.seeds,
             jobs: self.jobs,
             findings: self.part.findings,
             runner: &|worker| self.schedule_runner(worker, common_gaps, sweep),
-            keep: &|found| self.keep(found),
+            keep: &|found| {
+                let position = sweep.and_then(|sweep| sweep.position_of(found.seed));
+                self.keep(found).map(|reported| ReportedSchedule { position, ..reported })
+            },
             is_over: &|| self.is_over(),
         };
         let mut coverage = Coverage::default();
@@ -161,10 +169,10 @@ impl Campaign<'_> {
             coverage.add(seed, &outcome.states);
             tally.add(&outcome.tally);
             supports_power_loss |= outcome.supports_power_loss;
-            if let Some(failure) = &outcome.accepted
-                && let Some(known) = accepted.iter_mut().find(|known| known.covers(failure))
-            {
-                known.add_schedule(seed, failure);
+            for failure in &outcome.accepted {
+                if let Some(known) = accepted.iter_mut().find(|known| known.covers(failure)) {
+                    known.add_schedule(outcome.number.unwrap_or(seed), failure);
+                }
             }
             if sweep.is_some() {
                 (self.notify)(CampaignEvent::Planned(self.part_of(sweep).seeds.count()));
@@ -174,6 +182,7 @@ impl Campaign<'_> {
         let found = found.into_iter().collect::<Result<_, _>>()?;
         let mut report = SearchReport::new(SearchedPart::release(), self.part_of(sweep), schedules, found, coverage);
         report.accepted = accepted;
+        report.first_untried = sweep.and_then(|sweep| sweep.first_after(report.first - 1 + schedules));
         if let Some(count) = sweep.map(CallSweep::count)
             && (report.first > 1 || report.last < count)
         {
@@ -216,11 +225,13 @@ impl Campaign<'_> {
                 let runner =
                     ProgramRunner::new(processes.with_idle_nodes().quoting_errors(), directory, self.interruption);
                 Box::new(move |seed| {
-                    let mut outcome = match sweep {
-                        Some(sweep) => sweep.run_number(&runner, seed),
-                        None => search.run_seed(&runner, seed),
+                    let mut outcome = if let Some(sweep) = sweep {
+                        sweep.run_position(&runner, seed)
+                    } else {
+                        let mut outcome = search.run_seed(&runner, seed);
+                        identify(&mut outcome, &search.accepted);
+                        outcome
                     };
-                    identify(&mut outcome, &search.accepted);
                     outcome.gaps.extend_from_slice(common_gaps);
                     outcome
                 })
@@ -260,6 +271,8 @@ impl Campaign<'_> {
                 (name, ReportedSchedule::of(found, servers.bug.map(|bug| bug.name), repeated))
             }
             SearchSubject::Program(search) => {
+                // The ID in a sweep covers only the calls that shrinking has left.
+                let id = if search.call_faults.is_empty() { id } else { found.failure.id() };
                 let reported = ReportedSchedule { id: Some(id), repeated, ..self.report_of_program(found, search)? };
                 (format!("{}-{seed}.txt", search.schedule.name()), reported)
             }
@@ -285,6 +298,9 @@ impl Campaign<'_> {
             for thread in self.program_runner()?.hung_threads(&found.plan) {
                 found.failure.text += &format!("\n  {}", thread.description);
             }
+        }
+        if !found.failure.calls.is_empty() {
+            found.failure.text += &format!("\n  at any call, this failure has the ID {}", found.failure.symptom_id());
         }
         let script = found.plan.saved_script(&search.schedule.parameters).unwrap_or_else(|expanded| {
             self.warn(format!("the script for seed {seed} has the values of its parameters, and takes no --set"));
@@ -361,7 +377,8 @@ impl Campaign<'_> {
         let (shorter, is_cut_short) = if search.call_faults.is_empty() {
             runner.shrink(found, schedule, limit, &on_attempt)
         } else {
-            let (shorter, is_cut_short) = runner.shrink_intercepts(found, limit, &on_attempt);
+            let (mut shorter, is_cut_short) = runner.shrink_intercepts(found, limit, &on_attempt);
+            shorter.describe_intercepts();
             (Some(shorter), is_cut_short)
         };
         if is_cut_short {

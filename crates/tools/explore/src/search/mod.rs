@@ -19,7 +19,9 @@ pub mod report;
 #[cfg(feature = "processes")]
 pub mod saving;
 #[cfg(feature = "processes")]
-mod sweep;
+pub mod sweep;
+#[cfg(feature = "processes")]
+mod sweep_trial;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Condvar, Mutex, PoisonError};
@@ -124,7 +126,7 @@ pub fn search<R: Send>(search: &Search<'_, R>, tried: &mut (dyn FnMut(u64, &Sche
                 return;
             }
             log::info!(target: SEARCH, "seed {seed} ends, failure: {:?}", outcome.failure);
-            outcome.tally.gaps.add_schedule(seed, &outcome.gaps);
+            outcome.tally.gaps.add_schedule(outcome.number.unwrap_or(seed), &outcome.gaps);
             if outcome.failure.is_none() && (search.is_over)() {
                 // The run may have been ended early. That it has found nothing proves nothing then.
                 return;
@@ -153,8 +155,8 @@ pub fn search<R: Send>(search: &Search<'_, R>, tried: &mut (dyn FnMut(u64, &Sche
 
 /// Returns the failure of a schedule, unless an earlier one has had the same.
 fn counterexample(seed: u64, outcome: ScheduleOutcome, reported: &mut BTreeSet<String>) -> Option<Counterexample> {
-    let ScheduleOutcome { plan, failure, failure_id, uses_wall_clock, .. } = outcome;
-    let found = Counterexample { seed, plan, failure: failure?, uses_wall_clock };
+    let ScheduleOutcome { plan, failure, failure_id, uses_wall_clock, number, .. } = outcome;
+    let found = Counterexample { seed: number.unwrap_or(seed), plan, failure: failure?, uses_wall_clock };
     failure_id.is_none_or(|id| reported.insert(id)).then_some(found)
 }
 

@@ -1,6 +1,7 @@
 //! Executes schedules and scripts with servers as processes.
 
 use std::cell::{Cell, RefCell};
+use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
@@ -149,9 +150,12 @@ impl ProgramRunner {
             files.iter().take(MAX_NAMED_FILES).map(|path| format!("`{}`", path.to_string_lossy().escape_debug())),
         );
         let more = if files.len() > MAX_NAMED_FILES { " and more" } else { "" };
+        let home = std::env::home_dir();
+        let is_in_home = |path: &PathBuf| home.as_ref().is_some_and(|home| path.starts_with(home));
+        let option = if files.iter().any(is_in_home) { "`user=NAME` for a private $HOME" } else { "`folder={copy}`" };
         let message = format!(
             "a run changed {names}{more}, which later runs inherit, so a schedule may pass or fail for that reason; \
-             keep files in {{data}} or $SPLITBRAIN_DATA, or add `folder={{copy}}` to `run`"
+             keep files in {{data}} or $SPLITBRAIN_DATA, or add {option} to `run`"
         );
         Some(Gap::warning(GapKind::InheritedFiles, message))
     }

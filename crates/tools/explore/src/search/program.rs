@@ -74,7 +74,7 @@ impl ProgramSearch {
         })
     }
 
-    /// Turns the search into a sweep of calls. Without any faults, it has all but the power losses.
+    /// Turns the search into a sweep of calls. Without any faults, it has all that are not opt-in.
     ///
     /// # Errors
     /// The script cannot be swept.
@@ -96,7 +96,7 @@ impl ProgramSearch {
             return Err(SearchSetupError::ProbeInSweep);
         }
         let is_selected =
-            |fault: &&InterceptFault| if faults.is_empty() { !fault.is_power_loss() } else { faults.contains(fault) };
+            |fault: &&InterceptFault| if faults.is_empty() { !fault.is_opt_in() } else { faults.contains(fault) };
         self.call_faults = InterceptFault::ALL.into_iter().filter(is_selected).collect();
         self.schedule.kinds = if faults.iter().any(|fault| fault.is_power_loss()) {
             FaultKinds::of(&[&POWER])

@@ -82,6 +82,9 @@ pub struct SearchReport {
     /// What the search could not test.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub gaps: Vec<SearchGap>,
+    /// The first schedule that a sweep has not run, because its order is not that of the numbers.
+    #[serde(skip)]
+    pub first_untried: Option<u64>,
     /// The digest of the result.
     pub digest: Digest,
 }
@@ -115,6 +118,9 @@ pub enum UndecidedSearch {
 pub struct ReportedSchedule {
     /// The seed of the schedule.
     pub seed: u64,
+    /// Its position in the order in which a sweep runs its schedules, from 1, if that is not its seed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub position: Option<u64>,
     /// What is broken, as in [`Flaw::kind`].
     pub kind: String,
     /// The ID of the failure of a program, for `--accept`.
@@ -148,12 +154,18 @@ impl ReportedSchedule {
         Self { repeated, kills_program, is_debuggable, ..Self::new(found.into(), plant) }
     }
 
+    /// Returns the seed by which it is ordered among the schedules.
+    fn ordering_seed(&self) -> u64 {
+        self.position.unwrap_or(self.seed)
+    }
+
     /// Creates the entry of a schedule that is not saved yet.
     #[must_use]
     pub fn new(found: FailingSchedule, plant: Option<&'static str>) -> Self {
         let FailingSchedule { seed, script, flaw: Flaw { kind, text }, .. } = found;
         Self {
             seed,
+            position: None,
             kind,
             text,
             script,
@@ -266,6 +278,16 @@ impl SearchReport {
             );
             gaps.push(SearchGap { schedules: 0, ..Gap::warning(GapKind::NoEvidence, message).into() });
         }
+        if let Some(call) = tally.calls.first_untested_late_write()
+            && self.shard.is_none()
+            && self.found.is_empty()
+        {
+            let message = format!(
+                "`{call}` follows a fault, but comes only after the fault period, so it gets no fault; add a `wait` \
+                 before `nemesis end` that outlasts the recovery"
+            );
+            gaps.push(SearchGap { schedules: 0, ..Gap::warning(GapKind::NoEvidence, message).into() });
+        }
         gaps.extend(
             self.accepted.iter().filter_map(AcceptedFailure::gap).map(|gap| SearchGap { schedules: 0, ..gap.into() }),
         );
@@ -274,7 +296,7 @@ impl SearchReport {
         let undecided = match self.schedules {
             _ if !self.found.is_empty() => None,
             0 => Some(UndecidedSearch::NoSchedule),
-            schedules if accepted == schedules => Some(UndecidedSearch::AllAccepted),
+            schedules if accepted >= schedules && tally.unjudged == schedules => Some(UndecidedSearch::AllAccepted),
             schedules if tally.unjudged == schedules => Some(UndecidedSearch::NothingJudged),
             schedules if !tally.calls.is_empty() && schedules < self.seeds() => Some(UndecidedSearch::UnfinishedSweep),
             _ if verdict == Verdict::Undecided => Some(UndecidedSearch::Gaps),
@@ -451,7 +473,7 @@ fn joined(shards: &[SearchReport]) -> SearchReport {
         return SearchReport { shard: None, found_later, ..broken.clone() }.with_digest();
     }
     let mut found: Vec<_> = shards.iter().flat_map(|shard| shard.found.iter().cloned()).collect();
-    found.sort_by_key(|found| found.seed);
+    found.sort_by_key(ReportedSchedule::ordering_seed);
     let mut ids = BTreeSet::new();
     found.retain(|found| found.id.clone().is_none_or(|id| ids.insert(id)));
     let mut coverage = Coverage::default();
@@ -463,7 +485,7 @@ fn joined(shards: &[SearchReport]) -> SearchReport {
     let last = shards.iter().map(|shard| shard.last).fold(last, u64::max);
     let counts: Vec<_> = shards.iter().map(|shard| shard.schedules).collect();
     // One machine would stop at the last finding that was asked for. Shards may have gone further.
-    let end = findings.checked_sub(1).and_then(|index| found.get(index)).map(|found| found.seed);
+    let end = findings.checked_sub(1).and_then(|index| found.get(index)).map(ReportedSchedule::ordering_seed);
     // That finding is certain only if no shard has left out an earlier seed.
     let end = end.filter(|seed| shards.iter().all(|shard| shard.has_tried(*seed)));
     let (schedules, found_later) = match end {
@@ -473,6 +495,7 @@ fn joined(shards: &[SearchReport]) -> SearchReport {
         }
         None => (counts.iter().sum(), Vec::new()),
     };
+    found.sort_by_key(|found| found.seed);
     let part = SearchedPart { search, script_digest, seeds: SeedRange::all(first, last), findings };
     let mut tally = Tally::default();
     for tried in shards.iter().flat_map(|shard| &shard.tried) {

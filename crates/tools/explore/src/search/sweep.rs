@@ -2,22 +2,28 @@
 //!
 //! The later schedules depend on what the screening schedules have seen. So each shard runs all of those, but counts
 //! only its own.
+//!
+//! Users keep the numbers, so the order in which schedules run is a separate *position*. Outages come last among the
+//! screening schedules, and last among the others. They cannot all wait until the end, because the calls that follow
+//! a screened outage decide the later numbers.
 
-use std::collections::BTreeSet;
 use std::sync::OnceLock;
+use std::time::Duration;
 
 use splitbrain_commands::InterceptFault;
 use splitbrain_core::gap::{Gap, GapKind, Impact};
 
-use crate::action::intercept::InterceptAction;
-use crate::nemesis::program::ProgramSchedule;
 use crate::run::ScheduleOutcome;
-use crate::run::call_tally::{CallResult, CallTally};
+use crate::run::call_tally::CallTally;
+use crate::search::SeedRange;
 use crate::search::baseline::Baseline;
 use crate::search::processes::ProgramRunner;
-use crate::sweep::catalog::{CallGroup, Parties};
-use crate::sweep::run::{RunCalls, run_intercepts};
-use crate::sweep::schedules::{SweepSchedule, SweepStage};
+use crate::search::program::ProgramSearch;
+use crate::search::sweep_trial::{SweepSetting, SweptSchedule, execute};
+use crate::sweep::catalog::{CallGroup, Parties, split_after_period};
+use crate::sweep::rounds::{has_rounds, pack};
+use crate::sweep::run::RoundCalls;
+use crate::sweep::schedules::{MAX_TRIED_REQUESTS, SweepSchedule, SweepStage};
 
 /// Each call takes about eight runs.
 const MAX_CALLS: usize = 500;
@@ -26,48 +32,120 @@ const NO_CALLS: &str = "the fault period has no TCP call between two nodes to wh
                         it, on another node than the servers (a gateway runs on theirs)";
 const DATAGRAMS: &str = "the sweep does not cover UDP; also search with `--faults survivable`";
 const LATE_NODES: &str = "the sweep does not cover nodes that join in the fault period; start them before it";
-const NOT_REPEATED: &str = "a call of an earlier run did not come again, so its fault was not tested; the runs must \
-                            repeat, see `master help manual troubleshooting`";
+const IN_SECOND_ROUND: &str =
+    "the script fails in its second round; its load and checks must work after earlier rounds";
+
+/// What the run without faults says about the size of a sweep. Calls that only faults bring about add to it.
+pub struct SweepOverview {
+    /// The calls of the fault period, each with the number of its requests.
+    pub calls: Vec<(String, u64)>,
+    /// How many schedules there are. Each starts the application.
+    pub schedules: u64,
+    /// How many rounds they have together. `None` if the script has no rounds.
+    pub rounds: Option<u64>,
+    /// The real time before the fault period.
+    pub setup_time: Duration,
+    /// The real time of the period and the checks.
+    pub round_time: Duration,
+}
 
 /// A sweep whose run without faults is over.
 pub(super) struct CallSweep<'s> {
-    schedule: &'s ProgramSchedule,
-    parties: Parties,
+    setting: SweepSetting<'s>,
     /// The calls of the run without faults.
     normal: SweepStage<'s>,
-    after_period: BTreeSet<String>,
-    screening: Vec<(SweepSchedule, OnceLock<SweptRun>)>,
-    later: OnceLock<Vec<SweepSchedule>>,
+    /// The calls of its second round, if the script has rounds.
+    second_round: Option<Vec<CallGroup>>,
+    seeds: SeedRange,
+    screening: SweepPhase,
+    screened: Vec<OnceLock<SweptSchedule>>,
+    later: OnceLock<SweepPhase>,
+    pub overview: SweepOverview,
 }
 
-struct SweptRun {
-    outcome: ScheduleOutcome,
-    triggered: Vec<InterceptAction>,
-    groups: Vec<CallGroup>,
+/// The screening schedules, or all others.
+#[derive(Default)]
+struct SweepPhase {
+    /// The rounds of each schedule, in the order of their numbers.
+    schedules: Vec<Vec<SweepSchedule>>,
+    /// Their numbers, in the order in which they run.
+    order: Vec<u64>,
 }
 
 impl<'s> CallSweep<'s> {
     /// Runs the script without faults.
     pub fn begin(
-        schedule: &'s ProgramSchedule,
-        faults: &'s [&'static InterceptFault],
+        search: &'s ProgramSearch,
+        seeds: SeedRange,
+        findings: usize,
         runner: &ProgramRunner,
     ) -> (Self, Baseline) {
-        let (mut outcome, calls) = execute(runner, schedule, &[]);
+        let schedule = &search.schedule;
+        let has_rounds = has_rounds(&schedule.plan);
+        let (mut outcome, seen) = execute(runner, schedule, &vec![Vec::new(); if has_rounds { 2 } else { 1 }]);
         // They are about faults that miss the load, which these cannot.
         outcome.load.warnings.retain(|warning| warning.gap.kind != GapKind::NoEffect);
-        let parties = Parties::of(&schedule.plan);
-        let normal = SweepStage { causes: &[], groups: parties.groups(&calls.log), faults };
-        let screening = normal.screening().into_iter().map(|schedule| (schedule, OnceLock::new())).collect();
-        let after_period = calls.log.iter().rev().take_while(|call| !call.is_in_period);
-        let after_period = after_period.filter_map(|call| Some(parties.key_of(call)?.to_string())).collect();
-        let sweep = Self { schedule, parties, normal, after_period, screening, later: OnceLock::new() };
+        if let Some(failure) = &mut outcome.failure
+            && seen.len() == 2
+        {
+            failure.text = format!("{IN_SECOND_ROUND}\n{}", failure.text);
+        }
+        let mut seen = seen.into_iter();
+        let first = seen.next().unwrap_or_default();
+        let setting = setting_of(search, findings, &first);
+        let second_round = seen.next().map(|second| setting.parties.groups(&second.log));
+        let faults: &[&'static InterceptFault] = &search.call_faults;
+        let normal = SweepStage { causes: &[], groups: setting.normal.clone(), faults };
+        let calls = normal.groups.iter().map(|group| (group.key.to_string(), group.request_count())).collect();
+        let overview =
+            SweepOverview { calls, schedules: 0, rounds: None, setup_time: first.setup_time, round_time: first.time };
+        let mut sweep = Self {
+            setting,
+            normal,
+            second_round,
+            seeds,
+            screening: SweepPhase::default(),
+            screened: Vec::new(),
+            later: OnceLock::new(),
+            overview,
+        };
+        sweep.plan_screening();
         let baseline = Baseline::of(schedule.plan.seed(), &|_| outcome.clone())
-            .with_gaps(sweep.gaps(&calls), schedule.plan.seed());
+            .with_gaps(sweep.gaps(&first), schedule.plan.seed());
         (sweep, baseline)
     }
 
-    fn gaps(&self, calls: &RunCalls) -> Vec<Gap> {
+    fn plan_screening(&mut self) {
+        self.screening = self.phase_of(self.normal.screening(), 0);
+        self.screened = self.screening.schedules.iter().map(|_| OnceLock::new()).collect();
+        let later = self.phase_of(self.normal.after_screening(&[]), self.screened.len());
+        let all = self.screening.schedules.iter().chain(&later.schedules);
+        self.overview.schedules = all.clone().count() as u64;
+        if self.second_round.is_some() {
+            self.overview.rounds = Some(all.map(|rounds| rounds.len() as u64).sum());
+        }
+    }
+
+    /// Numbers and orders schedules that follow `earlier` others.
+    fn phase_of(&self, schedules: Vec<SweepSchedule>, earlier: usize) -> SweepPhase {
+        let schedules: Vec<_> = match &self.second_round {
+            Some(second) => {
+                let (outages, others) = schedules.into_iter().partition(SweepSchedule::has_outage);
+                [others, outages].into_iter().flat_map(|part| pack(part, &self.normal.groups, second)).collect()
+            }
+            None => schedules.into_iter().map(|schedule| vec![schedule]).collect(),
+        };
+        let mut numbered: Vec<_> = (earlier as u64 + 1..).zip(&schedules).collect();
+        // A search that continues another one must get further with each schedule.
+        if self.seeds.first == 1 {
+            numbered.sort_by_key(|(number, rounds)| (*number > self.seeds.last, rounds[0].has_outage()));
+        }
+        let order = numbered.into_iter().map(|(number, _)| number).collect();
+        SweepPhase { schedules, order }
+    }
+
+    fn gaps(&self, calls: &RoundCalls) -> Vec<Gap> {
+        let parties = &self.setting.parties;
         let mut gaps = Vec::new();
         if let Some(group) = self.normal.groups.get(MAX_CALLS) {
             let message = format!(
@@ -78,17 +156,28 @@ impl<'s> CallSweep<'s> {
         } else if self.count() == 0 {
             gaps.push(Gap::new(GapKind::NoEvidence, Impact::Undecided, NO_CALLS));
         }
-        if let Some(call) = self.parties.first_late_write(&calls.log) {
+        if let Some(call) = parties.late_writes(&calls.log).first() {
             let message = format!(
                 "`{call}` comes only after the fault period, so it gets no fault; if it is background work, add a `wait` \
                  before `nemesis end`"
             );
             gaps.push(Gap::warning(GapKind::NoEffect, message));
         }
+        let has_untried_requests =
+            |group: &&CallGroup| group.is_position && group.request_count() > MAX_TRIED_REQUESTS as u64;
+        if let Some(group) = self.normal.groups.iter().find(has_untried_requests) {
+            let message = format!(
+                "`{}` has {} requests, which its name does not tell apart, but only the first {MAX_TRIED_REQUESTS} and \
+                 the last are tried; shorten the load, or turn off TLS",
+                group.key,
+                group.request_count()
+            );
+            gaps.push(Gap::warning(GapKind::NoEffect, message));
+        }
         if calls.has_datagrams {
             gaps.push(Gap::warning(GapKind::NoEffect, DATAGRAMS));
         }
-        if calls.log.iter().any(|call| call.is_in_period && self.parties.key_of(call).is_none()) {
+        if calls.log.iter().any(|call| call.is_in_period && parties.key_of(call).is_none()) {
             gaps.push(Gap::warning(GapKind::NoEffect, LATE_NODES));
         }
         gaps
@@ -96,89 +185,75 @@ impl<'s> CallSweep<'s> {
 
     /// Returns the number of schedules. It grows by those of recovery calls when the screening is over.
     pub fn count(&self) -> u64 {
-        let later = self.later.get().map_or_else(|| self.normal.after_screening(&[]).len(), Vec::len);
-        (self.screening.len() + later) as u64
+        self.later.get().map_or(self.overview.schedules, |later| (self.screened.len() + later.order.len()) as u64)
     }
 
-    /// Executes a schedule. They are numbered from 1.
-    pub fn run_number(&self, runner: &ProgramRunner, number: u64) -> ScheduleOutcome {
-        let index = (number - 1) as usize;
-        if index < self.screening.len() {
-            return self.screened(runner, index).outcome.clone();
+    /// Returns the numbers of the schedules in the order in which they run, as far as they are known.
+    fn order(&self) -> impl Iterator<Item = u64> {
+        self.screening.order.iter().chain(self.later.get().into_iter().flat_map(|later| &later.order)).copied()
+    }
+
+    /// Returns the position of a schedule, from 1, if that differs from its number.
+    pub fn position_of(&self, number: u64) -> Option<u64> {
+        let position = self.order().position(|other| other == number)? as u64 + 1;
+        (position != number).then_some(position)
+    }
+
+    /// Returns the lowest number among the schedules that follow this position.
+    pub fn first_after(&self, position: u64) -> Option<u64> {
+        self.order().skip(position as usize).min()
+    }
+
+    /// Executes the schedule at a position, from 1.
+    pub fn run_position(&self, runner: &ProgramRunner, position: u64) -> ScheduleOutcome {
+        let index = (position - 1) as usize;
+        let screening = self.screened.len();
+        if let Some(&number) = self.screening.order.get(index) {
+            let outcome = self.screened(runner, number as usize - 1).outcome.clone();
+            return ScheduleOutcome { number: Some(number), ..outcome };
         }
-        let later = self.later.get_or_init(|| self.normal.after_screening(&self.recoveries(runner)));
-        match later.get(index - self.screening.len()) {
-            Some(schedule) => self.run(runner, schedule).outcome,
-            None => ScheduleOutcome { is_past_end: true, ..ScheduleOutcome::default() },
-        }
+        let later =
+            self.later.get_or_init(|| self.phase_of(self.normal.after_screening(&self.recoveries(runner)), screening));
+        let Some(&number) = later.order.get(index - screening) else {
+            return ScheduleOutcome { is_past_end: true, ..ScheduleOutcome::default() };
+        };
+        let rounds = &later.schedules[number as usize - 1 - screening];
+        ScheduleOutcome { number: Some(number), ..self.setting.try_rounds(runner, rounds).outcome }
     }
 
-    fn screened(&self, runner: &ProgramRunner, index: usize) -> &SweptRun {
-        let (schedule, run) = &self.screening[index];
-        run.get_or_init(|| self.run(runner, schedule))
+    fn screened(&self, runner: &ProgramRunner, index: usize) -> &SweptSchedule {
+        self.screened[index].get_or_init(|| self.setting.try_rounds(runner, &self.screening.schedules[index]))
     }
 
-    /// Returns the calls that only faults have brought about, for each screening run that has passed.
+    /// Returns the calls that only faults have brought about, for each round of the screening that has passed.
     fn recoveries(&self, runner: &ProgramRunner) -> Vec<SweepStage<'_>> {
-        let runs = (0..self.screening.len()).map(|index| self.screened(runner, index));
         let mut stages = Vec::new();
-        for run in runs.filter(|run| run.outcome.failure.is_none()) {
-            let groups = run.groups.iter().filter(|group| group.adds_to(&self.normal.groups)).cloned().collect();
-            stages.push(SweepStage { causes: &run.triggered, groups, faults: self.normal.faults });
+        for round in (0..self.screened.len()).flat_map(|index| &self.screened(runner, index).passed) {
+            let groups = round.groups.iter().filter(|group| group.adds_to(&self.normal.groups)).cloned().collect();
+            stages.push(SweepStage { causes: &round.triggered, groups, faults: self.normal.faults });
         }
         stages
     }
-
-    fn run(&self, runner: &ProgramRunner, schedule: &SweepSchedule) -> SweptRun {
-        let (mut outcome, calls) = execute(runner, self.schedule, &[&schedule.causes[..], &schedule.faults].concat());
-        let groups = self.parties.groups(&calls.log);
-        let results =
-            self.normal.groups.iter().chain(&groups).map(|group| (group.key.to_string(), [].into())).collect();
-        let is_new = |group: &&CallGroup| self.normal.groups.iter().all(|known| known.key != group.key);
-        let recovery = groups.iter().filter(is_new).map(|group| group.key.to_string()).collect();
-        outcome.tally.calls = CallTally { results, recovery, after_period: self.after_period.clone() };
-        if let Some(evidence) = &mut outcome.tally.evidence {
-            // The list of calls says more.
-            evidence.load.no_traffic_seen = false;
-        }
-        if let [single] = &schedule.faults[..] {
-            if calls.triggered.contains(single) {
-                let result = result_of(&outcome);
-                outcome
-                    .tally
-                    .calls
-                    .results
-                    .insert(single.call.to_string(), [(single.fault.word.to_owned(), result)].into());
-            } else if schedule.causes.is_empty() {
-                outcome.gaps.push(Gap::new(GapKind::Inconclusive, Impact::Undecided, NOT_REPEATED).into());
-            }
-        }
-        SweptRun { outcome, triggered: calls.triggered, groups }
-    }
 }
 
-fn execute(
-    runner: &ProgramRunner,
-    schedule: &ProgramSchedule,
-    faults: &[InterceptAction],
-) -> (ScheduleOutcome, RunCalls) {
-    let mut seen = RunCalls::default();
-    let outcome = runner.confirm_on_new_processes(&mut |config| {
-        let (outcome, calls) = run_intercepts(config, schedule, faults);
-        seen = calls;
-        outcome
-    });
-    (outcome, seen)
-}
-
-fn result_of(outcome: &ScheduleOutcome) -> CallResult {
-    if outcome.failure.is_some() {
-        CallResult::Failed
-    } else if outcome.is_undecided || outcome.tally.unjudged > 0 {
-        CallResult::Undecided
-    } else if outcome.tally.evidence.as_ref().is_some_and(|evidence| evidence.load.failed > 0) {
-        CallResult::LoadFailed
-    } else {
-        CallResult::Survived
+fn setting_of<'s>(search: &'s ProgramSearch, findings: usize, without_faults: &RoundCalls) -> SweepSetting<'s> {
+    let parties = Parties::of(&search.schedule.plan);
+    let log = &without_faults.log;
+    let normal = parties.groups(log);
+    let period = log.iter().position(|call| call.is_in_period).unwrap_or(log.len());
+    let blank_tally = CallTally {
+        results: normal.iter().map(|group| (group.key.to_string(), [].into())).collect(),
+        before_period: parties.names(&log[..period]),
+        after_period: parties.names(split_after_period(log).1),
+        ..CallTally::default()
+    };
+    SweepSetting {
+        schedule: &search.schedule,
+        accepted: &search.accepted,
+        wants_several_findings: findings > 1,
+        known_calls: parties.names(log),
+        parties,
+        normal,
+        blank_tally,
     }
 }

@@ -1,45 +1,83 @@
 //! Finds the faults at calls that a failure needs. Mostly that is a single one.
 
 use crate::action::Action;
-use crate::plan::Plan;
-use crate::shrink::shrinker::Shrinker;
+use crate::action::intercept::InterceptAction;
+use crate::plan::{Plan, PlanLine};
+use crate::shrink::shrinker::{ShrinkableLine, Shrinker};
 use crate::shrink::{Attempts, Counterexample, Rerun};
+use crate::sweep::run::calls_of;
 
 const MAX_ATTEMPTS: usize = 60;
 
-impl Counterexample {
-    /// Removes `intercept` lines, and puts those that remain into words before the failure.
-    pub(crate) fn with_fewest_intercepts(&self, run: &Rerun<'_>) -> Self {
-        let is_intercept = |action: &Action| matches!(action, Action::Intercept(_));
-        let plan_with = |kept: &[Action]| -> Plan {
-            self.plan
-                .lines
-                .iter()
-                .filter(|line| !is_intercept(&line.action) || kept.contains(&line.action))
-                .cloned()
-                .collect()
-        };
-        let attempts = Attempts::new(&self.failure, run);
-        // The run without faults has passed.
-        let fails = &|kept: &[Action]| !kept.is_empty() && attempts.fails(&plan_with(kept));
-        let items = self.plan.actions().filter(|action| is_intercept(action)).cloned().collect();
-        let mut shrinker = Shrinker { items, fails, kept: 0, budget: self.budget(MAX_ATTEMPTS) };
-        shrinker.repeat_steps(&[Shrinker::drop_lines]);
-        let plan = plan_with(&shrinker.items);
-        let mut failure = attempts.failure_of(&plan);
-        let clauses: Vec<_> = plan.actions().filter_map(clause_of).collect();
-        if !clauses.is_empty() {
-            failure.text = format!("the test fails if {}\n{}", clauses.join(", and "), failure.text);
-        }
-        Self { plan, failure, ..*self }
+/// An `intercept` line with its index, because several rounds may have the same.
+#[derive(Clone, PartialEq)]
+struct InterceptLine {
+    index: usize,
+    action: Action,
+}
+
+impl ShrinkableLine for InterceptLine {
+    fn action(&self) -> &Action {
+        &self.action
+    }
+
+    fn with_action(&self, action: Action) -> Self {
+        Self { action, ..*self }
     }
 }
 
-fn clause_of(action: &Action) -> Option<String> {
-    let Action::Intercept(action) = action else { return None };
+impl Counterexample {
+    /// Removes `intercept` lines, and the rounds that have none left.
+    pub(crate) fn with_fewest_intercepts(&self, run: &Rerun<'_>) -> Self {
+        let attempts = Attempts::new(&self.failure, run);
+        // The run without faults has passed.
+        let fails = &|kept: &[InterceptLine]| !kept.is_empty() && attempts.fails(&with_intercepts(&self.plan, kept));
+        let lines = self.plan.lines.iter().enumerate().filter(|(_, line)| is_intercept(line));
+        let all: Vec<_> = lines.map(|(index, line)| InterceptLine { index, action: line.action.clone() }).collect();
+        let mut shrinker = Shrinker { items: all.clone(), fails, kept: 0, budget: self.budget(MAX_ATTEMPTS) };
+        shrinker.repeat_steps(&[Shrinker::drop_lines]);
+        if shrinker.items == all {
+            return self.clone();
+        }
+        let plan = with_intercepts(&self.plan, &shrinker.items);
+        let mut failure = attempts.failure_of(&plan);
+        failure.calls = calls_of(&plan);
+        Self { plan, failure, ..*self }
+    }
+
+    /// Puts its `intercept` lines into words before the failure.
+    pub(crate) fn describe_intercepts(&mut self) {
+        let clauses: Vec<_> = self.plan.intercepts().map(clause_of).collect();
+        if !clauses.is_empty() {
+            self.failure.text = format!("the test fails if {}\n{}", clauses.join(", and "), self.failure.text);
+        }
+    }
+}
+
+fn is_intercept(line: &PlanLine) -> bool {
+    matches!(line.action, Action::Intercept(_))
+}
+
+/// Returns a plan with only these `intercept` lines. The last round stays, because it has the failure.
+fn with_intercepts(plan: &Plan, kept: &[InterceptLine]) -> Plan {
+    let kept: Vec<_> = kept.iter().map(|line| line.index).collect();
+    let lines: Vec<_> = plan.lines.iter().enumerate().collect();
+    let parts: Vec<_> = lines.chunk_by(|_, (_, next)| next.action != Action::BeginPeriod).collect();
+    let mut result = Vec::new();
+    for (number, part) in parts.iter().enumerate() {
+        let is_setup_or_last = number == 0 || number == parts.len() - 1;
+        if is_setup_or_last || part.iter().any(|(index, _)| kept.contains(index)) {
+            let remaining = part.iter().filter(|(index, line)| !is_intercept(line) || kept.contains(index));
+            result.extend(remaining.map(|(_, line)| (*line).clone()));
+        }
+    }
+    result.into_iter().collect()
+}
+
+fn clause_of(action: &InterceptAction) -> String {
     let mut clause = action.fault.describe(&action.call.caller, &action.call.callee, &action.call.name, None);
     if action.nth > 1 {
         clause += &format!(" (occurrence {})", action.nth);
     }
-    Some(clause)
+    clause
 }

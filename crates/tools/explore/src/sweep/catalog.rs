@@ -27,9 +27,13 @@ pub struct CallGroup {
     pub earlier_faults: usize,
     /// Whether its caller goes on to write to another service. No transaction covers both calls.
     pub is_handover: bool,
-    /// The faults that its caller and its callee may get.
+    /// Whether its name does not tell operations apart.
+    pub is_position: bool,
+    /// The faults that its caller, its callee and its protocol allow.
     permitted: Vec<&'static InterceptFault>,
     requests: u64,
+    /// The IDs of its requests, with those that began before the period, and of its pushes.
+    ids: BTreeSet<u64>,
     /// For each reply of each kind, the number of its request from 1, or 0 if the period has no such request.
     replies: BTreeMap<ReplyKind, Vec<u64>>,
 }
@@ -43,6 +47,8 @@ pub enum Occurrence {
     Last,
     /// Each fault of a schedule hits another operation of the load, if there are enough.
     Spread,
+    /// The one with this number, from 1.
+    Nth(usize),
 }
 
 impl Parties {
@@ -81,6 +87,7 @@ impl Parties {
                 groups.push(self.new_group(key, call));
             }
             let group = &mut groups[index];
+            group.ids.insert(call.event.id);
             let last_request = last_requests.entry((index, call.caller, call.callee)).or_insert(0);
             if let Some(kind) = call.event.reply {
                 if group.replies.keys().all(|known| kind < *known) {
@@ -118,14 +125,26 @@ impl Parties {
         handovers
     }
 
-    /// Returns a write that a server makes only after the fault period. Those of health checks also come before it.
-    pub fn first_late_write(&self, log: &[SeenCall]) -> Option<CallKey> {
-        let period_end = log.iter().rposition(|call| call.is_in_period)?;
-        let (earlier, later) = log.split_at(period_end + 1);
+    /// Returns the writes that servers make only after the fault period. Those of health checks also come before it.
+    pub fn late_writes(&self, log: &[SeenCall]) -> Vec<CallKey> {
+        let (earlier, later) = split_after_period(log);
         let known: BTreeSet<_> = earlier.iter().filter_map(|call| self.key_of(call)).collect();
         let writes =
             later.iter().filter(|call| call.caller.is_server() && call.event.name.purpose == CallPurpose::Write);
-        writes.filter_map(|call| self.key_of(call)).find(|key| !known.contains(key))
+        writes.filter_map(|call| self.key_of(call)).filter(|key| !known.contains(key)).collect()
+    }
+
+    /// Returns the calls of a part of a log, as a report has them.
+    pub fn names(&self, log: &[SeenCall]) -> BTreeSet<String> {
+        log.iter().filter_map(|call| self.key_of(call)).map(|key| key.to_string()).collect()
+    }
+
+    /// Returns which request of its group the last fault at this call has hit, from 1.
+    pub fn trapped_request(&self, log: &[SeenCall], key: &CallKey) -> Option<u64> {
+        let of_group = || log.iter().filter(|call| call.is_in_period && self.key_of(call).as_ref() == Some(key));
+        let trapped = of_group().rfind(|call| call.is_trapped)?;
+        let ids: BTreeSet<_> = of_group().map(|call| call.event.id).collect();
+        Some(ids.range(..=trapped.event.id).count() as u64)
     }
 
     fn new_group(&self, key: CallKey, first: &SeenCall) -> CallGroup {
@@ -138,14 +157,48 @@ impl Parties {
             purpose: first.event.name.purpose,
             earlier_faults: first.earlier_faults,
             is_handover: false,
-            permitted: InterceptFault::ALL.into_iter().filter(is_permitted).collect(),
+            is_position: first.event.name.is_position,
+            permitted: InterceptFault::ALL
+                .into_iter()
+                .filter(is_permitted)
+                .filter(|it| it.applies_to(&first.event))
+                .collect(),
+            ids: BTreeSet::new(),
             requests: 0,
             replies: BTreeMap::new(),
         }
     }
 }
 
+/// Splits a log after its last call in the fault period.
+pub fn split_after_period(log: &[SeenCall]) -> (&[SeenCall], &[SeenCall]) {
+    log.split_at(log.iter().rposition(|call| call.is_in_period).map_or(log.len(), |last| last + 1))
+}
+
 impl CallGroup {
+    pub fn request_count(&self) -> u64 {
+        self.ids.len() as u64
+    }
+
+    /// Returns whether a fault at this group would hit the same operation in a round in which the group is `other`.
+    pub fn hits_alike(&self, other: &Self, action: &InterceptAction) -> bool {
+        if self.is_position && self.request_count() != other.request_count() {
+            return false;
+        }
+        if action.fault.sender == CallParty::Caller {
+            // Which poll finds something depends on the moment at which the round begins.
+            return self.replies.len() <= 1
+                && self.replies.keys().eq(other.replies.keys())
+                && action.nth <= other.requests;
+        }
+        let replies = match action.reply {
+            Some(kind) => other.replies.get(&kind),
+            None if self.replies.keys().eq(other.replies.keys()) => other.replies.values().next(),
+            None => None,
+        };
+        replies.is_some_and(|replies| action.nth <= replies.len() as u64)
+    }
+
     /// Returns whether the known groups lack this call, or have it only as a poll that finds nothing.
     pub fn adds_to(&self, known: &[Self]) -> bool {
         let has_data = |group: &Self| group.replies.contains_key(&ReplyKind::Data);
@@ -181,6 +234,7 @@ impl CallGroup {
             Occurrence::First => *numbers.first()?,
             Occurrence::Last => *numbers.last()?,
             Occurrence::Spread => numbers[index.checked_rem(numbers.len())?],
+            Occurrence::Nth(nth) => *numbers.get(nth - 1)?,
         };
         Some(InterceptAction { call: self.key.clone(), fault, nth, reply })
     }
@@ -195,11 +249,19 @@ mod tests {
     /// Returns the groups of calls that s1 makes in turn, each given by its callee, name, purpose and reply.
     fn groups_of(calls: &[(u32, &str, CallPurpose, ReplyKind)]) -> Vec<CallGroup> {
         let mut log = Vec::new();
-        for &(callee, text, purpose, kind) in calls {
+        for (id, &(callee, text, purpose, kind)) in (0..).zip(calls) {
             log.extend([None, Some(kind)].map(|reply| SeenCall {
                 caller: NodeName::server(1),
                 callee: NodeName::server(callee),
-                event: CallEvent { name: CallName { text: text.into(), purpose, is_position: false }, reply },
+                event: CallEvent {
+                    name: CallName { text: text.into(), purpose, is_position: false },
+                    reply,
+                    id,
+                    request: text.into(),
+                    expects_http_response: false,
+                    truncated_length: 0,
+                },
+                is_trapped: false,
                 is_in_period: true,
                 earlier_faults: 0,
             }));

@@ -4,8 +4,13 @@
 //! inject one kind of fault at many calls. They find most bugs, and show which calls appear only during a recovery. But
 //! one of their faults may hide another, so a call has survived a fault only once that had a schedule of its own.
 //!
-//! Deliberately missing: each occurrence of a call, and all pairs of faults. The random search samples those.
+//! If the load uses the number of its round, a schedule starts the application once, and then repeats the fault period
+//! and the checks with other faults. What would be a schedule of its own is then a *round*.
+//!
+//! Deliberately missing: each occurrence of a call with a telling name, and all pairs of faults. The random search
+//! samples those.
 
 pub mod catalog;
+pub mod rounds;
 pub mod run;
 pub mod schedules;

@@ -12,6 +12,7 @@
 //! 4. `lose-reply` and `lose-request` hit the recovery calls of each schedule that passed stage 1.
 //! 5. Each fault runs alone at each recovery call, except `restart-callee-twice` and `outage`.
 //! 6. The `lose-` and `kill-` faults of stage 3 run again, at the first request of each group.
+//! 7. Where a name is only a position, each fault without SIGTERM runs alone at each request.
 //!
 //! A fault hits the first request of its group. In stage 3, the `lose-` and `kill-` faults hit the last one, so that no
 //! later request repairs the damage. In a screening schedule, each `slow-request` hits a later request than the one before,
@@ -27,6 +28,8 @@ use crate::sweep::catalog::{CallGroup, Occurrence};
 
 /// More faults in one run would mostly hide each other, and outlast the load.
 const MAX_COMBINED: usize = 10;
+/// How many requests of a call are tried in stage 7.
+pub const MAX_TRIED_REQUESTS: usize = 50;
 /// These hit all connections of their callee, whichever call triggers them.
 const STOPS: [&InterceptFault; 3] =
     [&InterceptFault::RESTART_CALLEE, &InterceptFault::RESTART_CALLEE_TWICE, &InterceptFault::OUTAGE];
@@ -65,6 +68,16 @@ pub struct SweepSchedule {
 }
 
 impl SweepSchedule {
+    /// Returns its faults in the order of their lines.
+    pub fn all_faults(&self) -> Vec<InterceptAction> {
+        [&self.causes[..], &self.faults].concat()
+    }
+
+    /// Returns whether it has an outage, which costs as much as dozens of other faults.
+    pub fn has_outage(&self) -> bool {
+        self.causes.iter().chain(&self.faults).any(|action| *action.fault == InterceptFault::OUTAGE)
+    }
+
     fn lines(&self) -> Vec<String> {
         self.causes.iter().chain(&self.faults).map(ToString::to_string).collect()
     }
@@ -128,8 +141,20 @@ impl SweepStage<'_> {
             schedules.extend(recoveries.iter().flat_map(|stage| stage.combined(fault)));
         }
         schedules.extend(firsts.iter().chain([self]).flat_map(|stage| stage.singles(Occurrence::First)));
+        schedules.extend(self.at_each_request());
         let mut known: BTreeSet<_> = self.screening().iter().map(SweepSchedule::lines).collect();
         schedules.retain(|schedule| known.insert(schedule.lines()));
+        schedules
+    }
+
+    fn at_each_request(&self) -> Vec<SweepSchedule> {
+        let mut schedules = Vec::new();
+        for &fault in self.faults.iter().filter(|fault| !STOPS.contains(fault)) {
+            for group in self.groups.iter().filter(|group| group.is_position) {
+                let at = |nth| self.schedule(&[group], fault, Occurrence::Nth(nth));
+                schedules.extend((1..=MAX_TRIED_REQUESTS).map_while(at));
+            }
+        }
         schedules
     }
 

@@ -30,6 +30,7 @@ pub mod mounts;
 pub mod path_walk;
 pub mod paths;
 pub mod process_files;
+pub mod real_stat;
 mod resolver;
 pub mod sparse_files;
 pub mod substitutes;

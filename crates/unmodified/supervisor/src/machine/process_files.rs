@@ -2,6 +2,7 @@
 //!
 //! To add a file, add a row to `FILES`.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::fs;
 
@@ -63,7 +64,7 @@ const FILES: [(&str, Compute); 17] = [
     ("schedstat", |_, _, _| "0 0 0\n".to_owned()),
     ("smaps", |it, task, _| mappings(it, task).map(|(line, kib)| line + &usage(kib, 0)).collect()),
     ("smaps_rollup", |_, _, _| format!("0-0 ---p 00000000 00:00 0 [rollup]\n{}", usage(0, RESIDENT_BYTES / 1_024))),
-    ("stat", |it, task, real| stat_line(it, task, &read(real, "stat")).unwrap_or_default()),
+    ("stat", |it, task, real| stat_line(it, task, &it.real_stat.read(task.tid, real)).unwrap_or_default()),
     ("statm", |_, _, _| format!("{} {1} 0 0 0 {1} 0\n", VIRTUAL_BYTES / page_bytes(), RESIDENT_BYTES / page_bytes())),
     ("status", |it, task, real| read(real, "status").lines().filter_map(|line| status_line(it, task, line)).collect()),
     ("uid_map", |_, _, _| ID_MAP.to_owned()),
@@ -182,34 +183,35 @@ fn stat_line(supervisor: &Supervisor, task: Task, real: &str) -> Option<String> 
     let (_, name) = start.split_once(' ')?;
     let (process, nice) =
         (&supervisor.tasks[task.pid], supervisor.tasks.thread(task.tid).map_or(0, |thread| thread.nice));
-    let has_host_terminal = is_in_host_session(task.pid);
+    let has_host_terminal = || is_in_host_session(task.pid);
     // The fields have the numbers of proc_pid_stat(5).
-    let fields = rest.split_ascii_whitespace().zip(3..).map(|(field, number)| match number {
-        3 => state_of(&supervisor.tasks, task)[..1].to_owned(),
-        4 => virtual_parent(supervisor, task.pid).to_string(),
-        7 if has_host_terminal => "0".to_owned(),
-        8 if has_host_terminal || field == "-1" => "-1".to_owned(),
-        // The process group, the session, and the terminal's foreground group.
-        5 | 6 | 8 => translate_pid(&supervisor.tasks, field),
-        14 => (process.cpu_time / CLOCK_TICK).to_string(),
-        16 => (process.children_cpu_time / CLOCK_TICK).to_string(),
-        18 => (20 + nice).to_string(),
-        19 => nice.to_string(),
-        22 => ((UPTIME_SECONDS * SECOND + process.started_at) / CLOCK_TICK).to_string(),
-        23 => VIRTUAL_BYTES.to_string(),
-        24 => (RESIDENT_BYTES / page_bytes()).to_string(),
-        25 => process.limits.0[libc::RLIMIT_RSS as usize][0].to_string(),
-        28 => moved_stack_start(field.parse().unwrap_or(0)).to_string(),
-        // The terminal, the number of threads, the addresses of segments, and signals. The addresses of
-        // the arguments and of the environment would show the size of that.
-        7 | 20 | 26 | 27 | 31..=34 | 38 | 45..=47 => field.to_owned(),
-        _ => "0".to_owned(),
-    });
-    Some(format!(
-        "{} {name}) {}\n",
-        supervisor.tasks.virtual_pid(task.tid.as_pid()),
-        fields.collect::<Vec<_>>().join(" ")
-    ))
+    let mut line = format!("{} {name})", supervisor.tasks.virtual_pid(task.tid.as_pid()));
+    for (field, number) in rest.split_ascii_whitespace().zip(3..) {
+        let value: Cow<'_, str> = match number {
+            3 => state_of(&supervisor.tasks, task)[..1].into(),
+            4 => virtual_parent(supervisor, task.pid).to_string().into(),
+            7 if field == "0" || has_host_terminal() => "0".into(),
+            8 if field == "-1" || has_host_terminal() => "-1".into(),
+            // The process group, the session, and the terminal's foreground group.
+            5 | 6 | 8 => translate_pid(&supervisor.tasks, field).into(),
+            14 => (process.cpu_time / CLOCK_TICK).to_string().into(),
+            16 => (process.children_cpu_time / CLOCK_TICK).to_string().into(),
+            18 => (20 + nice).to_string().into(),
+            19 => nice.to_string().into(),
+            22 => ((UPTIME_SECONDS * SECOND + process.started_at) / CLOCK_TICK).to_string().into(),
+            23 => VIRTUAL_BYTES.to_string().into(),
+            24 => (RESIDENT_BYTES / page_bytes()).to_string().into(),
+            25 => process.limits.0[libc::RLIMIT_RSS as usize][0].to_string().into(),
+            28 => moved_stack_start(field.parse().unwrap_or(0)).to_string().into(),
+            // The terminal, the number of threads, the addresses of segments, and signals. The addresses of
+            // the arguments and of the environment would show the size of that.
+            7 | 20 | 26 | 27 | 31..=34 | 38 | 45..=47 => field.into(),
+            _ => "0".into(),
+        };
+        line.push(' ');
+        line += &value;
+    }
+    Some(line + "\n")
 }
 
 /// Returns `None` for a line that only some kernels have.

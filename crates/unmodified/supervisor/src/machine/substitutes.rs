@@ -15,7 +15,7 @@ use rustix::fs::{MemfdFlags, memfd_create};
 use splitbrain_disk::HostInode;
 
 use crate::action::{Handled, on_success};
-use crate::descriptors::fd_link;
+use crate::descriptors::{FileKind, fd_link};
 use crate::ids::{Fd, Tid};
 use crate::machine::paths::LastLink;
 use crate::machine::virtual_files::{Content, Substitute, VirtualFile};
@@ -64,8 +64,11 @@ fn temporary_path(supervisor: &Supervisor) -> PathBuf {
 }
 
 fn fill_substitute(supervisor: &mut Supervisor, tid: Tid, fd: Fd, file: VirtualFile) -> std::io::Result<()> {
-    // Opening the file again leaves the program's file offset at 0.
-    let backing = File::options().read(true).write(true).open(fd_link(tid, fd))?;
+    // A duplicate is cheaper than a path in `/proc`. It shares the program's file offset, which must stay at 0.
+    let backing = match supervisor.tasks.process_of(tid).getfd(fd) {
+        Ok(dup) if !matches!(file.content, Content::Assertions) => File::from(dup),
+        _ => File::options().read(true).write(true).open(fd_link(tid, fd))?,
+    };
     match &file.content {
         Content::Text(text) => backing.write_all_at(text, 0)?,
         Content::Random => backing.write_all_at(&supervisor.random.bytes(RANDOM_FILE_BYTES), 0)?,
@@ -77,6 +80,7 @@ fn fill_substitute(supervisor: &mut Supervisor, tid: Tid, fd: Fd, file: VirtualF
     if matches!(substitute.file.content, Content::Assertions) {
         supervisor.assertions.add(Rc::clone(&substitute));
     }
+    supervisor.note_descriptor(tid, fd, FileKind::Substitute(Rc::clone(&substitute)), key);
     supervisor.substitutes.insert(key, substitute);
     if supervisor.substitutes.needs_sweep() {
         drop_closed_substitutes(supervisor);

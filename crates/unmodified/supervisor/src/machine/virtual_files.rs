@@ -8,7 +8,7 @@ use std::rc::Rc;
 use splitbrain_disk::HostInode;
 
 /// So many closed substitutes may pile up before the supervisor looks for them.
-const MAX_CLOSED: usize = 32;
+const MAX_CLOSED: usize = 128;
 
 /// A file that exists only in the supervisor.
 #[derive(Clone, Debug)]

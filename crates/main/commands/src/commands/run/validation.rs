@@ -8,7 +8,7 @@ use splitbrain_core::base::{NamedServices, NodeName, OutsideService, Span};
 use splitbrain_script::{Diagnostic, OutputPattern, SourceSpan};
 
 use crate::commands::run::RunProgram;
-use crate::placeholders::check_placeholder_spelling;
+use crate::placeholders::{check_placeholder_spelling, refuse_round_placeholder};
 use splitbrain_orchestrator::{DumpSource, NodeSpec, OptionRequirement, ProgramNetwork, Servers, fill_in_with_network};
 
 /// The limit of `useradd`.
@@ -115,7 +115,9 @@ impl RunProgram {
         let commands = [&self.read, &self.write, &self.client, &self.adapter, &self.store, &self.chain];
         let clients = commands.into_iter().flatten().flatten();
         let values = self.environment.iter().flatten().map(|(_, value)| value);
-        check_placeholder_spelling(self.command.iter().chain(&self.folder).chain(values).chain(clients), place)
+        let texts: Vec<_> = self.command.iter().chain(&self.folder).chain(values).chain(clients).collect();
+        let round = texts.iter().find_map(|text| refuse_round_placeholder(text, place));
+        round.or_else(|| check_placeholder_spelling(texts, place))
     }
 }
 

@@ -1,0 +1,250 @@
+//! Executes one numbered schedule of a sweep, and records what its faults have led to.
+//!
+//! A round that does not pass, or whose call does not come, runs again alone. Only if a failure needs earlier rounds
+//! does its script keep them.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use splitbrain_core::gap::{Gap, GapKind, Impact};
+
+use crate::action::intercept::InterceptAction;
+use crate::nemesis::program::ProgramSchedule;
+use crate::run::ScheduleOutcome;
+use crate::run::call_tally::{CallResult, CallTally, RequestTally};
+use crate::search::accepted::{AcceptedFailure, identify};
+use crate::search::processes::ProgramRunner;
+use crate::shrink::Counterexample;
+use crate::sweep::catalog::{CallGroup, Parties, split_after_period};
+use crate::sweep::run::{RoundCalls, run_rounds};
+use crate::sweep::schedules::SweepSchedule;
+
+const NOT_REPEATED: &str = "a call of an earlier run did not come again, so its fault was not tested; the runs must \
+                            repeat, see `master help manual troubleshooting`";
+
+/// What all schedules of a sweep have in common.
+pub(super) struct SweepSetting<'s> {
+    pub schedule: &'s ProgramSchedule,
+    pub parties: Parties,
+    pub accepted: &'s [AcceptedFailure],
+    /// Whether the search goes on after a finding.
+    pub wants_several_findings: bool,
+    /// The calls in the fault period of the run without faults.
+    pub normal: Vec<CallGroup>,
+    /// All calls of that run, and a tally that lists them.
+    pub known_calls: BTreeSet<String>,
+    pub blank_tally: CallTally,
+}
+
+/// The result of a numbered schedule.
+pub(super) struct SweptSchedule {
+    pub outcome: ScheduleOutcome,
+    pub passed: Vec<PassedRound>,
+}
+
+/// A round without a failure. Its calls show how the programs recover.
+pub(super) struct PassedRound {
+    pub triggered: Vec<InterceptAction>,
+    pub groups: Vec<CallGroup>,
+}
+
+/// A numbered schedule that is being executed.
+struct Trial<'t> {
+    setting: &'t SweepSetting<'t>,
+    runner: &'t ProgramRunner,
+    /// The rounds that are still to run.
+    pending: VecDeque<SweepSchedule>,
+    /// The sum of the runs so far.
+    outcome: Option<ScheduleOutcome>,
+    passed: Vec<PassedRound>,
+}
+
+impl SweepSetting<'_> {
+    /// Executes the rounds of a schedule.
+    pub fn try_rounds(&self, runner: &ProgramRunner, rounds: &[SweepSchedule]) -> SweptSchedule {
+        let pending = rounds.iter().cloned().collect();
+        let mut trial = Trial { setting: self, runner, pending, outcome: None, passed: Vec::new() };
+        while !trial.pending.is_empty() && !trial.is_over() {
+            trial.run_pending();
+        }
+        SweptSchedule { outcome: trial.outcome.unwrap_or_default(), passed: trial.passed }
+    }
+
+    /// Lists the calls of a round, and the result of its fault if it has only one.
+    fn tally_of(
+        &self,
+        round: &SweepSchedule,
+        calls: &RoundCalls,
+        groups: &[CallGroup],
+        result: CallResult,
+    ) -> CallTally {
+        let mut tally = self.blank_tally.clone();
+        let normal_group = |key| self.normal.iter().find(|group| group.key == key);
+        for group in groups.iter().filter(|group| normal_group(group.key.clone()).is_none()) {
+            tally.results.entry(group.key.to_string()).or_default();
+            tally.recovery.insert(group.key.to_string());
+        }
+        tally.after_period.extend(self.parties.names(split_after_period(&calls.log).1));
+        let late_writes = self.parties.late_writes(&calls.log).into_iter().map(|key| key.to_string());
+        tally.late_recovery = late_writes.filter(|call| !self.known_calls.contains(call)).collect();
+        if let [fault] = &round.faults[..]
+            && calls.triggered.contains(fault)
+        {
+            let call = fault.call.to_string();
+            let group = normal_group(fault.call.clone()).or(groups.iter().find(|group| group.key == fault.call));
+            let count = group.map_or(0, CallGroup::request_count);
+            let tried = self.parties.trapped_request(&calls.log, &fault.call).into_iter().collect();
+            tally.requests.insert(call.clone(), RequestTally { count, tried });
+            tally.results.insert(call, [(fault.fault.word.to_owned(), result)].into());
+        }
+        tally
+    }
+}
+
+impl Trial<'_> {
+    fn is_over(&self) -> bool {
+        let failure = self.outcome.as_ref().and_then(|outcome| outcome.failure.as_ref());
+        failure.is_some_and(|failure| !self.setting.wants_several_findings || !failure.cause.is_finding())
+    }
+
+    /// Starts the application, and executes as many pending rounds as pass.
+    fn run_pending(&mut self) {
+        let faults: Vec<_> = self.pending.iter().map(SweepSchedule::all_faults).collect();
+        let (mut outcome, seen) = execute(self.runner, self.setting.schedule, &faults);
+        let mut rounds: Vec<_> = self.pending.drain(..seen.len().max(1)).collect();
+        if seen.len() <= 1 {
+            return self.conclude(&rounds[0], outcome, &seen.into_iter().next().unwrap_or_default());
+        }
+        let has_passed = outcome.failure.is_none() && !outcome.is_undecided;
+        let suspect = if has_passed { None } else { rounds.pop() };
+        let mut missed = Vec::new();
+        for (round, calls) in rounds.into_iter().zip(&seen) {
+            if has_missed_its_call(&round, calls) {
+                missed.push(round);
+            } else {
+                let result = if outcome.tally.unjudged > 0 { CallResult::Undecided } else { result_of_pass(calls) };
+                self.record(&round, calls, result, &mut outcome);
+            }
+        }
+        // A search reports these if all its schedules have them, but here a single round may be the cause.
+        if !seen.iter().all(|calls| calls.has_failed_load) {
+            outcome.gaps.retain(|it| it.gap.is_undecided() || !it.gap.may_follow_from_faults());
+        }
+        if suspect.is_some_and(|round| self.fails_alone(&round)) {
+            outcome.failure = None;
+        }
+        self.find_cause(&mut outcome);
+        self.add(outcome);
+        for round in missed {
+            if !self.is_over() {
+                self.fails_alone(&round);
+            }
+        }
+    }
+
+    /// Executes a round in a run of its own. Returns whether it has a failure, accepted or not.
+    fn fails_alone(&mut self, round: &SweepSchedule) -> bool {
+        let (outcome, seen) = execute(self.runner, self.setting.schedule, &[round.all_faults()]);
+        let has_failed = outcome.failure.is_some();
+        self.conclude(round, outcome, &seen.into_iter().next().unwrap_or_default());
+        has_failed
+    }
+
+    /// Adds the outcome of a run with one round.
+    fn conclude(&mut self, round: &SweepSchedule, mut outcome: ScheduleOutcome, calls: &RoundCalls) {
+        let result = if outcome.failure.is_some() {
+            CallResult::Failed
+        } else if outcome.is_undecided || outcome.tally.unjudged > 0 {
+            CallResult::Undecided
+        } else {
+            result_of_pass(calls)
+        };
+        self.record(round, calls, result, &mut outcome);
+        if round.causes.is_empty() && has_missed_its_call(round, calls) {
+            outcome.gaps.push(Gap::new(GapKind::Inconclusive, Impact::Undecided, NOT_REPEATED).into());
+        }
+        self.find_cause(&mut outcome);
+        if let Some(accepted) = outcome.accepted.first()
+            && !self.setting.accepted.iter().any(|known| accepted.has_symptom(&known.id))
+        {
+            // The accepted call has ended the run, and may have hidden the other faults.
+            let mut others = round.clone();
+            others.faults.retain(|fault| !accepted.calls.contains(&fault.call.to_string()));
+            if (1..round.faults.len()).contains(&others.faults.len()) {
+                self.pending.push_front(others);
+            }
+        }
+        self.add(outcome);
+    }
+
+    fn record(&mut self, round: &SweepSchedule, calls: &RoundCalls, result: CallResult, outcome: &mut ScheduleOutcome) {
+        let groups = self.setting.parties.groups(&calls.log);
+        outcome.tally.calls.add(&self.setting.tally_of(round, calls, &groups, result));
+        if result != CallResult::Failed {
+            self.passed.push(PassedRound { triggered: calls.triggered.clone(), groups });
+        }
+    }
+
+    /// Gives a failure its ID, or sets it aside as accepted. The ID covers only the calls that the failure needs.
+    fn find_cause(&self, outcome: &mut ScheduleOutcome) {
+        let SweepSetting { accepted, wants_several_findings, .. } = *self.setting;
+        // Otherwise the search ends here, and shrinks the failure after it has told the user.
+        let is_id_compared = wants_several_findings || !accepted.is_empty();
+        if let Some(failure) = &outcome.failure
+            && is_id_compared
+            && failure.cause.is_finding()
+            && !accepted.iter().any(|known| failure.has_symptom(&known.id))
+        {
+            let found = Counterexample::new(0, outcome.plan.clone(), failure.clone());
+            let shorter = found.with_fewest_intercepts(&|plan| self.runner.run(plan, None));
+            outcome.plan = shorter.plan;
+            outcome.failure = Some(shorter.failure);
+        }
+        identify(outcome, accepted);
+    }
+
+    /// Adds a run to the outcome of the schedule, which keeps its first failure.
+    fn add(&mut self, mut run: ScheduleOutcome) {
+        if let Some(evidence) = &mut run.tally.evidence {
+            // The list of calls says more.
+            evidence.load.no_traffic_seen = false;
+        }
+        let Some(sum) = &mut self.outcome else {
+            self.outcome = Some(run);
+            return;
+        };
+        if sum.failure.is_none() {
+            sum.plan = run.plan;
+            sum.failure = run.failure;
+            sum.failure_id = run.failure_id;
+        }
+        sum.tally.add_run(&run.tally);
+        sum.accepted.append(&mut run.accepted);
+        sum.gaps.append(&mut run.gaps);
+        sum.states.append(&mut run.states);
+        sum.steps += run.steps;
+    }
+}
+
+/// Executes a run with these faults in its rounds.
+pub(super) fn execute(
+    runner: &ProgramRunner,
+    schedule: &ProgramSchedule,
+    rounds: &[Vec<InterceptAction>],
+) -> (ScheduleOutcome, Vec<RoundCalls>) {
+    let mut seen = Vec::new();
+    let outcome = runner.confirm_on_new_processes(&mut |config| {
+        let (outcome, calls) = run_rounds(config, schedule, rounds);
+        seen = calls;
+        outcome
+    });
+    (outcome, seen)
+}
+
+/// Among several faults, one may prevent the call of another.
+fn has_missed_its_call(round: &SweepSchedule, calls: &RoundCalls) -> bool {
+    matches!(&round.faults[..], [single] if !calls.triggered.contains(single))
+}
+
+fn result_of_pass(calls: &RoundCalls) -> CallResult {
+    if calls.has_failed_load { CallResult::LoadFailed } else { CallResult::Survived }
+}

@@ -1,0 +1,35 @@
+//! Packs the faults of a sweep into runs with several rounds, which share one start of the application.
+
+use splitbrain_commands::ROUND_PLACEHOLDER;
+
+use crate::plan::Plan;
+use crate::sweep::catalog::CallGroup;
+use crate::sweep::schedules::SweepSchedule;
+
+/// More rounds would save little, and leave fewer runs to share among CPUs and machines.
+const MAX_ROUNDS: usize = 20;
+
+/// Returns whether the load of a plan uses the number of its round, and so can be repeated.
+pub fn has_rounds(plan: &Plan) -> bool {
+    let slots = &plan.windows[0].slots;
+    let period = &plan.lines[slots[0].position..slots[slots.len() - 1].position];
+    period.iter().any(|line| line.to_string().contains(ROUND_PLACEHOLDER))
+}
+
+/// Returns the rounds of each run, in about the order of the schedules. `first` and `second` are the calls of two
+/// rounds without faults.
+pub fn pack(schedules: Vec<SweepSchedule>, first: &[CallGroup], second: &[CallGroup]) -> Vec<Vec<SweepSchedule>> {
+    let fits_later_round = |schedule: &SweepSchedule| {
+        // Other faults need not be triggered, or have calls of their own.
+        let ([], [fault]) = (&schedule.causes[..], &schedule.faults[..]) else { return true };
+        let [first, second] = [first, second].map(|groups| groups.iter().find(|group| group.key == fault.call));
+        first.zip(second).is_some_and(|(first, second)| first.hits_alike(second, fault))
+    };
+    let (later, fresh): (Vec<_>, Vec<_>) = schedules.into_iter().partition(fits_later_round);
+    // A call that comes only once, as for a new connection, takes the first round of a run.
+    let mut fresh = fresh.into_iter();
+    let with_first_round = |rounds: &[SweepSchedule]| fresh.next().into_iter().chain(rounds.to_vec()).collect();
+    let mut runs: Vec<_> = later.chunks(MAX_ROUNDS - 1).map(with_first_round).collect();
+    runs.extend(fresh.map(|schedule| vec![schedule]));
+    runs
+}
