@@ -329,3 +329,24 @@ fn a_database_with_a_first_start_script_survives_stop_kill_and_crash() {
     assert_in_order(&script_with("disk db sync\n", &["stop", "kill", "crash"]), &["exit code: 0"]);
     assert_in_order(&script_with("", &["crash"]), &["exit code: 1", "pg_hba.conf", "disk db1 sync"]);
 }
+
+#[needs(busybox, namespaces, ptrace)]
+#[test]
+fn setup_ends_when_the_server_is_ready_although_the_script_does_not_wait_for_that() {
+    let project = project_with_root();
+    project.write("root/start.sh", "cat /conf; echo $$x >> /conf; sleep 1; echo ready; exec sleep 999");
+    let script = r#"
+        run "sh start.sh" image=root ready=ready volumes=/db
+        cluster service=db servers=1
+        kill db
+        restart db wait=none
+        wait 2s
+        exec db "sh -c 'echo late > /db/late'"
+        crash db
+        restart db
+        exec db "cat /db/late"
+    "#;
+    let output = golden(&run(&project, &["s.txt"], script));
+    assert_in_order(&output, &["exit code: 1", "the creation of db/late"]);
+    assert!(!output.contains("/conf") && !output.contains("installation"), "{output}");
+}

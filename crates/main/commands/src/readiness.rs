@@ -15,8 +15,7 @@ pub fn await_readiness(experiment: &mut Experiment, limit: Option<Span>) -> Resu
     if has_readiness_conditions(experiment) {
         return await_startup(experiment, limit);
     }
-    let now = experiment.cluster.now();
-    experiment.cluster.end_setups(now)
+    Ok(())
 }
 
 /// Returns whether a server is still expected to show that it is ready.
@@ -30,8 +29,7 @@ fn has_readiness_conditions(experiment: &mut Experiment) -> bool {
 pub fn await_startup(experiment: &mut Experiment, limit: Option<Span>) -> Result<(), RunError> {
     let default_limit = if has_readiness_conditions(experiment) { limits::LISTENING } else { limits::INIT_TIMEOUT };
     let limit = limit.unwrap_or(default_limit);
-    let began = experiment.cluster.now();
-    let deadline = began + limit;
+    let deadline = experiment.cluster.now() + limit;
     let mut loopback_since = BTreeMap::new();
     // The node that progress notices name, with the guard that keeps it there.
     let mut awaited = None;
@@ -40,7 +38,7 @@ pub fn await_startup(experiment: &mut Experiment, limit: Option<Span>) -> Result
         let next_report = report_loopback_listeners(experiment, &mut loopback_since)?;
         let mut until = next_report.unwrap_or(deadline).min(deadline);
         let Some(&node) = experiment.cluster.unready_nodes().first() else {
-            return experiment.cluster.end_setups(began);
+            return Ok(());
         };
         if awaited.as_ref().is_none_or(|(known, _)| *known != node) {
             let what = if experiment.cluster.readiness(node).is_some() { "be ready" } else { "respond to `init`" };

@@ -1,6 +1,5 @@
 //! The master's side of the disk of a supervised program. The files and their undo log belong to the supervisor.
 
-use splitbrain_core::base::Time;
 use splitbrain_core::fault::DiskAccess;
 use splitbrain_core::wire::program_disk::{
     ActiveDiskFaults, CallFault, DiskCall, DiskModel, DiskOperation, DiskSetup, FailingCalls, KeptChanges,
@@ -18,8 +17,8 @@ pub struct ProgramDisk {
     pub setup: Option<DiskSetup>,
     /// Whether the last supervisor has saved its undo log.
     pub has_saved_log: bool,
-    /// When the last start was, until the script has waited for it.
-    pub started_at: Option<Time>,
+    /// Whether a server in an image has not been seen ready since its last start.
+    pub is_in_setup: bool,
     /// The number of disk calls when a server in an image was first ready.
     pub installation_calls: Option<u64>,
     /// What survives the imminent crash, even if the disk has the fault `torn`.

@@ -1,6 +1,6 @@
 //! The disks of supervised programs: passes faults to the supervisors, records their disk calls, and decides crashes.
 
-use splitbrain_core::base::{NodeName, Time};
+use splitbrain_core::base::NodeName;
 use splitbrain_core::fault::CrashPoint;
 use splitbrain_core::trace::{Death, Event, NodeEvent};
 use splitbrain_core::wire::program_disk::{CallFault, CrashOutcome, DiskOrder};
@@ -62,9 +62,9 @@ impl SimulatedCluster {
         for crash in self.crashes_at_calls.iter_mut().filter(|crash| crash.server == name) {
             crash.keeps_server_down = false;
         }
-        let now = self.now;
+        let is_in_image = self.spec_of(name).is_some_and(|spec| spec.image.is_some());
         let node = self.node(name);
-        node.disk.program.started_at = Some(now);
+        node.disk.program.is_in_setup = is_in_image;
         if !node.capabilities().supervisor {
             node.disk.note_setup(None);
         }
@@ -72,26 +72,18 @@ impl SimulatedCluster {
         self.record(Event::Node(name, NodeEvent::DiskOrdered(&DiskOrder::Begin(setup))))
     }
 
-    /// Notes that the script has waited for the servers that started at `since` or later. In an image, what they have
-    /// written so far is setup.
-    ///
-    /// # Errors
-    /// If a node broke the protocol, or died.
-    pub fn end_setups(&mut self, since: Time) -> Result<(), RunError> {
-        for name in self.node_names() {
-            let has_just_started = self.node(name).disk.program.started_at.take().is_some_and(|start| start >= since);
-            let Some(spec) = self.spec_of(name).filter(|spec| spec.image.is_some() && has_just_started) else {
-                continue;
-            };
-            // Without such a sign, the first writes may be data.
-            let says_when_ready = spec.port.is_some() || spec.ready.is_some();
-            let disk = &mut self.node(name).disk.program;
-            disk.installation_calls.get_or_insert(disk.calls);
-            if says_when_ready {
-                self.report_file_change(name, &DiskOrder::EndSetup)?;
-            }
+    /// Ends the setup of a server in an image, if it has become ready. This precedes its next step, and its death.
+    pub(super) fn end_setup_if_ready(&mut self, name: NodeName) -> Result<(), RunError> {
+        let node = self.node(name);
+        if !node.disk.program.is_in_setup || node.readiness().is_some() {
+            return Ok(());
         }
-        Ok(())
+        let disk = &mut node.disk.program;
+        disk.is_in_setup = false;
+        disk.installation_calls.get_or_insert(disk.calls);
+        // Without such a sign, the first writes may be data.
+        let says_when_ready = self.spec_of(name).is_some_and(|spec| spec.port.is_some() || spec.ready.is_some());
+        if says_when_ready { self.report_file_change(name, &DiskOrder::EndSetup) } else { Ok(()) }
     }
 
     /// Returns how many disk calls a server in an image had made when it was first ready.
@@ -171,17 +163,18 @@ impl SimulatedCluster {
     /// Lets the supervisor of a dying node undo the unsynced changes, or save its log.
     pub(super) fn end_program_disk(&mut self, name: NodeName, death: Death) -> Result<DiskAfterCrash, RunError> {
         let is_crash = matches!(death, Death::Crashed | Death::CrashedAfter { .. } | Death::CrashedWaiting);
-        let disk = &mut self.node(name).disk;
-        disk.program.has_saved_log = !is_crash;
+        self.node(name).disk.program.has_saved_log = !is_crash;
         if death == Death::Refused {
             // The supervisor has saved its log, and exited.
             return Ok(DiskAfterCrash::default());
         }
+        self.end_setup_if_ready(name)?;
         if !is_crash {
             // Unsynced changes outlive the process, so a later crash must still be able to undo them.
             self.order_disk(name, &DiskOrder::Save)?;
             return Ok(DiskAfterCrash::default());
         }
+        let disk = &mut self.node(name).disk;
         let keeps = disk.program.kept_at_crash.take();
         let order = DiskOrder::LosePower { is_torn: disk.is_torn() && keeps.is_none(), keeps };
         let DiskAnswer { losses, had_unsynced_changes, gaps } = self.order_disk(name, &order)?;

@@ -191,7 +191,7 @@ impl SimulatedCluster {
     fn warn_of_exit_code(&mut self, name: NodeName, end: &ProgramEnd) {
         if let Some(code @ 1..128) = end.code
             && let Some(signal) = self.node(name).stop_signal
-            && self.usual_stop_signal(name).is_ok_and(|usual| usual == signal)
+            && (signal == Signal::SIGTERM || self.usual_stop_signal(name).is_ok_and(|usual| usual == signal))
         {
             let message = self.services.render(format_args!(
                 "{name} exited with code {code} after {signal}, so its shutdown may have failed; see its log, and exit \

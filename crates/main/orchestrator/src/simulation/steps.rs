@@ -161,6 +161,7 @@ impl SimulatedCluster {
         self.count_step()?;
         let state = if matches!(input, StepInput::Init(_)) { NodeState::Starting } else { NodeState::Running };
         if state == NodeState::Running {
+            self.end_setup_if_ready(name)?;
             self.update_disk_faults(name)?;
             self.send_backlog(name)?;
         }
