@@ -60,6 +60,12 @@ fn a_failure_that_needs_two_rounds_keeps_both() {
     let report = master(&project, &format!("{EXPLORE} --calls lose-reply,lose-request,slow-request"), 1);
     assert_eq!(report.matches("\nnemesis begin").count(), 2, "{report}");
     master(&project, field(&report, "saved: "), 1);
+    let accepted =
+        format!("{EXPLORE} --calls lose-reply,lose-request,slow-request --accept {}=known", field(&report, "id: "));
+    assert_says(
+        &master(&project, &accepted, 0),
+        "survived: slow-request failed, but accepted: lose-reply lose-request",
+    );
 }
 
 #[needs(cc, ptrace)]
@@ -67,6 +73,11 @@ fn a_failure_that_needs_two_rounds_keeps_both() {
 fn a_script_that_cannot_repeat_its_round_is_told_so() {
     let script = SHOP.replace("order 1 2", "order 1 2 {nemesis.round}0").replace("\"1, 2\"", "\"1, 10, 2\"");
     assert_says(&master(&shop(&script), &format!("{EXPLORE} --calls"), 1), "fails in its second round");
+    let script = format!("{}\nexec c1 \"test {{nemesis.round}} -lt 3\"\n", shop_in_rounds().trim_end());
+    assert_says(
+        &master(&shop(&script), &format!("{EXPLORE} --calls lose-reply,hang"), 1),
+        "round 3 even without faults",
+    );
     let script = SHOP.replace("\"1, 2\"", "\"{nemesis.round}\"");
     assert_says(&master(&shop(&script), "s.txt", 2), "is replaced only in the command of `exec`");
 }
@@ -82,11 +93,13 @@ fn an_id_accepts_a_failure_at_one_call_and_the_released_id_at_all() {
     let project = Project::with_script(&script);
     let sweep = format!("{EXPLORE} --calls lose-request,lose-reply");
     let first = master(&project, &sweep, 1);
-    assert_says(&first, "the call of c1 was: set stock 1");
+    assert_says(&first, "the fault hit this call from c1: set stock 1");
     let one = format!("--accept {}=known", field(&first, "id: "));
     let second = master(&project, &format!("{sweep} {one}"), 1);
     assert_says(&second, "the request `SET invoice` from c1 to db is lost");
     master(&project, &format!("{sweep} {one} --accept {}=known", field(&second, "id: ")), 0);
+    let in_rounds = script.replace("stock", "stock{nemesis.round}").replace("invoice", "invoice{nemesis.round}");
+    assert_says(&master(&Project::with_script(&in_rounds), &format!("{sweep} --findings 9"), 1), "found: 2");
     let at_any_call = field(&first, "  at any call, this failure has the ID ");
     master(&project, &format!("{sweep} --accept {at_any_call}=known"), 0);
 }

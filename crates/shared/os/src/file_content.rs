@@ -14,7 +14,7 @@ const MAX_PID_DIGITS: usize = 7;
 /// What a file holds. White space around it does not count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FileContent {
-    /// The file has no bytes.
+    /// Nothing.
     Empty,
     /// Only a number that could be a pid.
     Number(i32),
@@ -31,13 +31,15 @@ impl FileContent {
         let mut bytes = Vec::new();
         let limit = MAX_SHORT_BYTES as u64 + 1;
         match File::open(path).and_then(|file| file.take(limit).read_to_end(&mut bytes)) {
-            Ok(0) => Self::Empty,
-            Ok(1..=MAX_SHORT_BYTES) => Self::of_short_text(bytes.trim_ascii()),
+            Ok(..=MAX_SHORT_BYTES) => Self::of_short_text(bytes.trim_ascii()),
             Ok(_) | Err(_) => Self::Other,
         }
     }
 
     fn of_short_text(text: &[u8]) -> Self {
+        if text.is_empty() {
+            return Self::Empty;
+        }
         let digits = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
         if !(1..=MAX_PID_DIGITS).contains(&digits) {
             return Self::Other;

@@ -21,10 +21,10 @@ use splitbrain_os::file_content::FileContent;
 
 /// A correct server reads its old lock file to see whether another instance runs.
 const LOCK_NAMES: [&str; 5] = ["pid", "pidfile", "lock", "lockfile", "lck"];
-/// The XDG cache, and the directories that Python and Node.js fill unasked.
-const CACHES: [&str; 3] = [".cache", "__pycache__", "node-compile-cache"];
-/// Go and the JVM append a number or a user name to these.
-const CACHE_PREFIXES: [&str; 2] = ["go-build", "hsperfdata_"];
+/// The XDG cache, and the directories that Python, Node.js and Go fill by default. Go may append a number.
+const CACHES: [&str; 4] = [".cache", "__pycache__", "node-compile-cache", "go-build"];
+/// The JVM appends a user name to this, and keeps its counters there.
+const JVM_COUNTERS: &str = "hsperfdata_";
 
 /// On whose behalf a process runs. If several have written a file, the greatest counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -120,7 +120,8 @@ impl<'r> SurvivorRead<'r> {
 /// Returns whether a file is in a directory for what programs can compute again. Observers need not follow it.
 #[must_use]
 pub fn is_in_cache(path: &Path) -> bool {
-    let is_cache = |name: &str| CACHES.contains(&name) || CACHE_PREFIXES.iter().any(|it| name.starts_with(it));
+    let is_cache =
+        |name: &str| CACHES.contains(&name.trim_end_matches(char::is_numeric)) || name.starts_with(JVM_COUNTERS);
     path.parent().is_some_and(|directory| directory.iter().any(|name| is_cache(&name.to_string_lossy())))
 }
 
@@ -186,6 +187,7 @@ mod tests {
             ("/home/a/.cache/uv/index", "a row", false),
             ("src/__pycache__/a.pyc", "code", false),
             ("/tmp/go-build123/exe/a", "code", false),
+            ("/srv/go-builder/db", "a row", true),
             ("/tmp/hsperfdata_a/7", "counters", false),
         ] {
             std::fs::write(&file, text).unwrap();

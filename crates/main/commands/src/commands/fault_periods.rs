@@ -9,8 +9,12 @@ use splitbrain_script::{Choice, Choices, CommandInfo, Diagnostic, Duration, Phas
 use crate::command::{Command, CommandFacts, FaultMark, Statement};
 use crate::commands::health::recover_from_intercepts;
 use crate::execution::wait;
+use crate::placeholders::refuse_round_placeholder;
 use crate::state::Experiment;
 use splitbrain_orchestrator::RunError;
+
+/// The lines that can run a command at a node.
+const COMMANDS_AT_NODES: [&str; 3] = ["exec", "expect", "healthcheck"];
 
 arguments! {
     /// `nemesis for TIME`, `nemesis begin`, `nemesis end`
@@ -80,6 +84,10 @@ pub fn check_fault_periods(statements: &[Statement]) -> Vec<Diagnostic> {
     let mut takes_time = false;
     for statement in statements {
         let error = |text: &str| Diagnostic::new(text, statement.place);
+        // Such a line would turn on the rounds of a sweep, and be the same in each.
+        if open.is_some() && !statement.and_nested().any(|it| COMMANDS_AT_NODES.contains(&it.command.name)) {
+            errors.extend(refuse_round_placeholder(&statement.canonical(), statement.place));
+        }
         match (statement.action.facts().fault_mark, open) {
             (None, Some(_)) if statement.action.facts().takes_orders => {
                 takes_time = true;

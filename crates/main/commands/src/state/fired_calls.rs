@@ -40,7 +40,7 @@ pub fn describe_fired_calls(
     let mut lines = Vec::new();
     for call in &calls[calls.len().saturating_sub(MAX_CALLS)..] {
         let caller = name_of(call.caller);
-        lines.push(format!("the call of {caller} was: {}", call.request));
+        lines.push(format!("the fault hit this call from {caller}: {}", call.request));
         // An unreadable log only leaves the failure with less detail.
         let text = cluster.log_file(call.caller).and_then(|path| read_from(&path, call.log_offset).ok());
         let logged = first_distinct_lines(&text.unwrap_or_default());

@@ -193,8 +193,10 @@ impl Conversation {
         if packet.switches_protocol {
             self.protocol = WireProtocol::Unknown;
         }
+        // A longer part of a shared packet could contain a whole reply.
+        let truncated_length = if events.len() > 1 { 1 } else { packet.truncated_length };
         for event in &mut events {
-            event.truncated_length = packet.truncated_length;
+            event.truncated_length = truncated_length;
         }
         events
     }

@@ -97,7 +97,7 @@ impl RedisSession {
     }
 
     fn note_reply(&mut self, line: &[u8], packet: &mut ReplyPacket) {
-        // redis also sends an error before it closes a connection, unasked.
+        // An error that announces the end of the connection answers no command.
         let Some(is_queued) = self.is_queued.pop_front() else { return };
         self.reply_count += 1;
         packet.kinds.push((self.reply_count, kind_of(line)));

@@ -79,6 +79,8 @@ pub struct ScheduleOutcome {
     pub failure: Option<Finding>,
     /// The ID of that failure, if a search reports only the first schedule with each.
     pub failure_id: Option<String>,
+    /// The failures of further rounds, each with its plan.
+    pub later_failures: Vec<(Plan, Finding)>,
     /// The failures that the user has accepted, which are not in `failure`. Only rounds can have several.
     pub accepted: Vec<Finding>,
     /// The number by which users know the schedule, if the search runs it in another order.

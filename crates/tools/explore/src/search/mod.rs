@@ -96,6 +96,8 @@ const MAX_AHEAD: u64 = 1_024;
 /// tried schedules begin with the first seed and have no gap. If enough have failed, they end with the last of these.
 /// So the result does not depend on the number of CPUs. Only when the time is over, schedules that failed after a
 /// gap are returned too. `tried` receives every schedule that counts, in the order of the seeds.
+///
+/// In a sweep these seeds are positions, and a [number](ScheduleOutcome::number) names each failure and gap.
 #[must_use]
 pub fn search<R: Send>(search: &Search<'_, R>, tried: &mut (dyn FnMut(u64, &ScheduleOutcome) + Send)) -> (Vec<R>, u64) {
     let progress = Progress {
@@ -108,10 +110,11 @@ pub fn search<R: Send>(search: &Search<'_, R>, tried: &mut (dyn FnMut(u64, &Sche
         reported: BTreeSet::new(),
     };
     let shared = SharedProgress { state: Mutex::new(progress), has_changed: Condvar::new() };
-    let kept = Mutex::new(BTreeMap::new());
+    let kept = Mutex::new(Vec::new());
     let keep = |found: Counterexample| {
-        let (seed, one) = (found.seed, (search.keep)(found));
-        kept.lock().expect("no thread panics with it").insert(seed, one);
+        let seed = found.seed;
+        let one = (search.keep)(found);
+        kept.lock().expect("no thread panics with it").push((seed, one));
     };
     let work = |worker| {
         let _end = EndOnDrop(&shared);
@@ -146,18 +149,30 @@ pub fn search<R: Send>(search: &Search<'_, R>, tried: &mut (dyn FnMut(u64, &Sche
     // When the time is over, schedules may have finished while one before them did not. A failure among them is worth
     // keeping.
     for found in
-        waiting.into_values().filter_map(|(seed, outcome)| counterexample(seed, outcome, &mut reported)).take(wanted)
+        waiting.into_values().flat_map(|(seed, outcome)| counterexamples(seed, outcome, &mut reported)).take(wanted)
     {
         keep(found);
     }
-    (kept.into_inner().expect("no thread panics with it").into_values().collect(), over)
+    let mut kept = kept.into_inner().expect("no thread panics with it");
+    kept.sort_by_key(|(seed, _)| *seed);
+    (kept.into_iter().map(|(_, one)| one).collect(), over)
 }
 
-/// Returns the failure of a schedule, unless an earlier one has had the same.
-fn counterexample(seed: u64, outcome: ScheduleOutcome, reported: &mut BTreeSet<String>) -> Option<Counterexample> {
-    let ScheduleOutcome { plan, failure, failure_id, uses_wall_clock, number, .. } = outcome;
-    let found = Counterexample { seed: number.unwrap_or(seed), plan, failure: failure?, uses_wall_clock };
-    failure_id.is_none_or(|id| reported.insert(id)).then_some(found)
+/// Returns the failures of a schedule that no earlier one has had.
+fn counterexamples(seed: u64, outcome: ScheduleOutcome, reported: &mut BTreeSet<String>) -> Vec<Counterexample> {
+    let ScheduleOutcome { plan, failure, failure_id, later_failures, uses_wall_clock, number, .. } = outcome;
+    let Some(failure) = failure else { return Vec::new() };
+    let seed = number.unwrap_or(seed);
+    let mut found = Vec::new();
+    if failure_id.is_none_or(|id| reported.insert(id)) {
+        found.push(Counterexample { seed, plan, failure, uses_wall_clock });
+    }
+    for (plan, failure) in later_failures {
+        if reported.insert(failure.id()) {
+            found.push(Counterexample { seed, plan, failure, uses_wall_clock });
+        }
+    }
+    found
 }
 
 /// The progress of a search, shared by its threads.
@@ -206,8 +221,9 @@ impl SharedProgress<'_> {
         {
             state.over += 1;
             (state.tried)(seed, &outcome);
-            found.extend(counterexample(seed, outcome, &mut state.reported));
+            found.extend(counterexamples(seed, outcome, &mut state.reported));
         }
+        found.truncate(state.wanted);
         state.wanted -= found.len();
         state.is_ended |= state.wanted == 0;
         self.has_changed.notify_all();

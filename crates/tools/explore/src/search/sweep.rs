@@ -23,7 +23,7 @@ use crate::search::sweep_trial::{SweepSetting, SweptSchedule, execute};
 use crate::sweep::catalog::{CallGroup, Parties, split_after_period};
 use crate::sweep::rounds::{has_rounds, pack};
 use crate::sweep::run::RoundCalls;
-use crate::sweep::schedules::{MAX_TRIED_REQUESTS, SweepSchedule, SweepStage};
+use crate::sweep::schedules::{MAX_TRIED_REQUESTS, SweepRound, SweepStage};
 
 /// Each call takes about eight runs.
 const MAX_CALLS: usize = 500;
@@ -67,7 +67,7 @@ pub(super) struct CallSweep<'s> {
 #[derive(Default)]
 struct SweepPhase {
     /// The rounds of each schedule, in the order of their numbers.
-    schedules: Vec<Vec<SweepSchedule>>,
+    schedules: Vec<Vec<SweepRound>>,
     /// Their numbers, in the order in which they run.
     order: Vec<u64>,
 }
@@ -127,10 +127,10 @@ impl<'s> CallSweep<'s> {
     }
 
     /// Numbers and orders schedules that follow `earlier` others.
-    fn phase_of(&self, schedules: Vec<SweepSchedule>, earlier: usize) -> SweepPhase {
+    fn phase_of(&self, schedules: Vec<SweepRound>, earlier: usize) -> SweepPhase {
         let schedules: Vec<_> = match &self.second_round {
             Some(second) => {
-                let (outages, others) = schedules.into_iter().partition(SweepSchedule::has_outage);
+                let (outages, others) = schedules.into_iter().partition(SweepRound::has_outage);
                 [others, outages].into_iter().flat_map(|part| pack(part, &self.normal.groups, second)).collect()
             }
             None => schedules.into_iter().map(|schedule| vec![schedule]).collect(),
@@ -250,6 +250,7 @@ fn setting_of<'s>(search: &'s ProgramSearch, findings: usize, without_faults: &R
     SweepSetting {
         schedule: &search.schedule,
         accepted: &search.accepted,
+        shrink_limit: search.shrink_limit,
         wants_several_findings: findings > 1,
         known_calls: parties.names(log),
         parties,

@@ -11,12 +11,13 @@ use crate::action::intercept::InterceptAction;
 use crate::nemesis::program::ProgramSchedule;
 use crate::run::ScheduleOutcome;
 use crate::run::call_tally::{CallResult, CallTally, RequestTally};
+use crate::run::finding::Finding;
 use crate::search::accepted::{AcceptedFailure, identify};
 use crate::search::processes::ProgramRunner;
 use crate::shrink::Counterexample;
 use crate::sweep::catalog::{CallGroup, Parties, split_after_period};
 use crate::sweep::run::{RoundCalls, run_rounds};
-use crate::sweep::schedules::SweepSchedule;
+use crate::sweep::schedules::SweepRound;
 
 const NOT_REPEATED: &str = "a call of an earlier run did not come again, so its fault was not tested; the runs must \
                             repeat, see `master help manual troubleshooting`";
@@ -26,6 +27,8 @@ pub(super) struct SweepSetting<'s> {
     pub schedule: &'s ProgramSchedule,
     pub parties: Parties,
     pub accepted: &'s [AcceptedFailure],
+    /// The seconds of real time that shrinking one failure may take.
+    pub shrink_limit: Option<u64>,
     /// Whether the search goes on after a finding.
     pub wants_several_findings: bool,
     /// The calls in the fault period of the run without faults.
@@ -52,7 +55,7 @@ struct Trial<'t> {
     setting: &'t SweepSetting<'t>,
     runner: &'t ProgramRunner,
     /// The rounds that are still to run.
-    pending: VecDeque<SweepSchedule>,
+    pending: VecDeque<SweepRound>,
     /// The sum of the runs so far.
     outcome: Option<ScheduleOutcome>,
     passed: Vec<PassedRound>,
@@ -60,7 +63,7 @@ struct Trial<'t> {
 
 impl SweepSetting<'_> {
     /// Executes the rounds of a schedule.
-    pub fn try_rounds(&self, runner: &ProgramRunner, rounds: &[SweepSchedule]) -> SweptSchedule {
+    pub fn try_rounds(&self, runner: &ProgramRunner, rounds: &[SweepRound]) -> SweptSchedule {
         let pending = rounds.iter().cloned().collect();
         let mut trial = Trial { setting: self, runner, pending, outcome: None, passed: Vec::new() };
         while !trial.pending.is_empty() && !trial.is_over() {
@@ -70,13 +73,7 @@ impl SweepSetting<'_> {
     }
 
     /// Lists the calls of a round, and the result of its fault if it has only one.
-    fn tally_of(
-        &self,
-        round: &SweepSchedule,
-        calls: &RoundCalls,
-        groups: &[CallGroup],
-        result: CallResult,
-    ) -> CallTally {
+    fn tally_of(&self, round: &SweepRound, calls: &RoundCalls, groups: &[CallGroup], result: CallResult) -> CallTally {
         let mut tally = self.blank_tally.clone();
         let normal_group = |key| self.normal.iter().find(|group| group.key == key);
         for group in groups.iter().filter(|group| normal_group(group.key.clone()).is_none()) {
@@ -101,14 +98,17 @@ impl SweepSetting<'_> {
 }
 
 impl Trial<'_> {
+    fn has_failed(&self) -> bool {
+        self.outcome.as_ref().is_some_and(|outcome| outcome.failure.is_some())
+    }
+
     fn is_over(&self) -> bool {
-        let failure = self.outcome.as_ref().and_then(|outcome| outcome.failure.as_ref());
-        failure.is_some_and(|failure| !self.setting.wants_several_findings || !failure.cause.is_finding())
+        self.has_failed() && !self.setting.wants_several_findings
     }
 
     /// Starts the application, and executes as many pending rounds as pass.
     fn run_pending(&mut self) {
-        let faults: Vec<_> = self.pending.iter().map(SweepSchedule::all_faults).collect();
+        let faults: Vec<_> = self.pending.iter().map(SweepRound::all_faults).collect();
         let (mut outcome, seen) = execute(self.runner, self.setting.schedule, &faults);
         let mut rounds: Vec<_> = self.pending.drain(..seen.len().max(1)).collect();
         if seen.len() <= 1 {
@@ -129,28 +129,27 @@ impl Trial<'_> {
         if !seen.iter().all(|calls| calls.has_failed_load) {
             outcome.gaps.retain(|it| it.gap.is_undecided() || !it.gap.may_follow_from_faults());
         }
-        if suspect.is_some_and(|round| self.fails_alone(&round)) {
-            outcome.failure = None;
-        }
-        self.find_cause(&mut outcome);
+        let alone = suspect.and_then(|round| self.run_alone(&round));
+        outcome.failure.take_if(|failure| alone.is_some_and(|alone| alone.is_like(failure)));
+        self.find_cause_among_rounds(&mut outcome);
         self.add(outcome);
         for round in missed {
             if !self.is_over() {
-                self.fails_alone(&round);
+                self.run_alone(&round);
             }
         }
     }
 
-    /// Executes a round in a run of its own. Returns whether it has a failure, accepted or not.
-    fn fails_alone(&mut self, round: &SweepSchedule) -> bool {
+    /// Executes a round in a run of its own. Returns its failure, accepted or not.
+    fn run_alone(&mut self, round: &SweepRound) -> Option<Finding> {
         let (outcome, seen) = execute(self.runner, self.setting.schedule, &[round.all_faults()]);
-        let has_failed = outcome.failure.is_some();
+        let failure = outcome.failure.clone();
         self.conclude(round, outcome, &seen.into_iter().next().unwrap_or_default());
-        has_failed
+        failure
     }
 
     /// Adds the outcome of a run with one round.
-    fn conclude(&mut self, round: &SweepSchedule, mut outcome: ScheduleOutcome, calls: &RoundCalls) {
+    fn conclude(&mut self, round: &SweepRound, mut outcome: ScheduleOutcome, calls: &RoundCalls) {
         let result = if outcome.failure.is_some() {
             CallResult::Failed
         } else if outcome.is_undecided || outcome.tally.unjudged > 0 {
@@ -176,33 +175,51 @@ impl Trial<'_> {
         self.add(outcome);
     }
 
-    fn record(&mut self, round: &SweepSchedule, calls: &RoundCalls, result: CallResult, outcome: &mut ScheduleOutcome) {
+    fn record(&mut self, round: &SweepRound, calls: &RoundCalls, result: CallResult, outcome: &mut ScheduleOutcome) {
         let groups = self.setting.parties.groups(&calls.log);
         outcome.tally.calls.add(&self.setting.tally_of(round, calls, &groups, result));
-        if result != CallResult::Failed {
+        // The numbers of later schedules must not depend on whether the search goes on after a finding.
+        if result != CallResult::Failed && !self.has_failed() {
             self.passed.push(PassedRound { triggered: calls.triggered.clone(), groups });
         }
     }
 
     /// Gives a failure its ID, or sets it aside as accepted. The ID covers only the calls that the failure needs.
     fn find_cause(&self, outcome: &mut ScheduleOutcome) {
-        let SweepSetting { accepted, wants_several_findings, .. } = *self.setting;
-        // Otherwise the search ends here, and shrinks the failure after it has told the user.
-        let is_id_compared = wants_several_findings || !accepted.is_empty();
-        if let Some(failure) = &outcome.failure
-            && is_id_compared
-            && failure.cause.is_finding()
-            && !accepted.iter().any(|known| failure.has_symptom(&known.id))
-        {
-            let found = Counterexample::new(0, outcome.plan.clone(), failure.clone());
-            let shorter = found.with_fewest_intercepts(&|plan| self.runner.run(plan, None));
-            outcome.plan = shorter.plan;
-            outcome.failure = Some(shorter.failure);
+        let accepted = self.setting.accepted;
+        let is_accepted_at_any_call = |failure: &Finding| accepted.iter().any(|known| failure.has_symptom(&known.id));
+        if !outcome.failure.as_ref().is_some_and(is_accepted_at_any_call) {
+            self.shrink(outcome);
         }
         identify(outcome, accepted);
     }
 
-    /// Adds a run to the outcome of the schedule, which keeps its first failure.
+    /// Does the same for a failure that needs an earlier round. The faults to blame had seemed to be survived.
+    fn find_cause_among_rounds(&self, outcome: &mut ScheduleOutcome) {
+        if self.shrink(outcome) {
+            for fault in outcome.plan.intercepts() {
+                let results = outcome.tally.calls.results.entry(fault.call.to_string()).or_default();
+                results.insert(fault.fault.word.to_owned(), CallResult::Failed);
+            }
+        }
+        identify(outcome, self.setting.accepted);
+    }
+
+    /// Removes the faults that a finding does not need, if its ID is compared with others. Returns whether it is.
+    /// Otherwise the search ends here, and shrinks the finding after it has told the user.
+    fn shrink(&self, outcome: &mut ScheduleOutcome) -> bool {
+        let is_id_compared = self.setting.wants_several_findings || !self.setting.accepted.is_empty();
+        let Some(failure) = outcome.failure.take_if(|failure| is_id_compared && failure.cause.is_finding()) else {
+            return false;
+        };
+        let found = Counterexample::new(0, outcome.plan.clone(), failure);
+        let (shorter, _) = self.runner.shrink_intercepts(&found, self.setting.shrink_limit, &|| {});
+        outcome.plan = shorter.plan;
+        outcome.failure = Some(shorter.failure);
+        true
+    }
+
+    /// Adds a run to the outcome of the schedule.
     fn add(&mut self, mut run: ScheduleOutcome) {
         if let Some(evidence) = &mut run.tally.evidence {
             // The list of calls says more.
@@ -216,6 +233,8 @@ impl Trial<'_> {
             sum.plan = run.plan;
             sum.failure = run.failure;
             sum.failure_id = run.failure_id;
+        } else if let Some(failure) = run.failure {
+            sum.later_failures.push((run.plan, failure));
         }
         sum.tally.add_run(&run.tally);
         sum.accepted.append(&mut run.accepted);
@@ -241,7 +260,7 @@ pub(super) fn execute(
 }
 
 /// Among several faults, one may prevent the call of another.
-fn has_missed_its_call(round: &SweepSchedule, calls: &RoundCalls) -> bool {
+fn has_missed_its_call(round: &SweepRound, calls: &RoundCalls) -> bool {
     matches!(&round.faults[..], [single] if !calls.triggered.contains(single))
 }
 

@@ -30,7 +30,9 @@ impl Counterexample {
     /// Removes `intercept` lines, and the rounds that have none left.
     pub(crate) fn with_fewest_intercepts(&self, run: &Rerun<'_>) -> Self {
         let attempts = Attempts::new(&self.failure, run);
-        // The run without faults has passed.
+        if let Some(found) = self.without_faults(&attempts) {
+            return found;
+        }
         let fails = &|kept: &[InterceptLine]| !kept.is_empty() && attempts.fails(&with_intercepts(&self.plan, kept));
         let lines = self.plan.lines.iter().enumerate().filter(|(_, line)| is_intercept(line));
         let all: Vec<_> = lines.map(|(index, line)| InterceptLine { index, action: line.action.clone() }).collect();
@@ -43,6 +45,19 @@ impl Counterexample {
         let mut failure = attempts.failure_of(&plan);
         failure.calls = calls_of(&plan);
         Self { plan, failure, ..*self }
+    }
+
+    /// Returns the same failure without any fault. The run without faults has passed, but it had at most two rounds.
+    fn without_faults(&self, attempts: &Attempts<'_>) -> Option<Self> {
+        let rounds = self.plan.actions().filter(|action| **action == Action::BeginPeriod).count();
+        let plan: Plan = self.plan.lines.iter().filter(|line| !is_intercept(line)).cloned().collect();
+        if rounds <= 2 || self.failure.calls.is_empty() || !attempts.fails(&plan) {
+            return None;
+        }
+        let mut failure = self.failure.clone();
+        failure.calls.clear();
+        failure.text = format!("the script fails in round {rounds} even without faults\n{}", failure.text);
+        Some(Self { plan, failure, ..*self })
     }
 
     /// Puts its `intercept` lines into words before the failure.

@@ -182,21 +182,17 @@ impl CallGroup {
 
     /// Returns whether a fault at this group would hit the same operation in a round in which the group is `other`.
     pub fn hits_alike(&self, other: &Self, action: &InterceptAction) -> bool {
-        if self.is_position && self.request_count() != other.request_count() {
-            return false;
-        }
         if action.fault.sender == CallParty::Caller {
             // Which poll finds something depends on the moment at which the round begins.
-            return self.replies.len() <= 1
-                && self.replies.keys().eq(other.replies.keys())
-                && action.nth <= other.requests;
+            return self.requests == other.requests
+                && self.replies.len() <= 1
+                && self.replies.keys().eq(other.replies.keys());
         }
-        let replies = match action.reply {
-            Some(kind) => other.replies.get(&kind),
-            None if self.replies.keys().eq(other.replies.keys()) => other.replies.values().next(),
-            None => None,
+        let count = |group: &Self| -> usize {
+            let matching = group.replies.iter().filter(|(kind, _)| action.reply.is_none_or(|wanted| wanted == **kind));
+            matching.map(|(_, replies)| replies.len()).sum()
         };
-        replies.is_some_and(|replies| action.nth <= replies.len() as u64)
+        count(self) == count(other) && (action.reply.is_some() || self.replies.keys().eq(other.replies.keys()))
     }
 
     /// Returns whether the known groups lack this call, or have it only as a poll that finds nothing.
@@ -223,6 +219,8 @@ impl CallGroup {
             let (kind, replies) = best?;
             numbers.extend(1..=replies.len() as u64);
             reply = (self.replies.len() > 1).then_some(*kind);
+        } else if matches!(occurrence, Occurrence::Nth(_)) {
+            numbers.extend(1..=self.requests);
         } else {
             numbers.extend(best.iter().flat_map(|(_, requests)| *requests).filter(|number| **number > 0));
             numbers.sort_unstable();

@@ -2,9 +2,10 @@
 
 use splitbrain_commands::ROUND_PLACEHOLDER;
 
+use crate::action::intercept::InterceptAction;
 use crate::plan::Plan;
 use crate::sweep::catalog::CallGroup;
-use crate::sweep::schedules::SweepSchedule;
+use crate::sweep::schedules::SweepRound;
 
 /// More rounds would save little, and leave fewer runs to share among CPUs and machines.
 const MAX_ROUNDS: usize = 20;
@@ -18,17 +19,17 @@ pub fn has_rounds(plan: &Plan) -> bool {
 
 /// Returns the rounds of each run, in about the order of the schedules. `first` and `second` are the calls of two
 /// rounds without faults.
-pub fn pack(schedules: Vec<SweepSchedule>, first: &[CallGroup], second: &[CallGroup]) -> Vec<Vec<SweepSchedule>> {
-    let fits_later_round = |schedule: &SweepSchedule| {
-        // Other faults need not be triggered, or have calls of their own.
-        let ([], [fault]) = (&schedule.causes[..], &schedule.faults[..]) else { return true };
+pub fn pack(schedules: Vec<SweepRound>, first: &[CallGroup], second: &[CallGroup]) -> Vec<Vec<SweepRound>> {
+    let hits_alike = |fault: &InterceptAction| {
         let [first, second] = [first, second].map(|groups| groups.iter().find(|group| group.key == fault.call));
         first.zip(second).is_some_and(|(first, second)| first.hits_alike(second, fault))
     };
+    // The calls of a recovery come in no round without faults.
+    let fits_later_round = |round: &SweepRound| !round.causes.is_empty() || round.faults.iter().all(hits_alike);
     let (later, fresh): (Vec<_>, Vec<_>) = schedules.into_iter().partition(fits_later_round);
     // A call that comes only once, as for a new connection, takes the first round of a run.
     let mut fresh = fresh.into_iter();
-    let with_first_round = |rounds: &[SweepSchedule]| fresh.next().into_iter().chain(rounds.to_vec()).collect();
+    let with_first_round = |rounds: &[SweepRound]| fresh.next().into_iter().chain(rounds.to_vec()).collect();
     let mut runs: Vec<_> = later.chunks(MAX_ROUNDS - 1).map(with_first_round).collect();
     runs.extend(fresh.map(|schedule| vec![schedule]));
     runs

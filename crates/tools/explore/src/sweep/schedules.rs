@@ -48,26 +48,26 @@ const INTERRUPTIONS: [(Rank, &InterceptFault); 2] =
 const SCREENED_LAST: [&InterceptFault; 3] =
     [&InterceptFault::PAUSE_CALLER, &InterceptFault::DELAY_REPLY, &InterceptFault::RESTART_CALLEE];
 
-/// The order of the screening. A round has one schedule of each fault.
+/// The order of the screening. A pass has one schedule of each fault.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {
-    FirstRound,
+    FirstPass,
     HandoverPauses,
-    LaterRounds { round: usize },
+    LaterPasses { pass: usize },
     HandoverKills,
-    LastFaults { round: usize },
+    LastFaults { pass: usize },
 }
 
-/// The faults of one run.
+/// The faults of one fault period. If the script has no rounds, this is a whole schedule.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub struct SweepSchedule {
+pub struct SweepRound {
     /// The faults that make the calls of a recovery happen.
     pub causes: Vec<InterceptAction>,
     /// The faults under test.
     pub faults: Vec<InterceptAction>,
 }
 
-impl SweepSchedule {
+impl SweepRound {
     /// Returns its faults in the order of their lines.
     pub fn all_faults(&self) -> Vec<InterceptAction> {
         [&self.causes[..], &self.faults].concat()
@@ -93,15 +93,15 @@ pub struct SweepStage<'s> {
 
 impl SweepStage<'_> {
     /// Returns the schedules with many faults of one kind, those that stop each callee, and those at handovers.
-    pub fn screening(&self) -> Vec<SweepSchedule> {
+    pub fn screening(&self) -> Vec<SweepRound> {
         let mut ranked = Vec::new();
         for &fault in self.faults {
             let schedules = if STOPS.contains(&fault) { self.once_per_callee(fault) } else { self.combined(fault) };
-            for (round, schedule) in schedules.into_iter().enumerate() {
-                let rank = match round {
-                    _ if SCREENED_LAST.contains(&fault) => Rank::LastFaults { round },
-                    0 => Rank::FirstRound,
-                    _ => Rank::LaterRounds { round },
+            for (pass, schedule) in schedules.into_iter().enumerate() {
+                let rank = match pass {
+                    _ if SCREENED_LAST.contains(&fault) => Rank::LastFaults { pass },
+                    0 => Rank::FirstPass,
+                    _ => Rank::LaterPasses { pass },
                 };
                 ranked.push((rank, schedule));
             }
@@ -117,7 +117,7 @@ impl SweepStage<'_> {
     }
 
     /// Returns one schedule for each handover. A second fault would also stop the replica that could take over.
-    fn at_handovers(&self, fault: &'static InterceptFault) -> Vec<SweepSchedule> {
+    fn at_handovers(&self, fault: &'static InterceptFault) -> Vec<SweepRound> {
         if !self.faults.contains(&fault) || !self.causes.is_empty() {
             return Vec::new();
         }
@@ -127,7 +127,7 @@ impl SweepStage<'_> {
 
     /// Returns all other schedules. A call of a recovery gets every fault after the first causes that lead to it. After
     /// other causes it may do something else, so it is lost there too.
-    pub fn after_screening(&self, recoveries: &[SweepStage<'_>]) -> Vec<SweepSchedule> {
+    pub fn after_screening(&self, recoveries: &[SweepStage<'_>]) -> Vec<SweepRound> {
         let mut known_groups = Vec::new();
         let mut firsts = Vec::new();
         for stage in recoveries {
@@ -142,12 +142,12 @@ impl SweepStage<'_> {
         }
         schedules.extend(firsts.iter().chain([self]).flat_map(|stage| stage.singles(Occurrence::First)));
         schedules.extend(self.at_each_request());
-        let mut known: BTreeSet<_> = self.screening().iter().map(SweepSchedule::lines).collect();
+        let mut known: BTreeSet<_> = self.screening().iter().map(SweepRound::lines).collect();
         schedules.retain(|schedule| known.insert(schedule.lines()));
         schedules
     }
 
-    fn at_each_request(&self) -> Vec<SweepSchedule> {
+    fn at_each_request(&self) -> Vec<SweepRound> {
         let mut schedules = Vec::new();
         for &fault in self.faults.iter().filter(|fault| !STOPS.contains(fault)) {
             for group in self.groups.iter().filter(|group| group.is_position) {
@@ -158,7 +158,7 @@ impl SweepStage<'_> {
         schedules
     }
 
-    fn combined(&self, fault: &'static InterceptFault) -> Vec<SweepSchedule> {
+    fn combined(&self, fault: &'static InterceptFault) -> Vec<SweepRound> {
         let applies = |group: &&CallGroup| {
             group.purpose != CallPurpose::Session && group.intercept(fault, Occurrence::First, 0).is_some()
         };
@@ -168,7 +168,7 @@ impl SweepStage<'_> {
         groups.chunks(MAX_COMBINED).filter_map(|groups| self.schedule(groups, fault, occurrence)).collect()
     }
 
-    fn once_per_callee(&self, fault: &'static InterceptFault) -> Vec<SweepSchedule> {
+    fn once_per_callee(&self, fault: &'static InterceptFault) -> Vec<SweepRound> {
         let mut callees = BTreeSet::new();
         let mut schedules: Vec<_> =
             self.groups.iter().filter_map(|group| self.schedule(&[group], fault, Occurrence::First)).collect();
@@ -177,7 +177,7 @@ impl SweepStage<'_> {
     }
 
     /// Returns a schedule for each fault at each call. The two longest faults come once for each pair of services.
-    fn singles(&self, of_brief_faults: Occurrence) -> Vec<SweepSchedule> {
+    fn singles(&self, of_brief_faults: Occurrence) -> Vec<SweepRound> {
         let mut schedules = Vec::new();
         let mut tried = BTreeSet::new();
         for groups in self.groups.chunk_by(|one, next| one.purpose == next.purpose) {
@@ -202,10 +202,10 @@ impl SweepStage<'_> {
         groups: &[&CallGroup],
         fault: &'static InterceptFault,
         occurrence: Occurrence,
-    ) -> Option<SweepSchedule> {
+    ) -> Option<SweepRound> {
         let faults: Vec<_> =
             groups.iter().enumerate().filter_map(|(index, group)| group.intercept(fault, occurrence, index)).collect();
         let needed = groups.iter().map(|group| group.earlier_faults).max()?;
-        (!faults.is_empty()).then(|| SweepSchedule { causes: self.causes[..needed].to_vec(), faults })
+        (!faults.is_empty()).then(|| SweepRound { causes: self.causes[..needed].to_vec(), faults })
     }
 }

@@ -7,7 +7,6 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use nix::libc;
-
 use rustix::io::Errno;
 use splitbrain_container::FOLDER_OF_NODES;
 use splitbrain_disk::HostInode;
