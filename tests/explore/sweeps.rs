@@ -98,7 +98,7 @@ fn an_id_accepts_a_failure_at_one_call_and_the_released_id_at_all() {
     let second = master(&project, &format!("{sweep} {one}"), 1);
     assert_says(&second, "the request `SET invoice` from c1 to db is lost");
     master(&project, &format!("{sweep} {one} --accept {}=known", field(&second, "id: ")), 0);
-    let in_rounds = script.replace("stock", "stock{nemesis.round}").replace("invoice", "invoice{nemesis.round}");
+    let in_rounds = script.replace("stock", "stock-{nemesis.round}").replace("invoice", "invoice-{nemesis.round}");
     assert_says(&master(&Project::with_script(&in_rounds), &format!("{sweep} --findings 9"), 1), "found: 2");
     let at_any_call = field(&first, "  at any call, this failure has the ID ");
     master(&project, &format!("{sweep} --accept {at_any_call}=known"), 0);

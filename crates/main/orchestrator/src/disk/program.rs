@@ -47,7 +47,8 @@ impl NodeDisk {
 
     /// Records what a node was started with. `None` if it has turned out to have no supervisor.
     pub fn note_setup(&mut self, setup: Option<DiskSetup>) {
-        self.program = ProgramDisk { calls: self.program.calls, setup, ..ProgramDisk::default() };
+        let ProgramDisk { calls, installation_calls, is_in_setup, .. } = self.program;
+        self.program = ProgramDisk { calls, installation_calls, is_in_setup, setup, ..ProgramDisk::default() };
     }
 
     /// Returns the faults that the supervisor must apply now.

@@ -93,12 +93,14 @@ impl<'s> CallSweep<'s> {
         let mut seen = seen.into_iter();
         let first = seen.next().unwrap_or_default();
         let setting = setting_of(search, findings, &first);
-        let second_round = seen.next().map(|second| setting.parties.groups(&second.log));
+        let second = seen.next();
+        // The first round also loads code and opens connections.
+        let round_time = second.as_ref().unwrap_or(&first).time;
+        let second_round = second.map(|second| setting.parties.groups(&second.log));
         let faults: &[&'static InterceptFault] = &search.call_faults;
         let normal = SweepStage { causes: &[], groups: setting.normal.clone(), faults };
         let calls = normal.groups.iter().map(|group| (group.key.to_string(), group.request_count())).collect();
-        let overview =
-            SweepOverview { calls, schedules: 0, rounds: None, setup_time: first.setup_time, round_time: first.time };
+        let overview = SweepOverview { calls, schedules: 0, rounds: None, setup_time: first.setup_time, round_time };
         let mut sweep = Self {
             setting,
             normal,
