@@ -27,7 +27,7 @@ fn the_sweep_finds_the_lost_order_and_the_fix_passes() {
     let sweep = project.run_line("explore --script shop.txt --calls lose-request --seeds 1 --shrink-limit 0");
     let report = golden(&sweep);
     assert_eq!(sweep.status.code(), Some(1), "{report}");
-    for words in ["intercept worker db \"SADD shipped\" lose-request", "was not shipped", "id: 140b72e1"] {
+    for words in ["intercept worker db \"SADD shipped\" lose-request", "was not shipped", "has the ID 140b72e1"] {
         assert!(report.contains(words), "no `{words}` in {report}");
         assert!(read_page(GUIDE).contains(words), "no `{words}` in the guide");
     }
