@@ -41,7 +41,7 @@ pub(super) fn check_output(
     }
     let Some(FailingNode { node, holds }) = failure else {
         if let Some((node, _)) = nodes.iter().zip(&searches).find(|(_, search)| search.lacks_number) {
-            let found = format_args!("that the output of {node} is not a number");
+            let found = format!("that the output of {node} is not a number");
             return Ok(CheckResult::unknown(experiment.render(found)));
         }
         return Ok(passed(nodes, sense));
