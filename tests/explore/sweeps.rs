@@ -68,6 +68,37 @@ fn a_failure_that_needs_two_rounds_keeps_both() {
     );
 }
 
+/// Returns a project whose rounds run a shell script, and then these checks.
+fn redis_in_rounds(load: &str, checks: &str) -> Project {
+    let script = format!("{REDIS}nemesis begin\nexec c1 \"sh load.sh {{nemesis.round}}\"\nnemesis end\n{checks}\n");
+    Project::with_files(&[("s.txt", &*script), ("load.sh", load)])
+}
+
+#[needs("redis-server", ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_request_that_only_the_first_round_makes_gets_its_faults() {
+    let load = "[ $1 = 1 ] && redis-cli -h db set item-0 1\nuntil redis-cli -h db set item-$1 1; do sleep 1; done";
+    let project = redis_in_rounds(load, "expect exec c1 \"redis-cli -h db exists item-0 item-{nemesis.round}\" == 2");
+    let report = master(&project, &format!("{EXPLORE} --calls lose-reply,lose-request"), 1);
+    assert_says(&report, "the request `SET item-*` from c1 to db is lost");
+}
+
+#[needs("redis-server", ptrace)]
+#[test]
+#[ignore = "slow"]
+fn an_accepted_failure_hides_no_damage_from_an_earlier_round() {
+    // An error at `a` damages the next round. An error at `b` is the known bug.
+    let load = "until redis-cli -h db set a-$1 1; do touch /tmp/bad-$(($1 + 1)); sleep 1; done\n\
+                redis-cli -h db set b-$1 1; true";
+    let known = "expect exec c1 \"redis-cli -h db exists b-{nemesis.round}\" == 1";
+    let sweep = format!("{EXPLORE} --calls lose-request");
+    let first = master(&redis_in_rounds(load, known), &sweep, 1);
+    let project = redis_in_rounds(load, &format!("exec c1 \"test ! -e /tmp/bad-{{nemesis.round}}\"\n{known}"));
+    let report = master(&project, &format!("{sweep} --accept {}=known", field(&first, "id: ")), 1);
+    assert_says(&report, "the test fails if the request `SET a-*` from c1 to db is lost");
+}
+
 #[needs(cc, ptrace)]
 #[test]
 fn a_script_that_cannot_repeat_its_round_is_told_so() {
