@@ -75,8 +75,8 @@ impl SweepSetting<'_> {
     /// Lists the calls of a round, and the result of its fault if it has only one.
     fn tally_of(&self, round: &SweepRound, calls: &RoundCalls, groups: &[CallGroup], result: CallResult) -> CallTally {
         let mut tally = self.blank_tally.clone();
-        let normal_group = |key| self.normal.iter().find(|group| group.key == key);
-        for group in groups.iter().filter(|group| normal_group(group.key.clone()).is_none()) {
+        let is_normal = |group: &CallGroup| self.normal.iter().any(|known| known.key == group.key);
+        for group in groups.iter().filter(|group| !is_normal(group)) {
             tally.results.entry(group.key.to_string()).or_default();
             tally.recovery.insert(group.key.to_string());
         }
@@ -87,7 +87,7 @@ impl SweepSetting<'_> {
             && calls.triggered.contains(fault)
         {
             let call = fault.call.to_string();
-            let group = normal_group(fault.call.clone()).or(groups.iter().find(|group| group.key == fault.call));
+            let group = self.normal.iter().chain(groups).find(|group| group.key == fault.call);
             let count = group.map_or(0, CallGroup::request_count);
             let tried = self.parties.trapped_request(&calls.log, &fault.call).into_iter().collect();
             tally.requests.insert(call.clone(), RequestTally { count, tried });

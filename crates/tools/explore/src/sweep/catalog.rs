@@ -182,17 +182,17 @@ impl CallGroup {
 
     /// Returns whether a fault at this group would hit the same operation in a round in which the group is `other`.
     pub fn hits_alike(&self, other: &Self, action: &InterceptAction) -> bool {
+        let has_same_kinds = self.replies.keys().eq(other.replies.keys());
         if action.fault.sender == CallParty::Caller {
             // Which poll finds something depends on the moment at which the round begins.
-            return self.requests == other.requests
-                && self.replies.len() <= 1
-                && self.replies.keys().eq(other.replies.keys());
+            let is_poll = self.replies.len() > 1;
+            return !is_poll && has_same_kinds && self.requests == other.requests;
         }
         let count = |group: &Self| -> usize {
             let matching = group.replies.iter().filter(|(kind, _)| action.reply.is_none_or(|wanted| wanted == **kind));
             matching.map(|(_, replies)| replies.len()).sum()
         };
-        count(self) == count(other) && (action.reply.is_some() || self.replies.keys().eq(other.replies.keys()))
+        count(self) == count(other) && (action.reply.is_some() || has_same_kinds)
     }
 
     /// Returns whether the known groups lack this call, or have it only as a poll that finds nothing.

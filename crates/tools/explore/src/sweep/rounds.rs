@@ -21,8 +21,9 @@ pub fn has_rounds(plan: &Plan) -> bool {
 /// rounds without faults.
 pub fn pack(schedules: Vec<SweepRound>, first: &[CallGroup], second: &[CallGroup]) -> Vec<Vec<SweepRound>> {
     let hits_alike = |fault: &InterceptAction| {
-        let [first, second] = [first, second].map(|groups| groups.iter().find(|group| group.key == fault.call));
-        first.zip(second).is_some_and(|(first, second)| first.hits_alike(second, fault))
+        let is_of_fault = |group: &&CallGroup| group.key == fault.call;
+        let Some(in_first) = first.iter().find(is_of_fault) else { return false };
+        second.iter().find(is_of_fault).is_some_and(|in_second| in_first.hits_alike(in_second, fault))
     };
     // The calls of a recovery come in no round without faults.
     let fits_later_round = |round: &SweepRound| !round.causes.is_empty() || round.faults.iter().all(hits_alike);
