@@ -117,11 +117,24 @@ pub fn restore_connections(experiment: &mut Experiment) -> Result<(), RunError> 
 /// Runs pending reactions, or else the next event that is due by `until`, with the reactions to it. Returns whether
 /// there was anything to run.
 pub fn advance(experiment: &mut Experiment, until: Time) -> Result<bool, RunError> {
+    advance_in_wait(experiment, until, None)
+}
+
+/// Does what [`advance`] does. With `earliest_end`, the caller promises to keep waiting until then while the nodes only
+/// set timers. An idle node may then run ahead.
+pub fn advance_in_wait(experiment: &mut Experiment, until: Time, earliest_end: Option<Time>) -> Result<bool, RunError> {
     if react(experiment)? {
         return Ok(true);
     }
     check_not_cancelled(&experiment.cluster, until)?;
-    let happened = match next_action(experiment).filter(|due| *due <= until) {
+    let next_action = next_action(experiment);
+    if let Some(end) = earliest_end
+        && experiment.cluster.has_events_until(until)
+        && may_work_ahead(experiment)
+    {
+        experiment.cluster.offer_timers(next_action.map_or(end, |due| due.min(end)));
+    }
+    let happened = match next_action.filter(|due| *due <= until) {
         Some(due) => {
             // The workload must act at `due`, and a command must end, even if no event happens until then.
             if !experiment.cluster.run_next_event(due)? {
@@ -196,12 +209,15 @@ pub fn with_nodes_ahead<T>(
     experiment: &mut Experiment,
     wait: impl FnOnce(&mut Experiment) -> Result<T, RunError>,
 ) -> Result<T, RunError> {
-    // Compared outputs are read after each event, and an operation may be typed at a console after any.
-    let may_work_ahead = experiment.compared_outputs.is_none() && !experiment.settings.has_console_lines;
-    let before = experiment.cluster.let_nodes_work_ahead(may_work_ahead);
+    let before = experiment.cluster.let_nodes_work_ahead(may_work_ahead(experiment));
     let result = wait(experiment);
     experiment.cluster.let_nodes_work_ahead(before);
     result
+}
+
+fn may_work_ahead(experiment: &Experiment) -> bool {
+    // Compared outputs are read after each event, and an operation may be typed at a console after any.
+    experiment.compared_outputs.is_none() && !experiment.settings.has_console_lines
 }
 
 /// Reacts to the last event: notes which commands at nodes have ended, handles exits of nodes, runs the `when` commands
@@ -274,7 +290,12 @@ fn catch_up(experiment: &mut Experiment) -> Result<(), RunError> {
 
 /// Lets `span` of virtual time pass, and runs the events that are due in it.
 pub fn wait(experiment: &mut Experiment, span: Span) -> Result<(), RunError> {
-    wait_until(experiment, span, &mut |_| false)
+    let until = experiment.cluster.now() + span;
+    with_nodes_ahead(experiment, |experiment| {
+        while advance_in_wait(experiment, until, Some(until))? {}
+        Ok(())
+    })?;
+    experiment.cluster.advance_time(until)
 }
 
 /// A condition on the cluster that ends a wait.

@@ -12,7 +12,10 @@ const MAX_OFFERED_BYTES: usize = 2_048;
 pub(super) struct Batch {
     /// The lines whose steps the master has not reached.
     offered: VecDeque<Vec<u8>>,
-    /// Whether the supervisor has gone on with the first of them.
+    /// The line that offers timers instead, until it is sent.
+    timer_line: Vec<u8>,
+    has_offered_timers: bool,
+    /// Whether the supervisor has gone on with the next offered step.
     pub is_ahead: bool,
 }
 
@@ -26,15 +29,25 @@ impl Batch {
         has_room
     }
 
+    /// Adds the line that offers timers.
+    pub fn offer_timers(&mut self, line: Vec<u8>) {
+        self.timer_line = line;
+        self.has_offered_timers = true;
+    }
+
     pub fn has_offers(&self) -> bool {
-        !self.offered.is_empty()
+        !self.offered.is_empty() || self.has_offered_timers
     }
 
     /// Begins the step of `line`, and returns the bytes that must be sent for it.
-    pub fn begin_step(&mut self, line: &[u8]) -> Vec<u8> {
-        let mut bytes = Vec::new();
+    pub fn begin_step(&mut self, line: &[u8], is_timer: bool) -> Vec<u8> {
+        let mut bytes = std::mem::take(&mut self.timer_line);
         if std::mem::take(&mut self.is_ahead) {
-            assert_eq!(self.offered.pop_front().as_deref(), Some(line), "a node was offered another input");
+            let was_offered = match self.offered.pop_front() {
+                Some(offered) => offered == line,
+                None => is_timer,
+            };
+            assert!(was_offered, "a node was offered another input");
             return bytes;
         }
         // Each line but the last gets a mark, which says that another one follows.
@@ -52,6 +65,7 @@ impl Batch {
     pub fn end_step(&mut self) {
         if !self.is_ahead {
             self.offered.clear();
+            self.has_offered_timers = false;
         }
     }
 }

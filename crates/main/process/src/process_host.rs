@@ -3,13 +3,16 @@
 
 use serde_json::json;
 use splitbrain_core::base::{Incarnation, NodeDate, NodeName, SystemError, limits};
+use splitbrain_core::machine::AnyInput;
 use splitbrain_core::wire::control::{Init, InitOk, Inspect, InspectOk, LOCKSTEP};
 use splitbrain_core::wire::disk::DISK;
 use splitbrain_core::wire::envelope::{FIRST_CLIENT, MASTER, StepHeader, add_date, write_line};
 use splitbrain_core::wire::json::write_json;
 use splitbrain_core::wire::ports::{LastPacket, PORTS, PortOrder};
 use splitbrain_core::wire::program_disk::DiskOrder;
-use splitbrain_core::wire::supervisor::{BACKLOG, BATCH_MARK, Observation, PAUSED, SupervisorEvent};
+use splitbrain_core::wire::supervisor::{
+    BACKLOG, BATCH_MARK, Observation, PAUSED, SupervisorEvent, TIMERS, TimerOffer,
+};
 use splitbrain_orchestrator::{
     DiskAnswer, Host, HostedProcess, InspectedPage, LineCapture, LineProblem, ProtocolError, Quoted, Runtime,
     ShownBlock, Startup, SteppedProcess, SupervisorMailbox,
@@ -139,6 +142,12 @@ impl ProcessHost {
         line
     }
 
+    /// Returns whether a batch may begin with the next step.
+    fn takes_offers(&self) -> bool {
+        // A debugger may stop the run at any event.
+        !self.batch.is_ahead && !self.pipes.log.has_unread && !self.has_debugger
+    }
+
     /// Asks the node for a piece of its state.
     fn ask<T>(
         &mut self,
@@ -205,7 +214,8 @@ impl ProcessHost {
         }
         if self.batch.has_offers() {
             self.pipes.note_input(&output.line);
-            return self.pipes.send_rest(&self.batch.begin_step(&output.line));
+            let is_timer = matches!(input, StepInput::Input(AnyInput::Timer { .. }));
+            return self.pipes.send_rest(&self.batch.begin_step(&output.line, is_timer));
         }
         if !self.ahead.have_all_begun() {
             let rest = self.ahead.begin(&output.line);
@@ -484,14 +494,21 @@ impl SteppedProcess for ProcessHost {
     }
 
     fn offer(&mut self, header: StepHeader, input: StepInput<'_>) -> bool {
-        // A debugger may stop the run at any event.
-        if self.batch.is_ahead || self.pipes.log.has_unread || self.has_debugger {
+        if !self.takes_offers() {
             return false;
         }
         let mut line = Vec::new();
         input.write(&mut line, self.name, header);
         add_date(&mut line, header.date);
         self.batch.offer(line)
+    }
+
+    fn offer_timers(&mut self, offer: TimerOffer) {
+        if self.takes_offers() {
+            let mut line = Vec::new();
+            write_line(&mut line, TIMERS, self.name, |out| write_json(out, &offer));
+            self.batch.offer_timers(line);
+        }
     }
 
     fn close_sockets(&mut self) -> Result<Vec<LastPacket>, ProtocolError> {

@@ -17,13 +17,13 @@
 //! # Files, in reading order
 //! | file | job |
 //! |---|---|
-//! | `lockstep.rs`, `master_pipe.rs` | speaks the node protocol on behalf of the program |
+//! | `lockstep.rs`, `batch.rs`, `master_pipe.rs` | speaks the node protocol on behalf of the program |
 //! | `state.rs`, `tasks.rs`, `process.rs`, `thread.rs`, `ids.rs` | the `Supervisor`, its processes and threads |
 //! | `scheduler.rs`, `run_queue.rs`, `go_runtime.rs` | decide which thread runs next, and when time advances |
 //! | `backlog/` | receives all that has arrived during a pause, before any thread runs |
 //! | `stops.rs`, `running.rs`, `resumption.rs`, `action.rs` | resume a thread, dispatch its ptrace stops, and apply a handler's decision |
 //! | `syscalls/`, `arguments.rs`, `seccomp.rs` | the syscall table, its handlers, their typed arguments, and the filter |
-//! | `syscall_buffer/` | answers reads and writes on TCP sockets without a stop |
+//! | `syscall_buffer/` | saves the stops of frequent syscalls on TCP sockets and virtual files |
 //! | `wait.rs`, `poller.rs`, `readiness.rs`, `kernel_signals.rs` | why a thread is blocked, and what wakes it |
 //! | `descriptors.rs`, `lookup.rs`, `fd_passing.rs` | what each fd refers to, and its duplicate |
 //! | `clock.rs`, `time.rs`, `timers.rs`, `cpu_time.rs` | virtual time, the throttle for busy-waiting, timers and CPU time |
@@ -63,6 +63,7 @@ mod arch;
 mod arguments;
 mod assertions;
 mod backlog;
+mod batch;
 mod breakpoints;
 mod captured_output;
 mod clock;

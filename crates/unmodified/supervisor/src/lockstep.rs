@@ -5,7 +5,6 @@ use std::os::fd::AsFd as _;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use rustix::fs::{FileType, fstat};
 use splitbrain_container::{SupervisorConfig, die_of};
 use splitbrain_core::base::log_target::SCHEDULER;
 use splitbrain_core::base::{Draw, Span, Time, beginning, limits};
@@ -16,9 +15,10 @@ use splitbrain_core::wire::envelope::{
     Address, CLOCK, CancelTimer, Done, GiveUp, LineToNode, MASTER, SetTimer, WAKE_TIMER, write_line,
 };
 use splitbrain_core::wire::ports::PORTS;
-use splitbrain_core::wire::supervisor::{BACKLOG, BATCH_MARK, Observation, PAUSED, SupervisorEvent};
+use splitbrain_core::wire::supervisor::{BACKLOG, BATCH_MARK, Observation, PAUSED, SupervisorEvent, TIMERS};
 use splitbrain_os::diagnostic_log;
 
+use crate::batch::{FinishedStep, Offers};
 use crate::disk::Disk;
 use crate::disk::Wipe;
 use crate::machine::credentials::Credentials;
@@ -60,16 +60,18 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         run_unless_refused(&mut supervisor, now.0)?;
     }
     let mut has_started = false;
-    // The length of the log at the start of the current batch.
-    let mut log_before = None;
+    let mut offers = Offers::default();
     let mut backlog = None;
     // The start of a line that the program is still writing.
     let mut partial_line = Vec::new();
     let (mut input, mut line) = (io::stdin().lock(), Vec::new());
-    while supervisor.read_line(&mut input, &mut line)? {
-        let LineToNode { src, now, step, date, body } = parse_line(&line)?;
+    loop {
+        let LineToNode { src, now, step, date, body } = match offers.take_accepted_timer() {
+            Some(timer) => timer,
+            None if supervisor.read_line(&mut input, &mut line)? => parse_line(&line)?,
+            None => return Ok(ExitCode::SUCCESS),
+        };
         let src = &*src;
-        log_before = if line.starts_with(BATCH_MARK) { log_before.or_else(log_length) } else { None };
         let Some(step) = step else {
             let events = match src {
                 DISK => supervisor.on_disk_order(serde_json::from_str(body)?),
@@ -77,6 +79,10 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
                 BACKLOG => {
                     backlog = Some(serde_json::from_str(body)?);
                     supervisor.backlog.commands_in_pause = None;
+                    continue;
+                }
+                TIMERS => {
+                    offers.add_timers(serde_json::from_str(body)?);
                     continue;
                 }
                 PAUSED => {
@@ -92,6 +98,7 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
             output.send()?;
             continue;
         };
+        offers.begin_step(line.starts_with(BATCH_MARK));
         supervisor.spin.begin_step(step);
         if let Some(log) = &mut supervisor.syscall_log {
             log.step = step;
@@ -187,12 +194,19 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         has_started = true;
         // The master kills a program that writes more than this in a step.
         supervisor.streams.max_output_bytes = limits::BYTES_IN_A_STEP;
-        output.set_timer(deadline.map(|deadline| deadline / MICROSECOND), now);
-        // The master may react to an event, and assigns what the log has to this step.
-        if log_before.is_some() && !output.has_events && log_length() == log_before {
+        let deadline = deadline.map(|deadline| deadline / MICROSECOND);
+        let finished = FinishedStep {
+            number: step,
+            now: Time(now),
+            date,
+            has_events: output.has_events,
+            has_output: !output.bytes.is_empty(),
+            deadline: deadline.map(Time),
+        };
+        output.set_timer(deadline, now);
+        if offers.accept_next(&finished) {
             output.continue_batch(step)?;
         } else {
-            log_before = None;
             while line.starts_with(BATCH_MARK) {
                 supervisor.read_line(&mut input, &mut line)?;
             }
@@ -200,13 +214,6 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
             output.send()?;
         }
     }
-    Ok(ExitCode::SUCCESS)
-}
-
-/// Returns the length of the node's log, if this process has that file.
-fn log_length() -> Option<i64> {
-    let log = fstat(io::stderr()).ok()?;
-    FileType::from_raw_mode(log.st_mode).is_file().then_some(log.st_size)
 }
 
 /// Parses a line from the master.

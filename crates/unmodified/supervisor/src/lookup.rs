@@ -3,6 +3,7 @@
 use std::cell::{Cell, OnceCell, RefCell};
 use std::fs::{self, File, Metadata};
 use std::io::ErrorKind;
+use std::ops::RangeInclusive;
 use std::os::fd::OwnedFd;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::rc::Rc;
@@ -17,6 +18,7 @@ use crate::descriptors::{Descriptor, FileKind, fd_link};
 use crate::disk::descriptor_state::DescriptorOnDisk;
 use crate::ids::{Fd, Tid};
 use crate::state::Supervisor;
+use crate::wait::Channel;
 
 /// The major device number of `/dev/null`, `/dev/zero` and their kin.
 const MEMORY_DEVICES: u32 = 1;
@@ -49,6 +51,13 @@ impl Supervisor {
     /// Enters a new fd that cannot block into the table, which saves its first lookup.
     pub fn note_descriptor(&self, tid: Tid, fd: Fd, kind: FileKind, inode: HostInode) {
         self.tasks.process_of(tid).descriptors.insert(Rc::new(self.new_descriptor(fd, kind, inode, None)));
+    }
+
+    /// Notes that the kernel closes some fds of a thread.
+    pub fn note_closed(&mut self, tid: Tid, closed: RangeInclusive<Fd>) {
+        self.tasks.process_of(tid).descriptors.forget(closed);
+        self.has_closed_fds = self.network.is_some();
+        self.tasks.waiters.notify(&Channel::FileSystem);
     }
 
     fn new_descriptor(&self, fd: Fd, kind: FileKind, inode: HostInode, dup: Option<Rc<OwnedFd>>) -> Descriptor {

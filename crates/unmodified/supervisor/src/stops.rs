@@ -185,6 +185,7 @@ impl Supervisor {
 
     fn run_handler(&mut self, tid: Tid, syscall: Registers) -> io::Result<Option<Resume>> {
         self.tasks[tid].interrupted.take_if(|wait| !wait.syscall.is_same_syscall(&syscall));
+        self.note_passable(tid, &syscall);
         let action = action_of(handle(self, tid, &syscall));
         let action = self.emulate_namespaces(tid, &syscall, action);
         let action = self.placing_mapping(tid, &syscall, action);

@@ -12,7 +12,7 @@ use splitbrain_script::{
 };
 
 use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
-use crate::execution::{advance_or_idle, idle_time};
+use crate::execution::{advance_in_wait, idle_time};
 use crate::inspection::quoted;
 use crate::judge::{CheckOutcome, FailureDetails};
 use crate::placeholders::check_placeholder_spelling;
@@ -299,7 +299,13 @@ pub fn await_end(experiment: &mut Experiment, ticket: CommandTicket) -> Result<E
         let deadline = experiment.node_commands.next_deadline().unwrap_or(now);
         let next = deadline.min(now + POLL_INTERVAL.times(polls));
         // The cluster must run meanwhile, because the command may wait for answers of nodes.
-        while advance_or_idle(experiment, next)? {}
+        loop {
+            let earliest_end = if experiment.node_commands.has_ended(ticket) { next } else { deadline };
+            if !advance_in_wait(experiment, next, Some(earliest_end))? {
+                break;
+            }
+        }
+        experiment.cluster.advance_time(next)?;
         // An hour has millions of polls. Those before the next event would find nothing.
         polls = idle_time(experiment).0.div_ceil(POLL_INTERVAL.0).max(1);
     }

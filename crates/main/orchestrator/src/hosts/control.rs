@@ -11,6 +11,7 @@ use splitbrain_core::machine::Packet;
 use splitbrain_core::wire::envelope::StepHeader;
 use splitbrain_core::wire::ports::LastPacket;
 use splitbrain_core::wire::program_disk::{DiskLoss, DiskOrder};
+use splitbrain_core::wire::supervisor::TimerOffer;
 use splitbrain_protocols::node::{NodeOutput, StepInput};
 
 use crate::hosts::mailbox::SupervisorMailbox;
@@ -29,6 +30,10 @@ pub trait SteppedProcess {
     /// Adds an input that a supervisor gets with its next step, and may go on with. The steps after that one must get
     /// these inputs, with nothing in between. Returns false if it takes no further offer.
     fn offer(&mut self, header: StepHeader, input: StepInput<'_>) -> bool;
+
+    /// Lets a supervisor go on with later timers after its next step, which is that of a timer. If it does, these must be
+    /// its next steps, with nothing in between.
+    fn offer_timers(&mut self, offer: TimerOffer);
 
     /// Returns what the cluster exchanges with the supervisor, if the process has one.
     fn supervisor(&mut self) -> Option<&mut SupervisorMailbox>;

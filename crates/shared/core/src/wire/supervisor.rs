@@ -14,7 +14,7 @@ use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::base::Span;
+use crate::base::{Span, Time};
 use crate::fault::Stall;
 use crate::gap::Gap;
 use crate::wire::assertion::{AssertionOutput, AssertionReport};
@@ -30,8 +30,20 @@ const PREFIX: &[u8] = b"event ";
 /// Precedes the line of a step if the master offers that of the next step right after it.
 ///
 /// A supervisor that goes on with the next step writes this as a line before its `done`. Otherwise it skips all offered
-/// lines, and the master sends them again.
+/// lines, and the master sends them again. It accepts a step of a [`TimerOffer`] in the same way.
 pub const BATCH_MARK: &[u8] = b"+";
+
+/// The sender of the line that may precede the step of a timer. Its body is a [`TimerOffer`]. The line has no response.
+pub const TIMERS: &str = "timers";
+
+/// Lets a supervisor go on with the steps of its next timers, as long as each step only sets the timer again.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct TimerOffer {
+    /// Only timers that are due before this time are offered.
+    pub end: Time,
+    /// How many are offered at most.
+    pub steps: u64,
+}
 
 /// The sender of the line that precedes the first step after a pause. Its body is a list of [`BacklogMessage`]s. The
 /// line has no response.

@@ -1,6 +1,6 @@
-//! The layout of the memory from which a hook in a tracee answers reads and writes on sockets. The hook is in `arch/`.
+//! The layout of the memory with which a hook in a tracee makes syscalls without a stop. The hook is in `arch/`.
 
-/// How many sockets the hook knows. An fd has the slot of its remainder.
+/// How many fds the hook knows. An fd has the slot of its remainder.
 pub const SLOTS: usize = 64;
 /// The capacity of the log.
 pub const MAX_CALLS: usize = 32;
@@ -37,5 +37,10 @@ pub const TOTAL_BYTES: usize = OUTBOXES + MAX_CALLS * BOX_BYTES;
 pub const IS_COMPLETE: u32 = 1;
 /// A flag of a slot: the socket has `O_NONBLOCK`.
 pub const IS_NONBLOCKING: u32 = 2;
+/// A flag of a slot: it is a file, whose `read` and `close` the hook logs, and then passes to the kernel.
+pub const IS_FILE: u32 = 4;
+
+/// The upper half of the fd in a syscall that the hook passes on. The kernel ignores it, and the filter lets it pass.
+pub const PASS_MARK: u32 = 0x7061_7373;
 
 const _: () = assert!(SLOT_TABLE + SLOTS * ENTRY_BYTES <= INBOXES);

@@ -1,20 +1,24 @@
 //! Connects the syscall buffer to the parts of the supervisor that would have seen the stops which it saves.
 
 use std::io;
+use std::rc::Rc;
 
+use nix::libc;
 use rustix::io::Errno;
 use splitbrain_container::NO_PATCHING;
 use splitbrain_core::base::log_target::SCHEDULER;
 use splitbrain_sys::syscall_hook::MAX_CALLS;
 
 use crate::abi::Address;
-use crate::action::SyscallAction::Return;
-use crate::ids::Tid;
+use crate::action::SyscallAction::{PassThrough, Return};
+use crate::descriptors::{Descriptor, FileKind};
+use crate::ids::{Fd, Tid};
+use crate::machine::virtual_files::Content;
 use crate::registers::Registers;
 use crate::run_queue::{MAX_COST_PER_TURN, STOP_COST};
 use crate::state::{ExitReason, Supervisor};
 use crate::syscall_buffer::patching::{PlannedPatch, map_buffer};
-use crate::syscall_buffer::state::SyscallBuffer;
+use crate::syscall_buffer::state::{FILE_SYSCALLS, SyscallBuffer};
 use crate::tracing::{Resumption, TraceEvent};
 use crate::watchdog::Trigger;
 
@@ -44,8 +48,10 @@ impl Supervisor {
         let network = self.network.as_mut().expect("node has a network");
         self.buffering.begin_run(&mut buffer.borrow_mut(), pid, &self.tasks[pid].descriptors, network);
         let event = self.await_event(tid, resumption, Some(trigger));
+        let event = event.and_then(|event| self.buffering.leave_hook(&buffer.borrow(), tid, event));
         let calls = buffer.borrow().turn_off();
-        let event = self.buffering.end_run(&buffer.borrow(), tid, event?, calls)?;
+        // The watchdog only means to interrupt a thread that makes no syscalls.
+        let event = event?.filter(|event| calls == 0 || !matches!(event, TraceEvent::Interrupt));
 
         if self.tasks.thread(tid).is_some() {
             let is_consistent = (0..calls).all(|index| self.replay(tid, &buffer.borrow(), index));
@@ -59,9 +65,7 @@ impl Supervisor {
 
     /// Notes the result of a syscall at whose entry a thread is stopped, so that the next one may need no stop.
     pub fn note_bufferable(&mut self, tid: Tid, syscall: &Registers, result: i64) {
-        // These tools observe every syscall.
-        let is_observed = self.debugger.is_some() || self.syscall_log.is_some() || self.stalls.is_some();
-        if is_observed || self.options.cost.is_some() || !self.buffering.could_answer(syscall.number(), result) {
+        if self.are_all_syscalls_observed() || !self.buffering.could_answer(syscall.number(), result) {
             return;
         }
         let Some(file) = self.tasks.process_of(tid).descriptors.get(syscall.fd()) else { return };
@@ -69,17 +73,53 @@ impl Supervisor {
         if !self.network().is_tcp(socket) {
             return;
         }
+        self.count_avoidable_stop(tid, syscall);
+        let network = self.network.as_mut().expect("node has a network");
+        self.buffering.add_socket(&self.tasks, tid, &file, socket, result, network);
+    }
+
+    /// Notes a new fd of a virtual file, so that reading and closing it may need no stop.
+    pub fn note_virtual_file(&mut self, tid: Tid, fd: Fd) {
+        if let Some(file) = self.passable_file(tid, fd) {
+            let network = self.network.as_mut().expect("node has a network");
+            self.buffering.add_file(&self.tasks, tid, &file, network);
+        }
+    }
+
+    /// Notes a `read` or `close` at whose entry a thread is stopped, so that later ones may need no stop.
+    pub fn note_passable(&mut self, tid: Tid, syscall: &Registers) {
+        // A patch would add instructions to a loop that polls the file, which `spin/` is observing.
+        let is_passable = FILE_SYSCALLS.contains(&syscall.number()) && self.passable_file(tid, syscall.fd()).is_some();
+        if is_passable && self.may_buffer(tid) {
+            self.count_avoidable_stop(tid, syscall);
+        }
+    }
+
+    /// Returns a virtual file with a fixed text, if the hook may pass its calls on. Their handlers decide nothing.
+    fn passable_file(&self, tid: Tid, fd: Fd) -> Option<Rc<Descriptor>> {
+        if self.network.is_none() || !self.buffering.is_enabled || self.are_all_syscalls_observed() {
+            return None;
+        }
+        let file = self.tasks.process_of(tid).descriptors.get(fd)?;
+        let FileKind::Substitute(substitute) = &file.kind else { return None };
+        matches!(substitute.file.content, Content::Text(_)).then_some(file)
+    }
+
+    fn are_all_syscalls_observed(&self) -> bool {
+        self.debugger.is_some() || self.syscall_log.is_some() || self.stalls.is_some() || self.options.cost.is_some()
+    }
+
+    /// Counts a stop that the hook could have saved, and patches its site if that is frequent.
+    fn count_avoidable_stop(&mut self, tid: Tid, syscall: &Registers) {
         let site = syscall.syscall_address();
         let is_patch_due = self.tasks.process_of_mut(tid).patches.count_stop(site);
         if is_patch_due {
             let outcome = if self.patch(tid, site).is_some() { "is patched" } else { "cannot be patched" };
             log::debug!(target: SCHEDULER, "the syscall of thread {} at {site:#x} {outcome}", self.tasks.log_id(tid));
         }
-        let network = self.network.as_mut().expect("node has a network");
-        self.buffering.add_socket(&self.tasks, tid, &file, socket, result, network);
     }
 
-    /// Returns whether the stops of the next reads and writes would do nothing that the thread could notice.
+    /// Returns whether the stops of the next calls would do nothing that the thread could notice.
     fn may_buffer(&self, tid: Tid) -> bool {
         let calls = MAX_CALLS as u64;
         let is_within_limits =
@@ -97,16 +137,24 @@ impl Supervisor {
     /// Does what the stop of a logged call would have done. Returns whether the program has got the same result.
     fn replay(&mut self, tid: Tid, buffer: &SyscallBuffer, index: usize) -> bool {
         let Some(call) = buffer.call(index) else { return false };
-        let network = self.network.as_mut().expect("node has a network");
-        let transferred = call.replay(buffer, network, &self.clock);
-        self.note_syscall(tid, call.number, call.site);
-        if transferred == Err(Errno::AGAIN) {
-            self.clock.count_empty_polls(1);
+        let mut is_same = true;
+        let mut action = PassThrough;
+        if let Some(transfer) = &call.transfer {
+            let network = self.network.as_mut().expect("node has a network");
+            let transferred = transfer.replay(buffer, network, &self.clock);
+            if transferred == Err(Errno::AGAIN) {
+                self.clock.count_empty_polls(1);
+            }
+            is_same = transfer.has_result(transferred);
+            action = Return(transfer.result);
+        } else if call.number == libc::SYS_close {
+            self.note_closed(tid, call.fd..=call.fd);
         }
+        self.note_syscall(tid, call.number, call.site);
         let syscall = Registers::zeroed().replaced_by(call.number, [0; 6]);
-        self.pace_syscall_loop(tid, &syscall, Return(call.result));
+        self.pace_syscall_loop(tid, &syscall, action);
         self.pass_on_wakeups();
-        call.has_result(transferred)
+        is_same
     }
 
     /// Leads the syscall instruction at `site` through the hook. Returns `None` if that is not possible.

@@ -1,4 +1,4 @@
-//! Finds the `syscall` instructions that often read or write a TCP socket, and leads them through the hook.
+//! Finds the `syscall` instructions whose stops the hook could often save, and leads them through it.
 //!
 //! The shared memory lies where the kernel would put nothing else, so the program's addresses stay the same. If any
 //! step fails, the program just keeps its stops.

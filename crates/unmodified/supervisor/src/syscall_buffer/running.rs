@@ -1,6 +1,6 @@
 //! Turns the buffer on and off around a thread's run, and replays the calls that the thread has made there.
 
-use std::cell::RefCell;
+use std::cell::{RefCell, RefMut};
 use std::io;
 use std::rc::Rc;
 
@@ -16,7 +16,7 @@ use crate::ids::{Pid, Tid};
 use crate::network::Network;
 use crate::process::Process;
 use crate::registers::{Registers, failure};
-use crate::syscall_buffer::state::{BUFFERED_SYSCALLS, LoggedCall, NodeBuffering, SyscallBuffer};
+use crate::syscall_buffer::state::{LoggedTransfer, NodeBuffering, SOCKET_SYSCALLS, SyscallBuffer};
 use crate::tasks::Tasks;
 use crate::tracing::{Signal, TraceEvent, WaitStatus};
 
@@ -41,13 +41,12 @@ impl NodeBuffering {
     }
 
     /// Takes a thread out of the hook, if `event` has stopped it there. Returns the event, unless it would not have
-    /// occurred without the buffer. `calls` is the length of the log.
-    pub(super) fn end_run(
+    /// occurred without the buffer.
+    pub(super) fn leave_hook(
         &mut self,
         buffer: &SyscallBuffer,
         tid: Tid,
         event: TraceEvent,
-        calls: usize,
     ) -> io::Result<Option<TraceEvent>> {
         if let TraceEvent::Interrupt | TraceEvent::Stop(WaitStatus::Stopped(..)) = event
             && let Some(registers) = buffer.leave_hook(Registers::of(tid)?)
@@ -60,16 +59,12 @@ impl NodeBuffering {
                 return Ok(None);
             }
         }
-        // The watchdog only means to interrupt a thread that makes no syscalls.
-        if calls > 0 && matches!(event, TraceEvent::Interrupt) {
-            return Ok(None);
-        }
         Ok(Some(event))
     }
 
     /// Returns whether the hook could have given this result to a syscall on a TCP socket.
     pub(super) fn could_answer(&self, number: i64, result: i64) -> bool {
-        self.is_enabled && BUFFERED_SYSCALLS.contains(&number) && (result > 0 || result == failure(Errno::AGAIN))
+        self.is_enabled && SOCKET_SYSCALLS.contains(&number) && (result > 0 || result == failure(Errno::AGAIN))
     }
 
     /// Gives a socket a slot, if the thread's process has a buffer. A syscall on the socket has just returned `result`.
@@ -82,11 +77,23 @@ impl NodeBuffering {
         result: i64,
         network: &mut Network,
     ) {
-        let Some(buffer) = &tasks.process_of(tid).patches.buffer else { return };
-        // A relative that shares the buffer must not use this slot.
-        self.last_process.take_if(|last| *last != tasks[tid].pid);
+        let Some(mut buffer) = self.buffer_for_new_slot(tasks, tid) else { return };
         let is_nonblocking = result == failure(Errno::AGAIN) && file.flags(tid).contains(OFlags::NONBLOCK);
-        buffer.borrow_mut().add_socket(file, socket, is_nonblocking, network);
+        buffer.add_socket(file, socket, is_nonblocking, network);
+    }
+
+    /// Gives a file a slot, if the thread's process has a buffer.
+    pub(super) fn add_file(&mut self, tasks: &Tasks, tid: Tid, file: &Descriptor, network: &mut Network) {
+        if let Some(mut buffer) = self.buffer_for_new_slot(tasks, tid) {
+            buffer.add_file(file, network);
+        }
+    }
+
+    fn buffer_for_new_slot<'t>(&mut self, tasks: &'t Tasks, tid: Tid) -> Option<RefMut<'t, SyscallBuffer>> {
+        let buffer = tasks.process_of(tid).patches.buffer.as_ref()?;
+        // A relative that shares the buffer must not use the slot.
+        self.last_process.take_if(|last| *last != tasks[tid].pid);
+        Some(buffer.borrow_mut())
     }
 
     /// Notes a seccomp stop that may clear `O_NONBLOCK`, or install a filter. Returns whether it occurs only for the
@@ -108,10 +115,10 @@ impl NodeBuffering {
     }
 }
 
-impl LoggedCall {
+impl LoggedTransfer {
     /// Makes the read or write on the IP stack. Returns how many bytes it has transferred.
     pub fn replay(&self, buffer: &SyscallBuffer, network: &mut Network, clock: &Clock) -> Result<usize, Errno> {
-        if matches!(self.number, libc::SYS_read | libc::SYS_recvfrom) {
+        if self.is_read {
             network.replay_read(self.socket, self.length, clock)
         } else {
             network.replay_write(self.socket, self.length, clock, |length| buffer.written_bytes(self.index, length))

@@ -1,4 +1,4 @@
-//! The memory that a process shares with the supervisor, and the sockets that it describes.
+//! The memory that a process shares with the supervisor, and the fds that it describes.
 //!
 //! The program can overwrite that memory, so what is read from it is checked like any other input.
 
@@ -9,21 +9,23 @@ use std::rc::Rc;
 use nix::libc;
 use splitbrain_sys::SharedMemory;
 use splitbrain_sys::syscall_hook::{
-    BOX_BYTES, CODE_BYTES, COUNT, ENTRY_BYTES, INBOXES, IS_COMPLETE, IS_NONBLOCKING, LIMIT, LOG, MAX_CALLS, OUTBOXES,
-    SAVED, SLOT_TABLE, SLOTS, WRITTEN,
+    BOX_BYTES, CODE_BYTES, COUNT, ENTRY_BYTES, INBOXES, IS_COMPLETE, IS_FILE, IS_NONBLOCKING, LIMIT, LOG, MAX_CALLS,
+    OUTBOXES, SAVED, SLOT_TABLE, SLOTS, WRITTEN,
 };
 use splitbrain_tcpip::SocketId;
 
 use crate::abi::{Address, Plain};
-use crate::arch::{hook_code, leave_hook};
+use crate::arch::{has_unlogged_call, hook_code, leave_hook};
 use crate::descriptors::{Descriptor, DescriptorTable};
 use crate::ids::{Fd, Pid};
 use crate::network::Network;
 use crate::poller::DescriptorId;
 use crate::registers::Registers;
 
-/// The syscalls that the hook can answer.
-pub(super) const BUFFERED_SYSCALLS: [i64; 4] = [libc::SYS_read, libc::SYS_write, libc::SYS_recvfrom, libc::SYS_sendto];
+/// The syscalls that the hook answers on a socket.
+pub(super) const SOCKET_SYSCALLS: [i64; 4] = [libc::SYS_read, libc::SYS_write, libc::SYS_recvfrom, libc::SYS_sendto];
+/// The syscalls that the hook passes to the kernel on a file.
+pub(super) const FILE_SYSCALLS: [i64; 2] = [libc::SYS_read, libc::SYS_close];
 
 /// What a node knows about its buffers.
 #[derive(Default)]
@@ -53,7 +55,7 @@ pub struct Patches {
 ///
 /// 1. The hook is off, and its log is empty, unless a thread runs.
 /// 2. No two slots have the same socket.
-/// 3. After `publish`, each slot is an fd of that process, with the current forecast of its socket.
+/// 3. After `publish`, each slot is an fd of that process, and a socket has its current forecast.
 pub(super) struct SyscallBuffer {
     memory: SharedMemory,
     /// Where the program has it.
@@ -69,17 +71,25 @@ pub(super) struct SyscallBuffer {
 struct Slot {
     fd: Fd,
     descriptor: DescriptorId,
-    socket: SocketId,
+    /// `None` for a file.
+    socket: Option<SocketId>,
     is_nonblocking: bool,
 }
 
-/// A call that the hook has answered.
+/// A call that has needed no stop.
 pub(super) struct LoggedCall {
+    pub site: Address,
+    pub number: i64,
+    pub fd: Fd,
+    /// `None` for a file, on which the kernel has executed the call.
+    pub transfer: Option<LoggedTransfer>,
+}
+
+/// A read or write on a socket that the hook has answered.
+pub(super) struct LoggedTransfer {
     /// Its position in the log.
     pub index: usize,
-    pub site: Address,
-    /// One of [`BUFFERED_SYSCALLS`].
-    pub number: i64,
+    pub is_read: bool,
     pub socket: SocketId,
     pub length: usize,
     pub result: i64,
@@ -116,7 +126,14 @@ impl SyscallBuffer {
         if let Some(duplicate) = self.index_of(socket) {
             self.set_slot(duplicate, None, network);
         }
-        self.set_slot(index, Some(Slot { fd: file.fd, descriptor: file.id, socket, is_nonblocking }), network);
+        let slot = Slot { fd: file.fd, descriptor: file.id, socket: Some(socket), is_nonblocking };
+        self.set_slot(index, Some(slot), network);
+    }
+
+    /// Gives the fd of a file a slot.
+    pub fn add_file(&mut self, file: &Descriptor, network: &mut Network) {
+        let slot = Slot { fd: file.fd, descriptor: file.id, socket: None, is_nonblocking: false };
+        self.set_slot(file.fd.0 as usize % SLOTS, Some(slot), network);
     }
 
     /// Brings all slots up to date. After another process has run, this one has missed the stack's reports.
@@ -145,33 +162,39 @@ impl SyscallBuffer {
     }
 
     fn index_of(&self, socket: SocketId) -> Option<usize> {
-        self.slots.iter().position(|slot| slot.is_some_and(|slot| slot.socket == socket))
+        self.slots.iter().position(|slot| slot.is_some_and(|slot| slot.socket == Some(socket)))
     }
 
-    /// Fills or frees a slot, and tells the hook what its socket has to read and how much it can send.
+    /// Fills or frees a slot.
     fn set_slot(&mut self, index: usize, slot: Option<Slot>, network: &mut Network) {
         self.slots[index] = slot;
-        let mut fields = [0_u32; 7];
-        if let Some(slot) = slot
-            && let Some(forecast) = network.forecast(slot.socket)
-        {
-            let inbox = &forecast.unread[..forecast.unread.len().min(BOX_BYTES)];
-            self.memory.write(INBOXES + index * BOX_BYTES, inbox);
-            let mut flags = 0;
-            if inbox.len() == forecast.unread.len() {
-                flags |= IS_COMPLETE;
-            }
-            if slot.is_nonblocking {
-                flags |= IS_NONBLOCKING;
-            }
-            let room = u32::try_from(forecast.send_room).unwrap_or(u32::MAX);
-            // If two sockets have the same bit, the hook only declines more often.
-            let bit = |socket: SocketId| 1 << (socket.0 % u64::from(u32::BITS));
-            let own = bit(slot.socket);
-            let peer = forecast.local_peer.map_or(0, bit);
-            fields = [slot.fd.0.cast_unsigned(), inbox.len() as u32, 0, room, flags, own, peer];
-        }
+        let fields = match slot {
+            Some(Slot { fd, socket: None, .. }) => Some([fd.0.cast_unsigned(), 0, 0, 0, IS_FILE, 0, 0]),
+            Some(slot) => self.publish_socket(index, slot, network),
+            None => None,
+        };
+        let fields = fields.unwrap_or_default();
         self.memory.write(SLOT_TABLE + index * ENTRY_BYTES, fields.map(u32::to_le_bytes).as_flattened());
+    }
+
+    /// Fills the inbox of a socket, and returns the fields of its slot. Returns `None` if it has no forecast.
+    fn publish_socket(&self, index: usize, slot: Slot, network: &mut Network) -> Option<[u32; 7]> {
+        let socket = slot.socket?;
+        let forecast = network.forecast(socket)?;
+        let inbox = &forecast.unread[..forecast.unread.len().min(BOX_BYTES)];
+        self.memory.write(INBOXES + index * BOX_BYTES, inbox);
+        let mut flags = 0;
+        if inbox.len() == forecast.unread.len() {
+            flags |= IS_COMPLETE;
+        }
+        if slot.is_nonblocking {
+            flags |= IS_NONBLOCKING;
+        }
+        let room = u32::try_from(forecast.send_room).unwrap_or(u32::MAX);
+        // If two sockets have the same bit, the hook only declines more often.
+        let bit = |socket: SocketId| 1 << (socket.0 % u64::from(u32::BITS));
+        let peer = forecast.local_peer.map_or(0, bit);
+        Some([slot.fd.0.cast_unsigned(), inbox.len() as u32, 0, room, flags, bit(socket), peer])
     }
 
     pub fn turn_on(&self) {
@@ -194,14 +217,16 @@ impl SyscallBuffer {
         }
         let [site, number, fd, sizes] = self.read::<[u64; 4]>(LOG + index * ENTRY_BYTES);
         let number = number.cast_signed();
-        if !BUFFERED_SYSCALLS.contains(&number) {
-            return None;
-        }
-        let socket = self.slots[fd as usize % SLOTS]?.socket;
+        let Slot { fd, socket, .. } = self.slots[fd as usize % SLOTS]?;
+        let Some(socket) = socket else {
+            return FILE_SYSCALLS.contains(&number).then_some(LoggedCall { site, number, fd, transfer: None });
+        };
         // The requested length and the result share one word.
         let length = sizes as u32 as usize;
         let result = sizes.cast_signed() >> 32;
-        Some(LoggedCall { index, site, number, socket, length, result })
+        let is_read = matches!(number, libc::SYS_read | libc::SYS_recvfrom);
+        let transfer = Some(LoggedTransfer { index, is_read, socket, length, result });
+        SOCKET_SYSCALLS.contains(&number).then_some(LoggedCall { site, number, fd, transfer })
     }
 
     /// Returns the first bytes that a call in the log has written.
@@ -211,8 +236,12 @@ impl SyscallBuffer {
         bytes
     }
 
-    /// If a thread has stopped within the hook, returns its registers before or after the syscall instruction.
+    /// If a thread has stopped within the hook, returns its registers before or after the syscall instruction. In
+    /// the latter case the call is in the log.
     pub fn leave_hook(&self, registers: Registers) -> Option<Registers> {
+        if has_unlogged_call(&registers, self.address) {
+            self.memory.write(COUNT, &self.read::<u32>(COUNT).saturating_add(1).to_le_bytes());
+        }
         leave_hook(registers, self.address, || self.read(SAVED))
     }
 

@@ -1,7 +1,5 @@
 //! The syscalls on an fd as such: closing it, file locks, the owner of `SIGIO`, and `ioctl`.
 
-use std::ops::RangeInclusive;
-
 use nix::libc;
 use rustix::io::Errno;
 use splitbrain_tcpip::SocketId;
@@ -35,12 +33,12 @@ pub fn close(supervisor: &mut Supervisor, call: &Syscall, number: u32) -> Handle
     let fd = saturating_fd(number);
     let may_linger = supervisor.network.as_ref().is_some_and(Network::has_used_linger);
     let socket = if may_linger { ip_socket_of(supervisor, call.tid, fd) } else { None };
-    note_closed(supervisor, call.tid, fd..=fd);
+    supervisor.note_closed(call.tid, fd..=fd);
     socket.and_then(|socket| ip_sockets::lingering_close(supervisor, call, socket)).unwrap_or(Ok(PassThrough))
 }
 
 pub fn close_range(supervisor: &mut Supervisor, call: &Syscall, first: u32, last: u32) -> Handled {
-    note_closed(supervisor, call.tid, saturating_fd(first)..=saturating_fd(last.max(first)));
+    supervisor.note_closed(call.tid, saturating_fd(first)..=saturating_fd(last.max(first)));
     Ok(PassThrough)
 }
 
@@ -52,12 +50,6 @@ pub fn dup2(supervisor: &mut Supervisor, call: &Syscall, _old: Fd, new: u32) -> 
 /// These syscalls take unsigned fds, and programs pass the largest number for "all".
 fn saturating_fd(number: u32) -> Fd {
     Fd(i32::try_from(number).unwrap_or(i32::MAX))
-}
-
-fn note_closed(supervisor: &mut Supervisor, tid: Tid, closed: RangeInclusive<Fd>) {
-    supervisor.tasks.process_of(tid).descriptors.forget(closed);
-    supervisor.has_closed_fds = supervisor.network.is_some();
-    supervisor.tasks.waiters.notify(&Channel::FileSystem);
 }
 
 /// The commands for which `table.rs` stops the program.

@@ -1,16 +1,16 @@
-//! The machine code with which a tracee answers reads and writes on sockets from shared memory. This process only copies
-//! the code, and never executes it.
+//! The machine code with which a tracee makes syscalls without a stop. This process only copies the code, and never
+//! executes it.
 //!
 //! The hook is entered instead of a `syscall` instruction, whose address is in `r11`. It either *declines*, and jumps
 //! to that instruction with the original arguments, or logs the call, and continues after the instruction with the
-//! registers that the kernel would leave. It makes no syscall, and does not touch the program's stack. On entry it saves
-//! `rsp`, `r11`, `rax`, `rsi`, `rdi` and `rflags`.
+//! registers that the kernel would leave. It answers a call on a socket from shared memory, and passes one on a file to
+//! the kernel. It does not touch the program's stack. On entry it saves `rsp`, `r11`, `rax`, `rsi`, `rdi` and `rflags`.
 
 use nix::libc;
 
 use crate::linux::syscall_hook::*;
 
-const HOOK_BYTES: usize = 640;
+const HOOK_BYTES: usize = 768;
 
 /// The code, and the offsets at which its state changes.
 #[derive(Debug)]
@@ -22,8 +22,8 @@ pub struct Hook {
     pub saving: u64,
     /// From here on, all registers are saved, and the call is not in the log.
     pub saved: u64,
-    /// From here to the end, the call is in the log, and `rax` has its result.
-    pub logged: u64,
+    /// From here to the end, the call is over, and `rax` has its result. The instruction here adds it to the log.
+    pub finished: u64,
 }
 
 // SAFETY: The assembly below defines the symbol with this size and alignment, in read-only memory.
@@ -65,14 +65,6 @@ splitbrain_syscall_hook:
     cld
     cmp ecx, [rip + .Lhook + {count}]
     jbe .Lhook_decline
-    # The length must be from 1 to 2^30, and the buffer must end within user space.
-    lea rcx, [rdx - 1]
-    shr rcx, 30
-    jnz .Lhook_decline
-    lea rcx, [rsi + rdx + 4095]
-    or rcx, rsi
-    shr rcx, 47
-    jnz .Lhook_decline
     # r11 becomes the address of the slot, and rcx its offset in the table.
     mov ecx, edi
     and ecx, {slots} - 1
@@ -81,6 +73,16 @@ splitbrain_syscall_hook:
     add r11, rcx
     cmp edi, [r11 + .Lslot_fd]
     jne .Lhook_decline
+    test dword ptr [r11 + .Lslot_flags], {is_file}
+    jnz .Lhook_file
+    # The length must be from 1 to 2^30, and the buffer must end within user space.
+    lea rdi, [rdx - 1]
+    shr rdi, 30
+    jnz .Lhook_decline
+    lea rdi, [rsi + rdx + 4095]
+    or rdi, rsi
+    shr rdi, 47
+    jnz .Lhook_decline
     cmp rax, {read}
     je .Lhook_read
     cmp rax, {write}
@@ -123,6 +125,15 @@ splitbrain_syscall_hook:
     mov rsp, [rip + .Lhook + {saved}]
     jmp r11
 
+.Lhook_file:
+    cmp rax, {read}
+    je .Lhook_log
+    cmp rax, {close}
+    jne .Lhook_decline
+    # The next syscall may reuse the fd, so the hook turns itself off.
+    mov dword ptr [rip + .Lhook + {limit}], 0
+    jmp .Lhook_log
+
 .Lhook_copy:
     mov rdi, rsi
     imul ecx, ecx, {box_bytes} / {entry_bytes}
@@ -161,10 +172,17 @@ splitbrain_syscall_hook:
     mov [rsi + 16], rdi
     mov [rsi + 24], edx
     mov [rsi + 28], eax
-    inc dword ptr [rip + .Lhook + {count}]
-.Lhook_logged:
-    add rcx, 2
     mov rsi, [rip + .Lhook + {saved} + 24]
+    test dword ptr [r11 + .Lslot_flags], {is_file}
+    jz .Lhook_finished
+    mov ecx, {pass_mark}
+    shl rcx, 32
+    or rdi, rcx
+    syscall
+.Lhook_finished:
+    inc dword ptr [rip + .Lhook + {count}]
+    mov rcx, [rip + .Lhook + {saved} + 8]
+    add rcx, 2
     mov rdi, [rip + .Lhook + {saved} + 32]
     mov r11, [rsp]
     popfq
@@ -172,7 +190,7 @@ splitbrain_syscall_hook:
     jmp rcx
 
     .org .Lhook + {hook_bytes}
-    .quad .Lhook_saving - .Lhook, .Lhook_saved - .Lhook, .Lhook_logged - .Lhook
+    .quad .Lhook_saving - .Lhook, .Lhook_saved - .Lhook, .Lhook_finished - .Lhook
     .popsection
     "#,
     limit = const LIMIT,
@@ -189,6 +207,9 @@ splitbrain_syscall_hook:
     hook_bytes = const HOOK_BYTES,
     is_complete = const IS_COMPLETE,
     is_nonblocking = const IS_NONBLOCKING,
+    is_file = const IS_FILE,
+    pass_mark = const PASS_MARK,
+    close = const libc::SYS_close,
     read = const libc::SYS_read,
     write = const libc::SYS_write,
     sendto = const libc::SYS_sendto,

@@ -34,6 +34,10 @@ pub fn hook_code() -> &'static [u8] {
     &[]
 }
 
+pub fn has_unlogged_call(_: &Registers, _: Address) -> bool {
+    false
+}
+
 pub fn leave_hook(_: Registers, _: Address, _: impl FnOnce() -> [u64; 6]) -> Option<Registers> {
     None
 }

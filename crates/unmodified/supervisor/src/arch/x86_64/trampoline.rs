@@ -106,6 +106,11 @@ pub fn hook_code() -> &'static [u8] {
     &HOOK.code
 }
 
+/// Returns whether a thread has stopped between the end of a call in the hook, and the instruction that logs it.
+pub fn has_unlogged_call(registers: &Registers, hook: Address) -> bool {
+    registers.pc().wrapping_sub(hook) == HOOK.finished
+}
+
 /// If a thread has stopped within the hook, returns its registers before or after the `syscall` instruction.
 pub fn leave_hook(
     Registers(mut registers): Registers,
@@ -125,7 +130,7 @@ pub fn leave_hook(
         return Some(Registers(registers));
     }
     (registers.rsi, registers.rdi, registers.eflags) = (rsi, rdi, flags);
-    if offset < HOOK.logged {
+    if offset < HOOK.finished {
         (registers.rip, registers.rax) = (site, rax);
     } else {
         let next = site.wrapping_add(2);
