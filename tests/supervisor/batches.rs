@@ -1,4 +1,4 @@
-//! A run is the same whether or not supervisors get their messages in batches.
+//! A run is the same whether or not supervisors get their messages and timers in batches.
 
 use std::fs;
 use std::path::Path;
@@ -9,8 +9,6 @@ use test_series::one_of;
 
 use crate::support::binary::{Run, master_in, stdout_of};
 use crate::support::project::Project;
-
-const SCRIPT: &str = include_str!("batches.txt");
 
 /// Returns the events of nodes and messages, with their logs, and the number of steps that needed no round trip.
 fn run(directory: &Path, seed: usize, script: &str) -> (Vec<Value>, usize) {
@@ -28,14 +26,25 @@ fn run(directory: &Path, seed: usize, script: &str) -> (Vec<Value>, usize) {
 
 #[needs(cc, ptrace)]
 #[test]
-fn batches_change_no_event_and_no_log() {
+fn batches_of_messages_change_no_event_and_no_log() {
     let directory = Project::with_program("program", "cc tests/supervisor/batches.c");
-    let script = SCRIPT.replace("wait 40ms", &format!("wait {}ms", 40 / one_of(2)));
+    let script = include_str!("batches.txt").replace("wait 40ms", &format!("wait {}ms", 40 / one_of(2)));
+    assert_same_without_batches(&directory, &script);
+}
+
+#[needs(cc, ptrace)]
+#[test]
+fn batches_of_timers_change_no_event_and_no_log() {
+    let directory = Project::with_program("program", "cc tests/supervisor/batches_of_timers.c");
+    assert_same_without_batches(&directory, include_str!("batches_of_timers.txt"));
+}
+
+fn assert_same_without_batches(directory: &Project, script: &str) {
     // There are no batches while a `when` is pending.
     let unbatched = script.replace("wait 0ms", "when s1 dies: heal");
     for seed in (1..=24).step_by(one_of(24)) {
         let (expected, none) = run(directory.path(), seed, &unbatched);
-        let (events, saved) = run(directory.path(), seed, &script);
+        let (events, saved) = run(directory.path(), seed, script);
         assert!(none == 0 && saved > 20, "seed {seed}: {none} and {saved} steps ran ahead");
         for (event, expected) in events.iter().zip(&expected) {
             assert_eq!(event, expected, "seed {seed}");

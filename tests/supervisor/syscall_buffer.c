@@ -1,10 +1,11 @@
-// Does awkward things with TCP sockets after its read and write sites have become hot enough for the syscall buffer.
+// Does awkward things with TCP sockets, files and clocks after its sites have become hot enough for the syscall buffer.
 // The output and the trace must be the same with and without SPLITBRAIN_NO_PATCHING=1.
 //
 //   program --list         names the cases
 //   program CASE           prints what it observes, and fails if that is not what Linux does
 //   program random SEED N  prints a digest of the results and times of N random calls on local connections
-//   program peer ID        logs such a digest for connections between nodes 1 and 2, at 10.0.0.ID, and then idles
+//   program files SEED N   does the same for calls on files, and reads of the clock
+//   program peer ID         logs such a digest for connections between nodes 1 and 2, at 10.0.0.ID, and then idles
 //
 // A digest is only compared with another one, so the random calls deliberately have no expected results.
 #define _GNU_SOURCE
@@ -22,8 +23,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
 #include <sys/wait.h>
@@ -215,6 +218,59 @@ static void addresses(void) {
     printf("%d mappings, then %p, %p and %p\n", lines, map_pages(1), map_pages(1 << 16), sbrk(0));
 }
 
+static int open_known(const char *path, int flags) {
+    int fd = open(path, flags);
+    fstat(fd, &(struct stat){0});
+    return fd;
+}
+
+// The hook takes only the later samples of a process, and only if a syscall comes between them.
+static void warm_up_files_and_clock(void) {
+    for (int round = 0; round < 5 * WARM_UP_ROUNDS; round++) {
+        int fd = open_known(round % 2 ? "/proc/self/stat" : "program", O_RDONLY);
+        REQUIRE(!isatty(fd) && read(fd, data, 9) == 9 && close(fd) == 0);
+        for (int reads = 0; reads < 13; reads++) round % 2 ? now_ns() : gettimeofday(&(struct timeval){0}, NULL);
+        usleep(1);
+    }
+}
+
+static void awkward_files(void) {
+    warm_up_files_and_clock();
+    int ends[2], fd = open_known("program", O_RDONLY);
+    EXPECT(read(fd, (char *)1, 4), -EFAULT);
+    EXPECT(read(fd, data, 2) + lseek(fd, 0, SEEK_CUR), 4);
+    EXPECT(write(fd, "a", 1), -EBADF);
+    EXPECT(close(fd), 0);
+    // `pipe` has no stop, and its read must block in the supervisor.
+    REQUIRE(pipe(ends) == 0 && ends[0] == fd);
+    far = fd, expect_read_to_block();
+    fd = open_known("program", O_PATH);
+    EXPECT(ioctl(fd, TCGETS, data), -EBADF);
+    EXPECT(close(fd) + close(fd), -EBADF);
+    fd = open_known("/dev/urandom", O_RDONLY);
+    EXPECT(read(fd, data, sizeof data) + read(fd, data, sizeof data), 2 * sizeof data);
+}
+
+// Closing the file releases the lock for which the child waits.
+static void close_releases_lock(void) {
+    warm_up_files_and_clock();
+    int fd = open_known("program", O_RDONLY);
+    REQUIRE(flock(fd, LOCK_EX) == 0);
+    if (fork() == 0) _exit(close(fd) || flock(open("program", O_RDONLY), LOCK_EX));
+    usleep(MS), read(fd, data, 1), close(fd), await_child();
+}
+
+// Ends only if the samples show that its work grows.
+static void late_calibration(void) {
+    warm_up_files_and_clock();
+    volatile uint32_t work = 1000;
+    for (uint64_t start = now_ns(); now_ns() - start < 500000; work *= 2) {
+        REQUIRE(work > 0);
+        now_ns();
+    }
+    printf("%u rounds at %lu\n", work, now_ns());
+}
+
 static uint64_t random_state, digest;
 static int sockets[SOCKETS];
 
@@ -292,6 +348,36 @@ static void run_random(int calls) {
     printf("digest %016lx at %lu\n", digest, now_ns());
 }
 
+static void use_file(int *fd) {
+    static const char *const PATHS[] = {"program", "/proc/self/stat", "/proc/uptime", "/dev/zero", "/dev/urandom", "."};
+    struct timespec time = {0};
+    int value;
+    switch (below(12)) {
+    case 0: return close(*fd), note(*fd = open_known(PATHS[below(COUNT(PATHS))], O_RDONLY));
+    case 1: return close(*fd), note(*fd = open(PATHS[below(COUNT(PATHS))], O_RDONLY));
+    case 2: return value = dup(*fd), close(*fd), note(*fd = value);
+    case 3: return note(isatty(*fd)), note(errno);
+    case 4: return note(lseek(*fd, below(2), SEEK_SET));
+    case 5: return note(below(200) ? 0 : usleep(ONE_OF(1, MS)));
+    case 6:
+        for (value = below(20); value > 0; value--) note(now_ns());
+        return;
+    case 7:
+        clock_gettime(below(13), &time), note(time.tv_nsec);
+        return note(gettimeofday(&(struct timeval){0}, NULL));
+    default:
+        value = RESULT(read(*fd, data, below(20)));
+        return note(value), note(value > 0 ? data[0] : 0);
+    }
+}
+
+// It rarely sleeps, so its reads of the clock are throttled, and its stops end turns and steps.
+static void run_files(int calls) {
+    int files[] = {-1, -1, -1};
+    for (int call = 0; call < calls; call++) use_file(&files[below(COUNT(files))]);
+    printf("digest %016lx at %lu\n", digest, now_ns());
+}
+
 static void run_peer(int id) {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons(PORT), .sin_addr = {inet_addr("10.0.0.1")}};
     int listener = id == 1 ? listen_at(&address) : usleep(100 * MS);
@@ -318,6 +404,9 @@ static const struct { const char *name; void (*run)(void); } CASES[] = {
     {"signal-driven-io", signal_driven_io},
     {"own-filter", own_filter},
     {"addresses", addresses},
+    {"awkward-files", awkward_files},
+    {"close-releases-lock", close_releases_lock},
+    {"late-calibration", late_calibration},
 };
 
 int main(int count, char **arguments) {
@@ -325,6 +414,7 @@ int main(int count, char **arguments) {
     setvbuf(stdout, NULL, _IOLBF, 0), signal(SIGPIPE, SIG_IGN);
     random_state = count > 2 ? atoi(arguments[2]) : 0;
     if (strcmp(arguments[1], "random") == 0) return run_random(atoi(arguments[3])), 0;
+    if (strcmp(arguments[1], "files") == 0) return run_files(atoi(arguments[3])), 0;
     if (strcmp(arguments[1], "peer") == 0) return run_peer(random_state), 0;
     int is_listing = strcmp(arguments[1], "--list") == 0;
     for (int index = 0; index < COUNT(CASES); index++) {

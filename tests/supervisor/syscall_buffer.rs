@@ -1,4 +1,4 @@
-//! A run is the same whether or not programs answer their socket syscalls from a buffer.
+//! A run is the same whether or not the syscall buffer saves its stops.
 
 use std::path::Path;
 
@@ -11,30 +11,33 @@ use crate::support::project::Project;
 
 const BUILD: &str = "cc -pthread tests/supervisor/syscall_buffer.c";
 
-/// Returns the output and the trace of a script, which must pass, and how many sites were patched.
-fn run(directory: &Path, script: &str, no_patching: &str) -> (String, String, usize) {
+/// Returns the output and the trace of a script, which must pass, and the syscalls whose sites were patched.
+fn run(directory: &Path, script: &str, (variable, value): (&str, &str)) -> (String, String, Vec<String>) {
     let record = Project::new();
     let mut master = master_in(directory);
     master.args(["--time", "virtual", "--out"]).arg(record.path());
-    master.env("SPLITBRAIN_LOG", "supervisor::scheduler=debug").env("SPLITBRAIN_NO_PATCHING", no_patching);
+    master.env("SPLITBRAIN_LOG", "supervisor::scheduler=debug").env(variable, value);
     let output = Run::begin(&mut master, script).end();
     let printed = stdout_of(&output);
     let trace = record.read("trace.jsonl");
-    (printed, trace, String::from_utf8_lossy(&output.stderr).matches(" is patched").count())
+    let log = String::from_utf8_lossy(&output.stderr);
+    let patched = log.lines().filter(|line| line.ends_with(" is patched"));
+    let name_in = |line: &str| line.split_once(" of thread").unwrap().0.rsplit(' ').next().unwrap().to_owned();
+    (printed, trace, patched.map(name_in).collect())
 }
 
-/// Returns the output.
+/// Returns the output, and the syscalls whose sites were patched.
 #[track_caller]
-fn assert_same_with_patches(directory: &Path, script: &str) -> String {
-    let (expected, expected_trace, none) = run(directory, script, "1");
-    let (printed, trace, patches) = run(directory, script, "0");
-    assert!(none == 0 && patches > 0, "{none} and {patches} patches in\n{script}");
+fn assert_same_with_patches(directory: &Path, script: &str) -> (String, Vec<String>) {
+    let (expected, expected_trace, none) = run(directory, script, ("SPLITBRAIN_NO_PATCHING", "1"));
+    let (printed, trace, patches) = run(directory, script, ("SPLITBRAIN_NO_PATCHING", "0"));
+    assert!(none.is_empty() && !patches.is_empty(), "{none:?} and {patches:?} are patched in\n{script}");
     assert_eq!(printed, expected, "{script}");
     for (event, expected) in trace.lines().zip(expected_trace.lines()) {
         assert_eq!(event, expected, "{script}");
     }
     assert_eq!(trace.len(), expected_trace.len(), "{script}");
-    printed
+    (printed, patches)
 }
 
 #[needs("cc with libc.a", ptrace)]
@@ -58,7 +61,34 @@ fn random_calls_on_local_connections_have_the_same_results() {
     let calls = 4_000 / one_of(5);
     for seed in (1..=40).step_by(one_of(40)) {
         let script = format!("{IDLE_SERVER}exec s1 \"./program random {seed} {calls}\" within 1000s\n");
-        assert!(assert_same_with_patches(directory.path(), &script).contains("digest"));
+        assert!(assert_same_with_patches(directory.path(), &script).0.contains("digest"));
+    }
+}
+
+#[needs(cc, ptrace)]
+#[test]
+fn random_calls_on_files_and_clocks_have_the_same_results() {
+    let directory = Project::with_program("program", BUILD);
+    for seed in (1..=10).step_by(one_of(10)) {
+        let script = format!("{IDLE_SERVER}exec s1 \"./program files {seed} 30000\" within 1000s\n");
+        let (printed, patched) = assert_same_with_patches(directory.path(), &script);
+        assert!(printed.contains("digest"));
+        for name in ["read", "close", "ioctl", "clock_gettime"] {
+            assert!(patched.iter().any(|it| it == name), "seed {seed}: {name} is not among {patched:?}");
+        }
+    }
+}
+
+#[needs(cc, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn interrupts_within_the_hook_change_no_result() {
+    let directory = Project::with_program("program", BUILD);
+    for seed in (1..=5).step_by(one_of(5)) {
+        let script = format!("{IDLE_SERVER}exec s1 \"./program files {seed} 200000\" within 1000s\n");
+        let (expected, ..) = run(directory.path(), &script, ("SPLITBRAIN_NO_PATCHING", "1"));
+        let (printed, ..) = run(directory.path(), &script, ("SPLITBRAIN_STRESS_INTERVAL_US", "50"));
+        assert_eq!(printed, expected, "seed {seed}");
     }
 }
 

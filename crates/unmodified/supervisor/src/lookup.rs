@@ -53,6 +53,14 @@ impl Supervisor {
         self.tasks.process_of(tid).descriptors.insert(Rc::new(self.new_descriptor(fd, kind, inode, None)));
     }
 
+    /// Enters an fd with this status into the table, if it is certain to be a regular file.
+    pub fn note_if_regular(&self, tid: Tid, fd: Fd, file: &Metadata) {
+        let is_regular = file.is_file() && file.size() != QUEUE_BYTES && self.substitutes.find(file).is_none();
+        if is_regular && self.tasks.process_of(tid).descriptors.get(fd).is_none() {
+            self.note_descriptor(tid, fd, FileKind::Regular, HostInode::of(file));
+        }
+    }
+
     /// Notes that the kernel closes some fds of a thread.
     pub fn note_closed(&mut self, tid: Tid, closed: RangeInclusive<Fd>) {
         self.tasks.process_of(tid).descriptors.forget(closed);

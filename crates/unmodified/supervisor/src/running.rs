@@ -104,6 +104,7 @@ impl Supervisor {
         // A read that has a cost is always a syscall, so the vDSO must not be given it back.
         if !self.clock.has_cost {
             if let Some(repeated) = self.sampled_read(tid, syscall) {
+                self.note_sampled_read(tid, syscall, repeated.pc());
                 return self.on_sampled_read(tid, repeated).map(Some);
             }
             if let Some(sequel) = self.buy_clock_reads(tid, syscall)? {

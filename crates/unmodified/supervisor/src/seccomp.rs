@@ -7,6 +7,7 @@ use std::io;
 
 use nix::libc;
 use seccompiler::{BpfProgram, apply_filter, sock_filter};
+use splitbrain_sys::syscall_hook::{PASS_MARK, PASSED_SYSCALLS};
 
 use crate::arch::AUDIT_ARCH;
 use crate::placement::state::{MAPPING_SYSCALLS, PLACEMENT_STOP};
@@ -36,6 +37,10 @@ fn compile(profile: Profile) -> BpfProgram {
             code.pop();
             code.push(give(libc::SECCOMP_RET_TRACE | PLACEMENT_STOP));
         }
+        // Only the programs of a node with a network get the hook of `syscall_buffer/`.
+        if profile.has_network && PASSED_SYSCALLS.contains(&number) {
+            code = unless_marked_by_hook(&code);
+        }
         if ranges.last().is_none_or(|(_, last)| *last != code) {
             ranges.push((number as u32, code));
         }
@@ -56,6 +61,11 @@ fn search(ranges: &[(u32, BpfProgram)]) -> BpfProgram {
     }
     let to_upper = instruction(libc::BPF_JMP | libc::BPF_JA, lower.len() as u32);
     [&[jump(libc::BPF_JGE, upper[0].0, [0, 1]), to_upper][..], &lower, &search(upper)].concat()
+}
+
+fn unless_marked_by_hook(code: &[sock_filter]) -> BpfProgram {
+    let upper_half_of_fd = load(ARGUMENTS + 4);
+    [&[upper_half_of_fd, jump(libc::BPF_JEQ, PASS_MARK, [0, 1]), give(libc::SECCOMP_RET_ALLOW)], code].concat()
 }
 
 fn code_for(class: Option<&Class>, profile: Profile) -> BpfProgram {
@@ -200,6 +210,15 @@ mod tests {
         assert_eq!(stops(DiskStops::None), [false, false, !KEEPS_FIRST_ARG, false, false]);
         assert_eq!(stops(DiskStops::Changes), [true, true, true, false, false]);
         assert_eq!(stops(DiskStops::Reads), [true; 5]);
+    }
+
+    #[test]
+    fn the_mark_of_the_hook_lets_only_its_syscalls_pass() {
+        let marked = [u64::from(PASS_MARK) << 32 | 3, libc::TCGETS as _, 0, 0, 0, 0];
+        let numbers = [libc::SYS_read, libc::SYS_close, libc::SYS_ioctl, libc::SYS_write];
+        let passes = |profile| numbers.map(|number| run(&compile(profile), number, marked) == SECCOMP_RET_ALLOW);
+        assert_eq!(passes(WITH_NETWORK), [true, true, true, false]);
+        assert_eq!(passes(WITHOUT_NETWORK), [false; 4]);
     }
 
     #[test]

@@ -8,7 +8,7 @@ use nix::libc;
 use object::{Object as _, ObjectSymbol as _};
 
 use crate::abi::{Address, NULL, field_address, plain_structs};
-use crate::arch::{CLOCK_GETTIME, GETTIMEOFDAY, RETURN_BYTES, VDSO_FUNCTIONS, vdso_prologue};
+use crate::arch::{CLOCK_GETTIME, GETTIMEOFDAY, PATCHED_BYTES, RETURN_BYTES, VDSO_FUNCTIONS, vdso_prologue};
 use crate::memory::AddressSpace;
 use crate::registers::Registers;
 use crate::time::{ClockId, MICROSECOND, Nanoseconds, SECOND, UPTIME_SECONDS};
@@ -16,7 +16,7 @@ use crate::time::{ClockId, MICROSECOND, Nanoseconds, SECOND, UPTIME_SECONDS};
 const MAX_VDSO_BYTES: usize = 1 << 14;
 
 plain_structs! {
-    /// What the replacements read. Their code has the offsets of these fields.
+    /// What the replacements read. Their code, and that of the syscall hook, has the offsets of these fields.
     pub struct VdsoData {
         pub monotonic_seconds: u64,
         pub monotonic_nanoseconds: u64,
@@ -58,7 +58,8 @@ pub fn interrupted_function(memory: &AddressSpace, syscall: &Registers) -> Optio
     };
     // The arguments and the address of the data are still loaded.
     let start = syscall.pc().wrapping_sub((code.len() - RETURN_BYTES) as u64);
-    (memory.peek_bytes(start, code.len()) == code)
+    let unpatched = &code[..code.len() - PATCHED_BYTES];
+    (memory.peek_bytes(start, unpatched.len()) == unpatched)
         .then(|| syscall.returning(0).with_args(syscall.args()).with_pc(start))
 }
 

@@ -7,15 +7,15 @@
 //! Deliberately missing: factors that are no whole numbers, and amounts on the heap; but see `heap_calibration.rs`.
 
 use nix::libc;
+use splitbrain_sys::syscall_hook::SAMPLED_STACK_BYTES;
 
 use crate::abi::Address;
 use crate::process::Process;
 use crate::registers::Registers;
-use crate::spin::state::{GrowingWork, HeapSamples, ProcessSpin, WorkSamples};
+use crate::spin::state::{GrowingWork, HeapSamples, ProcessSpin, StackSample, UnattendedSampling, WorkSamples};
 use crate::time::{MILLISECOND, Nanoseconds};
 use crate::vdso::interrupted_function;
 
-const SAMPLED_STACK_BYTES: usize = 512;
 /// Programs mostly calibrate at their start, so the first samples of a process are closer together.
 const EARLY_SAMPLES: u64 = 128;
 const READS_PER_EARLY_SAMPLE: u64 = 4;
@@ -49,6 +49,36 @@ impl ProcessSpin {
     /// Returns whether there are no more samples until the next syscall.
     pub fn has_stopped_sampling(&self) -> bool {
         self.calibration.samples_in_a_row >= MAX_SAMPLES_IN_A_ROW
+    }
+}
+
+impl Process {
+    /// Returns `None` unless the next sample is certain to cause no pause, and to keep the interval between samples.
+    pub fn unattended_sampling(&self) -> Option<UnattendedSampling> {
+        let calibration = &self.spin.calibration;
+        // Growth shows only in the third sample.
+        let is_harmless = calibration.work.is_none() && calibration.samples_in_a_row < 2;
+        let is_regular = calibration.samples >= EARLY_SAMPLES && !self.is_go;
+        let sampling = UnattendedSampling { reads_per_sample: READS_PER_SAMPLE, max_reads: self.vdso_clock.max_reads };
+        (is_harmless && is_regular).then_some(sampling)
+    }
+
+    /// Adds a sample that the program has taken after so many reads. Returns `false` if it was not allowed to.
+    pub fn add_unattended_sample(&mut self, reads: u64, sample: &StackSample) -> bool {
+        if self.unattended_sampling().is_none() {
+            return false;
+        }
+        self.spin.calibration.add(sample.stack, sample.words());
+        self.vdso_clock.reads = reads;
+        self.vdso_clock.next_sample = reads.saturating_add(READS_PER_SAMPLE);
+        true
+    }
+}
+
+impl StackSample {
+    fn words(&self) -> Vec<u32> {
+        let registers = self.callee_saved.iter().map(|value| *value as u32);
+        registers.chain(self.top.as_chunks().0.iter().map(|word| u32::from_le_bytes(*word))).collect()
     }
 }
 
@@ -136,9 +166,8 @@ pub(super) fn count_read(process: &mut Process, syscall: &Registers) -> Option<N
 pub(super) fn sample_work(process: &mut Process, registers: &Registers) -> Option<Nanoseconds> {
     let stack = if process.is_go { registers.goroutine_sp() } else { registers.sp() };
     let top = process.memory.peek_bytes(stack, SAMPLED_STACK_BYTES);
-    let mut sample: Vec<_> = registers.callee_saved().into_iter().map(|value| value as u32).collect();
-    sample.extend(top.as_chunks().0.iter().map(|word| u32::from_le_bytes(*word)));
-    process.spin.calibration.add(stack, sample)
+    let sample = StackSample { stack, callee_saved: registers.callee_saved(), top };
+    process.spin.calibration.add(stack, sample.words())
 }
 
 /// Starts the samples again at any syscall but a read of a clock.

@@ -202,6 +202,23 @@ pub(super) struct WorkSamples {
     pub work: Option<GrowingWork>,
 }
 
+/// The registers and the top of the stack of a thread that reads the clock.
+pub struct StackSample {
+    /// The stack pointer.
+    pub stack: Address,
+    pub callee_saved: Vec<u64>,
+    pub top: Vec<u8>,
+}
+
+/// How the program may take its next sample itself, without a stop.
+#[derive(Clone, Copy)]
+pub struct UnattendedSampling {
+    /// After how many reads of the clock the sample after that one is due.
+    pub reads_per_sample: u64,
+    /// It must be due by this count of reads.
+    pub max_reads: u64,
+}
+
 /// The samples of a process that has read a CPU clock several times since its last other syscall.
 #[derive(Default)]
 pub(super) struct HeapSamples {

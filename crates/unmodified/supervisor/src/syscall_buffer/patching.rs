@@ -5,6 +5,7 @@
 
 use std::cell::RefCell;
 use std::fs;
+use std::ops::Range;
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::rc::Rc;
 
@@ -29,7 +30,7 @@ const STOPS_BEFORE_PATCH: u64 = 48;
 /// How far a site may be from the shared memory, so that all jumps have 32 bits.
 const MAX_DISTANCE: u64 = 1 << 30;
 /// The gap that Linux leaves between the stack and the other mappings, with and without randomization.
-const STACK_GAPS: std::ops::Range<u64> = 1 << 26..1 << 45;
+const STACK_GAPS: Range<u64> = 1 << 26..1 << 45;
 
 impl Patches {
     /// Counts a stop that a patch of `site` would have saved. Returns whether to try that patch now.
@@ -37,6 +38,13 @@ impl Patches {
         let stops = self.stops.entry(site).or_default();
         *stops += 1;
         *stops == STOPS_BEFORE_PATCH
+    }
+
+    /// Returns the addresses of the hook and its trampolines.
+    pub fn code(&self) -> Range<Address> {
+        let Some(buffer) = &self.buffer else { return Range::default() };
+        let start = buffer.borrow().address;
+        start..start + CODE_BYTES as u64
     }
 
     pub(super) fn has_buffer(&self) -> bool {
@@ -61,8 +69,9 @@ impl PlannedPatch {
     pub fn find(tasks: &Tasks, tid: Tid, site: Address) -> Option<Self> {
         let process = tasks.process_of(tid);
         let mappings = mappings_in(tid.as_pid(), &(0..Address::MAX));
-        // Only read-only code from a file can be expected to stay as it is.
-        let text = mappings.iter().find(|it| it.addresses.contains(&site) && it.access == "r-xp" && it.inode != 0)?;
+        // Only read-only code from a file or from the kernel can be expected to stay as it is.
+        let is_fixed = |it: &&Mapping| it.access == "r-xp" && (it.inode != 0 || it.path.as_deref() == Some("[vdso]"));
+        let text = mappings.iter().find(|it| it.addresses.contains(&site)).filter(is_fixed)?;
         let start = site.saturating_sub(SEARCHED_BYTES).max(text.addresses.start);
         let end = (site + SEARCHED_BYTES).min(text.addresses.end);
         let code = process.memory.peek_bytes(start, (end - start) as usize);

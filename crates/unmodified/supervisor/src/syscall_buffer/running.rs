@@ -1,4 +1,4 @@
-//! Turns the buffer on and off around a thread's run, and replays the calls that the thread has made there.
+//! Keeps the slots of a buffer valid, takes a stopped thread out of the hook, and replays its calls on sockets.
 
 use std::cell::{RefCell, RefMut};
 use std::io;
@@ -11,7 +11,7 @@ use splitbrain_tcpip::SocketId;
 
 use crate::abi::PR_SET_SYSCALL_USER_DISPATCH;
 use crate::clock::Clock;
-use crate::descriptors::{Descriptor, DescriptorTable};
+use crate::descriptors::Descriptor;
 use crate::ids::{Pid, Tid};
 use crate::network::Network;
 use crate::process::Process;
@@ -26,18 +26,11 @@ impl NodeBuffering {
         if self.is_enabled { process.patches.buffer.clone() } else { None }
     }
 
-    /// Publishes what the sockets of a process would return, and lets the hook answer from that.
-    pub(super) fn begin_run(
-        &mut self,
-        buffer: &mut SyscallBuffer,
-        pid: Pid,
-        table: &DescriptorTable,
-        network: &mut Network,
-    ) {
+    /// Publishes what the fds of a process would return.
+    pub(super) fn publish(&mut self, buffer: &mut SyscallBuffer, pid: Pid, process: &Process, network: &mut Network) {
         let has_switched = self.last_process != Some(pid);
         self.last_process = Some(pid);
-        buffer.publish(table, self.flag_changes, has_switched, network);
-        buffer.turn_on();
+        buffer.publish(&process.descriptors, self.flag_changes, has_switched, network);
     }
 
     /// Takes a thread out of the hook, if `event` has stopped it there. Returns the event, unless it would not have

@@ -9,8 +9,9 @@ use std::rc::Rc;
 use nix::libc;
 use splitbrain_sys::SharedMemory;
 use splitbrain_sys::syscall_hook::{
-    BOX_BYTES, CODE_BYTES, COUNT, ENTRY_BYTES, INBOXES, IS_COMPLETE, IS_FILE, IS_NONBLOCKING, LIMIT, LOG, MAX_CALLS,
-    OUTBOXES, SAVED, SLOT_TABLE, SLOTS, WRITTEN,
+    BOX_BYTES, CLOCK_SITES, CODE_BYTES, COUNT, ENTRY_BYTES, INBOXES, IS_COMPLETE, IS_FILE, IS_NONBLOCKING, LIMIT, LOG,
+    MAX_CALLS, OUTBOXES, PASSED_SYSCALLS, SAMPLED_REGISTERS, SAMPLED_STACK_BYTES, SAMPLING, SAVED, SLOT_TABLE, SLOTS,
+    USED_SLOTS, USES_FILES, USES_SOCKETS, WRITTEN,
 };
 use splitbrain_tcpip::SocketId;
 
@@ -21,11 +22,12 @@ use crate::ids::{Fd, Pid};
 use crate::network::Network;
 use crate::poller::DescriptorId;
 use crate::registers::Registers;
+use crate::spin::state::{StackSample, UnattendedSampling};
 
 /// The syscalls that the hook answers on a socket.
 pub(super) const SOCKET_SYSCALLS: [i64; 4] = [libc::SYS_read, libc::SYS_write, libc::SYS_recvfrom, libc::SYS_sendto];
-/// The syscalls that the hook passes to the kernel on a file.
-pub(super) const FILE_SYSCALLS: [i64; 2] = [libc::SYS_read, libc::SYS_close];
+/// The syscalls for which the hook takes a sample, in the order of [`CLOCK_SITES`].
+const CLOCK_SYSCALLS: [i64; 2] = [libc::SYS_clock_gettime, libc::SYS_gettimeofday];
 
 /// What a node knows about its buffers.
 #[derive(Default)]
@@ -80,9 +82,18 @@ struct Slot {
 pub(super) struct LoggedCall {
     pub site: Address,
     pub number: i64,
-    pub fd: Fd,
-    /// `None` for a file, on which the kernel has executed the call.
-    pub transfer: Option<LoggedTransfer>,
+    pub kind: CallKind,
+}
+
+pub(super) enum CallKind {
+    Socket(LoggedTransfer),
+    /// The kernel has executed the call on this fd.
+    File(Fd),
+    /// The vDSO has come for a sample, after so many reads of the clock.
+    Sample {
+        reads: u64,
+        sample: StackSample,
+    },
 }
 
 /// A read or write on a socket that the hook has answered.
@@ -197,7 +208,20 @@ impl SyscallBuffer {
         Some([slot.fd.0.cast_unsigned(), inbox.len() as u32, 0, room, flags, bit(socket), peer])
     }
 
-    pub fn turn_on(&self) {
+    /// Notes where a function of the vDSO has its syscall, and where it begins.
+    pub fn set_clock_site(&self, number: i64, site: Address, start: Address) {
+        let index = CLOCK_SYSCALLS.iter().position(|it| *it == number).expect("the syscall reads a clock");
+        let addresses = [site, start].to_bytes();
+        self.memory.write(CLOCK_SITES + index * addresses.len(), &addresses);
+    }
+
+    /// With `sampling`, the hook may also take one sample.
+    pub fn turn_on(&self, uses_sockets: bool, sampling: Option<UnattendedSampling>) {
+        let used_slots = if uses_sockets { USES_SOCKETS | USES_FILES } else { USES_FILES };
+        self.memory.write(USED_SLOTS, &used_slots.to_le_bytes());
+        // The next sample would always be past the limit.
+        let fields = sampling.map_or([0, 1], |it| [it.max_reads, it.reads_per_sample]);
+        self.memory.write(SAMPLING, fields.map(u64::to_le_bytes).as_flattened());
         self.memory.write(LIMIT, &(MAX_CALLS as u32).to_le_bytes());
     }
 
@@ -217,16 +241,20 @@ impl SyscallBuffer {
         }
         let [site, number, fd, sizes] = self.read::<[u64; 4]>(LOG + index * ENTRY_BYTES);
         let number = number.cast_signed();
-        let Slot { fd, socket, .. } = self.slots[fd as usize % SLOTS]?;
-        let Some(socket) = socket else {
-            return FILE_SYSCALLS.contains(&number).then_some(LoggedCall { site, number, fd, transfer: None });
+        let kind = if CLOCK_SYSCALLS.contains(&number) {
+            CallKind::Sample { reads: fd, sample: self.sample(index) }
+        } else {
+            self.slots[fd as usize % SLOTS]?.call(index, number, sizes)?
         };
-        // The requested length and the result share one word.
-        let length = sizes as u32 as usize;
-        let result = sizes.cast_signed() >> 32;
-        let is_read = matches!(number, libc::SYS_read | libc::SYS_recvfrom);
-        let transfer = Some(LoggedTransfer { index, is_read, socket, length, result });
-        SOCKET_SYSCALLS.contains(&number).then_some(LoggedCall { site, number, fd, transfer })
+        Some(LoggedCall { site, number, kind })
+    }
+
+    fn sample(&self, index: usize) -> StackSample {
+        let outbox = OUTBOXES + index * BOX_BYTES;
+        let registers = self.read::<[u64; SAMPLED_REGISTERS]>(outbox);
+        let mut top = vec![0; SAMPLED_STACK_BYTES];
+        self.memory.read(outbox + size_of_val(&registers), &mut top);
+        StackSample { stack: registers[0], callee_saved: registers[1..].to_vec(), top }
     }
 
     /// Returns the first bytes that a call in the log has written.
@@ -246,8 +274,30 @@ impl SyscallBuffer {
     }
 
     fn read<T: Plain>(&self, offset: usize) -> T {
-        let mut bytes = [0; 48];
+        let mut bytes = [0; 56];
         self.memory.read(offset, &mut bytes[..size_of::<T>()]);
         T::decode(&bytes)
+    }
+}
+
+impl Slot {
+    /// Decodes a call on this slot. Returns `None` if the hook makes no such call.
+    fn call(self, index: usize, number: i64, sizes: u64) -> Option<CallKind> {
+        let Some(socket) = self.socket else {
+            return PASSED_SYSCALLS.contains(&number).then_some(CallKind::File(self.fd));
+        };
+        // The requested length and the result share one word.
+        let length = sizes as u32 as usize;
+        let result = sizes.cast_signed() >> 32;
+        let is_read = matches!(number, libc::SYS_read | libc::SYS_recvfrom);
+        let transfer = LoggedTransfer { index, is_read, socket, length, result };
+        SOCKET_SYSCALLS.contains(&number).then_some(CallKind::Socket(transfer))
+    }
+}
+
+impl LoggedCall {
+    /// Returns whether its stop would have counted. Those of samples and of `isatty` do not.
+    pub fn is_counted(&self) -> bool {
+        !matches!(self.kind, CallKind::Sample { .. }) && self.number != libc::SYS_ioctl
     }
 }

@@ -172,6 +172,9 @@ fn report_status(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg, flag
             report(supervisor, FileStatus { mode: libc::S_IFCHR | 0o666, rdev: PSEUDOTERMINAL, ..status }).map(Return)
         }
         Ok(file) if sees_alike => {
+            if path.given.is_empty() {
+                supervisor.note_status_of_fd(tid, call.fd(), &file);
+            }
             let status = status_at(supervisor, tid, &path, &file);
             report(supervisor, status).map(Return)
         }

@@ -13,7 +13,6 @@
 
 use nix::libc::*;
 use rustix::io::Errno;
-use splitbrain_sys::syscall_hook::PASS_MARK;
 
 use crate::abi::{PR_SET_SYSCALL_USER_DISPATCH, PR_SET_TAGGED_ADDR_CTRL};
 use crate::action::SyscallAction::{Block, PassThrough};
@@ -76,18 +75,13 @@ const fn has_any(arg: u32, bits: i32) -> Test {
 const HAS_TRAP_MARK: Test = Test { word: 1, mask: u32::MAX, value: TRAP_MARK, is_equal: true };
 const POLL_HAS_TRAP_MARK: Test = Test { word: 2 * MARKED_POLL_ARG as u32 + 1, ..HAS_TRAP_MARK };
 
-/// Only the programs of a node with a network get the hook of `syscall_buffer/`, which marks the calls that it passes on.
-const UNLESS_PASSED_BY_HOOK: Trap = Trap::Depending(|it| {
-    const LACKS_PASS_MARK: Test = Test { word: 1, mask: u32::MAX, value: PASS_MARK, is_equal: false };
-    if it.has_network { Trap::If(&[&[LACKS_PASS_MARK]]) } else { Trap::Always }
-});
 /// Without a network, messages go through the standard streams, and a stop for each would be slow. Go's
 /// stdin is nonblocking (see `exec.rs`), and stdout has a large buffer. If one blocks, the watchdog steps in.
 const UNLESS_STDIN_OF_GO: Trap = Trap::Depending(|it| {
     if it.is_go && !it.has_network && !it.has_stalls {
         Trap::If(const { &[&[is_not(0, 0)], &[HAS_TRAP_MARK]] })
     } else {
-        UNLESS_PASSED_BY_HOOK
+        Trap::Always
     }
 });
 const UNLESS_STDOUT: Trap = Trap::Depending(|it| {
@@ -268,7 +262,7 @@ table! {
     (&[SYS_epoll_create, SYS_epoll_create1, SYS_restart_syscall], Pass),
 
     // Fds.
-    (&[SYS_close], Class::Emulate { trap: UNLESS_PASSED_BY_HOOK, handler: typed!(fcntl::close), cost: FILE_STOP_COST }),
+    (&[SYS_close], file_stop(typed!(fcntl::close))),
     (&[SYS_close_range], file_stop(typed!(fcntl::close_range))),
     (&[SYS_dup2, SYS_dup3], file_stop(typed!(fcntl::dup2))),
     (&[SYS_fcntl], Class::Emulate { trap: FCNTL_TRAP, handler: typed!(fcntl::fcntl), cost: FILE_STOP_COST }),

@@ -3,14 +3,18 @@
 //!
 //! The hook is entered instead of a `syscall` instruction, whose address is in `r11`. It either *declines*, and jumps
 //! to that instruction with the original arguments, or logs the call, and continues after the instruction with the
-//! registers that the kernel would leave. It answers a call on a socket from shared memory, and passes one on a file to
-//! the kernel. It does not touch the program's stack. On entry it saves `rsp`, `r11`, `rax`, `rsi`, `rdi` and `rflags`.
+//! registers that the kernel would leave. It does not change the program's stack. On entry it saves `rsp`, `r11`, `rax`,
+//! `rsi`, `rdi` and `rflags`.
+//!
+//! - A call on a socket is answered from shared memory.
+//! - A call on a file is passed to the kernel.
+//! - A read of the clock that comes from the vDSO only for a sample gets that sample, and is then repeated.
 
 use nix::libc;
 
 use crate::linux::syscall_hook::*;
 
-const HOOK_BYTES: usize = 768;
+const HOOK_BYTES: usize = 1_152;
 
 /// The code, and the offsets at which its state changes.
 #[derive(Debug)]
@@ -43,6 +47,8 @@ std::arch::global_asm!(
     .set .Lslot_flags, 16
     .set .Lslot_bit, 20
     .set .Lslot_peer_bit, 24
+    .set .Lvdso_reads, 16
+    .set .Lvdso_max_reads, 24
     .balign 8
     .globl splitbrain_syscall_hook
 splitbrain_syscall_hook:
@@ -65,6 +71,12 @@ splitbrain_syscall_hook:
     cld
     cmp ecx, [rip + .Lhook + {count}]
     jbe .Lhook_decline
+    lea rcx, [r11 + 2]
+    mov [rip + .Lhook + {saved} + 48], rcx
+    cmp r11, [rip + .Lhook + {clock_sites}]
+    je .Lhook_clock_gettime
+    cmp r11, [rip + .Lhook + {clock_sites} + 16]
+    je .Lhook_gettimeofday
     # r11 becomes the address of the slot, and rcx its offset in the table.
     mov ecx, edi
     and ecx, {slots} - 1
@@ -75,6 +87,8 @@ splitbrain_syscall_hook:
     jne .Lhook_decline
     test dword ptr [r11 + .Lslot_flags], {is_file}
     jnz .Lhook_file
+    test dword ptr [rip + .Lhook + {used_slots}], {uses_sockets}
+    jz .Lhook_decline
     # The length must be from 1 to 2^30, and the buffer must end within user space.
     lea rdi, [rdx - 1]
     shr rdi, 30
@@ -125,14 +139,64 @@ splitbrain_syscall_hook:
     mov rsp, [rip + .Lhook + {saved}]
     jmp r11
 
+.Lhook_clock_gettime:
+    # The vDSO leaves the CPU-time clocks 2 and 3, and those after 11, to the supervisor.
+    lea ecx, [rdi - 2]
+    cmp ecx, 1
+    jbe .Lhook_decline
+    cmp edi, 11
+    ja .Lhook_decline
+    mov rcx, [rip + .Lhook + {clock_sites} + 8]
+    jmp .Lhook_sample
+.Lhook_gettimeofday:
+    test rdi, rdi
+    jz .Lhook_decline
+    mov rcx, [rip + .Lhook + {clock_sites} + 24]
+.Lhook_sample:
+    mov [rip + .Lhook + {saved} + 48], rcx
+    # r8 has the address of the vDSO's data, and r11 becomes the count of reads at the next sample.
+    mov r11, [r8 + .Lvdso_reads]
+    add r11, [rip + .Lhook + {sampling} + 8]
+    cmp r11, [rip + .Lhook + {sampling}]
+    ja .Lhook_decline
+    imul ecx, [rip + .Lhook + {count}], {box_bytes}
+    lea rdi, [rip + .Lhook + {outboxes}]
+    add rdi, rcx
+    mov rsi, [rip + .Lhook + {saved}]
+    mov [rdi], rsi
+    mov [rdi + 8], rbx
+    mov [rdi + 16], rbp
+    mov [rdi + 24], r12
+    mov [rdi + 32], r13
+    mov [rdi + 40], r14
+    mov [rdi + 48], r15
+    add rdi, 8 * {sampled_registers}
+    mov ecx, {sampled_stack_bytes}
+    rep movsb
+    mov qword ptr [rip + .Lhook + {sampling}], 0
+    # If the thread is taken out of the hook after this, it makes the syscall, whose handler stores the same limit.
+    mov [r8 + .Lvdso_max_reads], r11
+    mov rdi, [r8 + .Lvdso_reads]
+    xor r11d, r11d
+    jmp .Lhook_log_entry
+
 .Lhook_file:
+    test dword ptr [rip + .Lhook + {used_slots}], {uses_files}
+    jz .Lhook_decline
     cmp rax, {read}
     je .Lhook_log
+    cmp rax, {ioctl}
+    je .Lhook_ioctl
     cmp rax, {close}
     jne .Lhook_decline
-    # The next syscall may reuse the fd, so the hook turns itself off.
-    mov dword ptr [rip + .Lhook + {limit}], 0
+    mov dword ptr [rip + .Lhook + {used_slots}], 0
     jmp .Lhook_log
+.Lhook_ioctl:
+    cmp esi, {tcgets}
+    je .Lhook_log
+    cmp esi, {tcgets2}
+    je .Lhook_log
+    jmp .Lhook_decline
 
 .Lhook_copy:
     mov rdi, rsi
@@ -161,19 +225,21 @@ splitbrain_syscall_hook:
     or [rip + .Lhook + {written}], ecx
 
 .Lhook_log:
+    mov edi, [r11 + .Lslot_fd]
+    mov r11d, [r11 + .Lslot_flags]
+.Lhook_log_entry:
     imul ecx, [rip + .Lhook + {count}], {entry_bytes}
     lea rsi, [rip + .Lhook + {log}]
     add rsi, rcx
     mov rcx, [rip + .Lhook + {saved} + 8]
     mov [rsi], rcx
-    mov rdi, [rip + .Lhook + {saved} + 16]
-    mov [rsi + 8], rdi
-    mov edi, [r11 + .Lslot_fd]
+    mov rcx, [rip + .Lhook + {saved} + 16]
+    mov [rsi + 8], rcx
     mov [rsi + 16], rdi
     mov [rsi + 24], edx
     mov [rsi + 28], eax
     mov rsi, [rip + .Lhook + {saved} + 24]
-    test dword ptr [r11 + .Lslot_flags], {is_file}
+    test r11d, {is_file}
     jz .Lhook_finished
     mov ecx, {pass_mark}
     shl rcx, 32
@@ -187,7 +253,7 @@ splitbrain_syscall_hook:
     mov r11, [rsp]
     popfq
     mov rsp, [rip + .Lhook + {saved}]
-    jmp rcx
+    jmp [rip + .Lhook + {saved} + 48]
 
     .org .Lhook + {hook_bytes}
     .quad .Lhook_saving - .Lhook, .Lhook_saved - .Lhook, .Lhook_finished - .Lhook
@@ -196,6 +262,13 @@ splitbrain_syscall_hook:
     limit = const LIMIT,
     count = const COUNT,
     written = const WRITTEN,
+    used_slots = const USED_SLOTS,
+    uses_sockets = const USES_SOCKETS,
+    uses_files = const USES_FILES,
+    sampling = const SAMPLING,
+    clock_sites = const CLOCK_SITES,
+    sampled_registers = const SAMPLED_REGISTERS,
+    sampled_stack_bytes = const SAMPLED_STACK_BYTES,
     saved = const SAVED,
     log = const LOG,
     slot_table = const SLOT_TABLE,
@@ -210,6 +283,9 @@ splitbrain_syscall_hook:
     is_file = const IS_FILE,
     pass_mark = const PASS_MARK,
     close = const libc::SYS_close,
+    ioctl = const libc::SYS_ioctl,
+    tcgets = const libc::TCGETS,
+    tcgets2 = const libc::TCGETS2,
     read = const libc::SYS_read,
     write = const libc::SYS_write,
     sendto = const libc::SYS_sendto,

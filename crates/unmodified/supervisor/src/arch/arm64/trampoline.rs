@@ -38,6 +38,6 @@ pub fn has_unlogged_call(_: &Registers, _: Address) -> bool {
     false
 }
 
-pub fn leave_hook(_: Registers, _: Address, _: impl FnOnce() -> [u64; 6]) -> Option<Registers> {
+pub fn leave_hook(_: Registers, _: Address, _: impl FnOnce() -> [u64; 7]) -> Option<Registers> {
     None
 }

@@ -4,6 +4,8 @@ use crate::abi::{Address, encode_all};
 
 /// The length of `ret`, which alone follows the syscall in `CLOCK_GETTIME` and `GETTIMEOFDAY`.
 pub const RETURN_BYTES: usize = 4;
+/// `syscall_buffer/` patches nothing here.
+pub const PATCHED_BYTES: usize = 0;
 
 /// Returns the bytes of instructions.
 macro_rules! code {

@@ -115,13 +115,13 @@ pub fn has_unlogged_call(registers: &Registers, hook: Address) -> bool {
 pub fn leave_hook(
     Registers(mut registers): Registers,
     hook: Address,
-    saved: impl FnOnce() -> [u64; 6],
+    saved: impl FnOnce() -> [u64; 7],
 ) -> Option<Registers> {
     let offset = registers.rip.wrapping_sub(hook);
     if offset >= HOOK.code.len() as u64 {
         return None;
     }
-    let [rsp, site, rax, rsi, rdi, flags] = saved();
+    let [rsp, site, rax, rsi, rdi, flags, continuation] = saved();
     if offset >= HOOK.saving {
         registers.rsp = rsp;
     }
@@ -133,8 +133,7 @@ pub fn leave_hook(
     if offset < HOOK.finished {
         (registers.rip, registers.rax) = (site, rax);
     } else {
-        let next = site.wrapping_add(2);
-        (registers.rip, registers.rcx, registers.r11) = (next, next, flags);
+        (registers.rip, registers.rcx, registers.r11) = (continuation, site.wrapping_add(2), flags);
     }
     Some(Registers(registers))
 }

@@ -116,9 +116,13 @@ impl Supervisor {
         self.busy_period(tid).is_some_and(BusyPeriod::nears_end)
     }
 
-    /// Returns whether a syscall without a stop would escape the accounts of a thread's busy period.
-    pub fn period_needs_stops(&self, tid: Tid) -> bool {
+    pub fn is_in_busy_period(&self, tid: Tid) -> bool {
         self.busy_period(tid).is_some()
+    }
+
+    /// Returns whether a thread's busy period may do more than count one of its next stops.
+    pub fn period_inspects_stops(&self, tid: Tid, stops: u64) -> bool {
+        self.busy_period(tid).is_some_and(|period| period.inspects_stops(stops))
     }
 }
 
@@ -146,6 +150,7 @@ impl Supervisor {
         };
         // Otherwise each read would show the next nanosecond, and a wait for a time would seem to make progress.
         self.tasks.process_of_mut(tid).freeze_vdso_clock();
+        window.hook = self.tasks.process_of(tid).patches.code();
         let event = match window.fill(self, tid, resumption.until == Until::Syscall) {
             Ok(()) => return self.end_window(tid, &window).map(|()| None),
             Err(ProbeEnd::Error(error)) => return Err(error),

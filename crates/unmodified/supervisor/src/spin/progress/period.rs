@@ -174,6 +174,12 @@ impl BusyPeriod {
         }
     }
 
+    /// Returns whether one of the next stops may be in a window, or in a sample of queries.
+    pub fn inspects_stops(&self, stops: u64) -> bool {
+        let nears_sample = self.unpaced_stops % STOPS_PER_SAMPLE + stops >= STOPS_PER_SAMPLE;
+        self.window.is_some() || self.repeats.is_some() || nears_sample
+    }
+
     /// Adds a query to the sample; `None` is any other syscall. Returns whether a window is due.
     pub fn add_query(&mut self, query: Option<&Query>) -> bool {
         let Some(repeats) = &mut self.repeats else { return false };

@@ -27,6 +27,8 @@ pub(super) struct Window {
     instructions: Vec<ExecutedInstruction>,
     vdso: Range<Address>,
     is_in_vdso: bool,
+    /// The code of `syscall_buffer/`, which counts as part of the vDSO if it is entered from there.
+    pub hook: Range<Address>,
     heap: Heap,
     reads: usize,
     stops: usize,
@@ -72,6 +74,7 @@ impl Window {
             instructions: Vec::new(),
             vdso,
             is_in_vdso: false,
+            hook: Range::default(),
             heap,
             reads: 0,
             stops: 0,
@@ -93,7 +96,8 @@ impl Window {
 
     pub fn add(&mut self, instruction: ExecutedInstruction) {
         let was_in_vdso = self.is_in_vdso;
-        self.is_in_vdso = self.vdso.contains(&instruction.position.address);
+        let address = instruction.position.address;
+        self.is_in_vdso = self.vdso.contains(&address) || was_in_vdso && self.hook.contains(&address);
         if !self.is_in_vdso {
             self.instructions.push(instruction);
             self.first_round.add(&instruction, self.instructions.len());
