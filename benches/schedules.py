@@ -33,6 +33,7 @@ CASES = {
     "c": Case([str(HERE / "schedules/c.txt")], "cc", "raft"),
     "c-search": Case([*SEARCH, str(HERE / "schedules/c-search.txt")], "cc", "raft"),
     "redis": Case([str(HERE / "schedules/redis.txt")], "redis-server", "redis"),
+    "idle-redis": Case([str(HERE / "schedules/idle-redis.txt")], "redis-server", "redis"),
     "python": Case([str(HERE / "schedules/python.txt")], "python3", "python"),
 }
 
@@ -91,7 +92,7 @@ def compare(name: str, work: Path, options: argparse.Namespace) -> bool:
     ratio = statistics.median(new / old for old, new in rounds)
     old, new = (statistics.median(times) for times in zip(*rounds, strict=True))
     shares = "-" if options.no_perf else " -> ".join(own_share(master, case, work) for master in masters)
-    print(f"{name:9} {old:6.2f} {new:6.2f} {ratio:6.2f}  {'equal' if is_equal else 'DIFFER':7} {shares}", flush=True)
+    print(f"{name:10} {old:6.2f} {new:6.2f} {ratio:6.2f}  {'equal' if is_equal else 'DIFFER':7} {shares}", flush=True)
     return is_equal
 
 
@@ -110,12 +111,12 @@ def main() -> int:
     are_equal = True
     with tempfile.TemporaryDirectory() as directory:
         prepare(Path(directory))
-        print(f"{'':9} {'old s':>6} {'new s':>6} {'ratio':>6}  {'hashes':7} server's own code", flush=True)
+        print(f"{'':10} {'old s':>6} {'new s':>6} {'ratio':>6}  {'hashes':7} server's own code", flush=True)
         for name in options.only:
             if shutil.which(CASES[name].needs):
                 are_equal &= compare(name, Path(directory), options)
             else:
-                print(f"{name:9} skipped: there is no {CASES[name].needs}")
+                print(f"{name:10} skipped: there is no {CASES[name].needs}")
     return int(not are_equal)
 
 

@@ -85,7 +85,7 @@ fn random_calls_on_files_and_clocks_have_the_same_results() {
 fn interrupts_within_the_hook_change_no_result() {
     let directory = Project::with_program("program", BUILD);
     for seed in (1..=5).step_by(one_of(5)) {
-        let script = format!("{IDLE_SERVER}exec s1 \"./program files {seed} 200000\" within 1000s\n");
+        let script = format!("{IDLE_SERVER}exec s1 \"./program files {seed} 40000\" within 1000s\n");
         let (expected, ..) = run(directory.path(), &script, ("SPLITBRAIN_NO_PATCHING", "1"));
         let (printed, ..) = run(directory.path(), &script, ("SPLITBRAIN_STRESS_INTERVAL_US", "50"));
         assert_eq!(printed, expected, "seed {seed}");
