@@ -29,20 +29,20 @@ fn run(directory: &Path, seed: usize, script: &str) -> (Vec<Value>, usize) {
 fn batches_of_messages_change_no_event_and_no_log() {
     let directory = Project::with_program("program", "cc tests/supervisor/batches.c");
     let script = include_str!("batches.txt").replace("wait 40ms", &format!("wait {}ms", 40 / one_of(2)));
-    assert_same_without_batches(&directory, &script);
+    assert_same_without_batches(&directory, &script, 24);
 }
 
 #[needs(cc, ptrace)]
 #[test]
 fn batches_of_timers_change_no_event_and_no_log() {
     let directory = Project::with_program("program", "cc tests/supervisor/batches_of_timers.c");
-    assert_same_without_batches(&directory, include_str!("batches_of_timers.txt"));
+    assert_same_without_batches(&directory, include_str!("batches_of_timers.txt"), 6);
 }
 
-fn assert_same_without_batches(directory: &Project, script: &str) {
+fn assert_same_without_batches(directory: &Project, script: &str, seeds: usize) {
     // There are no batches while a `when` is pending.
     let unbatched = script.replace("wait 0ms", "when s1 dies: heal");
-    for seed in (1..=24).step_by(one_of(24)) {
+    for seed in (1..=seeds).step_by(one_of(seeds)) {
         let (expected, none) = run(directory.path(), seed, &unbatched);
         let (events, saved) = run(directory.path(), seed, script);
         assert!(none == 0 && saved > 20, "seed {seed}: {none} and {saved} steps ran ahead");

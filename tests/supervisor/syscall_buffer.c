@@ -5,7 +5,8 @@
 //   program CASE           prints what it observes, and fails if that is not what Linux does
 //   program random SEED N  prints a digest of the results and times of N random calls on local connections
 //   program files SEED N   does the same for calls on files, and reads of the clock
-//   program peer ID         logs such a digest for connections between nodes 1 and 2, at 10.0.0.ID, and then idles
+//   program loop           prints how long a loop takes that reads a file and the clock
+//   program peer ID        logs such a digest for connections between nodes 1 and 2, at 10.0.0.ID, and then idles
 //
 // A digest is only compared with another one, so the random calls deliberately have no expected results.
 #define _GNU_SOURCE
@@ -31,6 +32,7 @@
 #include <sys/time.h>
 #include <sys/wait.h>
 #include <time.h>
+#include <ucontext.h>
 #include <unistd.h>
 
 #define COUNT(array) ((int)(sizeof(array) / sizeof *(array)))
@@ -237,7 +239,8 @@ static void warm_up_files_and_clock(void) {
 static void awkward_files(void) {
     warm_up_files_and_clock();
     int ends[2], fd = open_known("program", O_RDONLY);
-    EXPECT(read(fd, (char *)1, 4), -EFAULT);
+    char *volatile unmapped = NULL;
+    EXPECT(read(fd, unmapped, 4), -EFAULT);
     EXPECT(read(fd, data, 2) + lseek(fd, 0, SEEK_CUR), 4);
     EXPECT(write(fd, "a", 1), -EBADF);
     EXPECT(close(fd), 0);
@@ -269,6 +272,41 @@ static void late_calibration(void) {
         now_ns();
     }
     printf("%u rounds at %lu\n", work, now_ns());
+}
+
+// The supervisor steps through this loop, and paces it by its number of instructions. One of these amounts of work is just
+// below a threshold.
+static void observed_loop(void) {
+    warm_up_files_and_clock();
+    int fd = open_known("program", O_RDONLY);
+    for (int work = 31; work < 35; work++) {
+        for (int round = 0; round < 40000; round++) {
+            for (volatile int count = 0; count < work;) count++;
+            now_ns(), lseek(fd, 0, SEEK_SET), read(fd, data, 1);
+        }
+        printf("%lu\n", now_ns()), usleep(MS);
+    }
+}
+
+static void read_clock_often(void) {
+    for (int round = 0; round < WARM_UP_ROUNDS; round++) {
+        for (int reads = 0; reads < 13; reads++) clock_gettime(CLOCK_MONOTONIC, (struct timespec *)data);
+        getpid();
+    }
+}
+
+// A sample must not touch the guard page above the stack.
+static void top_of_coroutine(void) {
+    ucontext_t caller, coroutine;
+    sigset_t all;
+    struct sigaction action;
+    char *stack = map_pages(17);
+    warm_up_files_and_clock(), handle(SIGSEGV), sigfillset(&all), sigprocmask(SIG_BLOCK, &all, NULL);
+    mprotect(stack + 16 * PAGE, PAGE, PROT_NONE), getcontext(&coroutine);
+    coroutine.uc_stack = (stack_t){.ss_sp = stack, .ss_size = 16 * PAGE}, coroutine.uc_link = &caller;
+    makecontext(&coroutine, read_clock_often, 0), swapcontext(&caller, &coroutine);
+    sigaction(SIGSEGV, NULL, &action);
+    EXPECT(action.sa_handler == count_signal, 1);
 }
 
 static uint64_t random_state, digest;
@@ -407,6 +445,7 @@ static const struct { const char *name; void (*run)(void); } CASES[] = {
     {"awkward-files", awkward_files},
     {"close-releases-lock", close_releases_lock},
     {"late-calibration", late_calibration},
+    {"top-of-coroutine", top_of_coroutine},
 };
 
 int main(int count, char **arguments) {
@@ -415,6 +454,7 @@ int main(int count, char **arguments) {
     random_state = count > 2 ? atoi(arguments[2]) : 0;
     if (strcmp(arguments[1], "random") == 0) return run_random(atoi(arguments[3])), 0;
     if (strcmp(arguments[1], "files") == 0) return run_files(atoi(arguments[3])), 0;
+    if (strcmp(arguments[1], "loop") == 0) return observed_loop(), 0;
     if (strcmp(arguments[1], "peer") == 0) return run_peer(random_state), 0;
     int is_listing = strcmp(arguments[1], "--list") == 0;
     for (int index = 0; index < COUNT(CASES); index++) {

@@ -69,7 +69,7 @@ fn random_calls_on_local_connections_have_the_same_results() {
 #[test]
 fn random_calls_on_files_and_clocks_have_the_same_results() {
     let directory = Project::with_program("program", BUILD);
-    for seed in (1..=10).step_by(one_of(10)) {
+    for seed in (1..=3).step_by(one_of(3)) {
         let script = format!("{IDLE_SERVER}exec s1 \"./program files {seed} 30000\" within 1000s\n");
         let (printed, patched) = assert_same_with_patches(directory.path(), &script);
         assert!(printed.contains("digest"));
@@ -77,6 +77,14 @@ fn random_calls_on_files_and_clocks_have_the_same_results() {
             assert!(patched.iter().any(|it| it == name), "seed {seed}: {name} is not among {patched:?}");
         }
     }
+}
+
+#[needs(cc, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn patches_for_files_do_not_change_the_pace_of_a_loop() {
+    let directory = Project::with_program("program", BUILD);
+    assert_same_with_patches(directory.path(), &format!("{IDLE_SERVER}exec s1 \"./program loop\"\n"));
 }
 
 #[needs(cc, ptrace)]

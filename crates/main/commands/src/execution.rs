@@ -117,12 +117,16 @@ pub fn restore_connections(experiment: &mut Experiment) -> Result<(), RunError> 
 /// Runs pending reactions, or else the next event that is due by `until`, with the reactions to it. Returns whether
 /// there was anything to run.
 pub fn advance(experiment: &mut Experiment, until: Time) -> Result<bool, RunError> {
-    advance_in_wait(experiment, until, None)
+    advance_with_timers_ahead(experiment, until, None)
 }
 
 /// Does what [`advance`] does. With `earliest_end`, the caller promises to keep waiting until then while the nodes only
 /// set timers. An idle node may then run ahead.
-pub fn advance_in_wait(experiment: &mut Experiment, until: Time, earliest_end: Option<Time>) -> Result<bool, RunError> {
+pub fn advance_with_timers_ahead(
+    experiment: &mut Experiment,
+    until: Time,
+    earliest_end: Option<Time>,
+) -> Result<bool, RunError> {
     if react(experiment)? {
         return Ok(true);
     }
@@ -292,7 +296,7 @@ fn catch_up(experiment: &mut Experiment) -> Result<(), RunError> {
 pub fn wait(experiment: &mut Experiment, span: Span) -> Result<(), RunError> {
     let until = experiment.cluster.now() + span;
     with_nodes_ahead(experiment, |experiment| {
-        while advance_in_wait(experiment, until, Some(until))? {}
+        while advance_with_timers_ahead(experiment, until, Some(until))? {}
         Ok(())
     })?;
     experiment.cluster.advance_time(until)
@@ -302,6 +306,7 @@ pub fn wait(experiment: &mut Experiment, span: Span) -> Result<(), RunError> {
 pub type WaitEnd<'c> = dyn FnMut(&SimulatedCluster) -> bool + 'c;
 
 /// Lets time pass as [`wait`] does. If `is_reached` holds after an event, the wait ends at the next whole millisecond.
+/// That can follow any event, so no timers run ahead.
 pub fn wait_until(experiment: &mut Experiment, longest: Span, is_reached: &mut WaitEnd<'_>) -> Result<(), RunError> {
     let mut until = experiment.cluster.now() + longest;
     with_nodes_ahead(experiment, |experiment| {

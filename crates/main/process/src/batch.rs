@@ -1,4 +1,4 @@
-//! The lines that a supervisor gets together with that of its step. See [`BATCH_MARK`].
+//! The offers that a supervisor gets with the line of its step: further lines, or its next timers. See [`BATCH_MARK`].
 
 use std::collections::VecDeque;
 

@@ -1,7 +1,8 @@
 //! Decides whether to go on with a step that the master has offered, without a round trip.
 //!
 //! The master must not notice that the program is further than the run. So a batch ends at a step that has an event,
-//! to which the master may react, or that has written to the log, which the master assigns to that step.
+//! to which the master may react, or that has written to the log, which the master assigns to that step. A batch of
+//! timers also ends at any other output.
 
 use std::io;
 

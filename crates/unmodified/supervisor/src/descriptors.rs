@@ -1,8 +1,8 @@
 //! The descriptor table: what each fd of a process refers to.
 //!
 //! The kernel owns the fds, and this table caches what the supervisor has found out about them. An
-//! entry is made at the first lookup, by asking the kernel, and dropped when the fd is closed or
-//! replaced. Emulated state belongs to the open file (a socket's cookie, a substitute's inode), never
+//! entry is made at the first lookup or `fstat`, by asking the kernel, and dropped when the fd is
+//! closed or replaced. Emulated state belongs to the open file (a socket's cookie, a substitute's inode), never
 //! to the number. So an fd from `dup`, `fork`, `execve` or `SCM_RIGHTS` needs no bookkeeping.
 
 use std::cell::{Cell, OnceCell, RefCell};

@@ -23,7 +23,7 @@
 //! | `backlog/` | receives all that has arrived during a pause, before any thread runs |
 //! | `stops.rs`, `running.rs`, `resumption.rs`, `action.rs` | resume a thread, dispatch its ptrace stops, and apply a handler's decision |
 //! | `syscalls/`, `arguments.rs`, `seccomp.rs` | the syscall table, its handlers, their typed arguments, and the filter |
-//! | `syscall_buffer/` | saves the stops of frequent syscalls on TCP sockets and files |
+//! | `syscall_buffer/` | saves the stops of frequent calls on TCP sockets, files and clocks |
 //! | `wait.rs`, `poller.rs`, `readiness.rs`, `kernel_signals.rs` | why a thread is blocked, and what wakes it |
 //! | `descriptors.rs`, `lookup.rs`, `fd_passing.rs` | what each fd refers to, and its duplicate |
 //! | `clock.rs`, `time.rs`, `timers.rs`, `cpu_time.rs` | virtual time, the throttle for busy-waiting, timers and CPU time |

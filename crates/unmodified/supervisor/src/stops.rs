@@ -122,7 +122,7 @@ impl Supervisor {
     /// Handles a seccomp stop if it must not count, because it does not occur on every host or in every run.
     pub fn handle_if_uncounted(&mut self, tid: Tid, syscall: &Registers) -> io::Result<bool> {
         self.restore_process_name(tid);
-        self.note_passable(tid, syscall);
+        self.learn_file_call(tid, syscall);
         if !matches!(class_of(syscall.number()), Some(Class::Namespaced(_) | Class::Observed(_) | Class::Deny(_))) {
             if self.buffering.on_seccomp_stop(syscall) {
                 return self.keep_log_appending(tid, syscall).map(|()| true);
@@ -186,7 +186,6 @@ impl Supervisor {
 
     fn run_handler(&mut self, tid: Tid, syscall: Registers) -> io::Result<Option<Resume>> {
         self.tasks[tid].interrupted.take_if(|wait| !wait.syscall.is_same_syscall(&syscall));
-
         let action = action_of(handle(self, tid, &syscall));
         let action = self.emulate_namespaces(tid, &syscall, action);
         let action = self.placing_mapping(tid, &syscall, action);

@@ -4,8 +4,11 @@
 //! a [`VdsoData`] in the scratch area. They count the reads, and fall back on the syscall when
 //! there are too many, so that the supervisor notices busy-waiting.
 
+use std::mem::offset_of;
+
 use nix::libc;
 use object::{Object as _, ObjectSymbol as _};
+use splitbrain_sys::syscall_hook::{VDSO_MAX_READS, VDSO_READS};
 
 use crate::abi::{Address, NULL, field_address, plain_structs};
 use crate::arch::{CLOCK_GETTIME, GETTIMEOFDAY, PATCHED_BYTES, RETURN_BYTES, VDSO_FUNCTIONS, vdso_prologue};
@@ -28,6 +31,8 @@ plain_structs! {
         pub realtime_microseconds: u64,
     }
 }
+
+const _: () = assert!(offset_of!(VdsoData, reads) == VDSO_READS && offset_of!(VdsoData, max_reads) == VDSO_MAX_READS);
 
 /// Overwrites the functions of the vDSO at `vdso` with ones that read the [`VdsoData`] at `data`.
 /// Returns `false`, and changes nothing, if a function of this kernel is too short for that.

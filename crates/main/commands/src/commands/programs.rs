@@ -12,7 +12,7 @@ use splitbrain_script::{
 };
 
 use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
-use crate::execution::{advance_in_wait, idle_time};
+use crate::execution::{advance_with_timers_ahead, idle_time};
 use crate::inspection::quoted;
 use crate::judge::{CheckOutcome, FailureDetails};
 use crate::placeholders::check_placeholder_spelling;
@@ -301,7 +301,7 @@ pub fn await_end(experiment: &mut Experiment, ticket: CommandTicket) -> Result<E
         // The cluster must run meanwhile, because the command may wait for answers of nodes.
         loop {
             let earliest_end = if experiment.node_commands.has_ended(ticket) { next } else { deadline };
-            if !advance_in_wait(experiment, next, Some(earliest_end))? {
+            if !advance_with_timers_ahead(experiment, next, Some(earliest_end))? {
                 break;
             }
         }

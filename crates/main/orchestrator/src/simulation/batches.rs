@@ -3,6 +3,7 @@
 //! Unlike in `ahead.rs`, no step overtakes that of another node, because nodes may share files. The master still
 //! executes the steps one by one, and must not notice between two of them that the program is further:
 //! - The supervisor declines the rest of a batch after a step that has an event or has written to the log.
+//!   It declines further timers after any output.
 //! - There is no batch if the master may read the log, send a control message, or end the node or the run in between.
 //!
 //! Deliberately missing: messages at later instants. Few steps would gain, because another node's step is usually next.
@@ -43,8 +44,10 @@ impl SimulatedCluster {
             return;
         }
         let node = self.node(name);
-        let is_timed_alike = node.runtime == Runtime::SupervisedSockets && node.clock.is_true();
-        if is_timed_alike
+        let takes_batches = node.runtime == Runtime::SupervisedSockets;
+        // The supervisor would compare `end` with its own clock.
+        if takes_batches
+            && node.clock.is_true()
             && self.may_batch(name, MAX_TIMERS)
             && let Some(process) = self.node(name).stepped()
         {

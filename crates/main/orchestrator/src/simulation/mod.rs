@@ -6,7 +6,7 @@
 //! - `state.rs` has the state of the cluster, `settings.rs` its settings, and `node.rs` the state of a node. `steps.rs`
 //!   is the event loop, and `effects.rs` executes the outputs of steps.
 //! - `ahead.rs` gives nodes inputs early, so that several nodes work at the same time. `batches.rs` gives a
-//!   supervisor several messages at once.
+//!   supervisor several messages or timers at once.
 //! - `messages.rs` sends, loses and delivers messages, and `held.rs` has those that are held. `links.rs` sets the
 //!   faults of links. `tcp.rs` resets connections and splits packets. `localhost.rs` is the machine that the nodes of
 //!   `network=localhost` share.

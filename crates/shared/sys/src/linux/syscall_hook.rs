@@ -17,18 +17,18 @@ pub const LIMIT: usize = CODE_BYTES;
 pub const COUNT: usize = LIMIT + 4;
 /// A `u32`: the bits of the sockets that the calls in the log have written to.
 pub const WRITTEN: usize = COUNT + 4;
-/// A `u32`: which kinds of slots are in use, as [`USES_SOCKETS`] and [`USES_FILES`]. The hook clears it at a `close`,
+/// A `u32`: which kinds of slots are in use, as [`ENABLES_SOCKETS`] and [`ENABLES_FILES`]. The hook clears it at a `close`,
 /// because the next syscall may reuse the fd.
-pub const USED_SLOTS: usize = WRITTEN + 4;
-/// Seven `u64`, saved on entry: the registers that the hook changes, and the address at which the program continues.
-pub const SAVED: usize = USED_SLOTS + 4;
+pub const ENABLED_KINDS: usize = WRITTEN + 4;
+/// Seven `u64`: the six registers that the hook saves on entry, and the address at which the program continues.
+pub const SAVED: usize = ENABLED_KINDS + 4;
 /// Two `u64`: up to which count of clock reads the hook may take a sample, and after how many reads the next is due.
 /// The hook clears the first when it takes one.
-pub const SAMPLING: usize = SAVED + 56;
+pub const SAMPLING: usize = SAVED + 7 * size_of::<u64>();
 /// For `clock_gettime` and `gettimeofday` in the vDSO, two `u64`: the address of its syscall, and that of its start.
 pub const CLOCK_SITES: usize = SAMPLING + 16;
 /// For each call, four `u64`: the address of its instruction, its number, its fd, and its length in the lower half and
-/// its result in the upper one. A sample has the count of clock reads in place of the fd.
+/// its result in the upper one. Only a socket has these two. A sample has the count of clock reads in place of the fd.
 pub const LOG: usize = CLOCK_SITES + 32;
 /// For each slot, seven `u32`: the fd, the bytes in its inbox, how many of these have been read, the room for writes,
 /// flags, the bit of its socket, and the bit of the peer whose writes arrive at once, if any. With zeros the hook
@@ -43,15 +43,19 @@ pub const OUTBOXES: usize = INBOXES + SLOTS * BOX_BYTES;
 /// The size of the shared memory.
 pub const TOTAL_BYTES: usize = OUTBOXES + MAX_CALLS * BOX_BYTES;
 
+/// Where the data of the vDSO have the count of clock reads.
+pub const VDSO_READS: usize = 16;
+/// Where they have the count at which the vDSO makes a syscall.
+pub const VDSO_MAX_READS: usize = 24;
 /// The registers in a sample: the stack pointer, and then those that a callee saves.
 pub const SAMPLED_REGISTERS: usize = 7;
 /// How much of the top of the stack a sample has.
 pub const SAMPLED_STACK_BYTES: usize = 512;
 
-/// A bit of [`USED_SLOTS`].
-pub const USES_SOCKETS: u32 = 1;
-/// A bit of [`USED_SLOTS`].
-pub const USES_FILES: u32 = 2;
+/// A bit of [`ENABLED_KINDS`].
+pub const ENABLES_SOCKETS: u32 = 1;
+/// A bit of [`ENABLED_KINDS`].
+pub const ENABLES_FILES: u32 = 2;
 
 /// A flag of a slot: the inbox has all that the socket has received.
 pub const IS_COMPLETE: u32 = 1;

@@ -81,7 +81,7 @@ fn fill_substitute(supervisor: &mut Supervisor, tid: Tid, fd: Fd, file: VirtualF
         supervisor.assertions.add(Rc::clone(&substitute));
     }
     supervisor.note_descriptor(tid, fd, FileKind::Substitute(Rc::clone(&substitute)), key);
-    supervisor.note_file(tid, fd);
+    supervisor.give_file_slot(tid, fd);
     supervisor.substitutes.insert(key, substitute);
     if supervisor.substitutes.needs_sweep() {
         drop_closed_substitutes(supervisor);

@@ -12,7 +12,7 @@ use splitbrain_sys::syscall_hook::SAMPLED_STACK_BYTES;
 use crate::abi::Address;
 use crate::process::Process;
 use crate::registers::Registers;
-use crate::spin::state::{GrowingWork, HeapSamples, ProcessSpin, StackSample, UnattendedSampling, WorkSamples};
+use crate::spin::state::{GrowingWork, HeapSamples, HookSampling, ProcessSpin, StackSample, WorkSamples};
 use crate::time::{MILLISECOND, Nanoseconds};
 use crate::vdso::interrupted_function;
 
@@ -54,18 +54,18 @@ impl ProcessSpin {
 
 impl Process {
     /// Returns `None` unless the next sample is certain to cause no pause, and to keep the interval between samples.
-    pub fn unattended_sampling(&self) -> Option<UnattendedSampling> {
+    pub fn hook_sampling(&self) -> Option<HookSampling> {
         let calibration = &self.spin.calibration;
         // Growth shows only in the third sample.
-        let is_harmless = calibration.work.is_none() && calibration.samples_in_a_row < 2;
-        let is_regular = calibration.samples >= EARLY_SAMPLES && !self.is_go;
-        let sampling = UnattendedSampling { reads_per_sample: READS_PER_SAMPLE, max_reads: self.vdso_clock.max_reads };
-        (is_harmless && is_regular).then_some(sampling)
+        let cannot_pause = calibration.work.is_none() && calibration.samples_in_a_row < 2;
+        let has_fixed_interval = calibration.samples >= EARLY_SAMPLES && !self.is_go;
+        let sampling = HookSampling { reads_per_sample: READS_PER_SAMPLE, max_reads: self.vdso_clock.max_reads };
+        (cannot_pause && has_fixed_interval).then_some(sampling)
     }
 
     /// Adds a sample that the program has taken after so many reads. Returns `false` if it was not allowed to.
-    pub fn add_unattended_sample(&mut self, reads: u64, sample: &StackSample) -> bool {
-        if self.unattended_sampling().is_none() {
+    pub fn add_sample_of_hook(&mut self, reads: u64, sample: &StackSample) -> bool {
+        if self.hook_sampling().is_none() {
             return false;
         }
         self.spin.calibration.add(sample.stack, sample.words());

@@ -212,7 +212,7 @@ pub struct StackSample {
 
 /// How the program may take its next sample itself, without a stop.
 #[derive(Clone, Copy)]
-pub struct UnattendedSampling {
+pub struct HookSampling {
     /// After how many reads of the clock the sample after that one is due.
     pub reads_per_sample: u64,
     /// It must be due by this count of reads.

@@ -43,8 +43,8 @@ impl Supervisor {
         let network = self.network.as_mut().expect("node has a network");
         self.buffering.publish(&mut buffer.borrow_mut(), pid, &self.tasks[pid], network);
         // In a busy period, the result of a call on a socket may cause a pause.
-        let uses_sockets = !self.is_in_busy_period(tid);
-        buffer.borrow().turn_on(uses_sockets, self.tasks[pid].unattended_sampling());
+        let may_use_sockets = !self.is_in_busy_period(tid);
+        buffer.borrow().turn_on(may_use_sockets, self.tasks[pid].hook_sampling());
         let event = self.await_event(tid, resumption, Some(trigger));
         let event = event.and_then(|event| self.buffering.leave_hook(&buffer.borrow(), tid, event));
         let calls = buffer.borrow().turn_off();
@@ -86,7 +86,7 @@ impl Supervisor {
         has_counted
     }
 
-    /// Does what the stop of a logged call would have done. Returns whether the program has got the same result.
+    /// Does what the stop of a logged call would have done. Returns `false` if that contradicts what the hook has done.
     fn replay(&mut self, tid: Tid, buffer: &SyscallBuffer, call: &LoggedCall) -> bool {
         match &call.kind {
             CallKind::Socket(transfer) => {
@@ -96,6 +96,7 @@ impl Supervisor {
                     self.clock.count_empty_polls(1);
                 }
                 self.count_call(tid, call, Return(transfer.result));
+                self.count_socket_call(tid, call.number, call.site);
                 transfer.has_result(transferred)
             }
             CallKind::File(fd) => {
@@ -107,7 +108,7 @@ impl Supervisor {
                 }
                 true
             }
-            CallKind::Sample { reads, sample } => self.tasks.process_of_mut(tid).add_unattended_sample(*reads, sample),
+            CallKind::Sample { reads, sample } => self.tasks.process_of_mut(tid).add_sample_of_hook(*reads, sample),
         }
     }
 

@@ -13,6 +13,7 @@ use crate::machine::virtual_files::Content;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::syscall_buffer::patching::{PlannedPatch, map_buffer};
+use crate::syscall_buffer::state::{PatchKind, ReplacedCode};
 use crate::syscalls::name_of;
 
 /// Sockets.
@@ -27,9 +28,21 @@ impl Supervisor {
         if !self.network().is_tcp(socket) {
             return;
         }
-        self.count_avoidable_stop(tid, syscall);
+        self.count_socket_call(tid, syscall.number(), syscall.syscall_address());
         let network = self.network.as_mut().expect("node has a network");
         self.buffering.add_socket(&self.tasks, tid, &file, socket, result, network);
+    }
+
+    /// Counts a call on a socket, with or without a stop, and patches its site if that is frequent.
+    pub(super) fn count_socket_call(&mut self, tid: Tid, number: i64, site: Address) {
+        let is_patch_due = self.tasks.process_of_mut(tid).patches.count_call(site, PatchKind::Permanent);
+        if !is_patch_due || self.has_unpatchable_loop(tid) {
+            return;
+        }
+        // A temporary patch only has to stay.
+        if self.tasks.process_of_mut(tid).patches.temporary.remove(&site).is_none() {
+            self.patch(tid, number, site);
+        }
     }
 }
 
@@ -39,12 +52,12 @@ impl Supervisor {
     pub fn note_status_of_fd(&mut self, tid: Tid, fd: Fd, file: &Metadata) {
         if self.may_pass_files() && self.may_pass_regular_files() {
             self.note_if_regular(tid, fd, file);
-            self.note_file(tid, fd);
+            self.give_file_slot(tid, fd);
         }
     }
 
     /// Gives a known fd a slot, if the hook can pass on its calls. Returns whether it can.
-    pub fn note_file(&mut self, tid: Tid, fd: Fd) -> bool {
+    pub fn give_file_slot(&mut self, tid: Tid, fd: Fd) -> bool {
         let Some(file) = self.passable_file(tid, fd) else { return false };
         let network = self.network.as_mut().expect("node has a network");
         self.buffering.add_file(&self.tasks, tid, &file, network);
@@ -52,10 +65,8 @@ impl Supervisor {
     }
 
     /// Notes a syscall at whose entry a thread is stopped, so that later ones on files may need no stop.
-    pub fn note_passable(&mut self, tid: Tid, syscall: &Registers) {
-        let is_passable = PASSED_SYSCALLS.contains(&syscall.number()) && self.note_file(tid, syscall.fd());
-        // A patch would add instructions to a loop that `spin/` is observing.
-        if is_passable && !self.period_inspects_stops(tid, 1) {
+    pub fn learn_file_call(&mut self, tid: Tid, syscall: &Registers) {
+        if PASSED_SYSCALLS.contains(&syscall.number()) && self.give_file_slot(tid, syscall.fd()) {
             self.count_avoidable_stop(tid, syscall);
         }
     }
@@ -92,7 +103,7 @@ impl Supervisor {
         let process = self.tasks.process_of(tid);
         // Near the vDSO, a new buffer could be too far from the sites of a static program.
         let Some(buffer) = self.buffering.buffer_of(process) else { return };
-        if process.unattended_sampling().is_some() && !self.period_inspects_stops(tid, 1) {
+        if process.hook_sampling().is_some() {
             buffer.borrow().set_clock_site(syscall.number(), syscall.syscall_address(), start);
             self.count_avoidable_stop(tid, syscall);
         }
@@ -107,24 +118,38 @@ impl Supervisor {
         self.buffering.is_enabled && !is_observed && self.options.cost.is_none()
     }
 
-    /// Counts a stop that the hook could have saved, and patches its site if that is frequent.
+    /// Counts the stop of a call on a file, or of a sample, and patches its site if that is frequent.
     fn count_avoidable_stop(&mut self, tid: Tid, syscall: &Registers) {
         let site = syscall.syscall_address();
-        let is_patch_due = self.tasks.process_of_mut(tid).patches.count_stop(site);
-        if is_patch_due {
-            let outcome = if self.patch(tid, site).is_some() { "is patched" } else { "cannot be patched" };
-            let name = name_of(syscall.number());
-            log::debug!(target: SCHEDULER, "the {name} of thread {} at {site:#x} {outcome}", self.tasks.log_id(tid));
+        let process = self.tasks.process_of_mut(tid);
+        // With cgo, a buffer near libc would be too far from the site of Go's calls on sockets.
+        if process.patches.was_observed || process.is_go {
+            return;
+        }
+        let is_patch_due = process.patches.count_call(site, PatchKind::Temporary);
+        if is_patch_due
+            && !self.has_unpatchable_loop(tid)
+            && let Some(replaced) = self.patch(tid, syscall.number(), site)
+        {
+            self.tasks.process_of_mut(tid).patches.temporary.insert(site, replaced);
         }
     }
 
+    /// A thread that was taken out of a loop may be in the middle of the instructions that a patch replaces.
+    fn has_unpatchable_loop(&self, tid: Tid) -> bool {
+        self.tasks.process_of(tid).spin.was_preempted() || self.spin.has_known_loops()
+    }
+
     /// Leads the syscall instruction at `site` through the hook. Returns `None` if that is not possible.
-    fn patch(&mut self, tid: Tid, site: Address) -> Option<()> {
+    fn patch(&mut self, tid: Tid, number: i64, site: Address) -> Option<ReplacedCode> {
+        let replaced = self.try_patch(tid, site);
+        let outcome = if replaced.is_some() { "is patched" } else { "cannot be patched" };
+        log::debug!(target: SCHEDULER, "the {} of thread {} at {site:#x} {outcome}", name_of(number), self.tasks.log_id(tid));
+        replaced
+    }
+
+    fn try_patch(&mut self, tid: Tid, site: Address) -> Option<ReplacedCode> {
         let process = self.tasks.process_of(tid);
-        // A thread that was taken out of a loop may be in the middle of the replaced instructions.
-        if process.spin.was_preempted() || self.spin.has_known_loops() {
-            return None;
-        }
         let patch = PlannedPatch::find(&self.tasks, tid, site)?;
         if !process.patches.has_buffer() {
             let address = patch.address_for_buffer(tid)?;

@@ -5,6 +5,8 @@
 //! thread runs in between, and no time passes, so **a run is the same with and without the buffer**. Wherever that is
 //! in doubt, the hook declines, and the program makes the syscall at its original address.
 //!
+//! One exception is a loop that `spin/progress/` observes: it notices the patches of sockets. See `PatchKind`.
+//!
 //! | call | what the hook does |
 //! |---|---|
 //! | a read or write on a TCP socket | answers it |
@@ -15,8 +17,8 @@
 //! |---|---|
 //! | `await_buffered_event` | to run a thread that may use its buffer |
 //! | `note_bufferable` | when a handler has answered a syscall |
-//! | `note_file`, `note_status_of_fd` | when the kind of an fd has become known |
-//! | `note_passable`, `note_sampled_read`, `NodeBuffering::on_seccomp_stop` | before a seccomp stop is counted |
+//! | `give_file_slot`, `note_status_of_fd` | when the kind of an fd has become known |
+//! | `learn_file_call`, `note_sampled_read`, `NodeBuffering::on_seccomp_stop` | before a seccomp stop is counted |
 //!
 //! | file | job |
 //! |---|---|

@@ -22,7 +22,7 @@ use crate::injection::Injection;
 use crate::maps::{HIDDEN_FILE, Mapping, mappings_in};
 use crate::memory::AddressSpace;
 use crate::process::Process;
-use crate::syscall_buffer::state::{Patches, SyscallBuffer};
+use crate::syscall_buffer::state::{PatchKind, Patches, ReplacedCode, SyscallBuffer};
 use crate::tasks::Tasks;
 
 /// A patch costs about as much as so many stops.
@@ -33,18 +33,15 @@ const MAX_DISTANCE: u64 = 1 << 30;
 const STACK_GAPS: Range<u64> = 1 << 26..1 << 45;
 
 impl Patches {
-    /// Counts a stop that a patch of `site` would have saved. Returns whether to try that patch now.
-    pub(super) fn count_stop(&mut self, site: Address) -> bool {
-        let stops = self.stops.entry(site).or_default();
-        *stops += 1;
-        *stops == STOPS_BEFORE_PATCH
-    }
-
-    /// Returns the addresses of the hook and its trampolines.
-    pub fn code(&self) -> Range<Address> {
-        let Some(buffer) = &self.buffer else { return Range::default() };
-        let start = buffer.borrow().address;
-        start..start + CODE_BYTES as u64
+    /// Counts a call that a patch of `site` would save, or has saved. Returns whether to try that patch now.
+    pub(super) fn count_call(&mut self, site: Address, kind: PatchKind) -> bool {
+        let has_permanent_patch = self.calls.get(&(site, PatchKind::Permanent)) >= Some(&STOPS_BEFORE_PATCH);
+        if has_permanent_patch {
+            return false;
+        }
+        let calls = self.calls.entry((site, kind)).or_default();
+        *calls += 1;
+        *calls == STOPS_BEFORE_PATCH
     }
 
     pub(super) fn has_buffer(&self) -> bool {
@@ -53,6 +50,16 @@ impl Patches {
 
     pub(super) fn set_buffer(&mut self, buffer: SyscallBuffer) {
         self.buffer = Some(Rc::new(RefCell::new(buffer)));
+    }
+}
+
+impl Process {
+    /// Restores the code that [`PatchKind::Temporary`] patches have replaced, and allows no further ones.
+    pub fn remove_temporary_patches(&mut self) {
+        self.patches.was_observed = true;
+        for ReplacedCode { start, bytes } in std::mem::take(&mut self.patches.temporary).into_values() {
+            self.memory.poke_bytes(start, &bytes);
+        }
     }
 }
 
@@ -103,7 +110,7 @@ impl PlannedPatch {
 
     /// Writes the trampoline into the buffer, and a jump to it into the program. Returns `None` if the buffer is full or
     /// too far away.
-    pub fn apply(&self, process: &Process) -> Option<()> {
+    pub fn apply(&self, process: &Process) -> Option<ReplacedCode> {
         let mut buffer = process.patches.buffer.as_ref()?.borrow_mut();
         let address = buffer.next_code();
         let code = self.trampoline.code_at(address, buffer.address)?;
@@ -111,8 +118,10 @@ impl PlannedPatch {
         if !buffer.add_code(&code) {
             return None;
         }
-        process.memory.poke_bytes(self.trampoline.start(), &jump);
-        Some(())
+        let start = self.trampoline.start();
+        let bytes = process.memory.peek_bytes(start, jump.len());
+        process.memory.poke_bytes(start, &jump);
+        Some(ReplacedCode { start, bytes })
     }
 }
 
@@ -166,7 +175,8 @@ mod tests {
     fn each_site_is_patched_once_after_enough_stops() {
         let mut patches = Patches::default();
         for site in [0x1000, 0x2000] {
-            let attempts: Vec<_> = (1..=3 * STOPS_BEFORE_PATCH).filter(|_| patches.count_stop(site)).collect();
+            let attempts: Vec<_> =
+                (1..=3 * STOPS_BEFORE_PATCH).filter(|_| patches.count_call(site, PatchKind::Permanent)).collect();
             assert_eq!(attempts, [STOPS_BEFORE_PATCH]);
         }
     }

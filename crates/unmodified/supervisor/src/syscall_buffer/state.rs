@@ -9,9 +9,9 @@ use std::rc::Rc;
 use nix::libc;
 use splitbrain_sys::SharedMemory;
 use splitbrain_sys::syscall_hook::{
-    BOX_BYTES, CLOCK_SITES, CODE_BYTES, COUNT, ENTRY_BYTES, INBOXES, IS_COMPLETE, IS_FILE, IS_NONBLOCKING, LIMIT, LOG,
-    MAX_CALLS, OUTBOXES, PASSED_SYSCALLS, SAMPLED_REGISTERS, SAMPLED_STACK_BYTES, SAMPLING, SAVED, SLOT_TABLE, SLOTS,
-    USED_SLOTS, USES_FILES, USES_SOCKETS, WRITTEN,
+    BOX_BYTES, CLOCK_SITES, CODE_BYTES, COUNT, ENABLED_KINDS, ENABLES_FILES, ENABLES_SOCKETS, ENTRY_BYTES, INBOXES,
+    IS_COMPLETE, IS_FILE, IS_NONBLOCKING, LIMIT, LOG, MAX_CALLS, OUTBOXES, PASSED_SYSCALLS, SAMPLED_REGISTERS,
+    SAMPLED_STACK_BYTES, SAMPLING, SAVED, SLOT_TABLE, SLOTS, WRITTEN,
 };
 use splitbrain_tcpip::SocketId;
 
@@ -22,12 +22,18 @@ use crate::ids::{Fd, Pid};
 use crate::network::Network;
 use crate::poller::DescriptorId;
 use crate::registers::Registers;
-use crate::spin::state::{StackSample, UnattendedSampling};
+use crate::spin::state::{HookSampling, StackSample};
 
 /// The syscalls that the hook answers on a socket.
 pub(super) const SOCKET_SYSCALLS: [i64; 4] = [libc::SYS_read, libc::SYS_write, libc::SYS_recvfrom, libc::SYS_sendto];
 /// The syscalls for which the hook takes a sample, in the order of [`CLOCK_SITES`].
 const CLOCK_SYSCALLS: [i64; 2] = [libc::SYS_clock_gettime, libc::SYS_gettimeofday];
+
+/// The next sample would always be past this limit.
+const NO_SAMPLING: HookSampling = HookSampling { max_reads: 0, reads_per_sample: 1 };
+
+/// The size of the largest value that is read from the shared memory.
+const MAX_FIELD_BYTES: usize = 64;
 
 /// What a node knows about its buffers.
 #[derive(Default)]
@@ -48,9 +54,29 @@ impl NodeBuffering {
 /// The patches of an address space. A forked child has them too, and shares the buffer.
 #[derive(Clone, Default)]
 pub struct Patches {
-    /// The stops that a buffer could have saved, by the address of the syscall instruction.
-    pub(super) stops: BTreeMap<Address, u64>,
+    /// The calls that a patch can save, by the address of the syscall instruction.
+    pub(super) calls: BTreeMap<(Address, PatchKind), u64>,
     pub(super) buffer: Option<Rc<RefCell<SyscallBuffer>>>,
+    /// The temporary patches, by the same address.
+    pub(super) temporary: BTreeMap<Address, ReplacedCode>,
+    /// Whether `spin/progress/` has begun to step through a thread of the process.
+    pub(super) was_observed: bool,
+}
+
+/// `spin/progress/` counts the instructions of a loop, and a patch changes that count, and so the schedule.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum PatchKind {
+    /// For sockets. The schedules of released versions include its instructions.
+    Permanent,
+    /// For files and samples. It is removed before a loop is observed.
+    Temporary,
+}
+
+/// The instructions that a patch has overwritten.
+#[derive(Clone)]
+pub(super) struct ReplacedCode {
+    pub start: Address,
+    pub bytes: Vec<u8>,
 }
 
 /// The shared memory.
@@ -216,12 +242,11 @@ impl SyscallBuffer {
     }
 
     /// With `sampling`, the hook may also take one sample.
-    pub fn turn_on(&self, uses_sockets: bool, sampling: Option<UnattendedSampling>) {
-        let used_slots = if uses_sockets { USES_SOCKETS | USES_FILES } else { USES_FILES };
-        self.memory.write(USED_SLOTS, &used_slots.to_le_bytes());
-        // The next sample would always be past the limit.
-        let fields = sampling.map_or([0, 1], |it| [it.max_reads, it.reads_per_sample]);
-        self.memory.write(SAMPLING, fields.map(u64::to_le_bytes).as_flattened());
+    pub fn turn_on(&self, may_use_sockets: bool, sampling: Option<HookSampling>) {
+        let enabled_kinds = if may_use_sockets { ENABLES_SOCKETS | ENABLES_FILES } else { ENABLES_FILES };
+        self.memory.write(ENABLED_KINDS, &enabled_kinds.to_le_bytes());
+        let HookSampling { max_reads, reads_per_sample } = sampling.unwrap_or(NO_SAMPLING);
+        self.memory.write(SAMPLING, [max_reads, reads_per_sample].map(u64::to_le_bytes).as_flattened());
         self.memory.write(LIMIT, &(MAX_CALLS as u32).to_le_bytes());
     }
 
@@ -274,7 +299,7 @@ impl SyscallBuffer {
     }
 
     fn read<T: Plain>(&self, offset: usize) -> T {
-        let mut bytes = [0; 56];
+        let mut bytes = [0; MAX_FIELD_BYTES];
         self.memory.read(offset, &mut bytes[..size_of::<T>()]);
         T::decode(&bytes)
     }

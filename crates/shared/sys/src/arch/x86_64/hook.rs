@@ -8,7 +8,8 @@
 //!
 //! - A call on a socket is answered from shared memory.
 //! - A call on a file is passed to the kernel.
-//! - A read of the clock that comes from the vDSO only for a sample gets that sample, and is then repeated.
+//! - A read of the clock that comes from the vDSO only for a sample gets that sample. The program then continues at the
+//!   start of the vDSO's function.
 
 use nix::libc;
 
@@ -47,8 +48,6 @@ std::arch::global_asm!(
     .set .Lslot_flags, 16
     .set .Lslot_bit, 20
     .set .Lslot_peer_bit, 24
-    .set .Lvdso_reads, 16
-    .set .Lvdso_max_reads, 24
     .balign 8
     .globl splitbrain_syscall_hook
 splitbrain_syscall_hook:
@@ -87,7 +86,7 @@ splitbrain_syscall_hook:
     jne .Lhook_decline
     test dword ptr [r11 + .Lslot_flags], {is_file}
     jnz .Lhook_file
-    test dword ptr [rip + .Lhook + {used_slots}], {uses_sockets}
+    test dword ptr [rip + .Lhook + {enabled_kinds}], {enables_sockets}
     jz .Lhook_decline
     # The length must be from 1 to 2^30, and the buffer must end within user space.
     lea rdi, [rdx - 1]
@@ -154,8 +153,13 @@ splitbrain_syscall_hook:
     mov rcx, [rip + .Lhook + {clock_sites} + 24]
 .Lhook_sample:
     mov [rip + .Lhook + {saved} + 48], rcx
+    # The stack may end with its page. A fault would reset the action of a blocked SIGSEGV.
+    mov ecx, [rip + .Lhook + {saved}]
+    and ecx, 4095
+    cmp ecx, 4096 - {sampled_stack_bytes}
+    ja .Lhook_decline
     # r8 has the address of the vDSO's data, and r11 becomes the count of reads at the next sample.
-    mov r11, [r8 + .Lvdso_reads]
+    mov r11, [r8 + {vdso_reads}]
     add r11, [rip + .Lhook + {sampling} + 8]
     cmp r11, [rip + .Lhook + {sampling}]
     ja .Lhook_decline
@@ -175,13 +179,13 @@ splitbrain_syscall_hook:
     rep movsb
     mov qword ptr [rip + .Lhook + {sampling}], 0
     # If the thread is taken out of the hook after this, it makes the syscall, whose handler stores the same limit.
-    mov [r8 + .Lvdso_max_reads], r11
-    mov rdi, [r8 + .Lvdso_reads]
+    mov [r8 + {vdso_max_reads}], r11
+    mov rdi, [r8 + {vdso_reads}]
     xor r11d, r11d
     jmp .Lhook_log_entry
 
 .Lhook_file:
-    test dword ptr [rip + .Lhook + {used_slots}], {uses_files}
+    test dword ptr [rip + .Lhook + {enabled_kinds}], {enables_files}
     jz .Lhook_decline
     cmp rax, {read}
     je .Lhook_log
@@ -189,7 +193,7 @@ splitbrain_syscall_hook:
     je .Lhook_ioctl
     cmp rax, {close}
     jne .Lhook_decline
-    mov dword ptr [rip + .Lhook + {used_slots}], 0
+    mov dword ptr [rip + .Lhook + {enabled_kinds}], 0
     jmp .Lhook_log
 .Lhook_ioctl:
     cmp esi, {tcgets}
@@ -262,9 +266,11 @@ splitbrain_syscall_hook:
     limit = const LIMIT,
     count = const COUNT,
     written = const WRITTEN,
-    used_slots = const USED_SLOTS,
-    uses_sockets = const USES_SOCKETS,
-    uses_files = const USES_FILES,
+    enabled_kinds = const ENABLED_KINDS,
+    enables_sockets = const ENABLES_SOCKETS,
+    enables_files = const ENABLES_FILES,
+    vdso_reads = const VDSO_READS,
+    vdso_max_reads = const VDSO_MAX_READS,
     sampling = const SAMPLING,
     clock_sites = const CLOCK_SITES,
     sampled_registers = const SAMPLED_REGISTERS,

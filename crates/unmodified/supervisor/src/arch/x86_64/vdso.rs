@@ -4,7 +4,7 @@ use crate::abi::Address;
 
 /// The length of `ret`, which alone follows the syscall in `CLOCK_GETTIME` and `GETTIMEOFDAY`.
 pub const RETURN_BYTES: usize = 1;
-/// The length of the last three instructions of these functions, which `syscall_buffer/` may patch.
+/// How far before the end of these functions a patch of `syscall_buffer/` may begin. It replaces the `mov`.
 pub const PATCHED_BYTES: usize = 8;
 
 /// `clock_gettime`, with the clock id in edi and the `timespec` in rsi.

@@ -129,6 +129,7 @@ impl Supervisor {
 /// Windows.
 impl Supervisor {
     fn begin_window(&mut self, tid: Tid) {
+        self.tasks.process_of_mut(tid).remove_temporary_patches();
         let window = Window::for_thread(&self.tasks, tid);
         self.busy_period_mut(tid).expect("the thread has been paused").window = Some(window);
     }
@@ -150,7 +151,7 @@ impl Supervisor {
         };
         // Otherwise each read would show the next nanosecond, and a wait for a time would seem to make progress.
         self.tasks.process_of_mut(tid).freeze_vdso_clock();
-        window.hook = self.tasks.process_of(tid).patches.code();
+
         let event = match window.fill(self, tid, resumption.until == Until::Syscall) {
             Ok(()) => return self.end_window(tid, &window).map(|()| None),
             Err(ProbeEnd::Error(error)) => return Err(error),

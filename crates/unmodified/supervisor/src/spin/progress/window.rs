@@ -27,8 +27,6 @@ pub(super) struct Window {
     instructions: Vec<ExecutedInstruction>,
     vdso: Range<Address>,
     is_in_vdso: bool,
-    /// The code of `syscall_buffer/`, which counts as part of the vDSO if it is entered from there.
-    pub hook: Range<Address>,
     heap: Heap,
     reads: usize,
     stops: usize,
@@ -74,7 +72,6 @@ impl Window {
             instructions: Vec::new(),
             vdso,
             is_in_vdso: false,
-            hook: Range::default(),
             heap,
             reads: 0,
             stops: 0,
@@ -96,8 +93,7 @@ impl Window {
 
     pub fn add(&mut self, instruction: ExecutedInstruction) {
         let was_in_vdso = self.is_in_vdso;
-        let address = instruction.position.address;
-        self.is_in_vdso = self.vdso.contains(&address) || was_in_vdso && self.hook.contains(&address);
+        self.is_in_vdso = self.vdso.contains(&instruction.position.address);
         if !self.is_in_vdso {
             self.instructions.push(instruction);
             self.first_round.add(&instruction, self.instructions.len());
