@@ -133,7 +133,7 @@ fn only_a_scenario_is_skipped_for_a_missing_part() {
     assert_says(&test("", "kill leader"), 2, "1 has a script error");
 }
 
-#[needs(python3, subreapers)]
+#[needs(python3, linux)]
 #[test]
 fn a_suite_can_be_graded() {
     let project = project_with_suite("eventual");
@@ -163,7 +163,7 @@ fn a_scenario_with_a_leader_is_skipped_if_no_server_reports_a_role() {
     assert_says(&test("expect get c1 x == 1\ncrash leader"), 1, "1 failed");
 }
 
-#[needs(python3, subreapers)]
+#[needs(python3, linux)]
 #[test]
 fn grading_skips_what_the_system_lacks_and_gives_no_points_without_a_fault() {
     let project = Project::new();
