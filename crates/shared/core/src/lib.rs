@@ -22,6 +22,10 @@ pub mod ledger;
 
 pub mod ip;
 
+pub mod framing;
+
+pub mod http;
+
 pub mod wire;
 
 pub mod machine;

@@ -1,13 +1,10 @@
-//! What the sessions of the known protocols report about a packet, and the reader of lines that two of them share.
+//! What the sessions of the known protocols report about a packet.
 //!
 //! A session numbers the replies of its connection from 1. A call may span several of them, as a pipeline does.
 
 use std::ops::RangeInclusive;
 
 use super::name::{CallName, NamedRequest, ReplyKind};
-
-/// The rest of a longer line is skipped.
-const MAX_LINE_BYTES: usize = 1_024;
 
 /// What a packet of the caller means.
 pub(super) enum RequestPacket {
@@ -44,33 +41,4 @@ pub(super) enum Answers {
     UpTo(u64),
     /// All complete requests, because the replies cannot be counted.
     All(ReplyKind),
-}
-
-/// Joins the parts of a line that spans packets.
-#[derive(Debug, Default)]
-pub(super) struct LineReader {
-    line: Vec<u8>,
-}
-
-impl LineReader {
-    /// Consumes data up to the end of a line. Returns the line without its line break, if it is complete.
-    pub fn take(&mut self, data: &mut &[u8]) -> Option<Vec<u8>> {
-        let end = data.iter().position(|byte| *byte == b'\n');
-        let (part, rest) = data.split_at(end.map_or(data.len(), |end| end + 1));
-        *data = rest;
-        self.line.extend(part.iter().take(MAX_LINE_BYTES - self.line.len()));
-        end.map(|_| std::mem::take(&mut self.line).trim_ascii_end().to_vec())
-    }
-
-    pub fn is_within_line(&self) -> bool {
-        !self.line.is_empty()
-    }
-}
-
-/// Consumes up to `missing` bytes, and subtracts them from that.
-pub(super) fn take_bytes<'d>(data: &mut &'d [u8], missing: &mut usize) -> &'d [u8] {
-    let (taken, rest) = data.split_at(data.len().min(*missing));
-    *missing -= taken.len();
-    *data = rest;
-    taken
 }

@@ -1,8 +1,14 @@
-//! Frames HTTP/1 as in RFC 9112, section 6, and names its requests by their method and path.
+//! Follows the messages of HTTP/1, and names its requests by their method and path.
+//!
+//! A head is parsed line by line, because a message counts from its start line, and a head may have any size.
 
 use std::collections::VecDeque;
 
-use super::framing::{Answers, LineReader, ReplyPacket, RequestPacket, take_bytes};
+use httparse::{Request, Response};
+use splitbrain_core::framing::LineJoiner;
+use splitbrain_core::http::{BodyReader, with_header};
+
+use super::framing::{Answers, ReplyPacket, RequestPacket};
 use super::name::{CallName, CallPurpose, MAX_SHOWN_BYTES, NamedRequest, ReplyKind, key_template};
 
 const SWITCHING_PROTOCOLS: u16 = 101;
@@ -20,10 +26,10 @@ pub(super) struct HttpSession {
 /// Finds the start lines in one direction.
 #[derive(Debug, Default)]
 struct MessageReader {
-    lines: LineReader,
+    lines: LineJoiner,
     part: MessagePart,
     /// What follows the headers, as far as they have told.
-    body: MessagePart,
+    body: BodyReader,
     /// Whether the headers may announce a body.
     may_have_body: bool,
 }
@@ -33,13 +39,7 @@ enum MessagePart {
     #[default]
     StartLine,
     Headers,
-    /// So many bytes are missing.
-    Body(usize),
-    ChunkSize,
-    /// So many bytes are missing, with the line break.
-    Chunk(usize),
-    Trailers,
-    UntilClose,
+    Body,
 }
 
 impl HttpSession {
@@ -68,11 +68,7 @@ impl HttpSession {
     }
 
     pub fn reply(&mut self, data: &[u8]) -> ReplyPacket {
-        // A stream of events begins a chunk for each, or has no length.
-        let may_begin_event = [MessagePart::StartLine, MessagePart::ChunkSize, MessagePart::UntilClose];
-        let continues_message =
-            !may_begin_event.contains(&self.responses.part) || self.responses.lines.is_within_line();
-        let mut packet = ReplyPacket { continues_message, ..ReplyPacket::default() };
+        let mut packet = ReplyPacket { continues_message: !self.responses.may_begin_event(), ..ReplyPacket::default() };
         let mut rest = data;
         while let Some(line) = self.responses.next_start_line(&mut rest) {
             let Some(status) = status(&line) else { continue };
@@ -83,7 +79,7 @@ impl HttpSession {
             let is_head = self.is_head.pop_front().unwrap_or(false);
             self.responses.may_have_body = !is_head && ![SWITCHING_PROTOCOLS, 204, 304].contains(&status);
             if self.responses.may_have_body {
-                self.responses.body = MessagePart::UntilClose;
+                self.responses.body = BodyReader::until_close();
             }
             self.final_responses += 1;
             packet.kinds.push((self.final_responses, kind));
@@ -106,57 +102,46 @@ impl MessageReader {
         self.part == MessagePart::StartLine && !self.lines.is_within_line()
     }
 
+    /// A stream of events begins a chunk for each, or has no length.
+    fn may_begin_event(&self) -> bool {
+        let is_streaming = self.body.is_between_chunks() || self.body.lasts_until_close();
+        self.is_between_messages() || self.part == MessagePart::Body && is_streaming
+    }
+
     /// Consumes data up to the end of the next start line, and returns that line.
     fn next_start_line(&mut self, data: &mut &[u8]) -> Option<Vec<u8>> {
         while !data.is_empty() {
-            if let MessagePart::Body(missing) | MessagePart::Chunk(missing) = &mut self.part {
-                take_bytes(data, missing);
-            } else if self.part == MessagePart::UntilClose {
-                *data = &[];
-            } else {
-                let line = self.lines.take(data)?;
-                if self.part == MessagePart::StartLine && !line.is_empty() {
-                    *self = Self { part: MessagePart::Headers, may_have_body: true, ..Self::default() };
-                    return Some(line);
-                }
-                self.note_line(&String::from_utf8_lossy(&line).to_lowercase());
-            }
             match self.part {
-                MessagePart::Body(0) => self.part = MessagePart::StartLine,
-                MessagePart::Chunk(0) => self.part = MessagePart::ChunkSize,
-                _ => {}
+                MessagePart::StartLine => {
+                    let line = self.lines.take(data)?;
+                    // Blank lines may precede a message.
+                    if !line.is_empty() {
+                        *self = Self { part: MessagePart::Headers, may_have_body: true, ..Self::default() };
+                        return Some(line);
+                    }
+                }
+                MessagePart::Headers => self.read_header(data),
+                MessagePart::Body => {
+                    // No later message can be found after broken framing.
+                    if self.body.read(data, |_| ()).is_err() {
+                        self.body = BodyReader::until_close();
+                    }
+                }
+            }
+            if self.part == MessagePart::Body && self.body.is_complete() {
+                self.part = MessagePart::StartLine;
             }
         }
         None
     }
 
-    fn note_line(&mut self, line: &str) {
-        match self.part {
-            MessagePart::Headers if line.is_empty() => self.part = self.body,
-            MessagePart::Headers if self.may_have_body => self.note_header(line),
-            MessagePart::ChunkSize => {
-                let digits = line.split(';').next().unwrap_or_default().trim();
-                self.part = match usize::from_str_radix(digits, 16) {
-                    Ok(0) => MessagePart::Trailers,
-                    Ok(size) => MessagePart::Chunk(size.saturating_add(b"\r\n".len())),
-                    Err(_) => MessagePart::UntilClose,
-                };
-            }
-            MessagePart::Trailers if line.is_empty() => self.part = MessagePart::StartLine,
-            // Trailers, and blank lines before a message, say nothing about the framing.
-            _ => {}
-        }
-    }
-
-    fn note_header(&mut self, line: &str) {
-        let Some((name, value)) = line.split_once(':') else { return };
-        if name == "transfer-encoding" && value.ends_with("chunked") {
-            self.body = MessagePart::ChunkSize;
-        } else if name == "content-length"
-            && self.body != MessagePart::ChunkSize
-            && let Ok(length) = value.trim().parse()
-        {
-            self.body = MessagePart::Body(length);
+    fn read_header(&mut self, data: &mut &[u8]) {
+        let Some(line) = self.lines.take(data) else { return };
+        if line.is_empty() {
+            self.part = MessagePart::Body;
+        } else if self.may_have_body {
+            // It is up to the recipient to reject an invalid header.
+            let _ = with_header(&line, |header| self.body.note_header(header));
         }
     }
 }
@@ -171,9 +156,10 @@ fn body_offset(data: &[u8]) -> usize {
 /// Names the request with which a packet begins.
 pub(super) fn request(data: &[u8]) -> Option<CallName> {
     let line = data.split(|byte| b"\r\n".contains(byte)).next()?;
-    let (method, rest) = str::from_utf8(line).ok()?.split_once(' ')?;
-    let (target, version) = rest.split_once(' ')?;
-    if !version.starts_with("HTTP/1.") || !method.bytes().all(|byte| byte.is_ascii_uppercase()) {
+    let mut request = Request::new(&mut []);
+    request.parse(line).ok()?;
+    let Request { method: Some(method), path: Some(target), version: Some(_), .. } = request else { return None };
+    if !method.bytes().all(|byte| byte.is_ascii_uppercase()) {
         return None;
     }
     let path = target.split('?').next()?;
@@ -197,7 +183,9 @@ fn kind_of(status: u16) -> Option<ReplyKind> {
     }
 }
 
-fn status(data: &[u8]) -> Option<u16> {
-    let digits = data.strip_prefix(b"HTTP/1.")?.get(2..5)?;
-    str::from_utf8(digits).ok()?.parse().ok()
+fn status(line: &[u8]) -> Option<u16> {
+    let mut response = Response::new(&mut []);
+    // An invalid reason phrase does not change the status.
+    let _ = response.parse(line);
+    response.code
 }

@@ -4,7 +4,9 @@
 
 use std::collections::BTreeMap;
 
-use super::framing::{Answers, ReplyPacket, RequestPacket, take_bytes};
+use splitbrain_core::framing::take_bytes;
+
+use super::framing::{Answers, ReplyPacket, RequestPacket};
 use super::name::{CallName, CallPurpose, NamedRequest, ReplyKind, key_template};
 use super::sql;
 

@@ -1,6 +1,6 @@
 //! Finds where the values of redis's protocol begin and end, in its versions 2 and 3.
 
-use super::framing::{LineReader, take_bytes};
+use splitbrain_core::framing::{LineJoiner, take_bytes};
 
 /// Enough for the name of a command, and of its subcommand.
 const MAX_WORDS: usize = 2;
@@ -17,7 +17,7 @@ pub(super) enum ValueBoundary {
 /// Reads one direction.
 #[derive(Debug, Default)]
 pub(super) struct RespReader {
-    lines: LineReader,
+    lines: LineJoiner,
     /// The nested values that are still to begin.
     missing_values: u64,
     /// The bytes of a string that are still to come, with its line break.

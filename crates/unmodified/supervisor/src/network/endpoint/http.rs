@@ -1,13 +1,12 @@
-//! Parses the requests of the endpoint, and encodes its responses. `httparse` has the syntax; this file frames the body
-//! (RFC 9112, section 6).
+//! Parses the requests of the endpoint, and encodes its responses.
 
-use httparse::{EMPTY_HEADER, Header, Request, Status, parse_chunk_size, parse_headers};
+use httparse::{EMPTY_HEADER, Header, Request, Status};
+use splitbrain_core::http::BodyReader;
 use splitbrain_core::wire::drive::{DriveResponse, DriveStatus, URL_VARIABLE};
 
 /// The size limit of a request, with its headers.
 const MAX_REQUEST_BYTES: usize = 64 * 1024;
 const MAX_HEADERS: usize = 100;
-const LINE_END: &[u8] = b"\r\n";
 
 /// Tells a client that has sent `Expect: 100-continue` to send the body.
 pub const CONTINUE: &[u8] = b"HTTP/1.1 100 Continue\r\n\r\n";
@@ -30,13 +29,8 @@ pub fn parse(bytes: &[u8], path: &str) -> Result<Parsed, DriveResponse> {
         return Ok(Parsed::Partial { expects_continue: false });
     };
     check_target(&request, path)?;
-    let rest = &bytes[head_length..];
-    let body = match (header(request.headers, "Content-Length")?, header(request.headers, "Transfer-Encoding")?) {
-        (Some(length), None) => sized_body(rest, &length)?,
-        (None, Some(coding)) if coding == "chunked" => chunked_body(rest)?,
-        _ => return Err(bad_request("the request needs either `Content-Length` or `Transfer-Encoding: chunked`")),
-    };
-    let Some(body) = body else {
+    check_framing(request.headers)?;
+    let Some(body) = read_body(request.headers, &bytes[head_length..])? else {
         let expects_continue = header(request.headers, "Expect")?.is_some_and(|value| value == "100-continue");
         return Ok(Parsed::Partial { expects_continue });
     };
@@ -66,35 +60,25 @@ fn header(headers: &[Header<'_>], name: &str) -> Result<Option<String>, DriveRes
     Ok(first.map(|header| String::from_utf8_lossy(header.value).trim().to_ascii_lowercase()))
 }
 
-fn sized_body(bytes: &[u8], length: &str) -> Result<Option<Vec<u8>>, DriveResponse> {
-    let length = length.parse().map_err(|_| malformed("invalid `Content-Length`"))?;
-    let Some((body, surplus)) = bytes.split_at_checked(within_limit(length)?) else { return Ok(None) };
-    check_surplus(surplus)?;
-    Ok(Some(body.to_vec()))
-}
-
-fn chunked_body(mut bytes: &[u8]) -> Result<Option<Vec<u8>>, DriveResponse> {
-    let mut body = Vec::new();
-    loop {
-        let Status::Complete((start, length)) = parse_chunk_size(bytes).map_err(malformed)? else { return Ok(None) };
-        bytes = &bytes[start..];
-        if length == 0 {
-            break;
-        }
-        let Some((chunk, rest)) = bytes.split_at_checked(within_limit(length)? + LINE_END.len()) else {
-            return Ok(None);
-        };
-        body.extend(chunk.strip_suffix(LINE_END).ok_or_else(|| malformed("a chunk does not have its stated size"))?);
-        bytes = rest;
+/// Rejects a request whose body could be mistaken for an empty or a shorter one.
+fn check_framing(headers: &[Header<'_>]) -> Result<(), DriveResponse> {
+    match (header(headers, "Content-Length")?, header(headers, "Transfer-Encoding")?.as_deref()) {
+        (Some(_), None) | (None, Some("chunked")) => Ok(()),
+        _ => Err(bad_request("the request needs either `Content-Length` or `Transfer-Encoding: chunked`")),
     }
-    let mut trailers = [EMPTY_HEADER; MAX_HEADERS];
-    let Status::Complete((end, _)) = parse_headers(bytes, &mut trailers).map_err(malformed)? else { return Ok(None) };
-    check_surplus(&bytes[end..])?;
-    Ok(Some(body))
 }
 
-fn within_limit(length: u64) -> Result<usize, DriveResponse> {
-    usize::try_from(length).ok().filter(|length| *length <= MAX_REQUEST_BYTES).ok_or_else(too_large)
+/// Returns `None` if the body is incomplete.
+fn read_body(headers: &[Header<'_>], mut bytes: &[u8]) -> Result<Option<Vec<u8>>, DriveResponse> {
+    let mut reader = BodyReader::default();
+    headers.iter().try_for_each(|header| reader.note_header(header)).map_err(malformed)?;
+    let mut body = Vec::new();
+    reader.read(&mut bytes, |content| body.extend_from_slice(content)).map_err(malformed)?;
+    if reader.missing_bytes().saturating_add(body.len()) > MAX_REQUEST_BYTES {
+        return Err(too_large());
+    }
+    check_surplus(bytes)?;
+    Ok(reader.is_complete().then_some(body))
 }
 
 /// Checks the bytes after a request. Some clients add a newline.

@@ -4,12 +4,16 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use httparse::{EMPTY_HEADER, Response, Status};
 use serde_json::{Value as Json, json};
+use splitbrain_core::http::BodyReader;
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::wire::ErrorCode;
 use splitbrain_core::wire::supervisor::StatePart;
 
 use super::{Encoding, Failure, GatewayAnswer, Received, role_name};
+
+const MAX_HEADERS: usize = 100;
 
 pub(super) fn request(operation: &Operation, encoding: Encoding) -> Vec<u8> {
     let encoded = |value: &Value| STANDARD.encode(encoding.text_of(value));
@@ -49,24 +53,32 @@ fn post(path: &str, body: &Json) -> Vec<u8> {
 
 /// Returns the body of a successful response, or `None` if the response is incomplete.
 fn body_of(received: Received<'_>) -> Option<Result<Json, Failure>> {
-    let text = String::from_utf8_lossy(received.bytes);
-    let (head, body) = text.split_once("\r\n\r\n").unwrap_or_default();
-    let length = head
-        .lines()
-        .filter_map(|line| line.split_once(':'))
-        .find(|(name, _)| name.eq_ignore_ascii_case("content-length"));
-    let has_length =
-        length.and_then(|(_, length)| length.trim().parse().ok()).is_some_and(|length| body.len() >= length);
-    if !has_length && (!received.is_all || text.is_empty()) {
-        return None;
-    }
-    let Ok(body) = serde_json::from_str::<Json>(body) else {
-        return Some(Err(Failure::unknown(format!("an answer that is no JSON: {text}"))));
+    let unknown = |what| Some(Err(Failure::unknown(format!("{what}: {}", String::from_utf8_lossy(received.bytes)))));
+    let Some((status, body)) = parse_response(received) else {
+        // While the connection is open, the next request would get the rest of this response.
+        let has_failed = received.is_all && !received.bytes.is_empty();
+        return if has_failed { unknown("an incomplete or invalid HTTP response") } else { None };
     };
-    if head.split(' ').nth(1) != Some("200") || !body.is_object() || body.get("error").is_some() {
+    let Ok(body) = serde_json::from_slice::<Json>(&body) else { return unknown("an answer that is no JSON") };
+    if status != 200 || !body.is_object() || body.get("error").is_some() {
         return Some(Err(failure(&body)));
     }
     Some(Ok(body))
+}
+
+/// Returns the status and the body of a response, if it is complete and valid.
+fn parse_response(received: Received<'_>) -> Option<(u16, Vec<u8>)> {
+    let mut headers = [EMPTY_HEADER; MAX_HEADERS];
+    let mut response = Response::new(&mut headers);
+    let Ok(Status::Complete(head_length)) = response.parse(received.bytes) else { return None };
+    let mut reader = BodyReader::until_close();
+    response.headers.iter().try_for_each(|header| reader.note_header(header)).ok()?;
+    if reader.lasts_until_close() && !received.is_all {
+        return None;
+    }
+    let mut body = Vec::new();
+    reader.read(&mut &received.bytes[head_length..], |content| body.extend_from_slice(content)).ok()?;
+    (reader.is_complete() || reader.lasts_until_close()).then_some((response.code?, body))
 }
 
 /// Decodes a field of bytes. etcd omits one that is empty.
@@ -148,6 +160,16 @@ mod tests {
                 .all(|end| answer(&get, Encoding::Json, Received { bytes: &bytes[..end], is_all: false }).is_none())
         );
         assert_eq!(answer(&get, Encoding::Json, Received { bytes, is_all: false }), Some(Ok(Some(Value::Integer(17)))));
+    }
+
+    #[test]
+    fn a_truncated_or_invalid_response_fails_when_the_connection_has_ended() {
+        let get = Operation::Get { key: Value::Integer(1) };
+        for bytes in [&b"HTTP/1.0 200 OK\r\nContent-Length: 9\r\n\r\n{}"[..], b"HTTP/1.0 200 OK\r\n", b"-ERR\r\n"] {
+            assert_eq!(answer(&get, Encoding::Json, Received { bytes, is_all: false }), None);
+            let failure = answer(&get, Encoding::Json, Received { bytes, is_all: true }).unwrap().unwrap_err();
+            assert_eq!(failure.code, ErrorCode::CRASH, "{}", bytes.escape_ascii());
+        }
     }
 
     #[test]
