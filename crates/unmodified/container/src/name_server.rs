@@ -10,6 +10,8 @@ use std::fs;
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::path::Path;
 
+use simple_dns::rdata::{PTR, RData};
+use simple_dns::{CLASS, Name, OPCODE, Packet, PacketFlag, RCODE, ResourceRecord};
 use splitbrain_core::addresses::ipv6_of;
 use splitbrain_core::ip::{IpPacket, Marks, udp_packet};
 
@@ -23,24 +25,6 @@ pub const NSSWITCH_CONF: &str = "hosts: files dns\n";
 pub const GAI_CONF: &str = "precedence ::ffff:0:0/96 100\n";
 
 const PORT: u16 = 53;
-const HEADER_BYTES: usize = 12;
-const MAX_LABEL_BYTES: u8 = 63;
-const CLASS_INTERNET: u16 = 1;
-
-// The third byte of the header (RFC 1035, section 4.1.1).
-const RESPONSE: u8 = 0x80;
-const OPCODE: u8 = 0x78;
-const AUTHORITATIVE: u8 = 0x04;
-const RECURSION_DESIRED: u8 = 0x01;
-// The fourth byte.
-const RECURSION_AVAILABLE: u8 = 0x80;
-const NO_SUCH_NAME: u8 = 3;
-
-// The types of records: A, PTR and AAAA.
-const ADDRESS_V4: u16 = 1;
-const POINTER: u16 = 12;
-const ADDRESS_V6: u16 = 28;
-
 /// How long a program may remember an answer, in seconds.
 const TIME_TO_LIVE: u32 = 60;
 
@@ -57,60 +41,33 @@ pub fn answer_packet(packet: &[u8], hosts: &Path) -> Option<Vec<u8>> {
     Some(udp_packet((NAME_SERVER, PORT).into(), (packet.source, source_port).into(), Marks::default(), &response))
 }
 
-/// The first question of a query (RFC 1035, section 4.1.2).
-struct Question<'a> {
-    /// The name, in lower case.
-    name: String,
-    kind: u16,
-    /// The encoded question, which the response repeats.
-    bytes: &'a [u8],
-}
-
-impl<'a> Question<'a> {
-    /// Parses what follows the header. The first name of a message is never compressed.
-    fn parse(body: &'a [u8]) -> Option<Self> {
-        let (mut labels, mut rest) = (Vec::new(), body);
-        while let [length @ 1..=MAX_LABEL_BYTES, tail @ ..] = rest {
-            let (label, tail) = tail.split_at_checked(usize::from(*length))?;
-            labels.push(label);
-            rest = tail;
-        }
-        let (kind, rest) = rest.strip_prefix(&[0])?.split_first_chunk()?;
-        let rest = rest.strip_prefix(&CLASS_INTERNET.to_be_bytes())?;
-        let name = String::from_utf8_lossy(&labels.join(&b'.')).to_lowercase();
-        Some(Self { name, kind: u16::from_be_bytes(*kind), bytes: &body[..body.len() - rest.len()] })
-    }
-}
-
 /// Returns the answer to a message of DNS, if that is a question. `hosts` is the text of the file.
 fn answer(message: &[u8], hosts: &str) -> Option<Vec<u8>> {
-    let (&[id_high, id_low, flags, ..], body) = message.split_first_chunk::<HEADER_BYTES>()?;
-    if flags & (RESPONSE | OPCODE) != 0 {
+    let query = Packet::parse(message).ok()?;
+    let question = query.questions.first()?.clone();
+    let is_query = !query.has_flags(PacketFlag::RESPONSE) && query.opcode() == OPCODE::StandardQuery;
+    if !is_query || question.qclass != CLASS::IN.into() {
         return None;
     }
-    let question = Question::parse(body)?;
-    let known = records(&question.name, hosts);
-    let fitting: Vec<_> = known.iter().filter(|(kind, _)| *kind == question.kind).collect();
+    let known = records(&question.qname.to_string().to_lowercase(), hosts);
 
-    let flags = RESPONSE | AUTHORITATIVE | (flags & RECURSION_DESIRED);
-    let code = if known.is_empty() { NO_SUCH_NAME } else { 0 };
-    let mut bytes = vec![id_high, id_low, flags, RECURSION_AVAILABLE | code];
-    let section_lengths = [1, u16::try_from(fitting.len()).ok()?, 0, 0];
-    bytes.extend(section_lengths.map(u16::to_be_bytes).as_flattened());
-    bytes.extend(question.bytes);
-    for (kind, data) in fitting {
-        // The name is that of the question, which stands behind the header.
-        bytes.extend([0xc0, HEADER_BYTES as u8]);
-        bytes.extend([*kind, CLASS_INTERNET].map(u16::to_be_bytes).as_flattened());
-        bytes.extend(TIME_TO_LIVE.to_be_bytes());
-        bytes.extend(u16::try_from(data.len()).ok()?.to_be_bytes());
-        bytes.extend(data);
+    let mut reply = Packet::new_reply(query.id());
+    reply.set_flags(PacketFlag::AUTHORITATIVE_ANSWER | PacketFlag::RECURSION_AVAILABLE);
+    if query.has_flags(PacketFlag::RECURSION_DESIRED) {
+        reply.set_flags(PacketFlag::RECURSION_DESIRED);
     }
-    Some(bytes)
+    if known.is_empty() {
+        *reply.rcode_mut() = RCODE::NameError;
+    }
+    let records =
+        known.into_iter().map(|data| ResourceRecord::new(question.qname.clone(), CLASS::IN, TIME_TO_LIVE, data));
+    reply.answers = records.filter(|record| record.match_qtype(question.qtype)).collect();
+    reply.questions.push(question);
+    reply.build_bytes_vec_compressed().ok()
 }
 
 /// Returns all that is known of a name: its addresses, or the name of the address that it stands for.
-fn records(name: &str, hosts: &str) -> Vec<(u16, Vec<u8>)> {
+fn records<'h>(name: &str, hosts: &'h str) -> Vec<RData<'h>> {
     let lines = hosts.lines().filter_map(|line| {
         let mut words = line.split_whitespace();
         Some((words.next()?.parse::<Ipv4Addr>().ok()?, words))
@@ -121,13 +78,13 @@ fn records(name: &str, hosts: &str) -> Vec<(u16, Vec<u8>)> {
         // Relays to the outside have no address of IPv6.
         let v6 = if address.is_loopback() { loopback_v6 } else { Some(ipv6_of(address)) };
         if name_of_v4(address) == name || v6.is_some_and(|address| name_of_v6(address) == name) {
-            return names.next().map(|name| (POINTER, encoded(name))).into_iter().collect();
+            return names.next().map(|name| RData::PTR(PTR(Name::new_unchecked(name)))).into_iter().collect();
         }
         if !names.any(|known| known.eq_ignore_ascii_case(name)) {
             return Vec::new();
         }
-        let v6 = v6.map(|address| (ADDRESS_V6, address.octets().to_vec()));
-        std::iter::once((ADDRESS_V4, address.octets().to_vec())).chain(v6).collect()
+        let v6 = v6.map(|address| RData::AAAA(address.into()));
+        std::iter::once(RData::A(address.into())).chain(v6).collect()
     });
     records.collect()
 }
@@ -144,22 +101,21 @@ fn name_of_v6(address: Ipv6Addr) -> String {
     digits.chars().rev().flat_map(|digit| [digit, '.']).chain("ip6.arpa".chars()).collect()
 }
 
-/// Returns a name as it stands in a message: each part with its length, and an empty one at the end.
-fn encoded(name: &str) -> Vec<u8> {
-    let parts = name.split('.').chain([""]);
-    parts.flat_map(|part| [&[part.len() as u8], part.as_bytes()].concat()).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     const HOSTS: &str = "127.0.0.1 localhost\n10.0.0.1 s1 db\n127.0.1.1 pypi.org\n";
+    const HEADER_BYTES: usize = 12;
+    const NO_SUCH_NAME: u8 = 3;
+    const POINTER: u16 = 12;
 
     /// Asks for the records of this type, and returns the code of the answer with the data of each record.
     fn ask(name: &str, kind: u16) -> (u8, Vec<Vec<u8>>) {
         let mut question = vec![0x12, 0x34, 1, 0, 0, 1, 0, 0, 0, 0, 0, 1];
-        question.extend([encoded(name), [kind, 1].map(u16::to_be_bytes).as_flattened().to_vec()].concat());
+        question
+            .extend(name.split('.').chain([""]).flat_map(|label| [&[label.len() as u8], label.as_bytes()].concat()));
+        question.extend([kind, 1].map(u16::to_be_bytes).as_flattened());
         let asked = question.len();
         // The options that most resolvers add say which extensions they know.
         question.extend([0, 0, 41, 16, 0, 0, 0, 0, 0, 0, 0]);
@@ -198,6 +154,13 @@ mod tests {
         ] {
             assert_eq!(ask(name, kind), answer, "{name}");
         }
+    }
+
+    #[test]
+    fn a_question_for_any_type_gets_both_addresses() {
+        let response = answer(b"ID\x01\0\0\x01\0\0\0\0\0\0\x02s1\0\0\xff\0\x01", HOSTS).unwrap();
+        let records = Packet::parse(&response).unwrap().answers;
+        assert!(matches!([&records[0].rdata, &records[1].rdata], [RData::A(_), RData::AAAA(_)]));
     }
 
     #[test]
