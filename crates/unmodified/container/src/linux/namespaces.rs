@@ -18,6 +18,11 @@ use std::process::{Child, Command, ExitCode, Stdio};
 use std::sync::Arc;
 use std::{env, fs};
 
+use netlink_packet_core::{
+    DefaultMessage, Emitable as _, NLM_F_ACK, NLM_F_REQUEST, NetlinkHeader, NetlinkMessage, NetlinkPayload,
+};
+use netlink_packet_route::RouteNetlinkMessage;
+use netlink_packet_route::link::{LinkFlags, LinkMessage};
 use nix::errno::Errno;
 use nix::sched::{CloneFlags, unshare};
 use nix::sys::prctl::set_pdeathsig;
@@ -261,27 +266,25 @@ pub(super) fn enter_private_folders(node: &NodeNamespaces) -> io::Result<bool> {
 /// Sets the loopback device up. The request is a netlink message; the kernel acknowledges it with an error code, which
 /// is 0 on success.
 pub(super) fn start_loopback() -> io::Result<()> {
-    const LENGTH: u32 = 32;
-    const NEW_LINK: u16 = 16;
-    const REQUEST_WITH_ANSWER: u16 = 5;
-    const IS_UP: u32 = 1;
+    const LOOPBACK_INDEX: u32 = 1;
+    let mut link = LinkMessage::default();
+    link.header.index = LOOPBACK_INDEX;
+    link.header.flags = LinkFlags::Up;
+    link.header.change_mask = LinkFlags::Up;
+    let header = NetlinkHeader::new(NLM_F_REQUEST | NLM_F_ACK, 1, 0);
     let mut message = Vec::new();
-    message.extend(LENGTH.to_ne_bytes());
-    message.extend([NEW_LINK, REQUEST_WITH_ANSWER].map(u16::to_ne_bytes).as_flattened());
-    // Sequence number 1 and sender 0; then any address family and device type, device 1, which is `lo`, the flags, and
-    // the mask of the flags to change.
-    message.extend([1, 0, 0, 1, IS_UP, IS_UP].map(u32::to_ne_bytes).as_flattened());
+    NetlinkMessage::new(header, RouteNetlinkMessage::NewLink(link).into())
+        .emit(&mut message)
+        .map_err(io::Error::other)?;
     // The default protocol of netlink is the one for routes and devices.
     let kernel = socket_with(AddressFamily::NETLINK, SocketType::RAW, SocketFlags::CLOEXEC, None)?;
     send(&kernel, &message, SendFlags::empty())?;
     let mut answer = [0; 64];
     let (_, length) = recv(&kernel, &mut answer, RecvFlags::empty())?;
-    // The error code follows the header of the answer, which has 16 bytes.
-    let code = answer[..length].get(16..20).map(|code| i32::from_ne_bytes(code.try_into().expect("four bytes")));
-    match code {
-        Some(0) => Ok(()),
-        Some(code) => Err(io::Error::from_raw_os_error(-code)),
-        None => Err(io::Error::other("the kernel did not respond")),
+    match NetlinkMessage::<DefaultMessage>::deserialize(&answer[..length]).map_err(io::Error::other)?.payload {
+        NetlinkPayload::Error(status) if status.is_ack() => Ok(()),
+        NetlinkPayload::Error(status) => Err(status.to_io()),
+        _ => Err(io::Error::other("the kernel did not acknowledge the request")),
     }
 }
 

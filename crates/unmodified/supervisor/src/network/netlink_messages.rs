@@ -6,16 +6,23 @@
 
 use std::net::IpAddr;
 
+use netlink_packet_core::{
+    DefaultMessage, DoneMessage, Emitable as _, ErrorMessage, NLM_F_ACK, NLM_F_DUMP, NLM_F_MULTIPART, NetlinkBuffer,
+    NetlinkHeader, NetlinkMessage, NetlinkMessagePayload, NetlinkPayload, NlaBuffer, parse_ip,
+};
+use netlink_packet_route::address::{AddressAttribute, AddressHeaderFlags, AddressMessage, AddressScope};
+use netlink_packet_route::link::{LinkAttribute, LinkFlags, LinkHeader, LinkMessage, State, Stats};
+use netlink_packet_route::route::{RouteAttribute, RouteHeader, RouteMessage, RouteProtocol, RouteScope, RouteType};
+use netlink_packet_route::{AddressFamily, RouteNetlinkMessage};
 use nix::libc;
 use rustix::io::Errno;
 use splitbrain_core::ip::octets_of;
 use splitbrain_tcpip::{Family, SocketProtocol};
 
-use crate::abi::{Plain, plain_structs};
+use crate::abi::Plain;
 use crate::network::interfaces::{Interface, PREFIX_LENGTH, QUEUE_LENGTH};
 use crate::network::socket_table::{SocketLister, SocketRow};
 
-const HEADER_BYTES: usize = size_of::<Nlmsghdr>();
 const ALIGNMENT: usize = 4;
 const SOCK_DIAG_BY_FAMILY: u16 = 20;
 /// The sizes of `struct ifinfomsg`, `struct rtmsg` and `struct inet_diag_req_v2`.
@@ -23,44 +30,50 @@ const LINK_BYTES: usize = 16;
 const ROUTE_BYTES: usize = 12;
 const DIAG_REQUEST_BYTES: usize = 56;
 
-plain_structs! {
-    /// `struct nlmsghdr`.
-    pub struct Nlmsghdr {
-        pub nlmsg_len: u32,
-        pub nlmsg_type: u16,
-        pub nlmsg_flags: u16,
-        pub nlmsg_seq: u32,
-        pub nlmsg_pid: u32,
-    }
-}
-
-/// The type and the payload of a reply.
-type Message = (u16, Vec<u8>);
-
-struct Request<'a> {
-    kind: u16,
-    is_dump: bool,
-    payload: &'a [u8],
-}
+/// A request, whose payload is read only as far as needed. `netlink_packet_route` rejects payloads that Linux accepts,
+/// such as the single byte with which Go asks for a dump.
+struct Request<'a>(NetlinkBuffer<&'a [u8]>);
 
 impl Request<'_> {
+    fn is_dump(&self) -> bool {
+        self.0.flags() & NLM_F_DUMP != 0
+    }
+
     /// Returns whether the request, which begins with an address family, asks for this address.
     fn wants(&self, address: IpAddr) -> bool {
-        let asked = self.payload.first().copied().unwrap_or(0);
-        asked == family_of(address) || ![libc::AF_INET, libc::AF_INET6].contains(&asked.into())
+        let asked = AddressFamily::from(self.0.payload().first().copied().unwrap_or(0));
+        asked == family_of(address) || ![AddressFamily::Inet, AddressFamily::Inet6].contains(&asked)
     }
 
     /// Finds an attribute among those after a struct of `offset` bytes.
     fn attribute(&self, offset: usize, wanted: u16) -> Option<&[u8]> {
-        let mut rest = self.payload.get(offset..)?;
+        let mut rest = self.0.payload().get(offset..)?;
         loop {
-            let [length, kind] = <[u16; 2]>::decode(rest.get(..4)?);
-            let value = rest.get(4..usize::from(length))?;
-            if kind == wanted {
-                return Some(value);
+            let attribute = NlaBuffer::new(rest).ok()?;
+            if attribute.kind() == wanted {
+                return Some(attribute.value());
             }
-            rest = rest.get(usize::from(length).next_multiple_of(ALIGNMENT)..)?;
+            rest = rest.get(usize::from(attribute.length()).next_multiple_of(ALIGNMENT)..)?;
         }
+    }
+
+    /// Returns a datagram for each row of the answer, and one for its end or its error.
+    fn replies<Row: NetlinkMessagePayload>(&self, port_id: u32, answer: Result<Vec<Row>, Errno>) -> Vec<Vec<u8>> {
+        let status = |errno: i32, echoed_bytes: usize| {
+            NetlinkPayload::Error(ErrorMessage::new(-errno, self.0.inner()[..echoed_bytes].to_vec(), Vec::new()))
+        };
+        let (rows, end, flags) = match answer {
+            Ok(rows) if self.is_dump() => (rows, Some(NetlinkPayload::Done(DoneMessage::new(0))), NLM_F_MULTIPART),
+            Ok(rows) => (rows, (self.0.flags() & NLM_F_ACK != 0).then(|| status(0, NetlinkHeader::LEN)), 0),
+            Err(errno) => (Vec::new(), Some(status(errno.raw_os_error(), self.0.length() as usize)), 0),
+        };
+        let header = NetlinkHeader::new(flags, self.0.sequence_number(), port_id);
+        let datagram = |payload| {
+            let mut bytes = Vec::new();
+            NetlinkMessage::new(header, payload).emit(&mut bytes).expect("a reply is valid");
+            bytes
+        };
+        rows.into_iter().map(NetlinkPayload::InnerMessage).chain(end).map(datagram).collect()
     }
 }
 
@@ -68,96 +81,73 @@ impl SocketLister<'_> {
     /// Returns a datagram for each reply to the requests that the socket with this port id has sent.
     pub fn answer_netlink(&mut self, protocol: i32, port_id: u32, mut bytes: &[u8]) -> Vec<Vec<u8>> {
         let mut datagrams = Vec::new();
-        while let Some(header) = bytes.get(..HEADER_BYTES).map(Nlmsghdr::decode)
-            && let Some(payload) = bytes.get(HEADER_BYTES..header.nlmsg_len as usize)
-        {
-            let has_flags = |flags: i32| i32::from(header.nlmsg_flags) & flags != 0;
-            let request = Request { kind: header.nlmsg_type, is_dump: has_flags(libc::NLM_F_DUMP), payload };
-            let answer = match protocol {
-                libc::NETLINK_ROUTE => answer_route(&self.network.interfaces(), &request),
-                _ => self.answer_sock_diag(&request),
-            };
-            let status = |errno: i32, echo: &[u8]| (libc::NLMSG_ERROR as u16, [&(-errno).to_bytes(), echo].concat());
-            let (replies, flags) = match answer {
-                Ok(rows) if request.is_dump => {
-                    ([rows, vec![(libc::NLMSG_DONE as u16, vec![0; 4])]].concat(), libc::NLM_F_MULTI)
-                }
-                Ok(rows) if has_flags(libc::NLM_F_ACK) => ([rows, vec![status(0, &bytes[..HEADER_BYTES])]].concat(), 0),
-                Ok(rows) => (rows, 0),
-                Err(errno) => (vec![status(errno.raw_os_error(), &bytes[..HEADER_BYTES + payload.len()])], 0),
-            };
-            for (nlmsg_type, payload) in replies {
-                let nlmsg_len = (HEADER_BYTES + payload.len()) as u32;
-                let reply = Nlmsghdr { nlmsg_len, nlmsg_type, nlmsg_flags: flags as u16, nlmsg_pid: port_id, ..header };
-                datagrams.push([reply.to_bytes(), payload].concat());
-            }
-            bytes = bytes.get((header.nlmsg_len as usize).next_multiple_of(ALIGNMENT)..).unwrap_or_default();
+        while let Ok(request) = NetlinkBuffer::new(bytes).map(Request) {
+            datagrams.extend(match protocol {
+                libc::NETLINK_ROUTE => request.replies(port_id, answer_route(&self.network.interfaces(), &request)),
+                _ => request.replies(port_id, self.answer_sock_diag(&request)),
+            });
+            bytes = bytes.get((request.0.length() as usize).next_multiple_of(ALIGNMENT)..).unwrap_or_default();
         }
         datagrams
     }
 
-    fn answer_sock_diag(&mut self, request: &Request<'_>) -> Result<Vec<Message>, Errno> {
-        let [family, protocol, ..] = *request.payload else { return Err(Errno::INVAL) };
+    fn answer_sock_diag(&mut self, request: &Request<'_>) -> Result<Vec<DefaultMessage>, Errno> {
+        let payload = request.0.payload();
+        let [family, protocol, ..] = *payload else { return Err(Errno::INVAL) };
         let (protocol, ip_family) = match (i32::from(family), i32::from(protocol)) {
-            _ if request.kind != SOCK_DIAG_BY_FAMILY => return Err(Errno::OPNOTSUPP),
+            _ if request.0.message_type() != SOCK_DIAG_BY_FAMILY => return Err(Errno::OPNOTSUPP),
             (libc::AF_INET, libc::IPPROTO_TCP) => (SocketProtocol::Tcp, Family::V4),
             (libc::AF_INET, libc::IPPROTO_UDP) => (SocketProtocol::Udp, Family::V4),
             (libc::AF_INET6, libc::IPPROTO_TCP) => (SocketProtocol::Tcp, Family::V6),
             (libc::AF_INET6, libc::IPPROTO_UDP) => (SocketProtocol::Udp, Family::V6),
             _ => return Err(Errno::NOENT),
         };
-        if !request.is_dump || request.payload.len() != DIAG_REQUEST_BYTES {
+        if !request.is_dump() || payload.len() != DIAG_REQUEST_BYTES {
             return Err(Errno::OPNOTSUPP);
         }
         // A bit for each wanted state, then the local and the remote port, where 0 matches any.
-        let states = u32::decode(&request.payload[4..]);
-        let ports = <[[u8; 2]; 2]>::decode(&request.payload[8..]);
+        let states = u32::decode(&payload[4..]);
+        let ports = <[[u8; 2]; 2]>::decode(&payload[8..]);
         let has_ports =
             |row: &SocketRow| (0..2).all(|end| [0, row.ends[end].port()].contains(&u16::from_be_bytes(ports[end])));
         let rows = self.socket_table(protocol, ip_family).into_iter();
         let rows = rows.filter(|row| states >> row.state as u8 & 1 == 1 && has_ports(row));
-        Ok(rows.map(|row| (SOCK_DIAG_BY_FAMILY, inet_diag_msg(family, &row))).collect())
+        Ok(rows.map(|row| DefaultMessage::new(SOCK_DIAG_BY_FAMILY, inet_diag_msg(family, &row))).collect())
     }
 }
 
-fn answer_route(interfaces: &[Interface], request: &Request<'_>) -> Result<Vec<Message>, Errno> {
+fn answer_route(interfaces: &[Interface], request: &Request<'_>) -> Result<Vec<RouteNetlinkMessage>, Errno> {
     /// The types come in groups of four: new, delete, get and set.
     const GET: u16 = 2;
     let addresses =
         interfaces.iter().map(|it| (it, it.v4.into())).chain(interfaces.iter().map(|it| (it, it.v6.into())));
     let addresses = addresses.filter(|(_, address)| request.wants(*address));
-    match request.kind {
+    match request.0.message_type() {
         kind if kind % 4 != GET => Err(Errno::PERM),
-        libc::RTM_GETLINK if request.is_dump => Ok(interfaces.iter().map(link).collect()),
+        libc::RTM_GETLINK if request.is_dump() => Ok(interfaces.iter().map(link).collect()),
         libc::RTM_GETLINK => {
-            let index = u32::decode(request.payload.get(4..8).ok_or(Errno::INVAL)?);
+            let index = LinkHeader::parse(request.0.payload()).map_err(|_| Errno::INVAL)?.index;
             let name =
                 request.attribute(LINK_BYTES, libc::IFLA_IFNAME).and_then(|name| name.split(|byte| *byte == 0).next());
             let found =
                 interfaces.iter().find(|it| it.index == index || index == 0 && name == Some(it.name.as_bytes()));
             Ok(vec![link(found.ok_or(Errno::NODEV)?)])
         }
-        libc::RTM_GETADDR if request.is_dump => Ok(addresses.map(|(it, own)| address(it, own)).collect()),
-        libc::RTM_GETROUTE if request.is_dump => {
+        libc::RTM_GETADDR if request.is_dump() => Ok(addresses.map(|(it, own)| address(it, own)).collect()),
+        libc::RTM_GETROUTE if request.is_dump() => {
             Ok(addresses.filter(|(it, _)| !it.is_loopback()).map(|(it, own)| route(it, own, None)).collect())
         }
         libc::RTM_GETROUTE => {
             route_to(interfaces, request.attribute(ROUTE_BYTES, libc::RTA_DST).ok_or(Errno::NETUNREACH)?)
         }
         // Such as neighbors and rules.
-        _ if request.is_dump => Ok(Vec::new()),
+        _ if request.is_dump() => Ok(Vec::new()),
         _ => Err(Errno::OPNOTSUPP),
     }
 }
 
-fn route_to(interfaces: &[Interface], destination: &[u8]) -> Result<Vec<Message>, Errno> {
-    let to = if let Ok(octets) = <[u8; 4]>::try_from(destination) {
-        IpAddr::from(octets)
-    } else if let Ok(octets) = <[u8; 16]>::try_from(destination) {
-        IpAddr::from(octets)
-    } else {
-        return Err(Errno::INVAL);
-    };
+fn route_to(interfaces: &[Interface], destination: &[u8]) -> Result<Vec<RouteNetlinkMessage>, Errno> {
+    let to = parse_ip(destination).map_err(|_| Errno::INVAL)?;
     let own = |it: &Interface| if to.is_ipv4() { IpAddr::from(it.v4) } else { it.v6.into() };
     let reaches = |it: &&Interface| {
         let (network, length) = network_of(it, own(it));
@@ -167,8 +157,8 @@ fn route_to(interfaces: &[Interface], destination: &[u8]) -> Result<Vec<Message>
     Ok(vec![route(interface, own(interface), Some(to))])
 }
 
-fn family_of(address: IpAddr) -> u8 {
-    (if address.is_ipv4() { libc::AF_INET } else { libc::AF_INET6 }) as u8
+fn family_of(address: IpAddr) -> AddressFamily {
+    if address.is_ipv4() { AddressFamily::Inet } else { AddressFamily::Inet6 }
 }
 
 /// Returns the network of one of the interface's addresses, and the length of its prefix.
@@ -179,61 +169,55 @@ fn network_of(interface: &Interface, own: IpAddr) -> (IpAddr, u8) {
     }
 }
 
-fn with_attributes(mut bytes: Vec<u8>, attributes: &[(u16, Vec<u8>)]) -> Vec<u8> {
-    for (kind, value) in attributes {
-        bytes.extend([4 + value.len() as u16, *kind].to_bytes().into_iter().chain(value.iter().copied()));
-        bytes.resize(bytes.len().next_multiple_of(ALIGNMENT), 0);
-    }
-    bytes
-}
-
-fn link(interface: &Interface) -> Message {
-    /// The size of `struct rtnl_link_stats`.
-    const STATISTICS_BYTES: usize = 96;
-    let state = if interface.is_loopback() { libc::IF_OPER_UNKNOWN } else { libc::IF_OPER_UP };
-    let ifinfomsg =
-        [[0, interface.hardware_type()].to_bytes(), [interface.index, interface.flags(), 0].to_bytes()].concat();
-    let attributes = [
-        (libc::IFLA_IFNAME, format!("{}\0", interface.name).into_bytes()),
-        (libc::IFLA_TXQLEN, QUEUE_LENGTH.to_bytes()),
-        (libc::IFLA_OPERSTATE, vec![state as u8]),
-        (libc::IFLA_MTU, interface.mtu.to_bytes()),
-        (libc::IFLA_ADDRESS, interface.hardware_address.into()),
-        (libc::IFLA_BROADCAST, vec![if interface.is_loopback() { 0 } else { 0xff }; 6]),
-        (libc::IFLA_STATS, vec![0; STATISTICS_BYTES]),
+fn link(interface: &Interface) -> RouteNetlinkMessage {
+    let mut link = LinkMessage::default();
+    link.header.index = interface.index;
+    link.header.link_layer_type = interface.hardware_type().into();
+    link.header.flags = LinkFlags::from_bits_retain(interface.flags());
+    link.attributes = vec![
+        LinkAttribute::IfName(interface.name.into()),
+        LinkAttribute::TxQueueLen(QUEUE_LENGTH),
+        LinkAttribute::OperState(if interface.is_loopback() { State::Unknown } else { State::Up }),
+        LinkAttribute::Mtu(interface.mtu),
+        LinkAttribute::Address(interface.hardware_address.into()),
+        LinkAttribute::Broadcast(vec![if interface.is_loopback() { 0 } else { 0xff }; 6]),
+        LinkAttribute::Stats(Stats::default()),
     ];
-    (libc::RTM_NEWLINK, with_attributes(ifinfomsg, &attributes))
+    RouteNetlinkMessage::NewLink(link)
 }
 
-fn address(interface: &Interface, own: IpAddr) -> Message {
-    let scope = if interface.is_loopback() { libc::RT_SCOPE_HOST } else { libc::RT_SCOPE_UNIVERSE };
-    let start = [family_of(own), network_of(interface, own).1, libc::IFA_F_PERMANENT as u8, scope];
-    let mut attributes = vec![(libc::IFA_ADDRESS, octets_of(own))];
+fn address(interface: &Interface, own: IpAddr) -> RouteNetlinkMessage {
+    let mut address = AddressMessage::default();
+    address.header.family = family_of(own);
+    address.header.prefix_len = network_of(interface, own).1;
+    address.header.flags = AddressHeaderFlags::Permanent;
+    address.header.scope = if interface.is_loopback() { AddressScope::Host } else { AddressScope::Universe };
+    address.header.index = interface.index;
+    address.attributes.push(AddressAttribute::Address(own));
     if own.is_ipv4() {
-        attributes.extend([
-            (libc::IFA_LOCAL, octets_of(own)),
-            (libc::IFA_LABEL, format!("{}\0", interface.name).into_bytes()),
-        ]);
-        if let Some(broadcast) = interface.broadcast() {
-            attributes.push((libc::IFA_BROADCAST, broadcast.octets().into()));
-        }
+        address.attributes.extend([AddressAttribute::Local(own), AddressAttribute::Label(interface.name.into())]);
+        address.attributes.extend(interface.broadcast().map(AddressAttribute::Broadcast));
     }
-    (libc::RTM_NEWADDR, with_attributes([start.to_bytes(), interface.index.to_bytes()].concat(), &attributes))
+    RouteNetlinkMessage::NewAddress(address)
 }
 
 /// Returns the route to a host, or else to the network of the interface.
-fn route(interface: &Interface, own: IpAddr, host: Option<IpAddr>) -> Message {
+fn route(interface: &Interface, own: IpAddr, host: Option<IpAddr>) -> RouteNetlinkMessage {
     let (destination, length) = host.map_or(network_of(interface, own), |host| (host, octets_of(host).len() as u8 * 8));
-    let scope = if own.is_ipv4() { libc::RT_SCOPE_LINK } else { libc::RT_SCOPE_UNIVERSE };
-    let prefix = [family_of(own), length, 0, 0];
-    let rtmsg = [prefix, [libc::RT_TABLE_MAIN, libc::RTPROT_KERNEL, scope, libc::RTN_UNICAST], [0; 4]].concat();
-    let attributes = [
-        (libc::RTA_TABLE, u32::from(libc::RT_TABLE_MAIN).to_bytes()),
-        (libc::RTA_DST, octets_of(destination)),
-        (libc::RTA_PREFSRC, octets_of(own)),
-        (libc::RTA_OIF, interface.index.to_bytes()),
+    let mut route = RouteMessage::default();
+    route.header.address_family = family_of(own);
+    route.header.destination_prefix_length = length;
+    route.header.table = RouteHeader::RT_TABLE_MAIN;
+    route.header.protocol = RouteProtocol::Kernel;
+    route.header.scope = if own.is_ipv4() { RouteScope::Link } else { RouteScope::Universe };
+    route.header.kind = RouteType::Unicast;
+    route.attributes = vec![
+        RouteAttribute::Table(RouteHeader::RT_TABLE_MAIN.into()),
+        RouteAttribute::Destination(destination.into()),
+        RouteAttribute::PrefSource(own.into()),
+        RouteAttribute::Oif(interface.index),
     ];
-    (libc::RTM_NEWROUTE, with_attributes(rtmsg, &attributes))
+    RouteNetlinkMessage::NewRoute(route)
 }
 
 fn inet_diag_msg(family: u8, SocketRow { state, ends, queues, uid, inode }: &SocketRow) -> Vec<u8> {
@@ -242,4 +226,34 @@ fn inet_diag_msg(family: u8, SocketRow { state, ends, queues, uid, inode }: &Soc
     // The interface, the cookie, the timer, the two queues, the owner and the inode.
     let rest = [0, *inode, 0, 0, queues[0], queues[1], *uid, *inode].to_bytes();
     [vec![family, *state as u8, 0, 0], ports, addresses, rest].concat()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::{Ipv4Addr, Ipv6Addr};
+
+    use super::*;
+
+    #[test]
+    fn a_dump_can_be_requested_with_only_an_address_family() {
+        let (v4, v6) = (Ipv4Addr::LOCALHOST, Ipv6Addr::LOCALHOST);
+        let lo = Interface { index: 1, name: "lo", mtu: 0, hardware_address: [0; 6], v4, v6, v6_prefix_length: 128 };
+        let mut bytes = Vec::new();
+        let payload = DefaultMessage::new(libc::RTM_GETADDR, vec![libc::AF_INET6 as u8]);
+        NetlinkMessage::new(NetlinkHeader::new(NLM_F_DUMP, 7, 0), payload.into()).emit(&mut bytes).unwrap();
+        let request = Request(NetlinkBuffer::new(&bytes[..]).unwrap());
+
+        let replies = request.replies(9, answer_route(&[lo], &request));
+        let replies =
+            Vec::from_iter(replies.iter().map(|reply| NetlinkMessage::deserialize(reply).unwrap().into_parts()));
+        let [
+            (header, NetlinkPayload::InnerMessage(RouteNetlinkMessage::NewAddress(row))),
+            (_, NetlinkPayload::Done(_)),
+        ] = &replies[..]
+        else {
+            panic!("{replies:?}")
+        };
+        assert_eq!((header.flags, header.sequence_number, header.port_number), (NLM_F_MULTIPART, 7, 9));
+        assert_eq!(row.attributes, [AddressAttribute::Address(v6.into())]);
+    }
 }
