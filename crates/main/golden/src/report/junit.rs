@@ -2,7 +2,9 @@
 
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
+use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
 use splitbrain_core::base::{SystemError, ToolError, Verdict};
 use splitbrain_core::gap::Gap;
 use splitbrain_os::whole_file::{expect_writable, make_folder_of, may_be_replaced, write_whole};
@@ -13,7 +15,6 @@ use crate::cause::cause;
 use crate::difference::TextDiff;
 use crate::outcome::{CaseOutcome, GoldenDifference};
 use crate::report::description::command_lines;
-use crate::report::xml::Element;
 use crate::report::{Reporter, foreign_file};
 use crate::suite::{Summary, UnfinishedCase};
 
@@ -23,10 +24,7 @@ const NAME: &str = "splitbrain";
 /// The JUnit report.
 pub struct JunitReporter {
     path: PathBuf,
-    suite: String,
-    tests: Vec<Element>,
-    failures: usize,
-    errors: usize,
+    suite: TestSuite,
 }
 
 impl JunitReporter {
@@ -39,46 +37,16 @@ impl JunitReporter {
         if !may_be_replaced(&path, &format!("<testsuites name=\"{NAME}\"")) {
             return Err(foreign_file("--junit", &path));
         }
-        Ok(Self { path, suite: name.unwrap_or(NAME).to_owned(), tests: Vec::new(), failures: 0, errors: 0 })
+        Ok(Self { path, suite: TestSuite::new(name.unwrap_or(NAME)) })
     }
 
-    fn add_test(&mut self, case: &Case, children: Vec<Element>, wall_seconds: f64) {
+    fn test_of(&self, case: &Case, status: TestCaseStatus, time: Duration) -> TestCase {
         let (directory, name) = case.directory_and_name();
         // Some readers skip cases with an empty class name.
-        let class = if directory.is_empty() { &self.suite } else { directory };
-        let test = Element::new("testcase", children).attribute("name", name).attribute("classname", class);
-        self.tests.push(test.attribute("time", seconds(wall_seconds)));
-    }
-
-    /// Adds the cases without a result. After an interruption they are errors, because nothing else may have failed.
-    /// Returns how many it has added as skipped.
-    fn add_unfinished(&mut self, summary: &Summary) -> usize {
-        for UnfinishedCase { case, was_running } in &summary.unfinished {
-            let element = if summary.is_interrupted {
-                let when = if *was_running { "while this case ran" } else { "before this case ran" };
-                self.errors += 1;
-                let error = Element::new("error", []).attribute("message", format!("the suite was interrupted {when}"));
-                error.attribute("type", "interrupted")
-            } else {
-                Element::new("skipped", []).attribute("message", "the suite stopped early")
-            };
-            self.add_test(case, vec![element], 0.0);
-        }
-        if summary.is_interrupted { 0 } else { summary.unfinished.len() }
-    }
-
-    /// Counts a test that did not pass, and returns the name of the element that says why. A finding about the script
-    /// is a failure, and anything else is an error.
-    fn count(&mut self, verdict: Verdict) -> Option<&'static str> {
-        let (count, element) = match verdict {
-            Verdict::Passed => return None,
-            Verdict::Failed | Verdict::NodeFault => (&mut self.failures, "failure"),
-            Verdict::Undecided | Verdict::Environment | Verdict::Interrupted | Verdict::Mistake => {
-                (&mut self.errors, "error")
-            }
-        };
-        *count += 1;
-        Some(element)
+        let class = if directory.is_empty() { self.suite.name.as_str() } else { directory };
+        let mut test = TestCase::new(name, status);
+        test.set_classname(class).set_time(time);
+        test
     }
 }
 
@@ -91,60 +59,46 @@ impl Reporter for JunitReporter {
 
     fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
         let CaseOutcome { case, status, wall, stderr, evidence, .. } = outcome;
-        let mut children = vec![properties(outcome)];
-        if let Some(element) = self.count(status.verdict()) {
-            children.push(problem(element, outcome));
-        }
-        if let Some(reason) = &outcome.skipped {
-            children.push(Element::new("skipped", []).attribute("message", reason));
-        }
+        let mut test = self.test_of(case, status_of(outcome), *wall);
+        test.add_properties(properties(outcome));
         if status.is_passed() && evidence.divergence.is_some() {
-            children.push(Element::text("system-out", &divergence_and_commands(outcome)));
+            test.set_system_out(divergence_and_commands(outcome));
         }
         let mut error_output: String = outcome.warnings().into_iter().map(|line| line + "\n").collect();
         if !status.is_passed() {
             error_output.extend([stderr.as_str(), &evidence.logs]);
         }
         if !error_output.is_empty() {
-            children.push(Element::text("system-err", &error_output));
+            test.set_system_err(error_output);
         }
-        self.add_test(case, children, wall.as_secs_f64());
+        self.suite.add_test_case(test);
         Ok(())
     }
 
     fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
-        let skipped = summary.skipped() + self.add_unfinished(summary);
-        self.failures += summary.unreferenced.len();
-        self.tests.extend(summary.unreferenced.iter().map(|path| unreferenced(path)));
-        if summary.has_denied_warnings() {
-            self.failures += summary.gaps.len();
-            self.tests.extend(summary.gaps.iter().map(denied_warning));
+        for unfinished in &summary.unfinished {
+            let test = self.test_of(&unfinished.case, status_of_unfinished(unfinished, summary), Duration::ZERO);
+            self.suite.add_test_case(test);
         }
-        let tests = self.tests.len();
-        let time = seconds(summary.wall.as_secs_f64());
-        let suite = Element::new("testsuite", [suite_properties(summary)].into_iter().chain(self.tests.drain(..)))
-            .attribute("name", &self.suite)
-            .attribute("tests", tests)
-            .attribute("skipped", skipped)
-            .attribute("errors", self.errors)
-            .attribute("failures", self.failures)
-            .attribute("time", &time);
-        let report = Element::new("testsuites", [suite])
-            .attribute("name", NAME)
-            .attribute("tests", tests)
-            .attribute("skipped", skipped)
-            .attribute("failures", self.failures)
-            .attribute("errors", self.errors)
-            .attribute("time", &time);
-        write_whole(&self.path, &report.to_string())
+        self.suite.add_test_cases(summary.unreferenced.iter().map(|path| unreferenced(path)));
+        if summary.has_denied_warnings() {
+            self.suite.add_test_cases(summary.gaps.iter().map(denied_warning));
+        }
+        self.suite.add_properties(suite_properties(summary)).set_time(summary.wall);
+        write_whole(&self.path, &document(self.suite.clone(), summary.wall))
     }
 }
 
-fn seconds(seconds: f64) -> String {
-    format!("{seconds:.3}")
+/// Returns the XML of a report, which is well-formed whatever text the suite has.
+fn document(suite: TestSuite, time: Duration) -> String {
+    let mut report = Report::new(NAME);
+    report.set_time(time).add_test_suite(suite);
+    let xml = report.to_string().expect("memory takes any text");
+    // XML forbids these two noncharacters, and quick-junit removes only control characters.
+    xml.replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}")
 }
 
-fn properties(outcome: &CaseOutcome) -> Element {
+fn properties(outcome: &CaseOutcome) -> Vec<Property> {
     let mut properties = vec![property("script", outcome.case.script.display())];
     if let Some(protocol) = outcome.case.protocol {
         properties.push(property("protocol", protocol.name));
@@ -161,19 +115,19 @@ fn properties(outcome: &CaseOutcome) -> Element {
     properties.extend(basis_properties(&outcome.basis));
     properties.push(property("extra_seeds", outcome.extra_seeds));
     properties.push(property("without_transcript", outcome.passed_without_transcript()));
-    Element::new("properties", properties)
+    properties
 }
 
-fn suite_properties(summary: &Summary) -> Element {
+fn suite_properties(summary: &Summary) -> Vec<Property> {
     let mut properties = Vec::from(basis_properties(&summary.basis));
     properties.push(property("cases_run", summary.cases_run()));
     properties.push(property("extra_seeds", summary.extra_seeds));
     properties.push(property("without_transcript", summary.without_transcript));
     properties.extend(summary.gaps.iter().map(|gap| property("warning", gap)));
-    Element::new("properties", properties)
+    properties
 }
 
-fn basis_properties(basis: &Basis) -> [Element; 3] {
+fn basis_properties(basis: &Basis) -> [Property; 3] {
     [
         property("checks_held", basis.checks.held),
         property("checks_skipped", basis.checks.skipped.values().sum::<u64>()),
@@ -181,26 +135,60 @@ fn basis_properties(basis: &Basis) -> [Element; 3] {
     ]
 }
 
-fn property(name: &'static str, value: impl Display) -> Element {
-    Element::new("property", []).attribute("name", name).attribute("value", value)
+fn property(name: &'static str, value: impl Display) -> Property {
+    Property::new(name, value.to_string())
 }
 
 /// Returns the failed test that stands for a warning about the whole suite.
-fn denied_warning(gap: &Gap) -> Element {
-    let failure = Element::new("failure", []).attribute("message", gap).attribute("type", "warning");
-    Element::new("testcase", [failure]).attribute("name", gap).attribute("classname", "warnings")
+fn denied_warning(gap: &Gap) -> TestCase {
+    let warning = gap.to_string();
+    let mut test = TestCase::new(&warning, not_passed(NonSuccessKind::Failure, "warning", &warning));
+    test.set_classname("warnings");
+    test
 }
 
 /// Returns the failed test that stands for a golden file without a script.
-fn unreferenced(path: &Path) -> Element {
-    let failure = Element::new("failure", []).attribute("message", "no script produces this golden file");
-    Element::new("testcase", [failure.attribute("type", "unreferenced")])
-        .attribute("name", path.display())
-        .attribute("classname", "unreferenced")
+fn unreferenced(path: &Path) -> TestCase {
+    let status = not_passed(NonSuccessKind::Failure, "unreferenced", "no script produces this golden file");
+    let mut test = TestCase::new(path.to_string_lossy(), status);
+    test.set_classname("unreferenced");
+    test
 }
 
-/// Returns the element that says why a test did not pass.
-fn problem(element: &'static str, outcome: &CaseOutcome) -> Element {
+/// A finding about the script is a failure, and any other reason not to pass is an error.
+fn status_of(outcome: &CaseOutcome) -> TestCaseStatus {
+    match outcome.status.verdict() {
+        Verdict::Passed => outcome.skipped.as_deref().map_or_else(TestCaseStatus::success, skipped),
+        Verdict::Failed | Verdict::NodeFault => problem(NonSuccessKind::Failure, outcome),
+        Verdict::Undecided | Verdict::Environment | Verdict::Interrupted | Verdict::Mistake => {
+            problem(NonSuccessKind::Error, outcome)
+        }
+    }
+}
+
+/// After an interruption a case without a result is an error, because nothing else may have failed.
+fn status_of_unfinished(unfinished: &UnfinishedCase, summary: &Summary) -> TestCaseStatus {
+    if !summary.is_interrupted {
+        return skipped("the suite stopped early");
+    }
+    let when = if unfinished.was_running { "while this case ran" } else { "before this case ran" };
+    not_passed(NonSuccessKind::Error, "interrupted", &format!("the suite was interrupted {when}"))
+}
+
+fn skipped(reason: &str) -> TestCaseStatus {
+    let mut status = TestCaseStatus::skipped();
+    status.set_message(reason);
+    status
+}
+
+fn not_passed(kind: NonSuccessKind, type_name: &str, message: &str) -> TestCaseStatus {
+    let mut status = TestCaseStatus::non_success(kind);
+    status.set_type(type_name).set_message(message);
+    status
+}
+
+/// Returns the status that says why a case did not pass.
+fn problem(kind: NonSuccessKind, outcome: &CaseOutcome) -> TestCaseStatus {
     let mut text = String::new();
     for GoldenDifference { path, what } in outcome.differences_snapshots_first() {
         text.push_str(&format!("{}: {}\n", path.display(), what.sentence()));
@@ -213,7 +201,9 @@ fn problem(element: &'static str, outcome: &CaseOutcome) -> Element {
         None => words,
     };
     text.push_str(&divergence_and_commands(outcome));
-    Element::text(element, &text).attribute("message", message).attribute("type", outcome.status.name())
+    let mut status = not_passed(kind, outcome.status.name(), &message);
+    status.set_description(text);
+    status
 }
 
 /// Returns where repeated runs first differ, if they do, and the commands that help with the case.
@@ -222,5 +212,18 @@ fn divergence_and_commands(outcome: &CaseOutcome) -> String {
     match &outcome.evidence.divergence {
         Some(divergence) => format!("{divergence}{commands}\n"),
         None => format!("{commands}\n"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn report_has_only_characters_that_xml_allows() {
+        let mut suite = TestSuite::new("a");
+        suite.set_system_err("\x1b[31m]]>\0\x08\u{fffe}\u{ffff}");
+        let xml = document(suite, Duration::ZERO);
+        assert!(xml.contains("<system-err>]]&gt;\u{fffd}\u{fffd}</system-err>"), "{xml}");
     }
 }

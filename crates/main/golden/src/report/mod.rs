@@ -17,7 +17,6 @@ mod json;
 mod junit;
 mod markdown;
 mod workflow;
-mod xml;
 
 pub use html::HtmlReporter;
 pub use human::HumanReporter;
