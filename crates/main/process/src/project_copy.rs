@@ -3,14 +3,14 @@
 //!
 //! What is large and only read is linked instead: see [`is_linked_in_project`].
 
-use std::fs::{self, File, Metadata, Permissions};
+use std::fs::{self, Metadata};
 use std::io;
-use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use splitbrain_container::marked_target;
-use splitbrain_os::fixed_modes;
 use splitbrain_os::temporary::keep_directory;
+use splitbrain_os::tree_copy::{EntryChoice, can_be_copied, copy_contents};
 
 /// The limits of a copy. Each node of each run gets one.
 const MAX_ENTRIES: u64 = 10_000;
@@ -33,7 +33,9 @@ pub fn copy_working_directory(to: &Path, nodes: &Path) -> io::Result<()> {
     // A temporary directory that does not exist has no files to leave out.
     let temporary = std::env::temp_dir().canonicalize().unwrap_or_default();
     let kept = keep_directory().canonicalize().unwrap_or_default();
-    ProjectCopy { root: root.clone(), nodes, temporary, kept, entries: 0, bytes: 0 }.copy_directory(&root, to)
+    let mut project = ProjectCopy { root: root.clone(), nodes, temporary, kept, entries: 0, bytes: 0 };
+    copy_contents(&root, to, |path, file| project.choose(path, file))?;
+    Ok(())
 }
 
 struct ProjectCopy {
@@ -47,22 +49,29 @@ struct ProjectCopy {
 }
 
 impl ProjectCopy {
-    fn copy_directory(&mut self, from: &Path, to: &Path) -> io::Result<()> {
-        for entry in fs::read_dir(from)? {
-            let entry = entry?;
-            let from = entry.path();
-            let to = to.join(entry.file_name());
-            // Python would write its cache through a link.
-            if entry.file_name() == "__pycache__" || self.belongs_to_a_run(&from) {
-                continue;
-            }
-            match entry.metadata().and_then(|file| self.copy_entry(&from, &file, &to)) {
-                // An editor or another run has removed it meanwhile.
-                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-                result => result?,
-            }
+    fn choose(&mut self, path: &Path, file: &Metadata) -> io::Result<EntryChoice> {
+        // Python would write its cache through a link.
+        if path.ends_with("__pycache__") || self.belongs_to_a_run(path) {
+            return Ok(EntryChoice::Skip);
         }
-        Ok(())
+        self.entries += 1;
+        if self.entries > MAX_ENTRIES {
+            return Err(too_large(&format!("{MAX_ENTRIES} files")));
+        }
+        if file.is_symlink() {
+            return self.target_in_copy(path).map(EntryChoice::Link);
+        }
+        if is_linked_in_project(path, file) || !can_be_copied(path, file) {
+            return Ok(EntryChoice::Link(marked_target(path)));
+        }
+        if file.is_file() {
+            self.bytes += file.len();
+        }
+        if self.bytes > MAX_BYTES {
+            return Err(too_large(&format!("{} MiB", MAX_BYTES >> 20)));
+        }
+        // The mode does not depend on the umask of the checkout.
+        Ok(EntryChoice::Copy(if file.is_dir() || is_executable(file) { 0o755 } else { 0o644 }))
     }
 
     /// The directory of this run may be in the working directory, and so may the temporary files of any run.
@@ -84,27 +93,6 @@ impl ProjectCopy {
         let to_root: PathBuf = link.components().skip(1).map(|_| "..").collect();
         Ok(Path::new(".").join(to_root).join(inside))
     }
-
-    fn copy_entry(&mut self, from: &Path, file: &Metadata, to: &Path) -> io::Result<()> {
-        self.entries += 1;
-        if self.entries > MAX_ENTRIES {
-            return Err(too_large(&format!("{MAX_ENTRIES} files")));
-        }
-        if file.is_symlink() {
-            symlink(self.target_in_copy(from)?, to)
-        } else if is_linked_in_project(from, file) || !can_be_copied(from, file) {
-            symlink(marked_target(from), to)
-        } else if file.is_dir() {
-            fixed_modes::create_dir_all(to)?;
-            self.copy_directory(from, to)
-        } else {
-            self.bytes += file.len();
-            if self.bytes > MAX_BYTES {
-                return Err(too_large(&format!("{} MiB", MAX_BYTES >> 20)));
-            }
-            copy_file(from, file, to)
-        }
-    }
 }
 
 /// Returns whether a node's copy of the project links a file, because it is usually large and only read: a hidden
@@ -119,21 +107,8 @@ fn is_linked_in_project(path: &Path, file: &Metadata) -> bool {
         || MARKERS.iter().any(|marker| path.join(marker).exists())
 }
 
-fn can_be_copied(path: &Path, file: &Metadata) -> bool {
-    if file.is_dir() { fs::read_dir(path).is_ok() } else { file.is_file() && File::open(path).is_ok() }
-}
-
 fn is_executable(file: &Metadata) -> bool {
     file.permissions().mode() & 0o100 != 0
-}
-
-/// The mode does not depend on the umask of the checkout. The time stays, because `make` compares it.
-fn copy_file(from: &Path, file: &Metadata, to: &Path) -> io::Result<()> {
-    let mut source = File::open(from)?;
-    let mut copy = File::create_new(to)?;
-    io::copy(&mut source, &mut copy)?;
-    copy.set_permissions(Permissions::from_mode(if is_executable(file) { 0o755 } else { 0o644 }))?;
-    copy.set_modified(file.modified()?)
 }
 
 fn too_large(limit: &str) -> io::Error {

@@ -16,7 +16,7 @@ use rustix::fs::{AtFlags, CWD, Timespec, Timestamps, UTIME_NOW, statvfs, utimens
 use splitbrain_core::base::{SystemError, ToolError, whole_number};
 use splitbrain_core::run_directory::{OwnerAccess, remove_tree};
 use splitbrain_os::temporary::{create_private_directory, create_untracked_directory, keep_directory};
-use splitbrain_os::tree_copy::copy_tree;
+use splitbrain_os::tree_copy::{copy_contents, unchanged};
 
 use super::directory::{NODE_DIRECTORIES, NODE_LOG, node_directories};
 
@@ -207,10 +207,7 @@ fn move_directory(from: &Path, to: &Path) -> io::Result<()> {
         Err(error) if error.kind() == io::ErrorKind::CrossesDevices => {}
         result => return result,
     }
-    for entry in fs::read_dir(from)? {
-        let name = entry?.file_name();
-        copy_tree(&from.join(&name), &to.join(&name), &mut |_| ())?;
-    }
+    copy_contents(from, to, unchanged)?;
     remove_tree(from)
 }
 

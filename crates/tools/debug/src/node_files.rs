@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::io;
 use std::os::fd::AsRawFd as _;
-use std::os::unix::fs::{MetadataExt as _, symlink};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::channel;
 use std::sync::{Arc, OnceLock};
@@ -12,7 +12,7 @@ use splitbrain_container::debug_link::{DebugReport, DebugRequest, StopPlan};
 use splitbrain_container::leads_to_machine;
 use splitbrain_core::base::NodeName;
 use splitbrain_core::run_directory::OwnerAccess;
-use splitbrain_os::tree_copy::copy_content;
+use splitbrain_os::tree_copy::{EntryChoice, copy_tree, unchanged};
 
 use crate::debuggee::{divergence_warning, not_repeated};
 use crate::mapped_files::is_same_file;
@@ -71,10 +71,10 @@ pub fn copy_node_files(
 
 fn copy_directories(node: &Path, tmp: Option<&File>, copy: &Path) -> io::Result<()> {
     fs::create_dir(copy)?;
-    copy_tree(&node.join("log"), &copy.join("log"))?;
+    copy_for_user(&node.join("log"), &copy.join("log"))?;
     // Programs with a network have the first as `{data}`.
     if let Some(data) = ["files", "data"].into_iter().map(|name| node.join(name)).find(|data| data.exists()) {
-        copy_tree(&data, &copy.join("data"))?;
+        copy_for_user(&data, &copy.join("data"))?;
     }
     let Some(tmp) = tmp else { return Ok(()) };
     fs::create_dir(copy.join("tmp"))?;
@@ -85,35 +85,28 @@ fn copy_directories(node: &Path, tmp: Option<&File>, copy: &Path) -> io::Result<
         let is_mount_point = on_host.is_dir() && fs::read_dir(entry.path()).is_ok_and(|mut it| it.next().is_none());
         let is_link_to_host = fs::read_link(entry.path()).is_ok_and(|target| target == on_host);
         let is_mounted = entry.metadata()?.dev() != tmp.metadata()?.dev() && entry.file_type()?.is_dir();
-        if !(is_mount_point || is_link_to_host || is_mounted || leads_to_machine("/tmp".as_ref(), &entry)) {
-            copy_tree(&entry.path(), &copy.join("tmp").join(entry.file_name()))?;
+        let is_special = entry.file_type().is_ok_and(|kind| !(kind.is_file() || kind.is_dir() || kind.is_symlink()));
+        if !(is_special || is_mount_point || is_link_to_host || is_mounted || leads_to_machine("/tmp".as_ref(), &entry))
+        {
+            copy_for_user(&entry.path(), &copy.join("tmp").join(entry.file_name()))?;
         }
     }
     Ok(())
 }
 
-fn copy_sparse_file(from: &Path, to: &Path) -> io::Result<()> {
-    let source = File::open(from)?;
-    let copy = File::create_new(to)?;
-    copy_content(&source, &copy)?;
-    copy.set_permissions(source.metadata()?.permissions())
-}
-
-/// Leaves out sockets and FIFOs, which have no content.
-fn copy_tree(from: &Path, to: &Path) -> io::Result<()> {
-    let file = from.symlink_metadata()?;
-    if file.is_symlink() {
-        return symlink(fs::read_link(from)?, to);
-    }
-    let _access = OwnerAccess::to_read(from);
-    if file.is_file() {
-        copy_sparse_file(from, to)?;
-    } else if file.is_dir() {
-        fs::create_dir(to)?;
-        for entry in fs::read_dir(from)? {
-            let name = entry?.file_name();
-            copy_tree(&from.join(&name), &to.join(&name))?;
+/// Makes a copy that the user can read and remove, whatever modes the node has set. Leaves out sockets and FIFOs, which
+/// have no content.
+fn copy_for_user(from: &Path, to: &Path) -> io::Result<()> {
+    let mut accesses = Vec::new();
+    copy_tree(from, to, |path, file| {
+        if file.is_file() {
+            accesses.push(OwnerAccess::to_read(path));
+            Ok(EntryChoice::Copy(file.mode() | 0o400))
+        } else if file.is_dir() {
+            Ok(EntryChoice::Copy(file.mode() | 0o700))
+        } else {
+            unchanged(path, file)
         }
-    }
+    })?;
     Ok(())
 }

@@ -2,14 +2,16 @@
 //!
 //! Symbolic links are never followed. Pipes, sockets and devices are left out.
 
-use std::fs::{self, File, Metadata, Permissions};
+use std::fs::{self, File, Metadata};
 use std::io::{self, Read as _};
-use std::os::unix::fs::{PermissionsExt as _, lchown, symlink};
+use std::os::unix::fs::{PermissionsExt as _, lchown};
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{Access, access};
 use rustix::process::geteuid;
 use splitbrain_os::fixed_modes;
+use splitbrain_os::tree_copy::{EntryChoice, copy_contents};
+use walkdir::WalkDir;
 use xxhash_rust::xxh3::{Xxh3, xxh3_128};
 
 /// The most bytes of a submission, also after its build. Each node gets a copy, in memory.
@@ -19,7 +21,7 @@ const MAX_DEPTH: usize = 64;
 /// The unit in which files take room.
 const PAGE_BYTES: u64 = 4_096;
 
-/// The files, links and directories of a submission, each directory before its content.
+/// The files, links and directories of a submission, in the order of their paths.
 #[derive(Clone)]
 pub(super) struct FileList {
     pub folder: PathBuf,
@@ -44,34 +46,33 @@ fn unreadable(path: &Path) -> impl FnOnce(io::Error) -> ListError {
     |source| ListError::Unreadable { path: path.to_owned(), source }
 }
 
+fn walk_error(folder: &Path, error: walkdir::Error) -> ListError {
+    let path = error.path().and_then(|path| path.strip_prefix(folder).ok()).map(Path::to_owned).unwrap_or_default();
+    let source = error.into_io_error().expect("only a walk that follows links can find a loop");
+    ListError::Unreadable { path, source }
+}
+
 impl FileList {
     /// Lists a directory, without the directories `hidden`: a student who grades at home may have scripts and results
     /// there.
     pub fn of(folder: &Path, hidden: &[PathBuf]) -> Result<Self, ListError> {
         let mut list = Self { folder: folder.to_owned(), entries: Vec::new(), bytes: 0 };
-        let mut unread = vec![PathBuf::new()];
-        while let Some(below) = unread.pop() {
-            let mut names: Vec<_> = fs::read_dir(folder.join(&below))
-                .and_then(|entries| entries.map(|entry| Ok(entry?.file_name())).collect())
-                .map_err(unreadable(&below))?;
-            names.sort();
-            for path in
-                names.into_iter().map(|name| below.join(name)).filter(|path| !hidden.contains(&folder.join(path)))
-            {
-                let metadata = fs::symlink_metadata(folder.join(&path)).map_err(unreadable(&path))?;
-                if metadata.is_file() {
-                    // A copy would fail later, when the cause could be at either end.
-                    access(folder.join(&path), Access::READ_OK).map_err(io::Error::from).map_err(unreadable(&path))?;
-                }
-                let length = if metadata.is_file() { metadata.len() } else { 0 };
-                list.bytes = list.bytes.saturating_add(length.max(1).next_multiple_of(PAGE_BYTES));
-                if list.bytes > MAX_BYTES || path.iter().count() > MAX_DEPTH {
-                    return Err(ListError::TooLarge);
-                }
-                unread.extend(metadata.is_dir().then(|| path.clone()));
-                if metadata.is_dir() || metadata.is_file() || metadata.is_symlink() {
-                    list.entries.push((path, metadata));
-                }
+        let walk = WalkDir::new(folder).min_depth(1).sort_by_file_name().into_iter();
+        for entry in walk.filter_entry(|entry| !hidden.iter().any(|path| path == entry.path())) {
+            let entry = entry.map_err(|error| walk_error(folder, error))?;
+            let path = entry.relative_path();
+            let metadata = fs::symlink_metadata(entry.path()).map_err(unreadable(path))?;
+            if metadata.is_file() {
+                // A copy would fail later, when the cause could be at either end.
+                access(entry.path(), Access::READ_OK).map_err(io::Error::from).map_err(unreadable(path))?;
+            }
+            let length = if metadata.is_file() { metadata.len() } else { 0 };
+            list.bytes = list.bytes.saturating_add(length.max(1).next_multiple_of(PAGE_BYTES));
+            if list.bytes > MAX_BYTES || entry.depth() > MAX_DEPTH {
+                return Err(ListError::TooLarge);
+            }
+            if metadata.is_dir() || metadata.is_file() || metadata.is_symlink() {
+                list.entries.push((path.to_owned(), metadata));
             }
         }
         Ok(list)
@@ -106,24 +107,25 @@ impl FileList {
     /// Copies everything into a new directory, which a program in a sandbox may change.
     pub fn copy_to(&self, folder: &Path, user: u32) -> io::Result<()> {
         make_folder_for_program(folder, user)?;
-        for (path, metadata) in &self.entries {
-            let (source, copy) = (self.folder.join(path), folder.join(path));
-            if metadata.is_symlink() {
-                symlink(fs::read_link(source)?, &copy)?;
-            } else {
-                if metadata.is_dir() {
-                    fs::create_dir(&copy)?;
-                } else {
-                    let mut file = File::create_new(&copy)?;
-                    io::copy(&mut File::open(source)?, &mut file)?;
-                    // `make` builds again what seems older than its source.
-                    file.set_modified(metadata.modified()?)?;
-                }
-                fs::set_permissions(&copy, Permissions::from_mode(mode_of(metadata)))?;
-            }
-            give_to_program(&copy, user)?;
+        let created = copy_contents(&self.folder, folder, |path, _| self.choose(path))?;
+        if created.len() < self.entries.len() {
+            return Err(io::Error::other("files were removed from the submission while it was graded"));
         }
-        Ok(())
+        created.iter().try_for_each(|path| give_to_program(path, user))
+    }
+
+    /// Chooses only what is listed, because only that was counted and hashed.
+    fn choose(&self, path: &Path) -> io::Result<EntryChoice> {
+        let relative = path.strip_prefix(&self.folder).expect("the walk stays in the directory");
+        let Ok(index) = self.entries.binary_search_by(|(listed, _)| listed.as_path().cmp(relative)) else {
+            return Ok(EntryChoice::Skip);
+        };
+        let (_, metadata) = &self.entries[index];
+        Ok(if metadata.is_symlink() {
+            EntryChoice::Link(fs::read_link(path)?)
+        } else {
+            EntryChoice::Copy(mode_of(metadata))
+        })
     }
 }
 

@@ -17,7 +17,7 @@ use std::time::SystemTime;
 
 use nix::libc;
 use splitbrain_os::platform::platform;
-use splitbrain_os::tree_copy::copy_tree;
+use splitbrain_os::tree_copy::{copy_tree, unchanged};
 use splitbrain_sys::{SyscallReply, arch};
 
 use crate::linux::stopped_syscalls::{Caller, SyscallNumbers};
@@ -64,12 +64,14 @@ fn decide(number: i64, caller: &Caller<'_>) -> Option<SyscallReply> {
 fn decide_link(caller: &Caller<'_>, link: &Path) -> Option<SyscallReply> {
     let original = original_of_relative_link(&caller.text(0)?)?;
     let owner = fs::metadata(&caller.process).ok()?;
-    let mut give_to_owner = |path: &Path| {
-        // Only root's programs can have switched to another user.
-        let _ = lchown(path, Some(owner.uid()), Some(owner.gid()));
-    };
-    Some(match copy_tree(&original, link, &mut give_to_owner) {
-        Ok(()) => SyscallReply::Succeed,
+    Some(match copy_tree(&original, link, unchanged) {
+        Ok(created) => {
+            for path in created {
+                // Only root's programs can have switched to another user.
+                let _ = lchown(path, Some(owner.uid()), Some(owner.gid()));
+            }
+            SyscallReply::Succeed
+        }
         Err(error) => SyscallReply::Fail(error.raw_os_error().unwrap_or(libc::EIO)),
     })
 }

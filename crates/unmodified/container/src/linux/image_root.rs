@@ -5,9 +5,9 @@
 //! the directory of all nodes and a few devices. `/proc` and `/sys` are for the supervisor.
 
 use std::ffi::CString;
-use std::fs::{self, File, Permissions};
+use std::fs::File;
 use std::os::fd::{AsRawFd as _, OwnedFd};
-use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, PermissionsExt as _, symlink};
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::{env, io};
 
@@ -17,7 +17,7 @@ use rustix::mount::{MountFlags, OpenTreeFlags, mount, mount_bind, mount_bind_rec
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_os::fixed_modes;
 use splitbrain_os::rooted_path::resolve_in;
-use splitbrain_os::tree_copy::copy_tree;
+use splitbrain_os::tree_copy::{EntryChoice, copy_contents, copy_tree, unchanged};
 
 use crate::linux::host_errors::{refusal, while_trying};
 use crate::linux::host_loader::keep_host_loader;
@@ -118,12 +118,11 @@ fn copy_into(root: &Path, source: &Path, path: &Path) -> io::Result<()> {
     }
     remove_tree(&target)?;
     fixed_modes::create_dir_all(target.parent().unwrap_or(root))?;
-    let mut created = Vec::new();
-    copy_tree(source, &target, &mut |path| created.push(path.to_owned()))?;
-    // Whether the group may write depends on the umask of a checkout.
-    for path in created.into_iter().filter(|path| !path.is_symlink()) {
-        fs::set_permissions(&path, Permissions::from_mode(path.metadata()?.mode() & 0o755))?;
-    }
+    copy_tree(source, &target, |path, file| match unchanged(path, file)? {
+        // Whether the group may write depends on the umask of a checkout.
+        EntryChoice::Copy(mode) => Ok(EntryChoice::Copy(mode & 0o755)),
+        choice => Ok(choice),
+    })?;
     Ok(())
 }
 
@@ -135,7 +134,7 @@ fn mount_volume(storage: &Path, point: &Path) -> io::Result<()> {
     }
     if !storage.exists() {
         fixed_modes::create_dir_all(storage.parent().unwrap_or(storage))?;
-        copy_tree(point, storage, &mut |_| ())?;
+        copy_tree(point, storage, unchanged)?;
     }
     Ok(mount_bind(storage, point)?)
 }
@@ -144,12 +143,7 @@ fn mount_volume(storage: &Path, point: &Path) -> io::Result<()> {
 fn mount_run(run: &Path) -> io::Result<()> {
     let covered = File::open(run)?;
     mount_in_memory(run, c"mode=755")?;
-    for entry in fs::read_dir(fd_path(&covered))? {
-        let entry = entry?;
-        if !entry.file_type()?.is_fifo() {
-            copy_tree(&entry.path(), &run.join(entry.file_name()), &mut |_| ())?;
-        }
-    }
+    copy_contents(fd_path(&covered).as_ref(), run, unchanged)?;
     Ok(())
 }
 
