@@ -2,71 +2,123 @@
 //!
 //! Code blocks stay as they are, so that they can be copied. Deliberately missing: Markdown that the manual does not use.
 
+use std::mem::take;
+use std::ops::Range;
+
+use pulldown_cmark::{CowStr, Event, Options, Parser, Tag, TagEnd};
 use splitbrain_commands::HELP_WIDTH;
 use splitbrain_core::base::wrap::wrapped_line;
 
 use super::name_in;
-
-const FENCE: &str = "```";
 
 /// A longer target of a link would not fit into an indented line, and is left out.
 const MAX_TARGET_WIDTH: usize = HELP_WIDTH - 8;
 
 /// Returns a page without its comments. Outside code blocks, no line is wider than the help.
 pub fn laid_out(page: &str) -> String {
-    let mut blocks = Vec::new();
-    let mut lines = page.lines().filter(|line| !line.starts_with("<!--")).peekable();
-    while let Some(first) = lines.next() {
-        let mut block = vec![first];
-        if is_fence(first) {
-            block.extend(std::iter::from_fn(|| lines.next_if(|line| !is_fence(line))));
-            block.extend(lines.next());
-            blocks.push(block.join("\n"));
-        } else if !first.is_empty() {
-            block.extend(std::iter::from_fn(|| lines.next_if(|line| !line.is_empty() && !is_fence(line))));
-            blocks.push(if first.starts_with('|') { table(&block) } else { prose(&block) });
+    let mut layout = Layout { page, ..Layout::default() };
+    for (event, range) in Parser::new_ext(page, Options::ENABLE_TABLES).into_offset_iter() {
+        layout.add(event, range);
+    }
+    layout.output.trim_end().to_owned()
+}
+
+#[derive(Default)]
+struct Layout<'p> {
+    page: &'p str,
+    output: String,
+    /// The text of the current paragraph or cell.
+    text: String,
+    /// The width of the marker of each enclosing item of a list.
+    marker_widths: Vec<usize>,
+    /// The marker of an item that has no text yet, such as `- ` or `1. `.
+    marker: &'p str,
+    /// Where the label of the current link begins in `text`, and the link's target.
+    link: Option<(usize, CowStr<'p>)>,
+    rows: Vec<Vec<String>>,
+}
+
+impl<'p> Layout<'p> {
+    /// `range` is the whole element in the page.
+    fn add(&mut self, event: Event<'p>, range: Range<usize>) {
+        let source = &self.page[range.clone()];
+        match event {
+            Event::Text(text) => self.text += &text,
+            Event::Code(code) => self.text += &format!("`{code}`"),
+            Event::SoftBreak | Event::HardBreak => self.text += " ",
+            Event::InlineHtml(html) => self.text += if &*html == "<br>" { ", " } else { &html },
+            Event::Start(Tag::Emphasis) | Event::End(TagEnd::Emphasis) => self.text += "*",
+            Event::Start(Tag::Strong) | Event::End(TagEnd::Strong) => self.text += "**",
+            Event::Start(Tag::Heading { level, .. }) => self.text = "#".repeat(level as usize) + " ",
+            Event::Start(Tag::Link { dest_url, .. } | Tag::Image { dest_url, .. }) => {
+                self.link = Some((self.text.len(), dest_url));
+            }
+            Event::End(TagEnd::Link | TagEnd::Image) => self.end_link(),
+            Event::Start(Tag::Item) => self.begin_item(source),
+            Event::End(TagEnd::Item) => {
+                self.fill();
+                self.marker_widths.pop();
+            }
+            Event::Start(Tag::CodeBlock(_)) | Event::End(TagEnd::Paragraph | TagEnd::Heading(_) | TagEnd::List(_)) => {
+                self.end_block();
+            }
+            Event::End(TagEnd::CodeBlock) => self.end_code(range),
+            Event::Start(Tag::TableHead | Tag::TableRow) => self.rows.push(Vec::new()),
+            Event::End(TagEnd::TableCell) => self.rows.last_mut().expect("a row has begun").push(take(&mut self.text)),
+            Event::End(TagEnd::Table) => self.output += &(table(&take(&mut self.rows)) + "\n\n"),
+            _ => {}
         }
     }
-    blocks.join("\n\n")
-}
 
-fn is_fence(line: &str) -> bool {
-    line.trim_start().starts_with(FENCE)
-}
+    fn begin_item(&mut self, source: &'p str) {
+        self.fill();
+        self.marker = source.trim_start().split_inclusive(' ').next().unwrap_or_default();
+        self.marker_widths.push(self.marker.len());
+    }
 
-/// Fills a paragraph, or each item of a list.
-fn prose(lines: &[&str]) -> String {
-    let items = lines.chunk_by(|_, next| marker_width(next).is_none());
-    let filled = items.map(|item| {
-        let text = item.iter().map(|line| line.trim()).collect::<Vec<_>>().join(" ");
-        let margin = " ".repeat(marker_width(item[0]).unwrap_or(0));
-        wrapped_line(&with_short_links(&text), HELP_WIDTH, &margin)
-    });
-    filled.collect::<Vec<_>>().join("\n")
-}
+    /// Writes the text so far as a filled paragraph.
+    fn fill(&mut self) {
+        if self.text.is_empty() {
+            return;
+        }
+        let indent = self.marker_widths.iter().sum();
+        let line = format!("{:>indent$}{}", take(&mut self.marker), take(&mut self.text));
+        self.output += &(wrapped_line(&line, HELP_WIDTH, &" ".repeat(indent)) + "\n");
+    }
 
-/// Returns the width of the `- ` or `1. ` with which a line begins an item of a list.
-fn marker_width(line: &str) -> Option<usize> {
-    let (marker, _) = line.split_once(' ')?;
-    let is_number = marker.strip_suffix('.').is_some_and(|digits| digits.parse::<u8>().is_ok());
-    (marker == "-" || is_number).then_some(marker.len() + 1)
+    fn end_block(&mut self) {
+        self.fill();
+        if !self.output.is_empty() && !self.output.ends_with("\n\n") {
+            self.output += "\n";
+        }
+    }
+
+    /// Writes a code block as it is in the page, with its fences and its indentation.
+    fn end_code(&mut self, range: Range<usize>) {
+        let line_start = self.page[..range.start].trim_end_matches(' ').len();
+        self.output.extend([&self.page[line_start..range.end], "\n\n"]);
+        self.text.clear();
+    }
+
+    /// Appends the target of a link to its label, in brackets, unless that would add nothing.
+    fn end_link(&mut self) {
+        let Some((label_start, target)) = self.link.take() else { return };
+        let label = &self.text[label_start..];
+        let target = short_target(&target);
+        let is_path_in_label = label.contains('/') && target.contains(label.trim_matches('`'));
+        if (1..=MAX_TARGET_WIDTH).contains(&target.len()) && !is_path_in_label {
+            self.text.extend([" [", target, "]"]);
+        }
+    }
 }
 
 /// Aligns the columns of a table if they fit. Otherwise each row becomes a paragraph.
-fn table(lines: &[&str]) -> String {
-    let rows: Vec<_> = lines.iter().filter(|line| !line.starts_with("|--")).map(|line| cells(line)).collect();
-    let aligned = aligned(&rows);
+fn table(rows: &[Vec<String>]) -> String {
+    let aligned = aligned(rows);
     if aligned.iter().all(|line| line.chars().count() <= HELP_WIDTH) {
         return aligned.join("\n");
     }
     rows[1..].iter().map(|row| unfolded(&rows[0], row)).collect::<Vec<_>>().join("\n\n")
-}
-
-fn cells(row: &str) -> Vec<String> {
-    // An escaped bar follows a backslash, so only the bars between cells follow a space.
-    let inner = row.strip_prefix('|').unwrap_or(row);
-    let cells = inner.split_terminator(" |");
-    cells.map(|cell| with_short_links(&cell.trim().replace("\\|", "|").replace("<br>", ", "))).collect()
 }
 
 fn aligned(rows: &[Vec<String>]) -> Vec<String> {
@@ -92,25 +144,6 @@ fn unfolded(headings: &[String], row: &[String]) -> String {
     lines.join("\n")
 }
 
-/// Replaces each link with its text, and with its target in brackets unless that would add nothing.
-fn with_short_links(text: &str) -> String {
-    let mut shortened = String::new();
-    let mut rest = text;
-    while let Some((before, after)) = rest.split_once("](")
-        && let Some((before, label)) = before.rsplit_once('[')
-        && let Some((target, after)) = after.split_once(')')
-    {
-        shortened.extend([before, label]);
-        let target = short_target(target);
-        let is_path_in_label = label.contains('/') && target.contains(label.trim_matches('`'));
-        if (1..=MAX_TARGET_WIDTH).contains(&target.len()) && !is_path_in_label {
-            shortened.extend([" [", target, "]"]);
-        }
-        rest = after;
-    }
-    shortened + rest
-}
-
 /// Returns the name of a page, a path in the repository, or a URL. A heading on the same page has no target.
 fn short_target(target: &str) -> &str {
     match target.strip_prefix("../../") {
@@ -129,6 +162,12 @@ mod tests {
         let page =
             "See [the\nrules](../writing/scripts.md#output), [below](#limits) and [examples/a](../../examples/a).";
         assert_eq!(laid_out(page), "See the rules [scripts], below and examples/a.");
+    }
+
+    #[test]
+    fn items_keep_their_markers_and_code() {
+        let page = "<!-- hidden -->\n\n1. a\n   **b**\n\n   ```sh\n   [c](d)\n   ```\n\n   e\n\n## f\n\n- g\n  - h\n";
+        assert_eq!(laid_out(page), "1. a **b**\n\n   ```sh\n   [c](d)\n   ```\n\n   e\n\n## f\n\n- g\n  - h");
     }
 
     #[test]
