@@ -107,7 +107,7 @@ fn a_golden_file_that_cannot_be_compared_says_why_and_where() {
         "snapshots/conflict/transcript.txt: golden file has conflict markers at line 9; resolve them, or rerun with \
          --accept\n",
         "snapshots/crlf/transcript.txt: golden file differs only by its CRLF line endings; ",
-        "snapshots/latin/transcript.txt: golden file is not valid UTF-8 at byte 9 (line 2); ",
+        "snapshots/latin/transcript.txt: line 2 of the golden file is not valid UTF-8; ",
     ] {
         assert!(output.out.contains(sentence), "{sentence}\n{}", output.out);
     }

@@ -32,9 +32,9 @@ fn refused(script: impl Into<Vec<u8>>) -> String {
 fn program_as_script_is_rejected() {
     let program = fs::read("/bin/sh").expect("it is readable");
     let output = refused_use(&[], program);
-    let sentence =
-        "error: the file is binary or uses another encoding; a script must be UTF-8 text\n --> standard input:1:1\n";
-    assert!(output.contains(&format!("{sentence}\n1 error; {}\n", message("nothing-started", &[]))), "{output}");
+    assert!(output.contains("error: line 1 is not valid UTF-8\n"), "{output}");
+    assert!(output.contains(&format!("\n1 error; {}\n", message("nothing-started", &[]))), "{output}");
+    assert!(output.len() < 1_000, "{output}");
 }
 
 #[test]
@@ -594,10 +594,18 @@ fn script_in_utf_16_is_rejected() {
     assert!(
         refused_use(&[], encoded("\u{feff}joinServer 0\r\nheel\r\n")).contains(&message("suggestion", &["`heal`"]))
     );
-    assert!(
-        refused_use(&[], encoded("joinServer 0\r\n")).contains("uses another encoding"),
-        "without a mark it is UTF-8"
-    );
+    // Without a mark it is UTF-8.
+    for (format, script) in [("lines", "joinServer 0\r\n"), ("yaml", "- heal\r\n")] {
+        assert!(refused_use(&["--format", format], encoded(script)).contains("if the file is in UTF-16"), "{format}");
+    }
+}
+
+/// Read as one line, each of these would be a comment, and pass.
+#[test]
+fn script_with_lone_carriage_returns_is_rejected() {
+    for script in ["# a\rjoinServer 0\r", "# a\rsteps:\r- joinServer: 0\r"] {
+        assert!(refused_use(&[], script).contains("error: line 1 ends with a carriage return (CR) alone\n"));
+    }
 }
 
 // What is too long.

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::{fs, io};
 
 use splitbrain_core::base::NodeName;
-use splitbrain_core::base::input_text::{decode, without_mark};
+use splitbrain_core::base::input_text::{UnreadableText, decode};
 
 use crate::case::TRANSCRIPT;
 use crate::difference::TextDiff;
@@ -137,17 +137,17 @@ pub(super) fn shows_servers(text: &str) -> bool {
 /// Returns a golden file as text with LF line ends, and whether all its lines ended with CRLF.
 fn text_of(golden: &[u8]) -> Result<(String, bool), GoldenFault> {
     // A conflict may begin before the header, so every line counts.
-    let has_comments = |text: &[u8]| text.split(|byte| *byte == b'\n').any(|line| line.starts_with(b"#"));
-    let text = decode(golden.to_vec()).map_err(|_| {
-        let byte = std::str::from_utf8(golden).map_or_else(|error| error.valid_up_to(), |_| 0);
-        let line = golden[..byte].iter().filter(|&&byte| byte == b'\n').count() + 1;
-        GoldenFault::NotUtf8 { byte, line, has_comments: has_comments(without_mark(golden)) }
+    let has_comments = |text: &str| text.split(['\n', '\r']).any(|line| line.starts_with('#'));
+    let text = decode(golden).map_err(|UnreadableText { fault, line, text, .. }| GoldenFault::Unreadable {
+        fault,
+        line,
+        has_comments: has_comments(&text),
     })?;
     if let Some(line) = text.lines().position(is_conflict_marker) {
-        return Err(GoldenFault::ConflictMarkers { line: line + 1, has_comments: has_comments(text.as_bytes()) });
+        return Err(GoldenFault::ConflictMarkers { line: line + 1, has_comments: has_comments(&text) });
     }
     let has_crlf = !text.is_empty() && text.split_inclusive('\n').all(|line| line.ends_with("\r\n"));
-    let text = if has_crlf { text.replace("\r\n", "\n") } else { text };
+    let text = if has_crlf { text.replace("\r\n", "\n") } else { text.into_owned() };
     Ok((text, has_crlf))
 }
 
@@ -178,7 +178,12 @@ mod tests {
         );
         assert_eq!(
             fault(b"a\nb\xff\n", "a\n"),
-            "golden file is not valid UTF-8 at byte 3 (line 2); fix the file, or rerun with --accept"
+            "line 2 of the golden file is not valid UTF-8; fix the file, or rerun with --accept"
+        );
+        assert_eq!(
+            fault(b"# with holes\r*\r", "a\n"),
+            "line 1 of the golden file ends with a carriage return (CR) alone; fix the file manually, because \
+             --accept would discard its wildcards and `#` lines"
         );
         assert!(fault(b"a\r\nb\r\n", "a\nb\n").starts_with("golden file differs only by its CRLF"));
         assert_eq!(fault(b"a\r\nb\n", "a\nb\n"), "differs");

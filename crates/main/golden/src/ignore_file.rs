@@ -9,6 +9,7 @@ use std::ffi::OsStr;
 use std::path::{Component, Path, PathBuf};
 use std::{fs, io};
 
+use splitbrain_core::base::input_text::decode;
 use splitbrain_core::base::{SystemError, ToolError};
 
 use crate::case::is_script;
@@ -43,11 +44,12 @@ impl IgnoredPaths {
         let mut listed = BTreeMap::new();
         for parent in directory.ancestors() {
             let file = parent.join(IGNORE_FILE);
-            let text = match fs::read_to_string(&file) {
+            let bytes = match fs::read(&file) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                 result => result.map_err(SystemError::while_trying(|| format!("read {}", file.display())))?,
             };
-            for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines()) {
+            let text = decode(&bytes).map_err(|error| ToolError::usage(format!("{}: {error}", file.display())))?;
+            for (number, line) in (1..).zip(text.lines()) {
                 if !line.trim().is_empty() && !line.starts_with('#') {
                     check_line(&file, number, line)?;
                     listed.insert(parent.join(line), file.clone());

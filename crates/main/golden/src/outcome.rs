@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
 
 use splitbrain_commands::{ScriptOutcome, UnansweredOperations};
+use splitbrain_core::base::input_text::TextFault;
 use splitbrain_core::base::{Verdict, counted};
 use splitbrain_core::gap::Gap;
 use splitbrain_diagram::visible;
@@ -317,12 +318,12 @@ pub enum GoldenFault {
         /// Whether lines begin with `#`.
         has_comments: bool,
     },
-    /// The file is not UTF-8.
-    #[error("golden file is not valid UTF-8 at byte {byte} (line {line}); fix the file{}", or_accept(*has_comments))]
-    NotUtf8 {
-        /// The position of the first invalid byte, from 0.
-        byte: usize,
-        /// The number of the line with that byte.
+    /// The file cannot be decoded.
+    #[error("line {line} of the golden file {fault}; fix the file{}", or_accept(*has_comments))]
+    Unreadable {
+        /// What is wrong.
+        fault: TextFault,
+        /// The number of the first line with that fault.
         line: usize,
         /// Whether lines begin with `#`.
         has_comments: bool,
@@ -373,7 +374,7 @@ impl GoldenFault {
     pub fn line(&self) -> usize {
         match self {
             Self::ConflictMarkers { line, .. }
-            | Self::NotUtf8 { line, .. }
+            | Self::Unreadable { line, .. }
             | Self::MisspelledHeader { line, .. }
             | Self::Wildcards(WildcardError { line, .. }) => *line,
             Self::LineEnds | Self::Comment | Self::ChecksNothing | Self::PrintsNothing | Self::Foreign => 1,
@@ -390,7 +391,7 @@ impl GoldenFault {
             | Self::PrintsNothing
             | Self::Foreign
             | Self::Wildcards(_) => true,
-            Self::ConflictMarkers { has_comments, .. } | Self::NotUtf8 { has_comments, .. } => *has_comments,
+            Self::ConflictMarkers { has_comments, .. } | Self::Unreadable { has_comments, .. } => *has_comments,
             Self::LineEnds => false,
         }
     }

@@ -35,7 +35,6 @@ impl Notation {
     /// marker, a directive, a collection or a key. No script in lines does, except with a console such as `c1:`.
     #[must_use]
     pub fn of(text: &str) -> Self {
-        let text = text.trim_start_matches('\u{feff}');
         let significant = |line: &&str| !line.is_empty() && !begins_comment(line);
         let first = text.lines().map(|line| line.trim_matches(SPACES)).find(significant).unwrap_or_default();
         let is_marker = ["---", "...", "-", "?"].contains(&first.split(SPACES).next().unwrap_or_default());
@@ -94,7 +93,7 @@ mod tests {
         {
             assert_eq!(Notation::of(yaml), Notation::Yaml, "{yaml}");
         }
-        for start in ["protocol: raft", "\u{feff}steps:", "%YAML 1.2", "- heal", "[heal]", "&a {}", "c1: x\nsteps:"] {
+        for start in ["protocol: raft", "%YAML 1.2", "- heal", "[heal]", "&a {}", "c1: x\nsteps:"] {
             assert_eq!(Notation::of(start), Notation::Yaml, "{start}");
         }
         for start in ["c1: put a 1", "2: get a", "! put 2 a 1", "when s1 dies: heal", "seed 1 # steps: 3"] {

@@ -470,6 +470,9 @@ pub(super) fn as_comment(line: &str) -> Box<str> {
     format!(" {}", without_control_characters(line).trim()).trim_end().into()
 }
 
+/// UTF-16 without a byte-order mark is read as UTF-8, with a NUL next to each ASCII character.
+pub(super) const NUL_HELP: &str = "a script cannot contain this character; if the file is in UTF-16, save it as UTF-8";
+
 /// Returns whether a line is short enough and has no control characters. If not, that is reported.
 pub(super) fn is_readable(line: SourceLine<'_>, diagnostics: &mut Diagnostics) -> bool {
     let text = line.text;
@@ -494,9 +497,11 @@ pub(super) fn is_readable(line: SourceLine<'_>, diagnostics: &mut Diagnostics) -
             '\u{1b}' => format!("an escape character ({code})"),
             _ => format!("the control character {code}"),
         };
-        Diagnostic::new(format!("the line contains {name}"), line.place(at..at + c.len_utf8()))
-            .label(code)
-            .help("remove this character; a script cannot contain control characters")
+        let help = match c {
+            '\0' => NUL_HELP,
+            _ => "remove this character; a script cannot contain control characters",
+        };
+        Diagnostic::new(format!("the line contains {name}"), line.place(at..at + c.len_utf8())).label(code).help(help)
     });
     false
 }

@@ -10,11 +10,13 @@ use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
-use splitbrain_core::base::input_text::{byte_before_typing, decode, first_disguised, is_binary, typed};
+use splitbrain_core::base::input_text::{
+    TextFault, UnreadableText, byte_before_typing, decode, first_disguised, typed,
+};
 use splitbrain_core::base::limits;
 
 use crate::assignment::Assignment;
-use crate::diagnostic::{Diagnostic, DiagnosticReport, Diagnostics};
+use crate::diagnostic::{Diagnostic, DiagnosticReport};
 use crate::notation::Notation;
 use crate::reference::SourceSpan;
 use crate::source_line::{LineOrigin, SourceLine};
@@ -39,18 +41,14 @@ impl Source {
     /// Decodes a script.
     ///
     /// # Errors
-    /// If the bytes are no text, or too long, or a record of a run. If they are not UTF-8, the first invalid byte of
-    /// each line is reported.
+    /// If the bytes are no text, or too long, or a record of a run.
     pub fn from_bytes(name: impl Into<String>, bytes: Vec<u8>) -> Result<Self, DiagnosticReport> {
         let name = name.into();
-        if is_binary(&bytes) {
-            let what = "the file is binary or uses another encoding; a script must be UTF-8 text";
-            return Err(no_script(name, Diagnostic::new(what, FIRST_LINE)));
-        }
         if bytes.len() > limits::SCRIPT_BYTES {
             return Err(too_long(name, &bytes));
         }
-        let text = decode(bytes).map_err(|bytes| not_utf8(name.clone(), &bytes))?;
+        let text = decode(&bytes).map_err(|error| unreadable(name.clone(), error))?.into_owned();
+        drop(bytes);
         if let Some((what, help)) = recorded_as(&text) {
             let what = format!("this file is {what}, not a script");
             return Err(no_script(name, Diagnostic::new(what, FIRST_LINE).help(help)));
@@ -199,23 +197,9 @@ fn too_long(name: String, bytes: &[u8]) -> DiagnosticReport {
     DiagnosticReport::gather(&source, vec![error])
 }
 
-/// Returns the errors of a script that is not UTF-8: the first invalid byte of each line.
-fn not_utf8(name: String, bytes: &[u8]) -> DiagnosticReport {
-    let mut diagnostics = Diagnostics::default();
-    for (line, number) in bytes.split(|&byte| byte == b'\n').zip(1..) {
-        let Err(error) = std::str::from_utf8(line) else { continue };
-        let start = error.valid_up_to();
-        diagnostics.add(|| wrong_byte(number, line, start));
-    }
-    // Replacing invalid bytes with U+FFFD changes neither line ends nor the text before the first such byte of a line,
-    // so that all places stay right.
-    let text = String::from_utf8_lossy(bytes).into_owned();
-    diagnostics.into_report(&Source { text, ..Source::empty(name) })
-}
-
-fn wrong_byte(number: usize, line: &[u8], start: usize) -> Diagnostic {
-    let place = SourceSpan { line: number, start, end: start + char::REPLACEMENT_CHARACTER.len_utf8() };
-    Diagnostic::new(format!("the byte 0x{:02X} is not valid UTF-8", line[start]), place)
-        .label("invalid byte")
-        .help("scripts must be UTF-8 text; convert the file to UTF-8")
+/// Returns the error of a script that cannot be decoded.
+fn unreadable(name: String, UnreadableText { fault, line, column, text }: UnreadableText) -> DiagnosticReport {
+    let place = SourceSpan { line, start: column, end: column };
+    let error = Diagnostic::new(format!("line {line} {fault}"), place).help(TextFault::REMEDY);
+    DiagnosticReport::gather(&Source { text, ..Source::empty(name) }, vec![error])
 }

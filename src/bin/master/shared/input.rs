@@ -8,7 +8,7 @@ use std::path::Path;
 use clap::CommandFactory as _;
 use rustix::io::ioctl_fionread;
 use splitbrain_commands::TABLE;
-use splitbrain_core::base::input_text::without_mark;
+use splitbrain_core::base::input_text::decode;
 use splitbrain_core::base::{ShellCommand, SystemError, ToolError, limits};
 use splitbrain_golden::{SCRIPTS, SystemFile};
 use splitbrain_orchestrator::Waits;
@@ -119,7 +119,8 @@ fn read_script(file: fs::File, mut notation: Option<Notation>, extent: Extent) -
         if !is_exit {
             continue;
         }
-        let detected = notation.get_or_insert_with(|| Notation::of(&String::from_utf8_lossy(&bytes)));
+        let detected =
+            notation.get_or_insert_with(|| decode(&bytes).map_or(Notation::Lines, |text| Notation::of(&text)));
         if *detected == Notation::Lines {
             let room = limits::SCRIPT_BYTES.saturating_sub(bytes.len());
             let after_exit = read_available_text(input.into_inner(), room)?;
@@ -168,11 +169,14 @@ fn test_command(directory: &Path) -> ShellCommand {
 
 /// Opens the trace of a run, or a recording. Skips the byte order mark that some editors write.
 pub fn open_trace(path: &Path) -> Result<BufReader<fs::File>, SystemError> {
+    // A trace may be larger than memory, so it is not decoded as a whole.
+    const MARK: &[u8] = "\u{feff}".as_bytes();
     let opened = fs::File::open(path);
     let opened = opened.map_err(SystemError::while_trying(|| format!("read the trace {}", path.display())))?;
     let mut file = BufReader::new(opened);
     // A read error is left for the caller's first read to report.
-    let mark = file.fill_buf().map_or(0, |head| head.len() - without_mark(head).len());
-    file.consume(mark);
+    if file.fill_buf().is_ok_and(|head| head.starts_with(MARK)) {
+        file.consume(MARK.len());
+    }
     Ok(file)
 }

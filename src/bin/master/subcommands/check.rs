@@ -81,7 +81,7 @@ fn check_for_parent(arguments: &CheckArguments) -> Result<Verdict, ToolError> {
         let path = history_in(path);
         let limit = arguments.limits.limit(&interruption)?;
         // To free a large history takes a second, so it stays until its verdict is out.
-        let mut parts = read(&path).and_then(|text| parse(arguments, &path, text));
+        let mut parts = read(&path).and_then(|bytes| parse(arguments, &path, bytes));
         let warnings = parts.as_ref().map(|parts| parts.warnings.clone()).unwrap_or_default();
         let judged = match &mut parts {
             Ok(parts) => check_parts(arguments, &path, parts, &is_over)
@@ -113,7 +113,7 @@ fn history_in(path: &Path) -> PathBuf {
     there.unwrap_or_else(|| path.to_owned())
 }
 
-fn read(path: &Path) -> Result<String, String> {
+fn read(path: &Path) -> Result<Vec<u8>, String> {
     if path.is_dir() {
         return Err(format!("no history file in this directory; expected one of {}", HISTORIES.join(", ")));
     }
@@ -124,7 +124,7 @@ fn read(path: &Path) -> Result<String, String> {
         File::open(path).and_then(|mut file| file.read_to_end(&mut bytes))
     };
     match result {
-        Ok(_) => Ok(decode(bytes).unwrap_or_else(|bytes| with_latin_1(&bytes))),
+        Ok(_) => Ok(bytes),
         // The parent reports this as it does any other allocation that fails.
         Err(error) if error.kind() == io::ErrorKind::OutOfMemory => {
             std::alloc::handle_alloc_error(std::alloc::Layout::new::<u8>())
@@ -133,28 +133,19 @@ fn read(path: &Path) -> Result<String, String> {
     }
 }
 
-/// Decodes UTF-8, and invalid bytes as Latin-1. Replacement characters would make different values equal.
-fn with_latin_1(bytes: &[u8]) -> String {
-    let mut text = String::new();
-    for chunk in bytes.utf8_chunks() {
-        text.push_str(chunk.valid());
-        text.extend(chunk.invalid().iter().copied().map(char::from));
-    }
-    text
-}
-
 /// Returns the value that belongs to a name on the command line.
 fn named<T: Copy>(names: &[(&str, T)], name: Option<&str>) -> Option<T> {
     names.iter().find(|(known, _)| Some(*known) == name).map(|(_, meaning)| *meaning)
 }
 
 /// Reads a history, and divides it.
-fn parse(arguments: &CheckArguments, path: &Path, text: String) -> Result<HistoryParts, String> {
+fn parse(arguments: &CheckArguments, path: &Path, bytes: Vec<u8>) -> Result<HistoryParts, String> {
+    let text = decode(&bytes).map_err(|error| error.to_string())?;
     let model = named(&ModelName::ALL, arguments.model.as_deref());
     let workload = named(&MODELS, arguments.model.as_deref());
     let (mut history, warnings) =
         SavedHistory::read_with_warnings(&text).map_err(|error| unreadable_reason(path, &text, &error))?;
-    drop(text);
+    drop(bytes);
     // A record of splitbrain may contain both kinds, and requests of `lin-kv` are judged again together with the
     // operations of other clients on their keys. A history of another tool has only one kind.
     let mut own_calls = history.is_own.then(|| on_keys(&history.calls));

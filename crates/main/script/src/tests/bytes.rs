@@ -15,7 +15,7 @@ fn control_characters() {
     2 | put␀ 2 a 1
       |    ^ U+0000
       |
-      = help: remove this character; a script cannot contain control characters
+      = help: a script cannot contain this character; if the file is in UTF-16, save it as UTF-8
 
     error: the line contains the control character U+0007
      --> a.txt:3:13
@@ -72,23 +72,15 @@ fn tabs_and_wide_characters() {
 #[test]
 fn invalid_utf_8_is_rejected() {
     insta::assert_snapshot!(reading(b"\xef\xbb\xbfjoinServer 0\nput 2 caf\xc3\xa9 \xe9\xff\nok\n\xc0"), @r#"
-    error: the byte 0xE9 is not valid UTF-8
+    error: line 2 is not valid UTF-8
      --> a.txt:2:12
       |
     2 | put 2 café ��
-      |            ^ invalid byte
+      |            ^
       |
-      = help: scripts must be UTF-8 text; convert the file to UTF-8
+      = help: save the file as UTF-8 text with LF line endings
 
-    error: the byte 0xC0 is not valid UTF-8
-     --> a.txt:4:1
-      |
-    4 | �
-      | ^ invalid byte
-      |
-      = help: scripts must be UTF-8 text; convert the file to UTF-8
-
-    2 errors; nothing was started
+    1 error; nothing was started
     "#);
 }
 

@@ -5,7 +5,7 @@ use std::any::Any;
 use std::rc::Rc;
 
 use proptest::prelude::*;
-use splitbrain_core::base::input_text::is_binary;
+use splitbrain_core::base::input_text::decode;
 use splitbrain_core::store::Value;
 use test_series::case_count;
 
@@ -377,15 +377,15 @@ fn almost_a_script() -> impl Strategy<Value = Vec<u8>> {
 
 /// Parses the bytes, and checks that each mistake can be shown and has a place in the script.
 pub(super) fn check(bytes: &[u8]) {
-    let read = Source::from_bytes("a.txt", bytes.to_vec());
-    let lossy = String::from_utf8_lossy(bytes).into_owned().into_bytes();
-    let Ok(source) = Source::from_bytes("a.txt", lossy) else {
-        assert!(is_binary(bytes));
-        return;
+    let source = match Source::from_bytes("a.txt", bytes.to_vec()) {
+        Ok(source) => source,
+        Err(mistakes) => {
+            let source = Source::empty("a.txt").with_text(decode(bytes).unwrap_err().text);
+            assert!(all_lie_within(&source, mistakes.shown()), "{mistakes}");
+            // The parser gets the rest, so that such cases test it too.
+            source
+        }
     };
-    if let Err(mistakes) = read {
-        assert!(all_lie_within(&source, mistakes.shown()), "{mistakes}");
-    }
     match parse(&TABLE, &source) {
         Ok(script) => assert!(script.statements.iter().all(|statement| lies_within(&source, statement.place))),
         Err(mistakes) => assert!(all_lie_within(&source, mistakes.shown()), "{mistakes}"),

@@ -4,6 +4,7 @@ use granit_parser::ErrorKind;
 use splitbrain_core::base::limits;
 
 use crate::diagnostic::Diagnostic;
+use crate::parser::NUL_HELP;
 use crate::reference::SourceSpan;
 use crate::usage::flow_scalar;
 
@@ -106,6 +107,9 @@ fn describe(kind: &ErrorKind, line: &str, place: SourceSpan, bracket: Option<Sou
         | Kind::InvalidBlockEntryWhitespace
         | Kind::PlainScalarStartsWithDashFlowIndicator => {
             error("unexpected `- `; a list item cannot start here", "start a new line here, or quote the value", LISTS)
+        }
+        Kind::UnexpectedCharacter { character: '\0' } => {
+            error("the line contains a NUL byte (U+0000)", "U+0000", NUL_HELP)
         }
         Kind::UnexpectedCharacter { character } => {
             error(&format!("unexpected character {character:?}"), "not expected here", QUOTED)

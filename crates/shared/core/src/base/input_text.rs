@@ -1,85 +1,70 @@
 //! Decodes all text that comes in: scripts, input of consoles, cluster files, golden files, records.
 //!
-//! Text is read as its author meant it, whichever way an editor has saved it: UTF-8 with or without a byte-order mark,
-//! UTF-16 with one, and lines that end with LF, CRLF or CR. A line may also hold characters that look like a space or
-//! are invisible, and typographic quotes, which word processors insert. [`typed`] replaces them, and
-//! [`first_disguised`] finds the first of them.
+//! A text file is UTF-8 with or without a byte-order mark, or UTF-16 with one. Its lines end with LF or CRLF. A line may
+//! also hold characters that look like a space or are invisible, and typographic quotes, which word processors insert.
+//! [`typed`] replaces them, and [`first_disguised`] finds the first of them.
 //!
-//! Deliberately missing: guesses of a code page. Text without a mark is UTF-8.
+//! Deliberately missing: guesses of an encoding. Text without a mark is UTF-8.
 
 use std::borrow::Cow;
 
 const BYTE_ORDER_MARK: char = '\u{feff}';
-/// The byte-order mark encoded in UTF-8.
-const UTF_8_MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// Decodes the bytes of a text file.
+/// Decodes the bytes of a text file. The result has no byte-order mark.
 ///
 /// # Errors
-/// If the text is not valid UTF-8, returns the bytes without a byte-order mark, and with LF in place of single CRs.
-pub fn decode(bytes: Vec<u8>) -> Result<String, Vec<u8>> {
-    let from_utf_16 = match bytes.as_slice() {
-        [0xff, 0xfe, rest @ ..] => from_utf_16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => from_utf_16(rest, u16::from_be_bytes),
-        _ => None,
-    };
-    // UTF-16 that is not valid stays as it is: it is not valid UTF-8 either, and is refused below.
-    let mut bytes = from_utf_16.map_or(bytes, String::into_bytes);
-    if bytes.starts_with(UTF_8_MARK) {
-        bytes.drain(..UTF_8_MARK.len());
+/// If the bytes are not valid in their encoding, or the file has several lines that all end with CR alone.
+pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, UnreadableText> {
+    let (text, encoding, is_malformed) = encoding_rs::UTF_8.decode(bytes);
+    if is_malformed {
+        let offset = text.find(char::REPLACEMENT_CHARACTER).unwrap_or_default();
+        return Err(UnreadableText::at(&text, offset, TextFault::Encoding(encoding.name())));
     }
-    // Lines that end with CR alone, as on old Macs.
-    if bytes.contains(&b'\r') && !bytes.contains(&b'\n') {
-        for byte in bytes.iter_mut().filter(|byte| **byte == b'\r') {
-            *byte = b'\n';
-        }
+    // Such a file would be read as one line, and a comment at its start would hide all the rest.
+    if !text.contains('\n')
+        && let Some(offset) = text.trim_end().find('\r')
+    {
+        return Err(UnreadableText::at(&text, offset, TextFault::CarriageReturns));
     }
-    String::from_utf8(bytes).map_err(std::string::FromUtf8Error::into_bytes)
+    Ok(text)
 }
 
-/// The number of bytes at the beginning of a file that decide whether it is binary.
-const SNIFFED_BYTES: usize = 8 * 1024;
-/// The most control characters that valid UTF-8 may have by mistake and still count as text.
-const MAX_STRAY_CONTROLS: usize = 8;
-
-/// Returns whether these are the bytes of a program, a picture or an archive.
-///
-/// A file is binary if its beginning has control characters that no editor writes, and is either not UTF-8 or has many
-/// of them. So a single control character in a string does not make it binary.
-#[must_use]
-pub fn is_binary(bytes: &[u8]) -> bool {
-    if bytes.starts_with(&[0xff, 0xfe]) || bytes.starts_with(&[0xfe, 0xff]) {
-        // UTF-16 has a zero byte in every ASCII character, and is text all the same.
-        return false;
-    }
-    let beginning = &bytes[..bytes.len().min(SNIFFED_BYTES)];
-    // 0x1b begins the color codes of terminals, which saved output has.
-    let is_control = |byte: &&u8| byte.is_ascii_control() && !byte.is_ascii_whitespace() && **byte != 0x1b;
-    let controls = beginning.iter().filter(is_control).count();
-    // `error_len` is `None` if the only error is that the last character is incomplete: the limit may have cut it in
-    // two.
-    let is_utf_8 = match std::str::from_utf8(beginning) {
-        Ok(_) => true,
-        Err(error) => error.error_len().is_none(),
-    };
-    let tolerated = if is_utf_8 { MAX_STRAY_CONTROLS.max(beginning.len() / 10) } else { 0 };
-    controls > tolerated
+/// A file that [`decode`] has refused.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("line {line} {fault}; {}", TextFault::REMEDY)]
+pub struct UnreadableText {
+    /// What is wrong.
+    pub fault: TextFault,
+    /// The number of the first line with a replacement character or a lone CR.
+    pub line: usize,
+    /// The byte position of that character in its line.
+    pub column: usize,
+    /// The text, with replacement characters for invalid bytes.
+    pub text: String,
 }
 
-/// Decodes UTF-16 without its mark; `unit` sets the byte order. `None` if it is not valid.
-fn from_utf_16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Option<String> {
-    let (units, odd_byte) = bytes.as_chunks();
-    if !odd_byte.is_empty() {
-        return None;
+impl UnreadableText {
+    fn at(text: &str, offset: usize, fault: TextFault) -> Self {
+        let before = &text[..offset];
+        let line_start = before.rfind('\n').map_or(0, |end| end + 1);
+        Self { fault, line: before.matches('\n').count() + 1, column: offset - line_start, text: text.to_owned() }
     }
-    let chars = char::decode_utf16(units.iter().map(|pair| unit(*pair)));
-    chars.collect::<Result<_, _>>().ok()
 }
 
-/// Returns `bytes` without the byte-order mark that some editors write before text in UTF-8.
-#[must_use]
-pub fn without_mark(bytes: &[u8]) -> &[u8] {
-    bytes.strip_prefix(UTF_8_MARK).unwrap_or(bytes)
+/// What is wrong with a line of a text file. Its message follows the name of the line.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum TextFault {
+    /// The line has bytes that this encoding does not allow.
+    #[error("is not valid {0}")]
+    Encoding(&'static str),
+    /// The file has CR, and no LF.
+    #[error("ends with a carriage return (CR) alone")]
+    CarriageReturns,
+}
+
+impl TextFault {
+    /// What the user can do about either fault.
+    pub const REMEDY: &str = "save the file as UTF-8 text with LF line endings";
 }
 
 /// Returns the space or quote that a look-alike stands for, `None` for an invisible character, and any other unchanged.
@@ -146,36 +131,32 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_encodings_and_line_endings_are_decoded() {
-        let text = "put é 𝄞\nget\n";
+    fn byte_order_mark_selects_the_encoding() {
+        let text = "put é 𝄞\r\na\rb\n";
         let utf_16 = |mark: [u8; 2], bytes: fn(u16) -> [u8; 2]| {
             mark.into_iter().chain(text.encode_utf16().flat_map(bytes)).collect::<Vec<_>>()
         };
         for bytes in [
             text.as_bytes().to_vec(),
-            [UTF_8_MARK, text.as_bytes()].concat(),
+            format!("{BYTE_ORDER_MARK}{text}").into_bytes(),
             utf_16([0xff, 0xfe], u16::to_le_bytes),
             utf_16([0xfe, 0xff], u16::to_be_bytes),
-            text.replace('\n', "\r").into_bytes(),
         ] {
-            assert_eq!(decode(bytes).as_deref(), Ok(text));
+            assert_eq!(decode(&bytes).as_deref(), Ok(text));
         }
-        assert_eq!(decode(b"a\r\nb\rc".to_vec()).as_deref(), Ok("a\r\nb\rc"));
-        assert_eq!(decode(b"\xff\xfea".to_vec()), Err(b"\xff\xfea".to_vec()), "half a character");
-        assert_eq!(decode(b"caf\xe9".to_vec()), Err(b"caf\xe9".to_vec()));
+        assert_eq!(decode(b"a\r").as_deref(), Ok("a\r"), "no line is hidden");
     }
 
     #[test]
-    fn binary_detection_tolerates_a_stray_byte() {
-        let utf_16_without_mark: Vec<_> = "put c1 a 1".encode_utf16().flat_map(u16::to_le_bytes).collect();
-        for bytes in
-            [&b"\x7fELF\x02\x01\x01\0\0\0\xe0\0"[..], b"\x1f\x8b\x08\0\xff", &[0; 10_000], &utf_16_without_mark]
-        {
-            assert!(is_binary(bytes), "{bytes:?}");
-        }
-        let cut = ["a".repeat(SNIFFED_BYTES - 1).as_bytes(), "é".as_bytes()].concat();
-        for bytes in [&b""[..], b"caf\xe9", b"put\0 2", b"\xff\xfea\0", b"\x1b[31mput\r\n\t", &cut] {
-            assert!(!is_binary(bytes), "{bytes:?}");
+    fn invalid_bytes_and_lone_carriage_returns_are_located() {
+        for (bytes, expected) in [
+            (&b"\xef\xbb\xbfa\ncaf\xe9\n\xff"[..], (TextFault::Encoding("UTF-8"), 2, 3)),
+            (b"\xff\xfea\0\n\0b", (TextFault::Encoding("UTF-16LE"), 2, 0)),
+            (b"# a\rput\r", (TextFault::CarriageReturns, 1, 3)),
+            (b"\xff\xfe#\0\r\0a\0", (TextFault::CarriageReturns, 1, 1)),
+        ] {
+            let error = decode(bytes).unwrap_err();
+            assert_eq!((error.fault, error.line, error.column), expected);
         }
     }
 

@@ -14,7 +14,6 @@
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
-use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
 
@@ -77,10 +76,10 @@ impl ClusterAddresses {
     /// The file cannot be read, or one of its lines is wrong.
     pub fn in_file(path: &Path) -> Result<Self, AddressError> {
         let shown = path.display();
-        let not_utf_8 = |_| io::Error::new(io::ErrorKind::InvalidData, "the file is not valid UTF-8");
-        let text = std::fs::read(path)
-            .and_then(|bytes| decode(bytes).map_err(not_utf_8))
-            .map_err(|error| AddressError(format!("could not read the cluster file {shown}: {error}")))?;
+        let unreadable =
+            |error: &dyn Display| AddressError(format!("could not read the cluster file {shown}: {error}"));
+        let bytes = std::fs::read(path).map_err(|error| unreadable(&error))?;
+        let text = decode(&bytes).map_err(|error| unreadable(&error))?;
         // `typed` replaces characters that only look like others, such as typographic quotes. If the text is still
         // wrong then, the error of the original text is clearer.
         Self::parse(&text, &shown).or_else(|error| Self::parse(&typed(&text), &shown).map_err(|_| error))
