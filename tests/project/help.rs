@@ -139,14 +139,36 @@ fn help_and_messages_name_no_file_of_the_repository() {
     }
 }
 
+/// Returns the pages that a text cites. A citation may continue on the next line of a string or a comment.
+fn cited_pages(text: &str) -> BTreeSet<&str> {
+    let words: Vec<_> =
+        text.split_whitespace().filter(|word| !["\\", "///", "//!", "//", "#"].contains(word)).collect();
+    let citations = words.windows(3).filter(|words| words[..2] == ["help", "manual"]);
+    citations.filter_map(|words| words[2].split(['`', '"', '\\']).next()).filter(|name| *name != "NAME").collect()
+}
+
+/// Returns the texts of all files below a path.
+fn texts_below(path: &Path) -> Vec<String> {
+    if path.is_dir() {
+        fs::read_dir(path).unwrap().flat_map(|entry| texts_below(&entry.unwrap().path())).collect()
+    } else {
+        vec![String::from_utf8_lossy(&fs::read(path).unwrap()).into_owned()]
+    }
+}
+
 #[test]
-fn every_page_that_help_or_a_message_names_is_embedded() {
-    let text = HELP_AND_MESSAGES.join(" ");
-    let names = text.split("`master help manual ").skip(1).filter_map(|rest| rest.split('`').next());
-    let names: BTreeSet<_> = names.filter(|name| *name != "NAME").collect();
+fn every_cited_page_is_embedded() {
+    let sample = "`master help \\\n manual a`, `master help manual\n /// b-c`), `master help manual` lists them";
+    assert_eq!(cited_pages(sample), ["a", "b-c"].into());
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let places = ["src", "crates", "docs", "suites", "README.md", "examples/bugs/README.md"];
+    let texts: Vec<_> = places.iter().flat_map(|place| texts_below(&root.join(place))).collect();
+    let names: BTreeSet<_> =
+        texts.iter().filter(|text| text.contains("manual")).flat_map(|text| cited_pages(text)).collect();
     assert!(names.len() > 10, "{names:?}");
-    for name in names.into_iter().step_by(one_of(8)) {
-        assert!(help(&["help", "manual", name]).starts_with("# "), "{name}");
+    let contents = help(&["help", "manual"]);
+    for name in names {
+        assert!(contents.contains(&format!("\n{name} ")), "`master help manual {name}` is cited, and is no page");
     }
 }
 
@@ -184,19 +206,6 @@ fn assert_shows_page(printed: &str, page: &str) {
         let words = without_targets.flat_map(|part| part.split(|letter: char| !letter.is_alphanumeric()));
         let missing: Vec<_> = words.filter(|word| *word != "br" && !printed_words.contains(word)).collect();
         assert_eq!(missing, [""; 0], "{title}");
-    }
-}
-
-#[test]
-fn the_page_names_of_earlier_releases_still_work() {
-    let names = "first-golden-test first-crash-bug your-own-nodes by-hand kinds-of-nodes own-system scenarios any-program \
-                 images backups existing-tests course-projects adapters library ci show debugging troubleshooting \
-                 comparing exploring crash-points threads scopes campaigns grading applications upgrading installation \
-                 glossary systems scripts expectations faults verdicts golden-tests courses workloads checking histories \
-                 processes networking node-files consoles disks assertions supervisor node-protocol schedules record \
-                 record-formats standalone calls library-reference grading-reference virtual-time stores";
-    for name in names.split(' ') {
-        assert!(help(&["help", "manual", name]).starts_with("# "), "{name}");
     }
 }
 

@@ -54,7 +54,7 @@ Exit codes:
   130  interrupted
 A failed run is saved in a temporary directory, and the last line of output says
 how to view that run. Use --out to save any run permanently
-(see `master help manual record`).")]
+(see `master help manual show`).")]
 pub struct MasterArguments {
     #[command(subcommand)]
     pub command: Option<MasterCommand>,

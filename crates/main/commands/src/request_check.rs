@@ -180,10 +180,10 @@ fn refuse_server(statement: &Statement, server: &str) -> Diagnostic {
 /// Returns the error for a command whose requests no server takes.
 fn refuse_command(statement: &Statement) -> Diagnostic {
     let help = if statement.action.facts().needs.requests == RequestKinds::Any {
-        "add `adapter=\"COMMAND\"` to the `run` line; see `master help manual adapters`"
+        "add `adapter=\"COMMAND\"` to the `run` line; see `master help manual workloads`"
     } else {
         "specify how requests reach your servers: on the `run` line, add `adapter=`, `gateway=`, or both `read=` and \
-         `write=`; see `master help manual any-program`"
+         `write=`; see `master help manual servers`"
     };
     let message = format!("this `{}` command cannot be used with `network=ip` servers", statement.typed_name);
     Diagnostic::new(message, statement.place).label("the servers in this script use TCP or UDP").help(help)

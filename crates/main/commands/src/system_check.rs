@@ -18,7 +18,7 @@ use crate::commands::console_lines::LineForm;
 use crate::commands::expectations::Expect;
 use crate::state::Settings;
 
-const MANUAL: &str = "see `master help manual own-system`";
+const MANUAL: &str = "see `master help manual system-files`";
 
 /// What the lines so far say about the system.
 #[derive(Clone, Default)]

@@ -149,7 +149,7 @@ impl HostFeature {
             Self::Sandbox => {
                 "`master grade` needs its weaker sandbox, which does not stop submissions from seeing which files and \
                  processes exist, nor, unless you are root, from changing the modes and times of your files; older \
-                 kernels also let signals and Unix sockets through (`master help manual grading-reference`)"
+                 kernels also let signals and Unix sockets through (`master help manual grading`)"
             }
             Self::Landlock => "`master grade` runs only with `--box off`, which gives submissions all your permissions",
             Self::ExecutableTmp => "a node cannot execute files in its own directories",

@@ -60,7 +60,7 @@ impl Display for MissingProtection {
             f,
             "a node has used your files in /tmp or /dev/shm, and nothing protected them from being removed or \
              overwritten, because {cause}; check them, and keep them elsewhere or use virtual time (`master help \
-             manual node-files`)"
+             manual disks`)"
         )
     }
 }

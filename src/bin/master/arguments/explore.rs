@@ -30,7 +30,7 @@ use crate::arguments::shared::{ReportFormat, WarningOptions, first_and_last, tim
 
 `master help manual exploring` explains how the search generates fault schedules
 (sequences of faults), and how it shrinks a failing schedule to a short script.
-`master help manual campaigns` explains how to split a search across machines.
+`master help manual exploring` explains how to split a search across machines.
 
 Exit codes:
   0    no schedule failed a check
@@ -62,14 +62,14 @@ pub struct ExploreArguments {
     /// Override the default of a `param` in the --script. May be repeated.
     #[arg(long, value_name = "NAME=VALUE", requires = "script", conflicts_with_all = ["protocol", "plant", "run", "scope"])]
     pub set: Vec<Assignment>,
-    /// Run the --script on the servers that this file describes (see `master help manual own-system`).
+    /// Run the --script on the servers that this file describes (see `master help manual system-files`).
     #[arg(long, value_name = "FILE", requires = "script", conflicts_with_all = ["protocol", "plant", "run", "scope"])]
     pub system: Option<PathBuf>,
     #[arg(long, help = faults_help(), value_parser = fault_kinds(), value_delimiter = ',', default_value = FaultKind::DEFAULT.name, conflicts_with_all = ["protocol", "plant"])]
     pub faults: Vec<&'static FaultKind>,
     /// Sweep the calls between the servers, instead of trying random schedules: run without faults, and then try each
-    /// fault at each kind of request (see `master help manual calls`) [default: all but crash-caller, crash-callee,
-    /// http-503, http-504 and truncate-reply].
+    /// fault at each kind of request (see `master help manual applications`) [default: all but crash-caller,
+    /// crash-callee, http-503, http-504 and truncate-reply].
     #[arg(long, value_name = "FAULTS", num_args = 0..=1, value_delimiter = ',', value_parser = call_faults(), requires = "program",
           conflicts_with_all = ["protocol", "plant", "scope", "faults", "recovery_limit", "majority_serves", "restart_after_full_disk"])]
     pub calls: Option<Vec<&'static InterceptFault>>,

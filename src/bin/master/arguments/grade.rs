@@ -38,7 +38,7 @@ pub struct GradeArguments {
     #[arg(long, value_name = "COMMAND")]
     pub program: Option<String>,
     /// File that describes how a submission is started and used. Its lines precede each test script (see `master help
-    /// manual own-system`).
+    /// manual system-files`).
     #[arg(long, value_name = "FILE")]
     pub system: Option<PathBuf>,
     /// Shell command that builds a submission. The command runs in the sandbox, before the submission is tested.

@@ -18,7 +18,7 @@ use crate::arguments::shared::{ParameterOptions, ReportFormat, WallLimits, Warni
   master compare SCRIPT --protocols raft,gossip     compare Raft with gossip
   master compare SCRIPT --in-process --format json  print the metrics as JSON
 
-`master help manual comparing` explains the metrics and the fields of
+`master help manual stores` explains the metrics and the fields of
 --format json.")]
 pub struct CompareArguments {
     /// Script to run once per protocol. The script's own output is not shown. If SCRIPT is omitted or `-`, the script
@@ -59,7 +59,7 @@ pub struct CompareArguments {
   5    undecided: RECORD is truncated or contains nothing to replay
   130  interrupted
 
-See `master help manual record` for details.")]
+See `master help manual show` for details.")]
 pub struct ReplayArguments {
     /// What to replay: a directory saved by `master --out`, a trace.jsonl file, or a recording made with `server
     /// --record` or `client --record`.

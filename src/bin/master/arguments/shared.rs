@@ -49,7 +49,7 @@ pub struct ParameterOptions {
     #[arg(long, value_name = "NAME=VALUE")]
     pub set: Vec<Assignment>,
     /// Run the script on the servers that this file describes, in place of the built-in ones (see `master help manual
-    /// own-system`).
+    /// system-files`).
     #[arg(long, value_name = "FILE")]
     pub system: Option<PathBuf>,
 }

@@ -64,7 +64,7 @@ pub struct TestArguments {
     #[arg(long, value_name = "NAME=VALUE")]
     pub set: Vec<Assignment>,
     /// Run the scripts on the servers that this file describes, in place of the built-in ones. Each system has its own
-    /// golden files (see `master help manual own-system`).
+    /// golden files (see `master help manual system-files`).
     #[arg(long, value_name = "FILE", conflicts_with = "protocol")]
     pub system: Option<PathBuf>,
     /// Run each script N times and require identical results.

@@ -47,32 +47,6 @@ const PARTS: [(&str, &[Page]); 7] = [
     ),
 ];
 
-/// Other names of pages, each with the page that has its topic. Messages print them, and earlier releases had such pages.
-const ALIASES: [(&str, &str); 22] = [
-    ("adapters", "workloads"),
-    ("any-program", "servers"),
-    ("by-hand", "first-cluster"),
-    ("calls", "applications"),
-    ("campaigns", "exploring"),
-    ("checking", "checks"),
-    ("comparing", "stores"),
-    ("consoles", "course-projects"),
-    ("courses", "course-projects"),
-    ("expectations", "checks"),
-    ("grading-reference", "grading"),
-    ("kinds-of-nodes", "first-system"),
-    ("library-reference", "library"),
-    ("node-files", "disks"),
-    ("own-system", "system-files"),
-    ("processes", "servers"),
-    ("record", "show"),
-    ("record-formats", "formats"),
-    ("schedules", "exploring"),
-    ("supervisor", "virtual-time"),
-    ("systems", "system-files"),
-    ("your-own-nodes", "maelstrom"),
-];
-
 /// Explains the links in a page.
 const FOOTER: &str = "\
 To read a page that is named in brackets, run `master help manual NAME`.
@@ -105,10 +79,9 @@ pub fn name_in(link: &str) -> &str {
     file.strip_suffix(".md").unwrap_or(file)
 }
 
-/// Returns a page, laid out for a terminal. The name may be an alias, or be written as in a link.
+/// Returns a page, laid out for a terminal. The name may be written as in a link.
 pub fn page(name: &str) -> Result<String, ToolError> {
     let stem = name_in(name);
-    let stem = ALIASES.iter().find(|(alias, _)| *alias == stem).map_or(stem, |(_, page)| page);
     if let Some((_, text)) = pages().find(|(known, _)| *known == stem) {
         return Ok(format!("{}\n\n---\n{FOOTER}", terminal::laid_out(text)));
     }

@@ -218,7 +218,7 @@ impl Command for DescribeConsole {
                       once that has matched. For `leader`, `ok` matches only the leader's response.\n\n\
                       `start` types LINE at each server, or with `at=clients` at each client, after the command that has \
                       started or restarted it. There may be several such lines. `{id}` and `{name}` expand in all lines \
-                      and patterns. See `master help manual own-system`.",
+                      and patterns. See `master help manual system-files`.",
             example: "console put \"put {key} {value}\" ok=\"^success\"",
             describes_system: true,
             ..CommandInfo::default()

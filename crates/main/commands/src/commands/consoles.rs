@@ -27,7 +27,7 @@ impl Command for TypeLine {
                       for 50ms (within 1s). Lines in a `par` block are typed at the same instant. The short form also \
                       takes several nodes, as in `s1,s2: TEXT` and `all: TEXT`. Without `console=terminal`, the short \
                       form of a built-in console command, such as `s1: failProcess`, runs that command instead. See \
-                      `master help manual consoles`.",
+                      `master help manual course-projects`.",
             example: "type s1,s2 \"printBlockchain\"",
             ..CommandInfo::default()
         }

@@ -48,7 +48,7 @@ pub const CONDITIONS: [(&str, &str); 19] = [
     ("exec NODES \"COMMAND\" == TEXT", "the command's standard output is TEXT on each node"),
     (
         "output NODES == TEXT",
-        "each program has printed TEXT since the last line typed at it; see `master help manual consoles`",
+        "each program has printed TEXT since the last line typed at it; see `master help manual course-projects`",
     ),
     ("outputs equal [SERVERS]", "all running servers, or these, have printed the same since then"),
     ("exit NODES", "the programs have exited"),

@@ -58,7 +58,7 @@ impl Command for Intercept {
                       once, even while another command blocks, and ends on its own. The programs then get 35s to \
                       recover, and the time limit of an `exec` counts only from then on. `probe`, `nemesis end` and \
                       the end of the script wait that long. If the call has not come by then, the run is \
-                      undecided. It needs virtual time. See `master help manual calls`. The faults are:",
+                      undecided. It needs virtual time. See `master help manual applications`. The faults are:",
             glossary: InterceptFault::ALL.map(|fault| (fault.word, fault.summary)).into(),
             example: "intercept s1 s2 \"POST /orders\" lose-reply",
             ..CommandInfo::default()

@@ -319,17 +319,17 @@ impl Command for RunProgram {
                       `master help manual applications`.\n\n\
                       `client` gives each client a program, too. With `console=terminal`, which `client` and \
                       `network=localhost` imply, programs run on a terminal, and `master` prints their output; see \
-                      `master help manual consoles`.\n\n\
+                      `master help manual course-projects`.\n\n\
                       `store` and `chain` name commands that print a server's own keys and values, or its blocks, one \
                       per line. The word `adapter` in place of a command asks the adapter. `cas=no` says that the \
                       servers have no compare-and-set. `timeout` limits each operation and each such command (10s by \
                       default). A write is sent again only if it was refused, and `refused` matches the error messages \
-                      that say so; see `master help manual own-system`.\n\n\
+                      that say so; see `master help manual system-files`.\n\n\
                       `cost` gives each clock read and syscall a duration in virtual time, such as 100us. Use it for a \
                       program that computes until its clock has advanced.\n\n\
                       The `adapter` option connects `put`, `get`, `cas` and any workload to the servers: it names a \
                       program that reads requests as JSON lines and performs them with the system's own driver; see \
-                      `master help manual adapters`. For these operations, `call` and the workloads lin-kv, register \
+                      `master help manual workloads`. For these operations, `call` and the workloads lin-kv, register \
                       and durable there are two more ways. You can \
                       supply a command that reads a key (the `read` option) and one that writes a key (the `write` \
                       option), in which `{key}` and `{value}` expand to the request's key and value. Or the `gateway` \
@@ -358,7 +358,7 @@ impl Command for RunProgram {
         let has_parts = experiment.settings.has_console_lines || SystemPart::ALL.iter().any(|part| spec.offers(*part));
         if self.agreement.is_some() && !has_parts {
             let message = "`agreement` has no effect, because no line says how to use these servers; remove it, or see \
-                           `master help manual own-system`";
+                           `master help manual system-files`";
             experiment.report_gap(Gap::warning(GapKind::NoEffect, message))?;
         }
         experiment.settings.server_program = ServerProgram::User(Rc::new(spec));

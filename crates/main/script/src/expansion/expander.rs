@@ -511,7 +511,7 @@ impl<A> Expander<A> {
         }
         if !self.statements.iter().any(|statement| statement.command.name == RUN) {
             let message = format!("the system file {} has no `run` line", path.display());
-            let help = "add `run \"COMMAND\"` to the system file, or uncomment an example there; see `master help manual own-system`";
+            let help = "add `run \"COMMAND\"` to the system file, or uncomment an example there; see `master help manual system-files`";
             return refuse(message, place, help);
         }
         Ok(())

@@ -13,7 +13,7 @@ use crate::console::{self, ClusterArguments, DebugArguments};
 ///
 /// You can start the client before or after the servers. In a command such as `put KEY VALUE`, each argument is a plain
 /// word (`blue`) or a Python literal (`{'phone': '111'}`). Type `help` at the client's interactive prompt to list the
-/// available commands. See `master help manual by-hand` for a tutorial.
+/// available commands. See `master help manual first-cluster` for a tutorial.
 ///
 /// If the ID argument is omitted, the client opens no interactive prompt. Instead, the client exchanges JSON messages
 /// with `master` (the test runner) on standard input and output (see `master help manual node-protocol`).

@@ -17,7 +17,7 @@ const MAX_CHECKPOINT_KIB: u64 = 1024 * 1024;
 ///
 /// To start a cluster, run `server 1`, `server 2`, `server 3` and `client 1` in separate terminals. Each program opens
 /// an interactive prompt, where `help` lists the available commands. For five servers, add `--servers 5` to every
-/// server and client. See `master help manual by-hand` for a tutorial.
+/// server and client. See `master help manual first-cluster` for a tutorial.
 ///
 /// If the ID argument is omitted, the server opens no interactive prompt. Instead, the server exchanges JSON messages
 /// with `master` (the test runner) on standard input and output (see `master help manual node-protocol`).
