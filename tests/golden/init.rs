@@ -316,11 +316,3 @@ fn nothing_is_overwritten_and_no_test_is_half_written() {
     symlink("../absent", folder.join("scripts/failover.yaml")).unwrap();
     assert_eq!((init(&folder, &[]), folder.has("absent")), (0, false));
 }
-
-#[test]
-fn a_script_with_the_name_init_does_not_seem_to_pass() {
-    let folder = repository(&[]);
-    folder.write("init", SMALL);
-    assert_eq!((init(&folder, &[]), folder.has("scripts")), (2, false));
-    assert_eq!((init(&folder, &["new"]), folder.has("new/scripts/failover.yaml")), (0, true));
-}

@@ -253,10 +253,13 @@ fn a_role_before_except_chooses_among_the_other_servers() {
 }
 
 #[test]
-fn except_is_still_a_name_and_a_key() {
-    let lines =
-        "put c1 except 1\nexpect store old except == 1\nlet except = s2\ncut s1 except\npartition s1 except | s3";
-    assert_cases(ELECTED, &[(lines, Verdict::Passed, "cut s1 except")]);
+fn a_word_that_can_follow_servers_is_a_key_but_no_name() {
+    let cases = [
+        ("put c1 except 1\nexpect store old except == 1", Verdict::Passed, "expect store old except"),
+        ("let except = s2", Verdict::Mistake, "`except` is a reserved word"),
+        ("let for = s2", Verdict::Mistake, "`for` is a reserved word"),
+    ];
+    assert_cases(ELECTED, &cases);
 }
 
 #[test]

@@ -35,7 +35,7 @@ fn expectations_fail_on_wrong_or_unknown_state() {
             ("kill old\nexpect chain old length != 2", 1, "is dead"),
             ("kill old\nexpect store all a == 1", 0, ""),
             ("kill all\nexpect store all a != 2", 1, "no such server"),
-            ("kill all\nexpect chain all length >= 0", 1, "no such server"),
+            ("kill all\nexpect chain all length <= 9", 1, "no such server"),
             ("pause s2\nexpect store all a == 1", 1, "`resume s2` first"),
             ("kill old\nexpect store leader a != 2", 1, "no such server"),
             ("let other = follower\nkill old\nexpect store leader,other a == 1", 1, "no such server"),

@@ -158,9 +158,8 @@ fn an_included_file_is_formatted_with_its_script() {
     let folder = Project::with_scripts(&[("a.txt", script), ("part.txt", "  c1: put k $v\nget  c1 k\n")]);
     let output = fmt(&folder, "--write scripts/part.txt");
     assert!(output.code == 2 && output.err.contains("name the including script too"), "{output:?}");
-    // Earlier releases passed this command.
     let output = fmt(&folder, "--check scripts/a.txt scripts/part.txt");
-    assert!(output.code == 0 && output.err.contains("part.txt is not formatted"), "{output:?}");
+    assert_eq!((output.code, output.out.as_str()), (1, "not formatted: scripts/part.txt\n"));
     assert_eq!(["--check scripts", "--write scripts"].map(|line| fmt(&folder, line).code), [1, 0]);
     assert_eq!(folder.read("scripts/part.txt"), "c1: put k $v\nget c1 k\n");
 }

@@ -155,7 +155,8 @@ fn a_part_of_the_name_of_a_protocol_gets_a_suggestion() {
 #[needs(ptrace)]
 #[test]
 fn hashes_of_a_server_without_a_blockchain_fail_the_run() {
-    let output = Run::start(&[], "run \"sleep 9\" network=ip\ncluster servers=1\nsnapshot a parts=hashes\n").end();
+    let script = "joinServer 0\nrun \"sleep 9\" network=ip\njoinServer 1\nsnapshot a parts=hashes\n";
+    let output = Run::start(&[], script).end();
     assert_eq!(output.status.code(), Some(1), "{}", golden(&output));
     assert!(golden(&output).contains("requires a blockchain, but there is none on s1"), "{}", golden(&output));
 }

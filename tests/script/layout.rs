@@ -103,7 +103,6 @@ fn yaml_keeps_its_sections_fields_and_scalars() {
     }
 }
 
-/// Earlier releases accepted only what they printed, which is what a conversion prints.
 #[test]
 fn converted_scripts_are_formatted() {
     for (path, text) in staggered(scripts(), 12, 6) {

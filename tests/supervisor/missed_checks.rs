@@ -155,7 +155,12 @@ fn the_banner_of_the_sdk_is_no_response() {
 #[test]
 fn a_snapshot_needs_state_or_output() {
     let project = shell_project();
-    check_ends(&project, IDLE, 3, &[("snapshot a", 5), ("snapshot a parts=output", 5), ("kill s1\nsnapshot a", 5)]);
+    check_ends(
+        &project,
+        IDLE,
+        3,
+        &[("snapshot a", 2), ("snapshot a parts=output", 5), ("kill s1\nsnapshot a parts=output", 5)],
+    );
     check_ends(
         &project,
         SHELLS,

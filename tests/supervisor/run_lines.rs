@@ -22,7 +22,7 @@ fn an_option_is_neither_lost_nor_gained() {
         ("folder=/usr", "exec s1 \"grep -x /usr /tmp/seen\""),
         ("user=chosen", "expect exec s1 \"id -un\" == chosen"),
         ("names=db{id}", "exec s1 \"grep -w db1 /etc/hosts\""),
-        ("console=terminal", "s1: printStore\nexec s1 \"grep printStore /tmp/typed\""),
+        ("console=terminal", "s1: failLink 2\nexec s1 \"grep failLink /tmp/typed\""),
     ];
     for (option, check) in sample(cases.len(), cases) {
         for (first, second, code) in [(option, "", 0), ("", option, 1)] {

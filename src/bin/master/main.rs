@@ -7,7 +7,6 @@ mod arguments;
 mod shared;
 mod subcommands;
 
-use std::ffi::OsStr;
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -31,9 +30,8 @@ static ALLOCATOR: MiMalloc = MiMalloc;
 
 fn main() -> ExitCode {
     let mut words = std::env::args_os().skip(1);
-    let first = words.next().unwrap_or_default();
     // `master node` is handled without clap, whose parser would delay the start of each node.
-    if first == "node" {
+    if words.next().is_some_and(|first| first == "node") {
         return node::run_node(words);
     }
     memory::exit_when_allocation_fails();
@@ -43,23 +41,16 @@ fn main() -> ExitCode {
         tell(format_args!("error: {error}"));
         return signals::exit_code(Verdict::Mistake);
     }
-    let verdict = run_subcommand(arguments, &first).unwrap_or_else(report_error);
+    let verdict = run_subcommand(arguments).unwrap_or_else(report_error);
     signals::exit_code(verdict)
 }
 
-/// Runs what the command line asks for. `first` is its first argument, as it was typed.
-fn run_subcommand(arguments: MasterArguments, first: &OsStr) -> Result<Verdict, ToolError> {
+/// Runs what the command line asks for.
+fn run_subcommand(arguments: MasterArguments) -> Result<Verdict, ToolError> {
     match arguments.command {
         None => run::run(&arguments.run),
         Some(MasterCommand::Run(arguments)) => run::run(&arguments),
         Some(MasterCommand::Fmt(arguments)) => fmt::fmt(&arguments),
-        // Earlier releases ran a script with this name, and exit code 0 must not be taken for its verdict.
-        Some(MasterCommand::Doctor | MasterCommand::Init { directory: None, .. } | MasterCommand::Schema)
-            if Path::new(first).is_file() =>
-        {
-            let name = first.display();
-            Err(ToolError::usage(format!("`{name}` is also a file here; run it with `master ./{name}`, or rename it")))
-        }
         Some(MasterCommand::Init { directory, suite, source, rev }) => {
             init::init(directory.as_deref(), suite, source, rev)
         }

@@ -131,11 +131,10 @@ fn wrong_lines_are_refused() {
     }
 }
 
-#[needs(ptrace)]
 #[test]
-fn servers_can_still_be_named_console() {
+fn a_name_for_servers_does_not_hide_the_command_console() {
     let steps = "steps:\n  - run: {command: sh program.sh, network: localhost}\n  - cluster: {servers: 1}\n  \
                  - let: console = s1\n  - console: hello\n";
     let project = Project::with_files(&[("program.sh", PROGRAM), ("s.yaml", steps)]);
-    assert_says(&master(&project, "s.yaml"), 0, "log: hello");
+    assert_says(&master(&project, "s.yaml"), 2, "invalid argument `hello` for `console`");
 }

@@ -1,5 +1,7 @@
 //! The option `--system` in each subcommand, and the golden files of each system.
 
+use splitbrain_commands::{check, parse_checked};
+use splitbrain_script::Source;
 use test_needs::needs;
 
 use super::{FILE_STORE, assert_says, file_store, master};
@@ -140,4 +142,36 @@ fn wrong_system_files_are_refused() {
     for (arguments, message) in cases {
         assert_says(&master(&project, arguments), 2, message);
     }
+}
+
+/// Returns the errors that a script has before it runs.
+fn errors_of(script: &str) -> String {
+    let source = Source::from_bytes("s.txt", script.into()).unwrap();
+    parse_checked(&source, |statements| check(statements, None)).err().map_or_else(String::new, |it| it.to_string())
+}
+
+#[test]
+fn a_run_line_in_the_script_is_checked_like_a_system_file() {
+    let sockets = "run \"app\" network=ip\ncluster servers=1 clients=1";
+    for (start, line, error) in [
+        (sockets, "printStore s1", "can show its store"),
+        (sockets, "printDepth s1", "can show its chain"),
+        (sockets, "printLog s1", "use the node protocol"),
+        (sockets, "snapshot a", "can show its store"),
+        ("run \"app\" network=localhost\ncluster servers=1", "snapshot a parts=store", "can show its store"),
+        ("run \"app\" port=1 gateway=redis\ncluster servers=1", "snapshot a parts=chain,store", "can show its chain"),
+        ("run \"app\" agreement consensus\ncluster servers=1 clients=1", "verify durable", "the built-in servers"),
+    ] {
+        let errors = errors_of(&format!("{start}\n{line}\n"));
+        assert!(errors.contains(error), "{start}\n{line}\n{errors}");
+    }
+}
+
+#[test]
+fn output_and_the_state_of_an_earlier_service_can_be_captured() {
+    let services = "run \"db\" port=1 gateway=redis\ncluster servers=1 service=db\n\
+                    run \"app\" network=ip\ncluster servers=1 service=app\n";
+    assert_eq!(errors_of(&format!("{services}printStore db\nsnapshot a of=db\n")), "");
+    assert!(errors_of(&format!("{services}printDepth db\n")).contains("can show its chain"));
+    assert_eq!(errors_of("run \"app\" network=localhost\ncluster servers=1\nsnapshot a\n"), "");
 }

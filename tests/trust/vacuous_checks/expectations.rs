@@ -175,11 +175,6 @@ fn forbidden_output_and_exits_are_watched_for_a_time() {
 }
 
 #[test]
-fn a_released_name_is_not_shadowed() {
-    assert_cases(GOSSIP, &[("let for = s1,s2\nexpect stores equal for within 1s", 0, "")]);
-}
-
-#[test]
 fn yaml_has_for_in_each_notation() {
     let steps = [
         "{that: alive s2, for: 1s, message: mine}",
@@ -228,7 +223,8 @@ fn a_check_that_cannot_fail_does_not_pass() {
             ("async b = put c1 a 2\nexpect not answered b within 5s\nawait b", 0, "checks only this instant"),
             ("expect messages >= 0", 2, "true for every number"),
             ("expect not term s1 < 0", 2, "true for every number"),
-            ("expect leader count >= 0", 0, "true for every number"),
+            ("expect leader count >= 0", 2, "true for every number"),
+            ("expect chain s1 length >= 0", 2, "true for every number"),
             ("async b = put c1 a 2\nexpect messages append <= 0 since b within 5s", 2, "write `for` in place"),
         ],
     );

@@ -35,7 +35,13 @@ const ROWS: [Row; 12] = [
         ..SOUND
     },
     Row { kind: GapKind::NoEffect, before: "resume s1", words: "not paused", ..SOUND },
-    Row { kind: GapKind::NoEvidence, after: "snapshot end", code: 5, words: "captures nothing", ..SOUND },
+    Row {
+        kind: GapKind::NoEvidence,
+        after: "snapshot end parts=output",
+        code: 5,
+        words: "captures no output",
+        ..SOUND
+    },
     Row {
         kind: GapKind::Inconclusive,
         options: "read=\"false {key}\" write=\"true {key} {value}\"",

@@ -127,8 +127,8 @@ pub struct CommandFacts<'c> {
     pub needs: NodeNeeds,
     /// What it needs of the system under test.
     pub system_need: SystemNeed,
-    /// Whether released scripts may lack that, and get a warning or another result when the command runs.
-    pub warns_if_unmet: bool,
+    /// Whether the servers of an earlier `run` line may meet that need, because the command can select them.
+    pub selects_servers: bool,
     /// The part of the system that it describes, if it is `console`.
     pub console_line: Option<ConsoleDescription>,
     /// The words for which it cannot be part of another command, because it must be certain to run.
@@ -221,9 +221,9 @@ impl SystemNeed {
         CommandFacts { system_need: self, ..CommandFacts::default() }
     }
 
-    /// Returns those facts for a command that released scripts may use although their system lacks this.
-    pub(super) fn warning_facts(self) -> CommandFacts<'static> {
-        CommandFacts { warns_if_unmet: true, ..self.facts() }
+    /// Returns those facts for a command that needs this only of the servers that it selects.
+    pub(super) fn of_selected_servers(self) -> CommandFacts<'static> {
+        CommandFacts { selects_servers: true, ..self.facts() }
     }
 }
 

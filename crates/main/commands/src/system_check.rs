@@ -29,6 +29,8 @@ pub struct SystemCheck {
     has_started: bool,
     is_from_file: bool,
     is_in_block: bool,
+    /// The systems with which servers have started.
+    of_servers: Vec<Option<Rc<NodeSpec>>>,
     /// The system with which each client has joined.
     clients: BTreeMap<NodeName, Option<Rc<NodeSpec>>>,
 }
@@ -54,6 +56,9 @@ impl SystemCheck {
             one.action.prepare(&mut joined);
         }
         self.has_started |= !joined.members.is_empty() || !joined.clients.is_empty();
+        if !joined.members.is_empty() && self.of_servers.last() != Some(&self.spec) {
+            self.of_servers.push(self.spec.clone());
+        }
         for client in joined.clients {
             self.clients.entry(client).or_insert_with(|| self.spec.clone());
         }
@@ -142,13 +147,10 @@ impl SystemCheck {
     fn check_need(&self, statement: &Statement, must_be_instant: bool) -> Option<Diagnostic> {
         let spec = self.spec.as_ref()?;
         let facts = statement.action.facts();
-        // Released scripts for the node protocol get no verdict from such a check.
-        let is_refused_early = self.is_from_file && facts.system_need == SystemNeed::BuiltInLogs;
-        if spec.network.is_none() && !is_refused_early {
+        // Whether a server with the node protocol reports a part shows only when it is asked.
+        if spec.network.is_none() && facts.system_need != SystemNeed::BuiltInLogs {
             return None;
         }
-        let may_lack =
-            facts.warns_if_unmet && !self.is_from_file && spec.consoles.is_empty() && !spec.describes_state();
         let is_sampled = samples_state(spec, facts.system_need);
         if is_sampled && must_be_instant {
             let message = format!("this `{}` cannot be part of `par` or `when`", statement.typed_name);
@@ -160,7 +162,19 @@ impl SystemCheck {
             let help = "to check at intervals, put `expect ...` and `wait 1s` into a `repeat` block";
             return Some(error.label(SAMPLING_TAKES_TIME).help(help));
         }
-        if may_lack { None } else { refuse_need(spec, facts.system_need, statement) }
+        let error = self.refuse_unmet(spec, facts.system_need, statement)?;
+        let meets_need = |spec: &Option<Rc<NodeSpec>>| match spec {
+            Some(spec) if spec.network.is_some() => self.refuse_unmet(spec, facts.system_need, statement).is_none(),
+            Some(_) | None => true,
+        };
+        if facts.selects_servers && self.of_servers.iter().any(meets_need) { None } else { Some(error) }
+    }
+
+    fn refuse_unmet(&self, spec: &NodeSpec, need: SystemNeed, statement: &Statement) -> Option<Diagnostic> {
+        // Output stands for the state only if the script itself types the line that prints it.
+        let shows_output =
+            spec.options.console == ConsoleKind::Terminal && spec.consoles.is_empty() && !self.is_from_file;
+        if need == SystemNeed::StateOrOutput && shows_output { None } else { refuse_need(spec, need, statement) }
     }
 }
 
@@ -181,7 +195,7 @@ fn samples_state(spec: &NodeSpec, need: SystemNeed) -> bool {
     }
 }
 
-/// Returns the error for a command whose need a program with sockets does not meet.
+/// Returns the error for a command whose need a program does not meet.
 fn refuse_need(spec: &NodeSpec, need: SystemNeed, statement: &Statement) -> Option<Diagnostic> {
     use SystemPart::{Chain, Get, Put, Store};
     // The error names the first of the parts, any of which would do.

@@ -39,7 +39,7 @@ impl SourceSpan {
 /// The word between the ends of links that are meant in one direction only.
 pub(super) const ARROW: &str = "->";
 
-/// The word before the servers that a list leaves out. It is not reserved: released scripts may use it as a name or key.
+/// The word before the servers that a list leaves out. It can be a key, but not a name for servers.
 pub(super) const EXCEPT: &str = "except";
 
 /// A node that a script names.

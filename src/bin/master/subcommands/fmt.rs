@@ -200,17 +200,6 @@ fn format_file(
         write_whole(path, result.text())?;
         return Ok(Verdict::Passed);
     }
-    report_unformatted(file, arguments)
-}
-
-/// Reports a file that `--check` has found to be unformatted.
-fn report_unformatted(file: &ScriptFile, arguments: &FormatArguments) -> Result<Verdict, ToolError> {
-    let name = &file.source.name;
-    // Earlier releases skipped such a file, and a command that passed with them must still pass.
-    if file.errors.is_some() && file.is_named_in(arguments) {
-        tell(format_args!("notice: the included file {name} is not formatted; check its directory to fail on that"));
-        return Ok(Verdict::Passed);
-    }
     print_for_reader(format!("not formatted: {name}\n"))?;
     Ok(Verdict::Failed)
 }

@@ -281,7 +281,7 @@ impl Command for Cluster {
             seed: self.seed,
             protocols: self.protocols.as_deref().unwrap_or_default(),
             leader_use: has_options.then_some(LeaderUse::ClusterOptions),
-            ..need.warning_facts()
+            ..need.facts()
         }
     }
 }

@@ -72,7 +72,7 @@ impl Command for Nominate {
 
     fn facts(&self) -> CommandFacts<'_> {
         let need = SystemNeed::NodeProtocol("cannot be asked to become leader");
-        CommandFacts { leader_use: Some(LeaderUse::WholeCommand), ..need.warning_facts() }
+        CommandFacts { leader_use: Some(LeaderUse::WholeCommand), ..need.of_selected_servers() }
     }
 }
 
@@ -154,7 +154,7 @@ impl Command for PrintRole {
 
     fn facts(&self) -> CommandFacts<'_> {
         let need = SystemNeed::NodeProtocol("report no term and no queue; use `printLeader`");
-        CommandFacts { leader_use: Some(LeaderUse::WholeCommand), ..need.warning_facts() }
+        CommandFacts { leader_use: Some(LeaderUse::WholeCommand), ..need.of_selected_servers() }
     }
 }
 
@@ -199,7 +199,7 @@ impl Command for PrintLog {
     }
 
     fn facts(&self) -> CommandFacts<'_> {
-        SystemNeed::NodeProtocol("do not show what is uncommitted").warning_facts()
+        SystemNeed::NodeProtocol("do not show what is uncommitted").of_selected_servers()
     }
 }
 
@@ -244,6 +244,6 @@ impl Command for PrintQueue {
     }
 
     fn facts(&self) -> CommandFacts<'_> {
-        SystemNeed::NodeProtocol("do not show what is uncommitted").warning_facts()
+        SystemNeed::NodeProtocol("do not show what is uncommitted").of_selected_servers()
     }
 }

@@ -57,9 +57,6 @@ pub const CONDITIONS: [(&str, &str); 19] = [
 /// The shortest pause between two attempts. Without one, time might never reach the deadline.
 const MIN_INTERVAL: Span = Span::milliseconds(1);
 
-const ALWAYS_TRUE: &str = "this comparison is true for every number";
-const COMPARE_OTHERWISE: &str = "write one that can fail, such as `>= 1`";
-
 arguments! {
     /// `expect [not] CONDITION [within TIME [every INTERVAL]] [for DURATION] ["MESSAGE"]`
     pub struct Expect {
@@ -179,9 +176,11 @@ impl Command for Expect {
         {
             return Some(error);
         }
-        // Released scripts may compare the other numbers in this way, so those get a warning.
-        if is_always_true(&self.that) && matches!(self.that.claim, Claim::Messages(_) | Claim::Term(..)) {
-            return Some(Diagnostic::new(ALWAYS_TRUE, place).help(COMPARE_OTHERWISE));
+        if is_always_true(&self.that) {
+            return Some(
+                Diagnostic::new("this comparison is true for every number", place)
+                    .help("write one that can fail, such as `>= 1`"),
+            );
         }
         if let Some(error) = self.random_side_error(place) {
             return Some(error);

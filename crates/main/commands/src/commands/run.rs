@@ -401,7 +401,7 @@ pub(super) fn consoles_after(command: &CommandInfo, action: Option<&Arc<dyn Comm
     };
     let servers = match spec.options.console {
         ConsoleKind::Terminal => LineReader::Program,
-        // Released scripts use `s1: failProcess` and `s1: failLink 2` with `network=ip`.
+        // Without a terminal, `s1: failProcess` and `s1: failLink 2` are faults, as for the built-in servers.
         ConsoleKind::Log if spec.network.is_some() => LineReader::Both,
         ConsoleKind::Log => LineReader::BuiltIn,
     };

@@ -264,7 +264,7 @@ impl Command for PrintStore {
     }
 
     fn facts(&self) -> CommandFacts<'_> {
-        SystemNeed::Part(SystemPart::Store).warning_facts()
+        SystemNeed::Part(SystemPart::Store).of_selected_servers()
     }
 }
 
@@ -313,7 +313,7 @@ impl Command for PrintBlockchain {
     }
 
     fn facts(&self) -> CommandFacts<'_> {
-        SystemNeed::Part(SystemPart::Chain).warning_facts()
+        SystemNeed::Part(SystemPart::Chain).of_selected_servers()
     }
 }
 
@@ -354,7 +354,7 @@ impl Command for PrintDepth {
     }
 
     fn facts(&self) -> CommandFacts<'_> {
-        SystemNeed::Part(SystemPart::Chain).warning_facts()
+        SystemNeed::Part(SystemPart::Chain).of_selected_servers()
     }
 }
 

@@ -101,7 +101,7 @@ impl Command for Snapshot {
     fn facts(&self) -> CommandFacts<'_> {
         let facts = CommandFacts { is_decided_later: true, snapshot_name: Some(&self.name), ..CommandFacts::default() };
         if self.command.is_none() {
-            return CommandFacts { system_need: self.system_need(), warns_if_unmet: true, ..facts };
+            return CommandFacts { system_need: self.system_need(), selects_servers: true, ..facts };
         }
         CommandFacts { needs: NodeNeeds::NETWORK, needs_own_line: Some("exec="), takes_time: true, ..facts }
     }

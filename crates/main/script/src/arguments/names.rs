@@ -8,7 +8,7 @@ use crate::diagnostic::Diagnostic;
 use crate::excerpt::in_backquotes;
 use crate::names::NameUse;
 use crate::nearest::nearest;
-use crate::reference::{NamedServers, Role, Target, join_targets, looks_like_a_name};
+use crate::reference::{EXCEPT, NamedServers, Role, Target, join_targets, looks_like_a_name};
 use crate::words::Word;
 
 parameter_kinds! {
@@ -32,7 +32,7 @@ parameter_kinds! {
 }
 
 /// The words that have another meaning where servers can stand.
-const KEYWORDS: [&str; 4] = ["next", "equal", "within", "every"];
+const KEYWORDS: [&str; 6] = ["next", "equal", "within", "every", "for", EXCEPT];
 
 /// The name that no snapshot may have, since the transcript has it among the golden files of a script.
 const TRANSCRIPT: &str = "transcript";

@@ -21,7 +21,7 @@ impl<'r> ArgumentReader<'r> {
     pub(super) fn list_words(&mut self, first: &Word<'r>) -> Vec<Word<'r>> {
         let mut words = self.comma_separated(first);
         let mut ahead = self.words.clone();
-        let Some(except) = ahead.next(WordForm::Plain).filter(|word| self.is_except(word)) else { return words };
+        let Some(except) = ahead.next(WordForm::Plain).filter(|word| word.text == EXCEPT) else { return words };
         let excluded = ahead.next(WordForm::Plain);
         // In `expect store s1 except == 1` the word is a key.
         if excluded.as_ref().is_some_and(|word| word.text.starts_with(['=', '!'])) {
@@ -55,13 +55,9 @@ impl<'r> ArgumentReader<'r> {
 
     /// Returns the index of the `except` between two lists.
     pub(super) fn find_except(&self, words: &[Word<'r>]) -> Option<usize> {
-        let index = words.iter().position(|word| self.is_except(word))?;
+        let index = words.iter().position(|word| word.text == EXCEPT)?;
         let is_between_lists = index > 0 && index + 1 < words.len();
         is_between_lists.then_some(index)
-    }
-
-    fn is_except(&self, word: &Word<'_>) -> bool {
-        word.text == EXCEPT && !self.known.servers.contains_key(EXCEPT)
     }
 
     fn each_target(&mut self, wanted: Option<NodeKind>, words: &[Word<'r>]) -> Option<Vec<Target>> {

@@ -3,11 +3,11 @@
 //! Guarantees:
 //! 1. [`reformat`] changes only spaces, tabs and line ends. It adds and removes no line, and changes no comment.
 //! 2. It needs only the text, so a file gets the same layout whichever script includes it.
-//! 3. It leaves its own results unchanged, and also those of [`convert`], which earlier releases called formatted.
-//!    That is why it neither merges blank lines nor requires the indentation of `par`.
+//! 3. It leaves its own results unchanged, and also those of [`convert`].
 //! 4. [`convert`] keeps all commands and comments, or fails.
 //!
-//! Deliberately missing: wrapping long lines, and choosing among the spellings of a command.
+//! Deliberately missing: wrapping long lines, choosing among the spellings of a command, and deciding whether the body
+//! of `par` is indented.
 
 mod conversion;
 mod line_layout;

@@ -13,7 +13,7 @@ use crate::commands::expectations::console_claims::{check_equal_outputs, check_e
 use crate::commands::expectations::exec_claims::await_outputs;
 use crate::commands::expectations::get_claims::await_value;
 use crate::commands::expectations::state_claims::{check_state, describe_held_claim, servers_of_claim};
-use crate::commands::expectations::{ALWAYS_TRUE, COMPARE_OTHERWISE, Expect, is_always_true, lasting, message_counts};
+use crate::commands::expectations::{Expect, lasting, message_counts};
 use crate::execution::report_held_exits;
 use crate::explanation::FailureSubject;
 use crate::inspection::quoted;
@@ -31,9 +31,6 @@ pub(super) fn evaluate(
 ) -> Result<CheckOutcome, RunError> {
     if let Some(name) = empty_name(experiment, &command.that.claim) {
         return Ok(CheckOutcome::no_evidence(format!("`expect` checks nothing, because `{name}` names no server")));
-    }
-    if is_always_true(&command.that) {
-        experiment.report_gap(Gap::warning(GapKind::NoEvidence, format!("{ALWAYS_TRUE}; {COMPARE_OTHERWISE}")))?;
     }
     let forbids_response =
         command.that.sense == ClaimSense::HoldsNot && matches!(command.that.claim, Claim::Answered(_));

@@ -284,9 +284,7 @@ impl<'r> ArgumentReader<'r> {
         // The next word may belong to another parameter of the command instead of being a list of servers.
         let begins_next_argument = |word: &Word<'_>| {
             let is_keyword = self.not_given().any(|parameter| parameter.keyword() == Some(word.text));
-            // Released scripts may have given this name to servers.
-            let is_name = word.text == "for" && self.known.servers.contains_key(word.text);
-            word.text.starts_with('"') || is_keyword && !is_name
+            word.text.starts_with('"') || is_keyword
         };
         if self.peek().is_none_or(|word| begins_next_argument(&word)) {
             return Some(Vec::new());

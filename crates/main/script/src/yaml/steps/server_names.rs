@@ -6,7 +6,6 @@ use splitbrain_core::base::limits;
 
 use crate::command::CommandInfo;
 use crate::names::{name_given_by, names_nodes};
-use crate::notation::CONSOLE;
 use crate::usage::FAILS;
 use crate::yaml::document::{Content, Node};
 use crate::yaml::steps::StepWriter;
@@ -29,10 +28,6 @@ impl<A> StepWriter<'_, A> {
 
     /// Returns whether the key of a step names the nodes at which its value is typed.
     pub(super) fn are_consoles(&self, key: &str) -> bool {
-        // Released scripts may have given this name to servers, before it was that of a command.
-        if key == CONSOLE && self.server_names.contains(key) {
-            return true;
-        }
         let is_command = key == FAILS || self.table.find(key).is_some();
         !is_command && key.split(',').all(|word| names_nodes(word) || self.server_names.contains(word))
     }
