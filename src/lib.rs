@@ -18,9 +18,9 @@
 //!   the blocks.
 //! - [`base`]: names of nodes, virtual time, and random draws that are the same for the same seed.
 //!
-//! `docs/programs/library.md` explains them with programs. Everything that is documented here keeps working in later
-//! versions. The crates `splitbrain-*` are its implementation, and may change: `docs/developers/architecture.md`
-//! describes them.
+//! `docs/programs/library.md` explains them with programs. What that page and the packages in `examples/` use keeps
+//! working in later versions. The crates `splitbrain-*` are the implementation, and may change:
+//! `docs/developers/architecture.md` describes them.
 
 mod library;
 
@@ -40,7 +40,7 @@ pub use splitbrain_explore::{
 pub mod base {
     #[doc(inline)]
     pub use splitbrain_core::base::{
-        Draw, Incarnation, NodeKind, NodeName, NotANodeName, NotASpan, Span, SystemError, Time, Verdict, limits, wrap,
+        Draw, Incarnation, NodeKind, NodeName, NotANodeName, NotASpan, Span, Time, Verdict, limits,
     };
 }
 
@@ -57,10 +57,10 @@ pub mod ledger {
     };
 }
 
-/// The list of built-in protocols, and [parts](protocol::replicated) for a replicated server of your own.
+/// The built-in protocols, and [parts](protocol::replicated) for a replicated server of your own.
 pub mod protocol {
     #[doc(inline)]
-    pub use splitbrain_protocols::{Consistency, MakeServer, PROTOCOLS, Protocol, replicated};
+    pub use splitbrain_protocols::{Consistency, Protocol, replicated};
 }
 
 /// Keys, values, and the operations of a key-value store.
@@ -79,22 +79,7 @@ pub mod wire {
     };
 }
 
-/// Runs the examples of `docs/programs/library.md` as documentation tests, also as each release had them, because
-/// programs that users wrote after those pages must keep working. See `tests/library/released.rs`.
+/// Runs the examples of `docs/programs/library.md` as documentation tests.
 #[cfg(doctest)]
-mod library_pages {
-    #[doc = include_str!("../docs/programs/library.md")]
-    struct Current;
-    #[doc = include_str!("../tests/library_08d5ad4.md")]
-    struct Release08d5ad4;
-    #[doc = include_str!("../tests/library_e520f5e6.md")]
-    struct Releasee520f5e6;
-    #[doc = include_str!("../tests/library_7b0612ef.md")]
-    struct Release7b0612ef;
-    #[doc = include_str!("../tests/library_e048f998.md")]
-    struct Releasee048f998;
-    #[doc = include_str!("../tests/library_71b86b39.md")]
-    struct Release71b86b39;
-    #[doc = include_str!("../tests/library_1441f369.md")]
-    struct Release1441f369;
-}
+#[doc = include_str!("../docs/programs/library.md")]
+struct LibraryPage;

@@ -63,8 +63,6 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-          # Some parts compare with the latest release.
-          fetch-depth: 0
       - name: Trust the checkout, which belongs to the runner's user
         run: git config --global --add safe.directory '*'
       - name: Allow user namespaces, for the tests that run as an ordinary user
@@ -80,9 +78,7 @@ jobs:
             target/debug
             target/ci/built-with-*
             target/ci/builds/debug
-            target/ci/builds/ci/api*
             target/ci/builds/ci/built-*
-            target/ci/builds/ci/semver
       - if: env.USES_RELEASE == 'true'
         uses: actions/download-artifact@v4
         with:

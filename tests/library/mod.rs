@@ -1,5 +1,4 @@
-//! Tests of the public API of the root crate, also as earlier releases documented it.
+//! Tests of the public API of the root crate.
 
 mod own_machine;
-mod released;
 mod search;

@@ -47,7 +47,7 @@ const LAYERS: &[(&str, Layers)] = &[
             &["nemesis"],
             &["episodes", "sweep"],
             &["shrink"],
-            &["views"],
+            &["failing_schedule"],
             &["search", "scope"],
             &["invariant_tests"],
         ],

@@ -201,7 +201,7 @@ fn the_table_has_every_kind_and_every_subcommand() {
     let kinds: Vec<_> = body
         .lines()
         .filter(|it| !it.contains("//"))
-        .filter_map(|it| it.trim().strip_suffix(',')?.split(' ').next())
+        .filter_map(|it| it.trim().strip_suffix(','))
         // Only a search has this one, so `explore/applications.rs` tests it.
         .filter(|kind| *kind != "InheritedFiles")
         .collect();

@@ -84,13 +84,12 @@ pub enum GapKind {
     /// The host lacks a feature, so the run used a weaker substitute.
     HostFallback,
     /// A random role stood for other servers than a reader of the script would expect.
-    // `Other` must be the last variant for serde, and keeps the number that it was released with.
-    MisleadingRole = 11,
+    MisleadingRole,
     /// A run of a search changed files that the next run finds.
-    InheritedFiles = 12,
+    InheritedFiles,
     /// Any other warning, such as one about a failed write or an exception in a log.
     #[serde(other)]
-    Other = 10,
+    Other,
 }
 
 /// What a gap means for the verdict.

@@ -25,13 +25,13 @@ use splitbrain_protocols::{BuggyServer, Protocol};
 use test_series::one_of;
 
 use crate::action::{Action, ClusterSetup};
+use crate::failing_schedule::FailingSchedule;
 use crate::nemesis::machines::{draw_cluster, draw_schedule};
 use crate::plan::Plan;
 use crate::planted::{BUGS, COUNTS_LEARNERS};
 use crate::run::finding::{FailureCause, Finding, FirstFailure};
 use crate::run::{ScheduleOutcome, ServersUnderTest, run_watched_schedule};
 use crate::shrink::Counterexample;
-use crate::views::FailingSchedule;
 
 /// How many schedules of each protocol are run, unless `SPLITBRAIN_SCHEDULES` is set.
 const SCHEDULES: u64 = 1_000;

@@ -14,7 +14,7 @@
 //! 6. `nemesis` generates rapid faults that aim at messages. `episodes` generates lasting faults for programs.
 //!    `sweep` lists a fault of each kind for each call between programs.
 //! 7. `shrink` removes what a failing plan does not need.
-//! 8. `views` has the forms in which users of the library get a [`Finding`].
+//! 8. `failing_schedule` has the form in which users of the library get a [`Finding`].
 //! 9. `search` runs many seeds and reports on them. `scope` is a bounded model checker.
 //!
 //! Deliberately missing: guidance by coverage for state machines. Schedules that continued earlier ones found bugs no sooner.
@@ -22,6 +22,7 @@
 mod action;
 mod episodes;
 mod error;
+mod failing_schedule;
 mod faults;
 #[cfg(test)]
 mod invariant_tests;
@@ -35,12 +36,12 @@ mod shrink;
 #[cfg(feature = "processes")]
 mod sweep;
 mod switches;
-mod views;
 
 pub use action::{CrashTrigger, SelectedNodes, ServerAction};
 #[cfg(feature = "processes")]
 pub use episodes::schedule::Liveness;
 pub use error::SearchSetupError;
+pub use failing_schedule::{FailingSchedule, Flaw};
 pub use faults::kinds::{FaultKind, FaultKinds};
 pub use nemesis::machines::{draw_schedule, script_of_seed};
 pub use nemesis::program::{ProgramSchedule, replay_prefix};
@@ -68,4 +69,3 @@ pub use search::{
 };
 pub use shrink::Counterexample;
 pub use switches::{ScheduleCheck, ScheduleFault, SearchSwitches};
-pub use views::{FailingSchedule, Flaw};

@@ -18,6 +18,7 @@ use splitbrain_core::base::{Draw, NodeName, Span, Time};
 use splitbrain_core::machine::{Input, Machine, Outputs, Setup, Violation};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::wire::control::{Control, Invoke, InvokeOk};
+use splitbrain_core::wire::stamp::check_clock;
 use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode, Request, Response, Stamp};
 
 /// The timer for the next repetition of a request, and for the limit of the operation.
@@ -149,7 +150,7 @@ impl EventualSession {
     /// Notes the stamp of a write that the session has written or read.
     fn remember(&mut self, key: &Value, stamp: Option<Stamp>) -> Result<(), Violation> {
         let Some(stamp) = stamp else { return Ok(()) };
-        stamp.check().map_err(Violation)?;
+        check_clock(stamp.clock).map_err(|error| Violation(error.to_string()))?;
         self.clock = self.clock.max(stamp.clock);
         let newest = self.newest.entry(key.clone()).or_insert(stamp);
         *newest = stamp.max(*newest);

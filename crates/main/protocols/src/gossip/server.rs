@@ -134,7 +134,8 @@ impl GossipServer {
 
     /// Applies a write that another server has accepted from a client.
     fn merge(&mut self, from: NodeName, entry: &GossipWrite, outputs: &mut Outputs) -> Result<(), Violation> {
-        entry.stamp.check().map_err(|why| Violation(format!("a write from {from} has an invalid stamp: {why}")))?;
+        check_clock(entry.stamp.clock)
+            .map_err(|why| Violation(format!("a write from {from} has an invalid stamp: {why}")))?;
         self.apply_and_persist(entry, outputs)
             .map_err(|error| Violation(format!("a write from {from} does not form a valid block: {error}")))
     }

@@ -30,9 +30,9 @@ pub use store::{OperationResult, Store};
 
 pub(crate) use transit::{LogPiece, Receipt, TRACKED_PIECE_BYTES, TransitTable};
 
-/// An older name of [`ReportedStatus`], kept for programs that use this library.
+/// A short name of [`ReportedStatus`].
 pub use inspection::ReportedStatus as Report;
-/// An older name of [`ServerView`], kept for programs that use this library.
+/// Another name of [`ServerView`].
 pub use inspection::ServerView as Beside;
 
 pub(crate) use client_requests::ClientRequests;

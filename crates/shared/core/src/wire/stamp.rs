@@ -16,18 +16,7 @@ pub struct Stamp {
     pub incarnation: Incarnation,
 }
 
-impl Stamp {
-    /// Checks that a run can reach this Lamport clock. A greater clock would leave none for later writes.
-    ///
-    /// # Errors
-    /// Returns the message for the user if the clock is too great.
-    pub fn check(&self) -> Result<(), String> {
-        // The released API has a string here.
-        check_clock(self.clock).map_err(|error| error.to_string())
-    }
-}
-
-/// Checks that a run can reach this Lamport clock.
+/// Checks that a run can reach this Lamport clock. A greater clock would leave none for later writes.
 ///
 /// # Errors
 /// The clock is greater than [`limits::GREATEST_CLOCK`].

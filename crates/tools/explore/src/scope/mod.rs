@@ -54,7 +54,7 @@ use std::str::FromStr;
 use serde::Serialize;
 use splitbrain_core::base::{Verdict, counted, grouped};
 
-use crate::views::FailingSchedule;
+use crate::failing_schedule::FailingSchedule;
 
 pub use script::{ScopeSubject, StateView};
 pub use walk::{ScopeSearch, search_scope};

@@ -14,6 +14,7 @@ use splitbrain_core::gap::{Gap, GapKind, WarningPolicy, verdict_with};
 use splitbrain_core::wire::Digest;
 use xxhash_rust::xxh3::xxh3_128;
 
+use crate::failing_schedule::{FailingSchedule, Flaw};
 use crate::plan::{Plan, PlanLine};
 use crate::planted::{BUGS, PlantedBug};
 use crate::run::gaps::SearchGap;
@@ -25,7 +26,6 @@ use crate::search::coverage::Coverage;
 use crate::search::merge_error::{ShardFileError, ShardMergeError};
 use crate::shrink::Counterexample;
 use crate::shrink::repeat::FailureCount;
-use crate::views::{FailingSchedule, Flaw};
 
 /// The version of the format.
 const REPORT_VERSION: u64 = 1;

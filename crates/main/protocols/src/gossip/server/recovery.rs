@@ -9,6 +9,7 @@ use splitbrain_core::base::{Incarnation, NodeName};
 use splitbrain_core::ledger::{Block, BlocksInRecord, Chain, Hash, RequestId, StoredStateError};
 use splitbrain_core::machine::{Outputs, StandaloneMachine, Violation};
 use splitbrain_core::wire::Stamp;
+use splitbrain_core::wire::stamp::check_clock;
 
 use crate::gossip::messages::GossipWrite;
 use crate::gossip::record::GossipRecord;
@@ -43,7 +44,7 @@ impl GossipServer {
     /// Applies a write again. Its nonce and hash are checked, so that a corrupt record is found before anybody sees its
     /// data.
     fn recover_write(&mut self, entry: &GossipWrite, hash: Hash) -> Result<(), String> {
-        entry.stamp.check()?;
+        check_clock(entry.stamp.clock).map_err(|error| error.to_string())?;
         let computed = self.apply(entry).map_err(|error| error.to_string())?;
         self.replica.omit_changed_values();
         match computed {

@@ -580,7 +580,7 @@ fn clock_above_maximum_is_rejected() {
 fn write_after_maximum_clock_is_rejected_without_side_effects() {
     let mut bench = Bench::new(A);
     let last = answered(&bench.write(CLIENT, 1, "a", "1", limits::GREATEST_CLOCK - 1));
-    assert_eq!(last.check(), Ok(()));
+    assert_eq!(check_clock(last.clock), Ok(()));
     let kept = bench.records.len();
     for (client, clock) in [(CLIENT, limits::GREATEST_CLOCK), (OTHER_CLIENT, 0)] {
         let sent = bench.write(client, 2, "a", "2", clock);

@@ -1,4 +1,4 @@
-//! The released forms of a [`Finding`] and of a [`Counterexample`]. A search converts to them only when it returns.
+//! What a search returns to users of the library: a [`Counterexample`] without the state that only a search needs.
 
 use std::fmt::{self, Display, Formatter};
 
@@ -41,9 +41,6 @@ pub struct FailingSchedule {
     pub script: String,
     /// What is wrong with its run.
     pub flaw: Flaw,
-    /// Whether a program ran in real time, so that the script may not fail again.
-    #[doc(hidden)]
-    pub uses_wall_clock: bool,
     #[doc(hidden)]
     pub source: DrawingSource,
 }
@@ -64,7 +61,7 @@ impl Display for FailingSchedule {
 
 #[doc(hidden)]
 impl From<Counterexample> for FailingSchedule {
-    fn from(Counterexample { seed, plan, failure, uses_wall_clock }: Counterexample) -> Self {
-        Self { seed, script: plan.to_string(), flaw: failure.into(), uses_wall_clock, source: DrawingSource::default() }
+    fn from(Counterexample { seed, plan, failure, .. }: Counterexample) -> Self {
+        Self { seed, script: plan.to_string(), flaw: failure.into(), source: DrawingSource::default() }
     }
 }
