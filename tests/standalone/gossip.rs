@@ -1,11 +1,8 @@
 //! Servers under gossip make their stores equal by themselves.
 
-use splitbrain_core::wire::Digest;
-use splitbrain_standalone::node::founding::{DiskNumber, DiskStanding};
 use test_series::one_of;
 
-use super::harness::wire::{Frame, Introduction, hear, introduced, say};
-use super::harness::{Cluster, Plan};
+use super::harness::Cluster;
 use crate::support::waiting::wait_until;
 
 fn start() -> Cluster {
@@ -108,16 +105,4 @@ fn a_server_that_lost_its_disk_gets_everything_and_kill_9_loses_nothing() {
     let newer: Vec<_> = expected.iter().map(|line| if *line == "k00:0" { "k00:new" } else { line }).collect();
     assert_equal_soon(&mut cluster, &newer);
     cluster.assert_all_run();
-}
-
-#[test]
-fn a_server_of_an_earlier_release_is_offered_an_exchange_of_whole_stores() {
-    let mut cluster = Cluster::planned(Plan::by_port("gossip"));
-    cluster.start(1);
-    let standing = DiskStanding { disk: DiskNumber(1), founding: None };
-    let mut stream = introduced(cluster.port(1), &Introduction::of_server("gossip", 2, standing));
-    wait_until("an exchange begins", || {
-        say(&mut stream, &Frame::Digest(Digest(5)).bytes());
-        matches!(hear(&mut stream), Some(Frame::Exchange(_)))
-    });
 }

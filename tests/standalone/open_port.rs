@@ -150,7 +150,8 @@ fn mismatched_handshake_is_rejected_with_the_reason() {
     let standing = DiskStanding { disk: DiskNumber(1), founding: None };
     let server = |number| Introduction::of_server(PAXOS, number, standing.clone());
     let cases = [
-        (Introduction { version: 3, ..client.clone() }, "the peer uses version 3"),
+        (Introduction { version: 1, ..server(2) }, "the peer uses version 1"),
+        (Introduction { version: 4, ..client.clone() }, "the peer uses version 4"),
         (Introduction { product: "etcd".to_owned(), ..client.clone() }, "is not a splitbrain server or client"),
         (Introduction { cluster: "lab".to_owned(), ..client.clone() }, "it belongs to the cluster \"lab\""),
         (Introduction { protocol: "raft".to_owned(), ..client.clone() }, "it uses the protocol raft"),
@@ -207,7 +208,6 @@ fn client_sending_an_invalid_message_is_disconnected() {
         Frame::Founding(Founding { disks: BTreeMap::new() }).bytes(),
         Frame::Link(Link::Cut).bytes(),
         Frame::Digest(Digest(5)).bytes(),
-        Frame::Exchange(1).bytes(),
         noise(1, 10_000),
         [length(8000).as_slice(), &noise(2, 10_000)].concat(),
         length(0).to_vec(),
@@ -347,6 +347,24 @@ fn impostor(cluster: &Cluster, protocol: &str, at: u32, founding: Option<Foundin
     introduced(cluster.port(at), &introduction)
 }
 
+/// Asserts that an impostor's connection is closed for what it has sent. Keepalives rule out that its silence is the reason.
+fn assert_expelled(stream: &mut TcpStream) {
+    let start = Instant::now();
+    while hear_bytes(stream).is_some() && start.elapsed() < TIMEOUT {
+        say(stream, &Frame::Digest(Digest(5)).bytes());
+    }
+    assert!(start.elapsed() < TIMEOUT, "the connection stays open");
+}
+
+#[test]
+#[ignore = "slow"]
+fn server_that_is_silent_from_the_start_is_disconnected() {
+    let mut cluster = Cluster::of_three("raft");
+    cluster.kill(3);
+    assert_closed(&mut impostor(&cluster, "raft", 1, None));
+    cluster.server(1).wait_for_remark("lost the connection to server 3: nothing was received");
+}
+
 #[test]
 #[ignore = "slow"]
 fn peer_sending_garbage_or_extreme_numbers_is_disconnected() {
@@ -377,7 +395,7 @@ fn peer_sending_garbage_or_extreme_numbers_is_disconnected() {
             for what in &cases {
                 let mut stream = impostor(&cluster, protocol, at, None);
                 say(&mut stream, what);
-                assert_closed(&mut stream);
+                assert_expelled(&mut stream);
             }
         }
         assert_serves(&mut cluster, ORDINARY_KIB);
@@ -408,7 +426,7 @@ fn invalid_log_from_a_fake_leader_crashes_no_server() {
     let entries = [term, term].map(|term| RaftEntry { term, block: None }).to_vec();
     let append = RaftMessage::Append(Rc::new(Append { term, previous, entries, commit: u64::MAX }));
     say(&mut stream, &Frame::Peer(bytes_of(&append)).bytes());
-    assert_closed(&mut stream);
+    assert_expelled(&mut stream);
     assert_serves(&mut cluster, ORDINARY_KIB);
     cluster.start(3);
     let depth = cluster.depth(1);
@@ -454,7 +472,7 @@ fn foreign_bootstrap_record_does_not_replace_the_existing_one() {
         assert_closed(&mut stream);
         let mut stream = impostor(&cluster, PAXOS, 1, None);
         say(&mut stream, &Frame::Founding(foreign.expect("there is one")).bytes());
-        assert_closed(&mut stream);
+        assert_expelled(&mut stream);
     }
     let strangers: Vec<_> = (10..200).map(|number| (number, 7)).collect();
     for harmless in [None, of(&[]), of(&strangers)] {

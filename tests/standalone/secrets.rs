@@ -142,7 +142,7 @@ fn servers_with_different_secrets_say_so_once_on_both_sides() {
     }
 }
 
-/// Releases without secrets read the kind and the version of a first frame, and refuse another version with a reason.
+/// A node without a secret reads the kind and the version of a first frame, and refuses another version with a reason.
 #[test]
 fn a_client_with_a_secret_announces_another_version_and_never_falls_back() {
     let cluster = Cluster::with_secrets(Plan { servers: 1, arguments: WITH_SECRET, ..Plan::of("raft") });

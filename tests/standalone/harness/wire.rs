@@ -28,7 +28,8 @@ pub enum Frame {
     Nominate,
     Link(Link),
     Digest(Digest),
-    Exchange(u64),
+    /// The number of committed blocks, and then the rest of a head.
+    Head(u64),
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -72,7 +73,7 @@ impl Introduction {
     pub fn of_client(protocol: &str, number: u32) -> Self {
         Self {
             product: "splitbrain".to_owned(),
-            version: 1,
+            version: 3,
             cluster: "main".to_owned(),
             protocol: protocol.to_owned(),
             node: NodeName::client(number),

@@ -140,7 +140,7 @@ struct Shared {
     has_sent: Cell<bool>,
     /// Whether anything has arrived since the last check.
     has_received: Cell<bool>,
-    /// The number of checks in a row without any received data. `None` until the other end has sent a keepalive.
+    /// The number of checks in a row without any received data. `None` unless the other end is an admitted server.
     silent_checks: Cell<Option<u32>>,
 }
 
@@ -204,9 +204,7 @@ impl Connection {
 
     /// Notes that the other end sends keepalives. From now on its silence means that the connection is broken.
     pub fn expect_signs(&self) {
-        if self.shared.silent_checks.get().is_none() {
-            self.shared.silent_checks.set(Some(0));
-        }
+        self.shared.silent_checks.set(Some(0));
     }
 
     /// Checks what has happened since the last check. Silence is measured in checks, and not in time: if this node was

@@ -2,8 +2,7 @@
 //! founding record; `members.json`, which lists the [members](crate::node::members) under consensus; the log; and its checkpoint.
 //!
 //! The JSON files are replaced by a rename after the new file is synced, so a crash leaves the old file or the new one.
-//! They are written before the log exists. The members have their own file because earlier releases refuse unknown
-//! fields in `founding.json`.
+//! They are written before the log exists.
 
 use std::fs::{self, File};
 use std::io::{ErrorKind, Write as _};

@@ -49,9 +49,7 @@ pub enum Frame<'a> {
     Link(PeerLink),
     /// Carries a digest of the sender's store to another server. Under every protocol this is also a keepalive.
     Digest(Digest),
-    /// Begins an exchange of whole stores. The number identifies its round.
-    Exchange(u64),
-    /// Tells another server how far the sender's chain reaches. This and the following frames need [`EXTENDED`].
+    /// Tells another server how far the sender's chain reaches.
     Head(ChainHead),
     /// Says that the chains of both servers have forked.
     Fork(ForkSearch),
@@ -60,10 +58,6 @@ pub enum Frame<'a> {
     /// Follows the message with those writes.
     PullAnswer(u64, Vec<RangeAnswer>),
 }
-
-/// The digest by which a server says that it knows the frames after [`Frame::Exchange`]. Earlier releases take it for
-/// that of a store, whereas a new frame or version would keep a cluster from being upgraded server by server.
-pub const EXTENDED: Digest = Digest(u128::from_be_bytes(*b"extended frames1"));
 
 /// The end of a server's chain under consensus.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -208,7 +202,6 @@ impl Frame<'_> {
             Self::Nominate => "a leader nomination",
             Self::Link(_) => "a link status",
             Self::Digest(_) => "a store digest",
-            Self::Exchange(_) => "a request to start a gossip exchange",
             Self::Head(_) => "the head of a chain",
             Self::Fork(_) => "a report of a fork",
             Self::Pull(..) => "a request for missing writes",
@@ -454,7 +447,7 @@ mod tests {
         round_trip(&Frame::Link(PeerLink::Cut));
         round_trip(&Frame::Link(PeerLink::Open));
         round_trip(&Frame::Digest(Digest(u128::MAX)));
-        round_trip(&Frame::Exchange(7));
+        round_trip(&Frame::Head(ChainHead::default()));
     }
 
     #[test]
@@ -465,18 +458,18 @@ mod tests {
 
     #[test]
     fn frames_are_reassembled_from_reads_of_any_size() {
-        let bytes = [Frame::Nominate.to_bytes(), Frame::Exchange(300).to_bytes()].concat();
+        let bytes = [Frame::Nominate.to_bytes(), Frame::Pull(300, Vec::new()).to_bytes()].concat();
         for size in 1..=bytes.len() {
             let (frames, why) = read_all(bytes.clone(), size);
             let frames: Vec<_> = frames.iter().map(|frame| read(frame).unwrap()).collect();
-            assert_eq!(frames, [Frame::Nominate, Frame::Exchange(300)]);
+            assert_eq!(frames, [Frame::Nominate, Frame::Pull(300, Vec::new())]);
             assert_eq!(why, "the peer closed the connection");
         }
     }
 
     #[test]
     fn eof_inside_frame_is_reported_as_closed_connection() {
-        let bytes = Frame::Exchange(300).to_bytes();
+        let bytes = Frame::Pull(300, Vec::new()).to_bytes();
         for length in 0..bytes.len() {
             assert_eq!(
                 read_all(bytes[..length].to_vec(), 2),
@@ -497,8 +490,8 @@ mod tests {
         let refused = |bytes: &[u8]| read_introduction(bytes).unwrap_err().to_string();
         assert_eq!(refused(b""), "the peer did not start with a handshake");
         assert_eq!(refused(b"GET / HTTP/1.1"), "the peer did not start with a handshake");
-        let newer = postcard::to_stdvec(&(0u32, ("splitbrain", 3u32), "whatever comes then")).unwrap();
-        assert!(refused(&newer).starts_with("the peer uses version 3"), "{}", refused(&newer));
+        let newer = postcard::to_stdvec(&(0u32, ("splitbrain", 99u32), "whatever comes then")).unwrap();
+        assert!(refused(&newer).starts_with("the peer uses version 99"), "{}", refused(&newer));
         let cut = postcard::to_stdvec(&(0u32, ProtocolVersion::ours(), "main")).unwrap();
         assert!(refused(&cut).starts_with("the peer sent an invalid handshake"), "{}", refused(&cut));
         let mut whole = body(&Frame::Introduction(Box::new(introduction())));

@@ -10,9 +10,9 @@ use splitbrain_core::base::{NodeName, Span};
 /// The first word of every introduction, in all versions.
 const PRODUCT: &str = "splitbrain";
 /// The version of the protocol between nodes.
-const VERSION: u32 = 1;
-/// The version that announces a key exchange. The frames of [`VERSION`] follow it, encrypted. So a new
-/// version of the protocol needs two unused numbers.
+const VERSION: u32 = 3;
+/// The number that announces a key exchange, and that [`VERSION`] skips. The introduction follows it, encrypted, so
+/// nodes with a secret compare their versions too.
 const ENCRYPTED_VERSION: u32 = 2;
 
 /// The beginning of an introduction, which is equal in all versions.
@@ -58,9 +58,7 @@ impl HandshakeError {
     /// Only this node has a secret.
     #[must_use]
     pub fn missing_secret() -> Self {
-        let text = "it has no secret, but one is required; use the same --secret-file on all nodes, and upgrade those \
-                    that lack this option";
-        Self(text.to_owned())
+        Self("it has no secret, but one is required; use the same --secret-file on all nodes".to_owned())
     }
 
     /// Only the other end has a secret.
@@ -244,8 +242,8 @@ mod tests {
         for (introduction, expected) in cases {
             assert_eq!(own.check(&introduction).unwrap_err().to_string(), expected);
         }
-        let newer = ProtocolVersion { version: 3, ..ProtocolVersion::ours() };
-        assert!(newer.check().unwrap_err().to_string().starts_with("the peer uses version 3"));
+        let newer = ProtocolVersion { version: 99, ..ProtocolVersion::ours() };
+        assert!(newer.check().unwrap_err().to_string().starts_with("the peer uses version 99"));
         let foreign = ProtocolVersion { product: "etcd".to_owned(), ..ProtocolVersion::ours() };
         assert!(foreign.check().unwrap_err().to_string().starts_with("the peer is not a splitbrain"));
     }

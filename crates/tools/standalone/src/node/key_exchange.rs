@@ -5,8 +5,8 @@
 //! leaks later. An offer can be replayed, so it carries no data and proves nothing: a node counts as authenticated only
 //! when its introduction has been decrypted, with keys that depend on the reply.
 //!
-//! Both messages begin like an introduction of [another version](ProtocolVersion::encrypted), which even a release
-//! without secrets refuses with a reason.
+//! Both messages begin like an introduction of [another version](ProtocolVersion::encrypted), which a node
+//! without a secret refuses with a reason.
 //!
 //! Deliberately missing: any negotiation, so there is nothing to downgrade; and a key for each node.
 

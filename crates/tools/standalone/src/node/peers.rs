@@ -40,8 +40,8 @@ pub struct Peers {
     pub delay: Span,
     /// The head of this node's chain, if it is a running server under consensus.
     pub head: Option<ChainHead>,
-    /// The servers that know the extended frames, each with the head that it was last told.
-    extended: BTreeMap<NodeName, Option<ChainHead>>,
+    /// The head that each server was last told on its current connection.
+    told_heads: BTreeMap<NodeName, ChainHead>,
     connections: BTreeMap<ConnectionId, (Connection, RemoteEnd)>,
     /// The number of connections that were opened so far, from which new ones are numbered.
     opened: u64,
@@ -111,7 +111,7 @@ impl Peers {
             delay: options.delay,
             connections: BTreeMap::new(),
             head: None,
-            extended: BTreeMap::new(),
+            told_heads: BTreeMap::new(),
             opened: 0,
             admitted: BTreeMap::new(),
             dialers: BTreeMap::new(),
@@ -281,7 +281,11 @@ impl Peers {
         let Some((connection, end)) = self.connections.get_mut(&id) else { return };
         connection.identify(node);
         *end = RemoteEnd::Admitted(node);
-        self.extended.remove(&node);
+        // Only servers send keepalives.
+        if node.is_server() {
+            connection.expect_signs();
+        }
+        self.told_heads.remove(&node);
         if let Some(earlier) = self.admitted.insert(node, id) {
             self.connections.remove(&earlier);
         }
@@ -315,13 +319,6 @@ impl Peers {
             && let Some(dialer) = self.dialers.get(&node)
         {
             dialer.notify_one();
-        }
-    }
-
-    /// Notes that a node sends keepalives. From now on, its connection is closed when they stop.
-    pub fn expect_signs(&self, node: NodeName) {
-        if let Some(connection) = self.connection(node) {
-            connection.expect_signs();
         }
     }
 

@@ -356,16 +356,13 @@ impl Client {
     fn take_status(&mut self, server: NodeName, status: ServerStatus) {
         // Over a cut link, a status is only a keepalive.
         if self.peers.is_cut(server) {
-            return self.peers.expect_signs(server);
+            return;
         }
         (self.watcher)(ServerNotice::Connected(server));
         if status.role == Some(ServerRole::Leader) {
             (self.watcher)(ServerNotice::Leads(server, status.term));
         }
-        // Servers repeat an unchanged status only as a keepalive.
-        if self.statuses.insert(server, status) == Some(status) {
-            self.peers.expect_signs(server);
-        }
+        self.statuses.insert(server, status);
         self.expected.remove(&server);
     }
 

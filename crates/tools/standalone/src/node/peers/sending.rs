@@ -13,22 +13,11 @@ use crate::node::frame::{AnswerFrame, ClientFrame, Frame};
 use crate::node::peers::Peers;
 
 impl Peers {
-    /// Notes that a server knows the [extended](crate::node::frame::EXTENDED) frames.
-    pub fn note_extended(&mut self, server: NodeName) {
-        self.extended.insert(server, None);
-    }
-
-    /// Returns whether a server has said so on its current connection.
-    #[must_use]
-    pub fn is_extended(&self, server: NodeName) -> bool {
-        self.extended.contains_key(&server)
-    }
-
     /// Tells a server the head of this one's chain, unless it knows that.
     pub fn announce_head(&mut self, to: NodeName) {
         if let Some(head) = self.head
-            && let Some(told) = self.extended.get_mut(&to)
-            && told.replace(head) != Some(head)
+            && to.is_server()
+            && self.told_heads.insert(to, head) != Some(head)
         {
             self.tell(to, &Frame::Head(head));
         }

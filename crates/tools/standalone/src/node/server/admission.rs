@@ -5,7 +5,7 @@ use crate::node::cluster::servers_in_words;
 use crate::node::connection::ConnectionId;
 use crate::node::engine::FatalError;
 use crate::node::founding::{Founding, Quorum};
-use crate::node::frame::{EXTENDED, Frame, PeerLink};
+use crate::node::frame::{Frame, PeerLink};
 use crate::node::handshake::{Handshake, HandshakeError};
 use crate::node::server::RunningServer;
 use splitbrain_core::base::NodeName;
@@ -52,8 +52,6 @@ impl RunningServer {
             let status = self.status();
             self.peers.tell(other.node, &Frame::Status(status));
         }
-        // The other end detects a silent connection only after a first keepalive. So the first one is sent at once.
-        self.give_sign_of_life(other.node);
         Ok(())
     }
 
@@ -94,13 +92,14 @@ impl RunningServer {
     /// Sends to a newly admitted server what it may have missed.
     fn greet_server(&mut self, other: &Handshake) {
         self.forget_connection(other.node);
-        self.peers.tell(other.node, &Frame::Digest(EXTENDED));
         // The founding record may have changed after the introductions were sent.
         let own = self.founders.as_ref().and_then(|founders| founders.standing.founding.clone());
         let theirs = other.standing.as_ref().and_then(|standing| standing.founding.as_ref());
         if let Some(founding) = own.filter(|own| theirs != Some(own)) {
             self.peers.tell(other.node, &Frame::Founding(founding));
         }
+        self.peers.announce_head(other.node);
+        self.peers.tell(other.node, &Frame::Digest(self.digest()));
         (self.remarks)(&format!("connected to {}", other.node.in_words()));
         self.remark_missing_founders();
     }

@@ -44,7 +44,7 @@ impl RunningServer {
             return false;
         }
         let permits_reads = matches!(payload, Payload::Peer(message) if message.kind() == READ_PERMISSION);
-        if !permits_reads || !self.peers.is_extended(from) {
+        if !permits_reads {
             return true;
         }
         // Otherwise a read could return a value that the leader does not have. The machine asks again.
@@ -148,7 +148,7 @@ impl RunningServer {
         }
         let Some(head) = self.peers.head else { return Ok(()) };
         self.histories.next_check = now + bounds::CONNECTION_CHECK_INTERVAL;
-        for server in Vec::from_iter(self.peers.servers().filter(|server| self.peers.is_extended(*server))) {
+        for server in Vec::from_iter(self.peers.servers()) {
             self.peers.tell(server, &Frame::Head(head));
             self.compare_with(server)?;
             self.check_leader(server);

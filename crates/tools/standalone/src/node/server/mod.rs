@@ -178,7 +178,7 @@ impl RunningServer {
             folder,
             founders,
             engine: None,
-            exchanges: Exchanges::begin(options.protocol.consistency, options.delay)?,
+            exchanges: Exchanges::begin(options.protocol.consistency, options.delay),
             pulls: Pulls::default(),
             histories: Histories::default(),
             sessions: BTreeMap::new(),
@@ -243,7 +243,7 @@ impl RunningServer {
             // The completed operations are ignored: only the machines of clients return any.
             engine.flush(&mut self.peers)?;
         }
-        self.exchange_if_due()?;
+        self.exchange_if_due();
         self.note_changes();
         self.check_histories_if_due()?;
         for node in self.peers.look_at_connections(self.clock.now()) {
@@ -303,19 +303,13 @@ impl RunningServer {
             (Ok(Frame::Nominate), _) => self.is_nominated = true,
             (Ok(Frame::Founding(founding)), true) => self.handle_founding(from, founding)?,
             (Ok(Frame::Link(link)), true) => self.handle_link(from, link),
-            (Ok(Frame::Digest(frame::EXTENDED)), true) => {
-                self.peers.note_extended(from);
-                self.peers.announce_head(from);
-            }
             (Ok(Frame::Head(head)), true) if self.founders.is_some() => self.handle_head(from, head)?,
             (Ok(Frame::Fork(search)), true) if self.founders.is_some() => self.handle_fork(from, search)?,
             (Ok(Frame::Pull(request, queries)), true) => self.handle_pull(from, request, &queries),
             (Ok(Frame::PullAnswer(request, answers)), true) => self.handle_pull_answer(from, request, &answers),
             (Ok(Frame::Digest(digest)), true) => {
                 self.exchanges.others.insert(from, digest);
-                self.peers.expect_signs(from);
             }
-            (Ok(Frame::Exchange(round)), true) => self.join_exchange(from, round)?,
             (Ok(Frame::Refused(why)), true) => self.peers.disconnect(from, &why),
             (Ok(frame), _) => {
                 self.peers.disconnect(from, &format!("{} must not send {}", from.in_words(), frame.in_words()));
