@@ -37,7 +37,7 @@ pub(super) const COPY: &str = "copy";
 const FIRST_WORKER_UID: u32 = 62_000;
 
 /// What sandboxes are built from.
-#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SandboxKind {
     /// Nothing: programs only get their copies and limits.
     Off,

@@ -156,13 +156,10 @@ fn inputs_hash(course: &Course, script: &GradedScript) -> u128 {
     let golden =
         script.golden.as_ref().map(|golden| FileList::of(golden, &[]).ok().and_then(|files| files.hash().ok()));
     let BoxRules { kind, limits, shared, hidden: _ } = &course.rules;
-    let is_on = *kind != SandboxKind::Off;
     // Points are no part of it: a change of them needs no run.
     let commands: Vec<_> = script.text.lines().filter(|line| !line.starts_with('#')).collect();
-    let inputs = (env!("CARGO_PKG_VERSION"), commands, golden, &course.build, is_on, limits, shared);
-    // The other kinds keep the hashes of released versions.
-    let suffix = if *kind == SandboxKind::Landlock { "landlock" } else { "" };
-    xxh3_128(format!("{inputs:?}{suffix}").as_bytes())
+    let inputs = (env!("CARGO_PKG_VERSION"), commands, golden, &course.build, kind, limits, shared);
+    xxh3_128(format!("{inputs:?}").as_bytes())
 }
 
 /// A course while it is graded.
