@@ -427,7 +427,6 @@ fn invalid_scope_is_rejected() {
         ("--scope --shard 1/2", "cannot be used with '--shard"),
         ("--scope --run true", "cannot be used with '--run"),
         ("--scope --script README.md", "cannot be used with '--script"),
-        ("--scope --guided", "cannot be used with '--guided"),
     ] {
         let output = explored(arguments);
         assert!(output.starts_with("exit code: 2") && output.contains(reason), "{output}");

@@ -434,9 +434,9 @@ fn a_search_that_finds_nothing_says_what_it_has_tried_with_any_number_of_jobs() 
     let explore = |more: &[&str]| {
         Run::start(&[&["explore", "--protocol", "gossip", "--seeds", "1..100"], more].concat(), "").end()
     };
-    let (one, guided) = (explore(&["--jobs", "1"]), explore(&["--guided", "--jobs", "3"]));
-    assert_eq!(one.stdout, guided.stdout);
-    assert_output!(golden(&guided));
+    let (one, three) = (explore(&["--jobs", "1"]), explore(&["--jobs", "3"]));
+    assert_eq!(one.stdout, three.stdout);
+    assert_output!(golden(&three));
 }
 
 /// The mistake shows only after a restart, which `--faults network` leaves out.
@@ -535,10 +535,10 @@ fn invalid_searches_are_rejected() {
         ["--servers", "0"],
         ["merge", "src"],
         ["merge", "no"],
-        ["--guided", "merge"],
+        ["--deny-warnings", "merge"],
         ["--out", "README.md"],
         ["--shard", "0/3"],
-        ["mine.txt", "--guided"],
+        ["mine.txt", "--deny-warnings"],
     ]
     .map(|[option, value]| golden(&Run::start(&["explore", option, value], "").end()));
     assert_output!(output.join("\n"));

@@ -116,7 +116,7 @@ fn a_script_that_cannot_repeat_its_round_is_told_so() {
 #[needs("redis-server", ptrace)]
 #[test]
 #[ignore = "slow"]
-fn an_id_accepts_a_failure_at_one_call_and_the_released_id_at_all() {
+fn an_id_accepts_a_failure_at_one_call_and_the_id_of_the_symptom_at_all() {
     let script = format!(
         "{REDIS}nemesis begin\nexec c1 \"sh -c 'redis-cli -h db set stock 1; redis-cli -h db set invoice 1'\"\n\
          nemesis end\nexec c1 \"sh -c 'test $(redis-cli -h db exists stock invoice) = 2'\"\n"

@@ -119,13 +119,10 @@ pub struct ExploreArguments {
     /// explore merge` combines the results of the shards.
     #[arg(long, value_name = "I/N")]
     pub shard: Option<Shard>,
-    /// Has no effect.
-    #[arg(long, hide = true)]
-    pub guided: bool,
     /// Test every sequence of client operations and faults up to a given size, instead of random sequences. BOUNDS sets
     /// the number of servers and the maximum numbers of operations and faults (see `master help manual scopes`)
     /// [default: servers=3,operations=2,faults=2].
-    #[arg(long, value_name = "BOUNDS", num_args = 0..=1, default_missing_value = "servers=3,operations=2,faults=2", conflicts_with_all = ["seeds", "shard", "run", "script", "guided", "findings", "faults", "servers", "workload", "gateway", "deny_warnings"])]
+    #[arg(long, value_name = "BOUNDS", num_args = 0..=1, default_missing_value = "servers=3,operations=2,faults=2", conflicts_with_all = ["seeds", "shard", "run", "script", "findings", "faults", "servers", "workload", "gateway", "deny_warnings"])]
     pub scope: Option<splitbrain_explore::Scope>,
     /// Directory in which to save the scripts that reproduce the failures.
     #[arg(long, value_name = "DIR", default_value = FOUND)]

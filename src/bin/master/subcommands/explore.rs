@@ -95,9 +95,6 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, ToolError> {
 
 /// Warns of options without an effect, and of a script that judges nothing.
 fn warn_of_useless(arguments: &ExploreArguments, subject: &SearchSubject) {
-    if arguments.guided {
-        tell("notice: --guided has no effect and can be omitted");
-    }
     let options_of_run = [
         ("--servers", arguments.servers.is_some()),
         ("--workload", arguments.workload.is_some()),

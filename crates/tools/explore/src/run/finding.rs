@@ -110,7 +110,7 @@ impl Finding {
         short_hash(&Vec::from_iter([&symptom].into_iter().chain(&self.calls).map(String::as_str)))
     }
 
-    /// Returns the ID that it has at any call. Sweeps of earlier releases have printed this one.
+    /// Returns the ID that it has at any call.
     #[must_use]
     pub fn symptom_id(&self) -> String {
         let FailureIdentity { line, service, end, messages } = &self.details.identity;
