@@ -3,7 +3,9 @@
 //! Each command chooses its servers again. So after `isolate follower`, `expect store follower …` may check a server that
 //! was never isolated, and a `majority` may overlap the `minority` of another line.
 //!
-//! Deliberately missing: better choices. Golden files depend on the released ones.
+//! Deliberately missing: a role that keeps its servers. Scripts mean both: after `crash follower`, a check of `follower`
+//! may be about the victim or about a survivor, and `crash random` in a loop must hit different servers. Only `let` says
+//! which is meant. A wrong guess here costs a warning, whereas a wrong choice would check the wrong server silently.
 
 use splitbrain_core::base::NodeName;
 use splitbrain_script::Role;
