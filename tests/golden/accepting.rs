@@ -26,7 +26,7 @@ fn accept_removes_obsolete_golden_files() {
     let options = ["--accept", "--bless", "--update"];
     for option in options.into_iter().step_by(one_of(3)) {
         let folder = Project::accepted(&[("a.txt", &with_snapshot("before"))]);
-        assert_eq!(folder.names("snapshots/a"), [".revisions", "before.txt", "transcript.txt"]);
+        assert_eq!(folder.names("snapshots/a"), ["before.txt", "transcript.txt"]);
         folder.write("scripts/a.txt", with_snapshot("after"));
         let output = folder.test(&[]);
         assert_eq!(output.code, 1);
@@ -39,7 +39,7 @@ fn accept_removes_obsolete_golden_files() {
         let output = folder.test(&[option]);
         assert_eq!(output.code, 0);
         assert!(output.out.contains("removed snapshots/a/before.txt\n"), "{}", output.out);
-        assert_eq!(folder.names("snapshots/a"), [".revisions", "after.txt", "transcript.txt"]);
+        assert_eq!(folder.names("snapshots/a"), ["after.txt", "transcript.txt"]);
         assert_eq!(folder.test(&[]).code, 0);
     }
 }
@@ -159,7 +159,7 @@ fn two_runners_may_accept_at_once() {
         assert_eq!(output.status.code(), Some(0), "{output:?}");
     }
     for number in 0..count {
-        assert_eq!(folder.names(&format!("snapshots/{number}")), [".revisions", "end.txt", "transcript.txt"]);
+        assert_eq!(folder.names(&format!("snapshots/{number}")), ["end.txt", "transcript.txt"]);
     }
     assert_eq!(folder.test(&[]).code, 0);
 }
@@ -221,7 +221,7 @@ fn accept_waits_for_a_locked_directory() {
     assert!(folder.has("snapshots/a/.transcript.txt.begun.partial"));
     drop(lock);
     assert_eq!(runner.wait_with_output().unwrap().status.code(), Some(0));
-    assert_eq!(folder.names("snapshots/a"), [".revisions", "transcript.txt"]);
+    assert_eq!(folder.names("snapshots/a"), ["transcript.txt"]);
 }
 
 #[test]
@@ -246,15 +246,4 @@ fn lock_timeout_names_the_directory() {
                     10 s; retry when it has finished";
     assert!(output.out.contains(sentence), "{}", output.out);
     assert_eq!(folder.names("snapshots/a"), [".transcript.txt.begun.partial"]);
-}
-
-#[test]
-fn accept_records_the_revision_of_files_that_already_match() {
-    let folder = Project::accepted(&[("a.txt", SMALL)]);
-    let recorded = folder.read("snapshots/a/.revisions");
-    fs::remove_file(folder.join("snapshots/a/.revisions")).unwrap();
-    assert_eq!(folder.test(&[]).code, 0);
-    assert!(!folder.has("snapshots/a/.revisions"));
-    assert_eq!(folder.test(&["--accept"]).code, 0);
-    assert_eq!(folder.read("snapshots/a/.revisions"), recorded);
 }

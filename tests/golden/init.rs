@@ -75,7 +75,7 @@ fn stdout(output: &Output) -> String {
 fn the_first_test_passes_and_the_workflow_is_that_of_the_guide() {
     let folder = repository(&[]);
     assert_eq!(init(&folder, &[]), 0);
-    let output = folder.test(&["--strict", "--deny-warnings", "--no-earlier-rules"]);
+    let output = folder.test(&["--strict", "--deny-warnings"]);
     assert_eq!(output.code, 0, "update src/bin/master/subcommands/init: {}", output.out);
     assert_eq!(master(&folder, &["fmt", "--check", "scripts"]).code, 0);
     let workflow = folder.read(WORKFLOW);

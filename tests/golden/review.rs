@@ -1,5 +1,6 @@
 //! `master test --review`, on a pseudo-terminal.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
@@ -81,7 +82,7 @@ fn only_what_was_shown_and_agreed_to_is_written() {
 
 /// Accepts in one directory and reviews in another, which `prepare` has filled alike. Returns the golden files, after
 /// checking that both have the same ones.
-fn accepted_both_ways(prepare: impl Fn() -> Project, options: &[&str]) -> Vec<PathBuf> {
+fn accepted_both_ways(prepare: impl Fn() -> Project, options: &[&str]) -> BTreeSet<PathBuf> {
     let accepted = prepare();
     let code = accepted.test(&[options, &["--accept"]].concat()).code;
     let reviewed = prepare();
@@ -98,7 +99,7 @@ fn accepted_both_ways(prepare: impl Fn() -> Project, options: &[&str]) -> Vec<Pa
         files_below(&folder.join("snapshots")).into_iter().map(with_text).collect()
     };
     assert_eq!(contents(&reviewed), contents(&accepted), "{options:?}");
-    files_below(&accepted.path().join("snapshots")).into_iter().filter(|path| !path.ends_with(".revisions")).collect()
+    files_below(&accepted.path().join("snapshots"))
 }
 
 #[test]
@@ -132,9 +133,8 @@ fn review_and_accept_update_the_same_files() {
         folder.write("snapshots/malformed/transcript.txt", "# with hole\n");
         folder.write("snapshots/malformed/end.txt", "s1: dead\n");
         folder.write("scripts/renamed.txt", script.replace("end", "last"));
-        folder.write("scripts/earlier.txt", include_str!("../released/golden/scripts/e520f5e6/leader.txt"));
-        let earlier = include_str!("../released/golden/snapshots/e520f5e6/leader/transcript.txt");
-        folder.write("snapshots/earlier/transcript.txt", earlier);
+        folder.write("scripts/differs.txt", "cluster servers=1\n");
+        folder.write("snapshots/differs/transcript.txt", "0.000000 cluster servers=2\n");
         folder
     };
     assert_eq!(accepted_both_ways(prepare, &[]).len(), 7);

@@ -42,7 +42,6 @@ fn accepted_output_passes_until_it_changes() {
     assert_eq!(
         goldens.iter().map(|(name, text)| (name.as_str(), text.as_str())).collect::<Vec<_>>(),
         [
-            (".revisions", "2 chains.txt\n2 stores.txt\n"),
             ("chains.txt", "s1: chain of 1 block\n  1 put a 1 (c2, request 1)\n"),
             ("stores.txt", "s0: store of 2 keys\n  a: 1\n  b: 2\ns1: store of 1 key\n  a: 1\n")
         ]

@@ -13,7 +13,7 @@ use splitbrain_commands::TABLE;
 use splitbrain_core::base::{Shard, Verdict, limits};
 use splitbrain_core::gap::WarningPolicy;
 use splitbrain_core::trace::{Memory, Sink};
-use splitbrain_golden::{EarlierRules, HumanReporter, Mode, Reporters, SCRIPTS, SNAPSHOTS, ScriptSelection, Suite};
+use splitbrain_golden::{HumanReporter, Mode, Reporters, SCRIPTS, SNAPSHOTS, ScriptSelection, Suite};
 use splitbrain_orchestrator::Interruption;
 use test_series::one_of;
 
@@ -71,8 +71,6 @@ fn whole_suite() -> Suite {
         mode: Mode::Compare,
         is_reviewed: false,
         warnings: WarningPolicy::Allow,
-        // Otherwise a regression in the current rules would pass wherever an earlier revision still matches.
-        earlier_rules: EarlierRules::Refused,
         new_goldens: None,
         run_options: Vec::new(),
         step_limit_seconds: limits::STEP_WALL_SECONDS,

@@ -70,7 +70,7 @@ fn the_scripts_pass_the_workflow_of_init_under_any_seed() {
         project.write(Path::new("scripts").join(Path::new(name).file_name().unwrap()), read_page(name));
     }
     let seeds = format!("1..{}", 40 / one_of(10));
-    for options in [&["--accept"][..], &["--seeds", &seeds, "--deny-warnings", "--no-earlier-rules"]] {
+    for options in [&["--accept"][..], &["--seeds", &seeds, "--deny-warnings"]] {
         let output = project.run(&[&["test"], options].concat(), "");
         assert!(output.status.success(), "{}", golden(&output));
     }

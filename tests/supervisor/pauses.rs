@@ -70,11 +70,11 @@ fn a_timer_that_is_set_during_a_pause_ends_with_its_node() {
 #[needs(cc, ptrace)]
 #[test]
 fn a_backlog_causes_as_many_packets_as_its_messages_do_one_by_one() {
-    let project = Project::with_program("probe", "cc -pthread tests/released/supervised/probe.c");
+    let project = Project::with_program("probe", "cc tests/supervisor/appends.c");
     let script = "run \"./probe serve {data} 7000\" port=7000\ncluster servers=1 clients=1\n\
                   async a = exec c1 \"./probe append 10.0.0.1 a\"\nwait 2500us\npause s1\nwait 1500ms\nresume s1\nawait a\nwait 1s\n";
     let transcript = stdout_of(&project.run(&["-v"], script));
-    assert!(transcript.contains("end: 17 messages"), "released transcripts have this count: {transcript}");
+    assert!(transcript.contains("end: 17 messages"), "{transcript}");
 }
 
 #[needs(cc, ptrace)]

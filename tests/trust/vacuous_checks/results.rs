@@ -86,18 +86,6 @@ fn across_seeds_a_fault_warns_only_if_it_never_struck() {
 }
 
 #[test]
-fn accepted_files_are_compared_under_the_current_rules_only() {
-    let script =
-        |fault| format!("cluster servers=3 clients=1 protocol=raft\n{fault}put c1 a 1\nstabilize\nsnapshot end\n");
-    let project = project_with(&script(""));
-    assert_says(&master(&project, "s.txt --snapshots golden --accept"), 0, "accepted");
-    project.write("s.txt", script("crash leader\n"));
-    assert_says(&master(&project, "s.txt --snapshots golden"), 1, "dead");
-    std::fs::remove_file(project.join("golden/.revisions")).unwrap();
-    assert_says(&master(&project, "s.txt --snapshots golden"), 0, "an earlier release");
-}
-
-#[test]
 fn a_script_that_gains_a_matrix_misses_its_transcript() {
     let project = project_with("");
     let script = |values| format!("param n = {values}\ncluster servers=$n clients=1\nmust put c1 a 1\n");

@@ -80,7 +80,7 @@ pub use request_check::RequestCheck;
 pub use results::{ResultsOutput, describes_system};
 pub use run::options::{OnFinding, OutputForm, RunOptions};
 pub use run::outcome::ScriptOutcome;
-pub use run::scripts::{run_script, run_script_in_revision, run_script_with_promises};
+pub use run::scripts::{run_script, run_script_with_promises};
 pub use run::{CommandProgress, Runner};
 pub use service_check::named_services;
 pub use state::{EachServes, ServiceGoal, WorkloadRun};

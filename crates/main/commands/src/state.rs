@@ -193,11 +193,9 @@ pub struct HealthCheck {
     pub origin: Option<CommandName>,
 }
 
-/// Whether roles have waited for the first election.
+/// The wait of roles for the first election.
 #[derive(Debug, Default)]
 pub struct ElectionWait {
-    /// Whether any command has waited.
-    pub has_waited: bool,
     /// Whether the script has let time pass for another reason than the start of a node.
     pub has_script_waited: bool,
     /// When the current command began, if its wait counts toward its `within`.

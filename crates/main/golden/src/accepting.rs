@@ -8,7 +8,6 @@ use splitbrain_os::children::ChildProcesses;
 use crate::comparison::{accepted, check_is_golden};
 use crate::directory::{LockedDirectory, read, remove};
 use crate::outcome::{CaseOutcome, CaseStatus, DifferenceKind, GoldenDifference, Proposal, text};
-use crate::revisions::record_revision;
 use crate::system_owner::claim_directory;
 
 /// Writes and removes golden files until they match the proposal. Replaces the differences of the outcome by what was
@@ -39,9 +38,6 @@ pub(super) fn accept(
         outcome.differences.push(GoldenDifference { path, what });
     }
     let is_complete = outcome.differences.iter().all(|difference| difference.what.is_change());
-    if is_complete {
-        record_revision(&directory, proposal.files.keys().cloned())?;
-    }
     outcome.status = if is_complete { CaseStatus::Accepted(proposal.pass) } else { CaseStatus::Differs };
     Ok(())
 }

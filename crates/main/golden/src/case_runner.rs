@@ -1,4 +1,4 @@
-//! Runs one case as often as it needs: once, then for `--repeat`, under earlier revisions, and for `--seeds`.
+//! Runs one case as often as it needs: once, then for `--repeat`, and for `--seeds`.
 //!
 //! [`CaseJudge`] derives an outcome from the first run. Later runs can only replace that outcome by another one that is
 //! derived from a run.
@@ -10,26 +10,23 @@ use std::sync::mpsc::{Sender, channel};
 
 use splitbrain_core::base::{SystemError, Verdict};
 use splitbrain_core::gap::{Gap, GapKind, verdict_with};
-use splitbrain_core::wire::control::Revision;
 use splitbrain_os::children::ResidentChild;
 use splitbrain_os::temporary::TemporaryDirectory;
 use splitbrain_os::workers::Worker;
 use splitbrain_record::{KeptRecords, saved_files};
 
 use crate::accepting::accept;
-use crate::case::{Case, TRANSCRIPT, runs_program};
+use crate::case::{Case, TRANSCRIPT};
 use crate::case_output::CaseOutput;
 use crate::command_lines::{accept_command, repeating_command, run_command, test_command};
 use crate::directory::interrupted;
 use crate::divergence::{Divergence, RunPair};
-use crate::earlier_rules::ComparedRun;
 use crate::evidence::ends_of_logs;
 use crate::header::GoldenKind;
 use crate::judge::CaseJudge;
 use crate::message_count::explain_count;
 use crate::mode::Mode;
 use crate::outcome::{CaseOutcome, CaseStatus, DifferenceKind, GoldenDifference, text};
-use crate::revisions::{has_revision, record_missing_revision};
 use crate::run::{RunResult, RunStarter, Suite};
 use crate::run_page::{PageDrawer, time_of_line};
 use crate::skipping::SkipComment;
@@ -191,7 +188,7 @@ struct DifferingRun {
 impl CaseRuns<'_> {
     /// Makes all runs of the case. Returns its outcome, and the records that may explain it.
     fn run_all(&mut self) -> Result<(CaseOutcome, CaseRecords), SystemError> {
-        let (mut first, output) = self.run_with_own_seed(Revision::Latest)?;
+        let (mut first, output) = self.run_with_own_seed()?;
         self.drop_misses_by_chance(&mut first)?;
         let differing = match self.repeat(&first, &output)? {
             Some(differing) if !differing.differences.is_empty() => {
@@ -218,7 +215,7 @@ impl CaseRuns<'_> {
         Ok((outcome, records))
     }
 
-    /// Judges the first run. Then accepts its output, or looks for an earlier revision that explains a difference.
+    /// Judges the first run, and accepts its output if the user has asked for that.
     fn conclude(&mut self, first: &RunResult, output: &CaseOutput) -> Result<CaseOutcome, SystemError> {
         let suite = self.runner.suite;
         let mut outcome = self.judge.judge(first, output)?;
@@ -226,17 +223,8 @@ impl CaseRuns<'_> {
             let path = self.case.golden.join(TRANSCRIPT);
             self.notices.push(format!("--golden applies only to new files; delete {} first", path.display()));
         }
-        if !suite.may_write()
-            && let Some(earlier) = self.try_earlier_revisions(outcome.status, first, output)?
-        {
-            return Ok(earlier);
-        }
         if let Mode::Accept(_) = suite.mode {
             self.runner.accept(&mut outcome);
-            if matches!(outcome.status, CaseStatus::Passed(_)) {
-                let names = output.files.keys().cloned().collect();
-                record_missing_revision(&self.case.golden, names, &self.runner.starter.processes)?;
-            }
         }
         if matches!(outcome.status, CaseStatus::New | CaseStatus::Differs) {
             // `master test` and not `master run`, because the run itself would pass.
@@ -259,7 +247,7 @@ impl CaseRuns<'_> {
     fn repeat(&mut self, first: &RunResult, output: &CaseOutput) -> Result<Option<DifferingRun>, SystemError> {
         let mut differing: Option<DifferingRun> = None;
         for number in 2..=self.runner.suite.repeat.get() {
-            let (run, again) = self.run_with_own_seed(Revision::Latest)?;
+            let (run, again) = self.run_with_own_seed()?;
             let differences = variations(self.case, number, [(first.end, &output.files), (run.end, &again.files)])?;
             let records = [first.record.path(), run.record.path()];
             let outcomes = [first, &run].map(|run| run.executed().map(|executed| &executed.outcome));
@@ -300,45 +288,6 @@ impl CaseRuns<'_> {
         (outcome, CaseRecords { first: first.record, differing: Some(run.record), is_about_repeated })
     }
 
-    /// Returns the outcome under an earlier revision, if the case passes under one.
-    fn try_earlier_revisions(
-        &mut self,
-        status: CaseStatus,
-        first: &RunResult,
-        output: &CaseOutput,
-    ) -> Result<Option<CaseOutcome>, SystemError> {
-        let Some(executed) = first.executed() else { return Ok(None) };
-        let differs = match status {
-            CaseStatus::Differs => true,
-            CaseStatus::Failed | CaseStatus::Undecided => {
-                output.differences(self.case)?.iter().any(GoldenDifference::is_difference)
-            }
-            _ => false,
-        };
-        if !differs {
-            return Ok(None);
-        }
-        let suite = self.runner.suite;
-        let current = ComparedRun {
-            outcome: &executed.outcome,
-            verdict: executed.verdict,
-            differs,
-            compares_transcript: output.kind == GoldenKind::Transcript,
-            has_revision: has_revision(&self.case.golden, |_| true)?,
-            runs_program: runs_program(self.case),
-        };
-        let matching = suite.earlier_rules.find_match(current, |revision| {
-            let (run, output) = self.run_with_own_seed(revision)?;
-            let outcome = self.judge.judge(&run, &output)?;
-            Ok(outcome.status.is_passed().then_some(outcome))
-        })?;
-        if matching.is_some() {
-            let accept = accept_command(suite, self.case);
-            self.notices.push(current.notice(format_args!("to update them, run: {accept}")));
-        }
-        Ok(matching)
-    }
-
     /// Drops the warnings of the first run about faults that have an effect under one of the further seeds.
     fn drop_misses_by_chance(&mut self, first: &mut RunResult) -> Result<(), SystemError> {
         let runner = self.runner;
@@ -347,7 +296,7 @@ impl CaseRuns<'_> {
             if !has_miss || runner.is_shutting_down() {
                 break;
             }
-            let run = self.run(Revision::Latest, Some(seed))?;
+            let run = self.run(Some(seed))?;
             let Ok(other) = run.passed() else { break };
             let missed_lines: Vec<_> =
                 other.outcome.gaps.iter().filter(|gap| is_miss(gap)).map(|gap| gap.line).collect();
@@ -365,7 +314,7 @@ impl CaseRuns<'_> {
         };
         let held_with_own_seed = outcome.basis.checks.held;
         for seed in seeds.take_while(|_| !runner.is_shutting_down()) {
-            let mut run = self.run(Revision::Latest, Some(seed))?;
+            let mut run = self.run(Some(seed))?;
             // The first run has these warnings if the fault missed under every seed.
             run.retain_gaps(|gap| !is_miss(gap));
             if let Some(first) = &outcome.run {
@@ -402,15 +351,15 @@ impl CaseRuns<'_> {
         Ok(None)
     }
 
-    fn run_with_own_seed(&mut self, revision: Revision) -> Result<(RunResult, CaseOutput), SystemError> {
-        let run = self.run(revision, None)?;
+    fn run_with_own_seed(&mut self) -> Result<(RunResult, CaseOutput), SystemError> {
+        let run = self.run(None)?;
         let output = CaseOutput::of(self.runner.suite, self.case, run.executed())?;
         Ok((run, output))
     }
 
-    fn run(&mut self, revision: Revision, seed: Option<u64>) -> Result<RunResult, SystemError> {
+    fn run(&mut self, seed: Option<u64>) -> Result<RunResult, SystemError> {
         let CaseRunner { starter, temporary, resident, .. } = self.runner;
-        let run = starter.run(self.case, revision, seed, temporary, &mut resident.borrow_mut())?;
+        let run = starter.run(self.case, seed, temporary, &mut resident.borrow_mut())?;
         self.wall += run.wall_time;
         self.notices.extend(saved_files(run.record.path()).lines().map(str::to_owned));
         Ok(run)

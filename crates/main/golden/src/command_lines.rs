@@ -6,7 +6,6 @@ use splitbrain_core::base::ShellCommand;
 
 use crate::case::{Case, SCRIPTS, SNAPSHOTS};
 use crate::discovery::ScriptSelection;
-use crate::earlier_rules::EarlierRules;
 use crate::run::Suite;
 
 /// Returns the command that runs the script without its golden files, with its own seed or with another.
@@ -23,7 +22,7 @@ pub(super) fn test_command(suite: &Suite, case: &Case) -> ShellCommand {
             command = command.option(option, directory);
         }
     }
-    with_case(command.flag("--no-earlier-rules", suite.earlier_rules == EarlierRules::Refused), suite, case)
+    with_case(command, suite, case)
 }
 
 /// Returns the command that writes the golden files of the case.

@@ -26,9 +26,14 @@ use crate::comparison::{self, check_is_golden};
 pub(super) fn golden_files(directory: &Path) -> Result<BTreeSet<String>, SystemError> {
     let is_golden = |name: &String| {
         let path = directory.join(name);
-        !name.starts_with('.') && has_golden_extension(&path) && !path.is_dir()
+        !is_hidden(&path) && has_golden_extension(&path) && !path.is_dir()
     };
     Ok(entries(directory)?.iter().map(|path| name_of(path)).filter(is_golden).collect())
+}
+
+/// Returns whether the name of a file begins with a dot.
+pub(super) fn is_hidden(path: &Path) -> bool {
+    name_of(path).starts_with('.')
 }
 
 /// Reads a golden file, which may be absent.
@@ -147,7 +152,7 @@ pub(super) fn unreferenced(
             continue;
         }
         let mut entries = entries(&directory)?;
-        entries.retain(|path| !name_of(path).starts_with('.'));
+        entries.retain(|path| !is_hidden(path));
         let may_hold_goldens = !holds_anything || entries.iter().any(|path| path.ends_with(TRANSCRIPT));
         let is_orphaned = may_hold_goldens && !owned.contains(directory.as_path());
         for path in entries {

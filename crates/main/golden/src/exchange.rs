@@ -18,7 +18,6 @@ use serde::{Deserialize, Serialize};
 use splitbrain_commands::{PlainOutput, ResultsOutput, ScriptOutcome, SnapshotOutput, Statement};
 use splitbrain_core::base::{SystemError, ToolError, Verdict};
 use splitbrain_core::trace::{Memory, Observer, Sink, TakenSnapshots};
-use splitbrain_core::wire::control::Revision;
 
 use crate::message_count::{SentTypes, TypeCounts};
 
@@ -32,8 +31,6 @@ const MAX_OUTPUT_BYTES: usize = 64 << 20;
 pub struct RunRequest {
     /// The pid of `master test`. The run exits when that process does.
     pub parent: i32,
-    /// The rules of the built-in servers.
-    pub revision: Revision,
     /// When the first run began, since 1970. Newer files are the work of nodes, so no run saves them before a removal.
     pub backup_cutoff: Option<Duration>,
 }

@@ -15,13 +15,11 @@ use crate::basis::Basis;
 use crate::case::{Case, TRANSCRIPT};
 use crate::case_output::CaseOutput;
 use crate::command_lines::{run_command, test_command};
-use crate::directory::{entries, golden_files};
+use crate::directory::{entries, golden_files, is_hidden};
 use crate::header::GoldenKind;
 use crate::outcome::{CaseOutcome, CaseStatus, DENIED_WARNINGS, DifferenceKind, GoldenDifference, Proposal};
-use crate::revisions::REVISIONS_FILE;
 use crate::run::{RunResult, Suite};
 use crate::scenario::ScenarioKind;
-use crate::system_owner::OWNER_FILE;
 
 /// Judges the runs of one case.
 pub(super) struct CaseJudge<'a> {
@@ -146,9 +144,8 @@ impl CaseJudge<'_> {
             "the case has other golden files"
         } else if self.accepted_scripts.contains(&self.case.script) {
             "other cases of the script have one"
-        } else if entries(&self.case.golden).is_ok_and(|entries| {
-            entries.iter().all(|path| path.ends_with(REVISIONS_FILE) || path.ends_with(OWNER_FILE))
-        }) && self.case.golden.is_dir()
+        } else if self.case.golden.is_dir()
+            && entries(&self.case.golden).is_ok_and(|paths| paths.iter().all(|path| is_hidden(path)))
         {
             "its directory exists"
         } else if self.case.other_directories().any(|directory| directory.join(TRANSCRIPT).is_file()) {

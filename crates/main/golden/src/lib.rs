@@ -13,9 +13,7 @@
 //!    file atomically. Files that splitbrain has not written are neither replaced nor removed.
 //! 3. A golden file is compared byte for byte with the transcript, unless its first lines demand another comparison.
 //! 4. No run outlives the runner, interrupted or not.
-//! 5. Golden files of earlier releases pass: a case that matches only under an earlier revision of the built-in
-//!    protocols passes with a notice, unless [`EarlierRules`] refuses that. Files with a recorded revision never do.
-//! 6. A case passes only with a valid report of a run that passed. If no check held in that run and no golden file was
+//! 5. A case passes only with a valid report of a run that passed. If no check held in that run and no golden file was
 //!    compared, the case has a warning. Every report states the [`Basis`] of its verdict.
 //!
 //! Deliberately missing: a cache of scripts that passed, and watching files for changes. A run takes only some
@@ -33,7 +31,6 @@ mod difference;
 mod directory;
 mod discovery;
 mod divergence;
-mod earlier_rules;
 mod evidence;
 mod exchange;
 mod header;
@@ -51,7 +48,6 @@ mod prerequisites;
 mod recognition;
 mod report;
 mod review;
-mod revisions;
 mod run;
 mod run_page;
 mod scenario;
@@ -69,7 +65,6 @@ mod wildcards;
 pub use basis::Basis;
 pub use case::{SCRIPTS, SNAPSHOTS, TRANSCRIPT, is_script};
 pub use discovery::ScriptSelection;
-pub use earlier_rules::{ComparedRun, EarlierRules};
 pub use evidence::RunEvidence;
 pub use exchange::{RunReporter, RunRequest};
 pub use header::GoldenKind;
@@ -82,13 +77,12 @@ pub use report::{
     HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, Reporter, Reporters, WorkflowReporter,
 };
 pub use review::Review;
-pub use revisions::has_revision;
 pub use run::Suite;
 pub use scenario::{ScenarioKind, is_scenario};
 pub use script_files::{foreign_files, scripts_below};
 pub use snapshots::{
     GoldenComparison, RunOutput, accept_snapshots, compare_run, compare_snapshots, compares_output,
-    compares_transcript, snapshots_have_revision, unused_snapshots,
+    compares_transcript, unused_snapshots,
 };
 pub use suite::test;
 pub use system_file::SystemFile;

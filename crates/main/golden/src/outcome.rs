@@ -159,8 +159,8 @@ pub struct CaseOutcome {
     pub run: Option<ScriptOutcome>,
     /// The first line of the error that kept the script from being executed.
     pub error: Option<String>,
-    /// One line about a case that passes only under an earlier revision of the protocols, whose nodes have moved the
-    /// user's files, or whose repeated runs differ in what is not compared.
+    /// One line about a case whose nodes have moved the user's files, or whose repeated runs differ in what is not
+    /// compared.
     pub notice: Option<String>,
     /// The command that accepts the output as golden files, if that is possible.
     pub accept: Option<String>,

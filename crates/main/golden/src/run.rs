@@ -17,7 +17,6 @@ use std::process::{Command, ExitStatus};
 use splitbrain_commands::ScriptOutcome;
 use splitbrain_core::base::{SystemError, Verdict};
 use splitbrain_core::gap::{Gap, WarningPolicy};
-use splitbrain_core::wire::control::Revision;
 use splitbrain_os::capture::Capture;
 use splitbrain_os::children::{ChildProcesses, ResidentChild, end_in_words};
 use splitbrain_os::diagnostic_log;
@@ -26,7 +25,6 @@ use splitbrain_process::backup_cutoff;
 
 use crate::case::Case;
 use crate::discovery::ScriptSelection;
-use crate::earlier_rules::EarlierRules;
 use crate::exchange::{ExecutedRun, RunReport, RunRequest};
 use crate::header::GoldenKind;
 use crate::mode::{CI_VARIABLES, Mode};
@@ -53,8 +51,6 @@ pub struct Suite {
     pub is_reviewed: bool,
     /// Whether a case or a suite with warnings can pass.
     pub warnings: WarningPolicy,
-    /// Whether golden files of earlier releases pass.
-    pub earlier_rules: EarlierRules,
     /// What newly accepted golden files contain. Without a choice this is usually the transcript.
     pub new_goldens: Option<GoldenKind>,
     /// Further arguments of `master run` for every run, such as `["--step-limit", "5"]`.
@@ -85,7 +81,6 @@ impl RunStarter<'_> {
     pub(super) fn run(
         &self,
         case: &Case,
-        revision: Revision,
         seed: Option<u64>,
         temporary: &Path,
         resident: &mut Option<ResidentChild>,
@@ -93,7 +88,7 @@ impl RunStarter<'_> {
         let attempt = || format!("create a directory for a run in {}", temporary.display());
         let record = TemporaryDirectory::new_in(temporary).map_err(SystemError::while_trying(attempt))?;
         let parent = std::process::id().cast_signed();
-        RunRequest { parent, revision, backup_cutoff: Some(backup_cutoff()) }.write(record.path())?;
+        RunRequest { parent, backup_cutoff: Some(backup_cutoff()) }.write(record.path())?;
         let start = now();
         let name = format!("the run of {}", case.shown());
         let arguments = self.arguments(case, seed, record.path());

@@ -17,7 +17,6 @@ use crate::directory::{LockedDirectory, golden_files};
 use crate::header::GoldenKind;
 use crate::outcome::DifferenceKind;
 use crate::packet_counts::with_golden_counts;
-use crate::revisions::{has_revision, record_missing_revision, record_revision};
 
 /// Compares the snapshots with their golden files in `directory`. Returns those that differ, in the order in which
 /// they were taken.
@@ -33,14 +32,6 @@ pub fn compare_snapshots(snapshots: &TakenSnapshots, directory: &Path) -> Result
         }
     }
     Ok(mismatches)
-}
-
-impl SnapshotMismatch {
-    /// Returns whether the golden file exists, and has other content than the snapshot.
-    #[must_use]
-    pub fn differs(&self) -> bool {
-        matches!(self.what, DifferenceKind::Differs(_))
-    }
 }
 
 /// Returns the golden files of snapshots in `directory` that the run did not take, each with the name of its snapshot.
@@ -74,11 +65,9 @@ pub fn unused_snapshots(snapshots: &TakenSnapshots, directory: &Path) -> Result<
 pub fn accept_snapshots(snapshots: &TakenSnapshots, directory: &Path) -> Result<Vec<PathBuf>, SystemError> {
     let mismatches = compare_snapshots(snapshots, directory)?;
     let texts = snapshots.texts();
-    let names: Vec<_> = texts.keys().map(|name| file_name(name)).collect();
     // No runs are in progress, so there are no processes whose shutdown must be observed.
     let processes = ChildProcesses::default();
     if mismatches.is_empty() {
-        record_missing_revision(directory, names, &processes)?;
         return Ok(Vec::new());
     }
     let locked = LockedDirectory::acquire(directory, &processes)?;
@@ -88,16 +77,7 @@ pub fn accept_snapshots(snapshots: &TakenSnapshots, directory: &Path) -> Result<
         let accepted = accepted.map_err(std::io::Error::other).map_err(SystemError::while_trying(attempt))?;
         locked.write(&file_name(name), &accepted)?;
     }
-    record_revision(&locked, names)?;
     Ok(mismatches.into_iter().map(|mismatch| mismatch.path).collect())
-}
-
-/// Returns whether a revision is recorded for the golden file of one of these snapshots.
-///
-/// # Errors
-/// If the record exists and cannot be read.
-pub fn snapshots_have_revision(names: &[&str], directory: &Path) -> Result<bool, SystemError> {
-    has_revision(directory, |file| names.iter().any(|name| file_name(name) == file))
 }
 
 /// The output of a run that has passed.
@@ -303,7 +283,7 @@ mod tests {
             ["8: the snapshot `b` differs from DIR/b.txt\n@@ -1,1 +1,2 @@\n s1: y\n+z\n\\ No newline at end of file"]
         );
         assert_eq!(accept_snapshots(&after, &goldens).unwrap(), [goldens.join("b.txt")]);
-        // No partial file is left beside the golden files and their revisions.
+        // No partial file is left beside the golden files.
         assert_eq!(fs::read_dir(&goldens).unwrap().count(), 3);
         assert_eq!(fs::read_to_string(goldens.join("b.txt")).unwrap(), "s1: y\nz");
     }

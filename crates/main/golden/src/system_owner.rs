@@ -12,7 +12,7 @@ use crate::directory::{LockedDirectory, read};
 use crate::system_file::{SystemFile, relative_to};
 
 /// The file with the path from a golden directory to its system file.
-pub(super) const OWNER_FILE: &str = ".system";
+const OWNER_FILE: &str = ".system";
 
 /// Records that a directory holds the golden files of a system, before they are written.
 ///

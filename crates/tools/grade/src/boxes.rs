@@ -105,11 +105,6 @@ impl Boxes {
         Self { rules, submission, folder, built_in: None, user, prepared: RefCell::default() }
     }
 
-    /// Returns sandboxes for another run of the same submission.
-    pub fn fresh_in(&self, folder: PathBuf) -> Self {
-        Self { folder, prepared: RefCell::default(), ..self.clone() }
-    }
-
     /// Returns how many bytes the directory of a sandbox may hold.
     fn capacity(&self) -> u64 {
         self.submission.bytes + self.rules.limits.disk_bytes

@@ -16,7 +16,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use splitbrain_commands::{
     OnFinding, OutputForm, PlainOutput, ResultsOutput, RunOptions, Script, ScriptOutcome, SnapshotOutput,
-    networked_program, run_script_in_revision, snapshot_names,
+    networked_program, run_script, snapshot_names,
 };
 use splitbrain_container::{
     ExceededLimit, GuardConfig, Guarded, NOBODY, Orphans, ResourceLimits, SandboxReport, encode_config,
@@ -27,14 +27,10 @@ use splitbrain_core::gap::Gap;
 use splitbrain_core::trace::{
     Death, Event, EventHeader, Interest, Memory, NodeEvent, Observer, Sink, TakenSnapshots, TraceLines,
 };
-use splitbrain_core::wire::control::Revision;
 use splitbrain_diagram::{Diagram, View, page, read_diagram, visible};
-use splitbrain_golden::{
-    Basis, ComparedRun, EarlierRules, GoldenComparison, RunOutput, compare_run, compares_transcript, has_revision,
-};
+use splitbrain_golden::{Basis, GoldenComparison, RunOutput, compare_run, compares_transcript};
 use splitbrain_logs::exception_in_file;
 use splitbrain_os::children::end_in_words;
-use splitbrain_os::fixed_modes;
 use splitbrain_os::temporary::{TemporaryDirectory, full_file_system};
 use splitbrain_process::listen_for_signals;
 use splitbrain_process::{Processes, TimeMode, fix_environment, keep_to_processor};
@@ -163,17 +159,10 @@ impl Job {
                         self.fixed_build_folder(&self.submission).map(|folder| folder.join(BUILD).join(COPY));
                 }
                 let boxes = Rc::new(boxes);
-                let Some(run) = GradedRun::execute(script, *seed, Revision::Latest, boxes, &self.scratch)? else {
+                let Some(run) = GradedRun::execute(script, *seed, boxes, &self.scratch)? else {
                     return Ok(None);
                 };
                 let mut result = run.result()?;
-                if matches!(result.grade, RunGrade::Failed { .. }) {
-                    match self.try_earlier_revisions(&run, *seed)? {
-                        Some(RerunEnd::Passed(earlier)) => result = *earlier,
-                        Some(RerunEnd::Interrupted) => return Ok(None),
-                        None => {}
-                    }
-                }
                 if let RunGrade::Failed { evidence: saved, reason } = &mut result.grade {
                     let attempt = || format!("write to {}", evidence.display());
                     run.save(&results.join(evidence), reason).map_err(SystemError::while_trying(attempt))?;
@@ -183,38 +172,6 @@ impl Job {
             }
         }
     }
-
-    /// Repeats a failed run under the rules of each earlier release that may have written its golden files.
-    fn try_earlier_revisions(&self, run: &GradedRun<'_>, seed: u64) -> Result<Option<RerunEnd>, SystemError> {
-        let Some(golden) = &run.script.golden else { return Ok(None) };
-        let differs = matches!(run.compare()?, GoldenComparison::Differs(_));
-        let current = ComparedRun {
-            outcome: &run.outcome,
-            verdict: run.outcome.verdict,
-            differs,
-            compares_transcript: compares_transcript(golden)?,
-            has_revision: has_revision(golden, |_| true)?,
-            runs_program: true,
-        };
-        EarlierRules::Allowed.find_match(current, |revision| {
-            // The files of the first run are its evidence if no revision matches.
-            let scratch = self.scratch.join(revision.name());
-            fixed_modes::create_dir_all(&scratch)
-                .map_err(SystemError::while_trying(|| format!("create {}", scratch.display())))?;
-            let boxes = Rc::new(run.boxes.fresh_in(scratch.join("nodes")));
-            let Some(rerun) = GradedRun::execute(run.script, seed, revision, boxes, &scratch)? else {
-                return Ok(Some(RerunEnd::Interrupted));
-            };
-            let result = rerun.result()?;
-            Ok(matches!(result.grade, RunGrade::Passed).then(|| RerunEnd::Passed(Box::new(result))))
-        })
-    }
-}
-
-/// What ends the search for an earlier revision.
-enum RerunEnd {
-    Passed(Box<RunResult>),
-    Interrupted,
 }
 
 pub(super) fn grade_of_listing(error: &ListError) -> RunGrade {
@@ -313,7 +270,6 @@ impl<'j> GradedRun<'j> {
     fn execute(
         script: &'j GradedScript,
         seed: u64,
-        revision: Revision,
         boxes: Rc<Boxes>,
         scratch: &Path,
     ) -> Result<Option<Self>, SystemError> {
@@ -354,7 +310,7 @@ impl<'j> GradedRun<'j> {
             Box::new(snapshots.clone()),
             Box::new(monitor.clone()),
         ];
-        let mut outcome = run_script_in_revision(&parsed, options, observers, revision);
+        let mut outcome = run_script(&parsed, options, observers);
         if script.golden.is_some() {
             outcome.note_golden_file();
         }

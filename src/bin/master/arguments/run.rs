@@ -66,11 +66,6 @@ pub struct RunArguments {
     /// set to anything but `false`, `0` or an empty string, or if CI is unset and `TF_BUILD` is set.
     #[arg(long, requires = "snapshots", visible_aliases = ["bless", "update"])]
     pub accept: bool,
-    /// Do not accept golden files that match only an earlier splitbrain release. By default, if the output differs from
-    /// a golden file, the script is rerun with the built-in Raft or Multi-Paxos servers behaving as in earlier
-    /// releases, and passes if a rerun matches.
-    #[arg(long, requires = "snapshots")]
-    pub no_earlier_rules: bool,
     /// Write the TCP and UDP packets that the nodes exchange to this pcap file, which Wireshark can open. An existing
     /// file is overwritten only if it was written by an earlier run with --pcap.
     #[arg(long, value_name = "FILE")]

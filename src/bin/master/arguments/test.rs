@@ -75,11 +75,6 @@ pub struct TestArguments {
     /// in `! put c1 x 1`, where `!` means "must fail").
     #[arg(long)]
     pub strict: bool,
-    /// Do not accept golden files that match only an earlier splitbrain release. By default, if the output differs from
-    /// a golden file, the script is rerun with the built-in Raft or Multi-Paxos servers behaving as in earlier
-    /// releases, and passes if a rerun matches.
-    #[arg(long)]
-    pub no_earlier_rules: bool,
     /// Split the tests into N shards and run only shard number I, so that several machines can share the work.
     #[arg(long, value_name = "I/N")]
     pub shard: Option<Shard>,

@@ -47,7 +47,6 @@ fn run_line(arguments: &RunArguments, with_out: impl FnOnce(ShellCommand) -> She
         strict,
         snapshots,
         accept,
-        no_earlier_rules,
         pcap: _,
         connections,
         for_test: _,
@@ -72,11 +71,8 @@ fn run_line(arguments: &RunArguments, with_out: impl FnOnce(ShellCommand) -> She
     if let Some(directory) = snapshots {
         command = command.option("--snapshots", directory);
     }
-    let command = command
-        .flag("--accept", *accept)
-        .flag("--no-earlier-rules", *no_earlier_rules)
-        .flag("--connections", *connections)
-        .optional("--format", format.as_ref());
+    let command =
+        command.flag("--accept", *accept).flag("--connections", *connections).optional("--format", format.as_ref());
     with_script(command, limits, script.as_deref())
 }
 

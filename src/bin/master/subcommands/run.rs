@@ -10,14 +10,13 @@ use std::rc::Rc;
 
 use splitbrain_commands::{
     OnFinding, OutputForm, RunOptions, Script, ScriptOutcome, SnapshotOutput, check, own_program, parse_checked,
-    run_script_in_revision,
+    run_script,
 };
 use splitbrain_console::colour::{has_colours, run_output, standard_error, transcript_sink};
 use splitbrain_console::{prompt, redirect_output_to_terminal};
 use splitbrain_container::{Orphans, follow_parent};
 use splitbrain_core::base::{Span, SystemError, ToolError, Verdict, counted, shell_word};
 use splitbrain_core::trace::{ConnectionCounts, Observer, Sink, TakenSnapshots, TraceHash};
-use splitbrain_core::wire::control::Revision;
 use splitbrain_golden::{Mode, RunReporter, UNANSWERED};
 use splitbrain_orchestrator::{Interruption, RunError};
 use splitbrain_os::whole_file::may_be_replaced;
@@ -178,8 +177,7 @@ fn run_parsed(
         if let Some(reporter) = reporter {
             observers.extend(reporter.observers(&script.statements));
         }
-        let revision = reporter.map_or(Revision::Latest, |reporter| reporter.request.revision);
-        let outcome = run_script_in_revision(&script, options, observers, revision);
+        let outcome = run_script(&script, options, observers);
         after_run(&recording.record.nodes())?;
         if let Some(violation) = &outcome.forbidden_response {
             let label = if arguments.strict { "failed" } else { "warning" };
@@ -334,8 +332,7 @@ fn recorded(
     let verdict = result.unwrap_or_else(explain);
     let pass = outcome.as_ref().and_then(pass_in_words);
     let partly_shown_files = outcome.as_ref().map(|outcome| outcome.partly_shown_files.clone()).unwrap_or_default();
-    let finished =
-        FinishedRun { arguments, system: system.as_ref(), script, verdict, snapshots, outcome, interruption };
+    let finished = FinishedRun { arguments, system: system.as_ref(), script, verdict, snapshots };
     let verdict = finished.conclude_snapshots(mode).unwrap_or_else(|error| verdict.max(explain(error)));
     // This ends all processes of the run.
     drop((removal, orphans));

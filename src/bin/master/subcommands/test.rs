@@ -12,8 +12,8 @@ use splitbrain_container::Orphans;
 use splitbrain_core::base::{ToolError, Verdict};
 use splitbrain_core::trace::Sink;
 use splitbrain_golden::{
-    EarlierRules, HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, Mode, Reporter,
-    Reporters, Review, SNAPSHOTS, ScriptSelection, Suite, SystemFile, WorkflowReporter,
+    HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, Mode, Reporter, Reporters, Review,
+    SNAPSHOTS, ScriptSelection, Suite, SystemFile, WorkflowReporter,
 };
 use splitbrain_os::platform::platform;
 use splitbrain_os::whole_file::make_folder_of;
@@ -90,7 +90,6 @@ fn suite(arguments: &TestArguments, mode: Mode, system: Option<SystemFile>) -> S
         mode,
         is_reviewed: arguments.review,
         warnings: arguments.warnings.policy(),
-        earlier_rules: EarlierRules::unless(arguments.no_earlier_rules),
         new_goldens: arguments.golden,
         step_limit_seconds: arguments.limits.step,
         run_options,

@@ -7,7 +7,6 @@
 //! is replaced, and the seeds of a search depend on commands that find no leader after a fault.
 
 use splitbrain_core::base::{Span, limits};
-use splitbrain_core::wire::control::Revision;
 use splitbrain_script::{Nested, Phase, Role};
 
 use crate::command::Statement;
@@ -29,7 +28,7 @@ pub fn await_first_election(experiment: &mut Experiment, statement: &Statement) 
         (Phase::BlockEnd, Some(lines)) => lines.iter().any(waits),
         _ => waits(statement),
     };
-    if !is_needed || experiment.cluster.revision() < Revision::Latest {
+    if !is_needed {
         return Ok(());
     }
     if statement.command.phase == Phase::BlockEnd && !has_had_leader(experiment) {
@@ -38,7 +37,6 @@ pub fn await_first_election(experiment: &mut Experiment, statement: &Statement) 
     if has_had_leader(experiment) || running_minority(experiment).is_some() {
         return Ok(());
     }
-    experiment.election_wait.has_waited = true;
     let own_limit = own_limit(statement);
     if own_limit.is_some() {
         experiment.election_wait.began = Some(experiment.cluster.now());

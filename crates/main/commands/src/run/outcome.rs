@@ -52,11 +52,6 @@ pub struct ScriptOutcome {
     pub server_messages: u64,
     /// The built-in services that servers have used, and that implement what clients asked of the servers.
     pub tested_services: BTreeSet<NodeName>,
-    /// Whether the run could differ under another revision of the built-in protocols, and for no other reason.
-    /// A run in real time can differ at random.
-    pub depends_on_revision: bool,
-    /// Whether a role has waited for the first election, which it does under no earlier revision.
-    pub has_awaited_election: bool,
     /// Whether a command has needed the leader of servers that report no role.
     pub lacks_roles: bool,
     /// Whether the run has used real time, from its beginning or later.
@@ -137,8 +132,6 @@ impl Runner {
             lines_without_server: self.experiment.judge.lines_without_server().clone(),
             server_messages: self.cluster().server_messages(),
             tested_services: self.tested_services(),
-            depends_on_revision: self.cluster().depends_on_revision(),
-            has_awaited_election: self.experiment.election_wait.has_waited,
             lacks_roles: self.experiment.election_wait.lacks_roles,
             is_debuggable: self.is_debuggable(result.as_ref().err()),
             uses_real_time: self.cluster().goes_by_wall_clock(),

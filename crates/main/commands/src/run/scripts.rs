@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::{Observer, Sink};
-use splitbrain_core::wire::control::Revision;
 
 use crate::command::{Script, Statement};
 use crate::run::Runner;
@@ -28,29 +27,9 @@ pub fn run_script_with_promises(
     observers: Vec<Box<dyn Observer>>,
     promises: BTreeMap<&'static str, bool>,
 ) -> ScriptOutcome {
-    run_configured(script, options, observers, move |runner| runner.set_promises(&promises))
-}
-
-/// Runs a whole script as [`run_script`] does, with the rules of `revision` in the built-in servers. The trace of an
-/// earlier revision cannot be replayed.
-pub fn run_script_in_revision(
-    script: &Script,
-    options: RunOptions,
-    observers: Vec<Box<dyn Observer>>,
-    revision: Revision,
-) -> ScriptOutcome {
-    run_configured(script, options, observers, |runner| runner.experiment.cluster.set_revision(revision))
-}
-
-fn run_configured(
-    script: &Script,
-    options: RunOptions,
-    observers: Vec<Box<dyn Observer>>,
-    configure: impl FnOnce(&mut Runner),
-) -> ScriptOutcome {
     let err = options.err.clone();
     let mut runner = Runner::for_statements(options, &script.source_name, &script.statements);
-    configure(&mut runner);
+    runner.set_promises(&promises);
     for observer in observers {
         runner.add_observer(observer);
     }

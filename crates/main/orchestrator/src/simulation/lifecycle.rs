@@ -165,12 +165,7 @@ impl SimulatedCluster {
             self.record(Event::Node(name, NodeEvent::ThreadsPlanned(&plan)))?;
         }
         self.numbers.control += 1;
-        let mut init = self.init(name, incarnation, config);
-        // Revisions differ only under consensus, and a user's program must not see them.
-        if name.is_server() && program.spec().is_none() && program.consistency() == Consistency::Consensus {
-            self.depends_on_revision = true;
-            init.protocol_options.revision = self.revision;
-        }
+        let init = self.init(name, incarnation, config);
         let result = self.step(name, None, StepInput::Init(&init));
         // Other logs are not searched for exceptions, because large servers with sockets log many that they handle.
         let is_watched = self.conduct.watches(name) || self.has_terminal(name);

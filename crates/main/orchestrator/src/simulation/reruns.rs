@@ -109,10 +109,10 @@ impl SimulatedCluster {
 
     /// Ends all nodes, and returns the cluster for the next attempt. Its spawner has yet to be reset.
     pub fn into_next_attempt(self, seed: u64) -> Self {
-        let Self { spawner, mut trace, interruption, attempts, hides_position, revision, .. } = self;
+        let Self { spawner, mut trace, interruption, attempts, hides_position, .. } = self;
         trace.rewind();
         let attempts = Attempts { reruns: attempts.reruns + 1, is_abandoned: false, ..attempts };
-        Self { attempts, hides_position, revision, ..Self::new(seed, spawner, trace, interruption) }
+        Self { attempts, hides_position, ..Self::new(seed, spawner, trace, interruption) }
     }
 
     /// Unmutes the trace if a supervised node has just taken the step in which the last attempt was abandoned.

@@ -1,7 +1,6 @@
 //! The settings of a cluster, which are chosen before its nodes start.
 
 use splitbrain_core::base::Date;
-use splitbrain_core::wire::control::Revision;
 
 use crate::crash::CrashAtCall;
 use crate::simulation::state::SimulatedCluster;
@@ -26,23 +25,6 @@ impl SimulatedCluster {
     #[must_use]
     pub fn start_date(&self) -> Date {
         self.start_date
-    }
-
-    /// Returns the rules that built-in servers and the roles of the script follow.
-    #[must_use]
-    pub fn revision(&self) -> Revision {
-        self.revision
-    }
-
-    /// Chooses these rules.
-    pub fn set_revision(&mut self, revision: Revision) {
-        self.revision = revision;
-    }
-
-    /// Returns whether the run could differ under another revision, and for no other reason.
-    #[must_use]
-    pub fn depends_on_revision(&self) -> bool {
-        self.depends_on_revision && !self.goes_by_wall_clock()
     }
 
     /// Simulates the disks of the supervised programs that start from now on.

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use splitbrain_core::base::{Date, Incarnation, NamedServices, NodeMap, NodeName, Span, SystemError, Time};
 use splitbrain_core::gap::Gap;
 use splitbrain_core::trace::{Connections, Event, Interest, Leader, MessageCounts, Observer, PrefixDigest, Trace};
-use splitbrain_core::wire::control::Revision;
 use splitbrain_core::wire::{Digest, ServerRole};
 use splitbrain_protocols::node::StepOutput;
 use splitbrain_protocols::replicated::ReportedStatus;
@@ -43,10 +42,6 @@ pub struct SimulatedCluster {
     pub(super) seed: u64,
     /// The date that supervised nodes see at time 0.
     pub(super) start_date: Date,
-    /// The rules that built-in servers and the roles of the script follow.
-    pub(super) revision: Revision,
-    /// Whether a server was started whose behaviour depends on `revision`.
-    pub(super) depends_on_revision: bool,
     /// Whether the run simulates the disks of supervised programs.
     pub(super) may_have_disks: bool,
     /// Whether the script wipes a disk.

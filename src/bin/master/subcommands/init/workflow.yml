@@ -34,7 +34,7 @@ jobs:
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - name: Run the tests
         working-directory: '.'
-        run: master test --deny-warnings --no-earlier-rules --format github --html "$RUNNER_TEMP/report"
+        run: master test --deny-warnings --format github --html "$RUNNER_TEMP/report"
       - uses: actions/upload-artifact@v7
         if: failure()
         with: {name: report, path: '${{ runner.temp }}/report', if-no-files-found: ignore}

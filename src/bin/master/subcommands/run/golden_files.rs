@@ -2,22 +2,15 @@
 
 use std::path::Path;
 
-use splitbrain_commands::{
-    OnFinding, RunOptions, Script, ScriptOutcome, own_program, run_script_in_revision, snapshot_names,
-};
+use splitbrain_commands::{Script, snapshot_names};
 use splitbrain_core::base::{SystemError, Verdict};
-use splitbrain_core::gap::{Gap, GapKind, verdict_with};
+use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::TakenSnapshots;
-use splitbrain_core::wire::control::Revision;
-use splitbrain_golden::{ComparedRun, EarlierRules, Mode, SystemFile};
-use splitbrain_orchestrator::Interruption;
-use splitbrain_os::temporary::TemporaryDirectory;
-use splitbrain_protocols::Protocol;
+use splitbrain_golden::{Mode, SystemFile};
 
 use crate::arguments::RunArguments;
 use crate::shared::input::name_of;
 use crate::shared::output::tell;
-use crate::shared::spawning::{processes, spawner};
 use crate::shared::verdicts::conclude;
 
 /// A run that has ended.
@@ -28,9 +21,6 @@ pub struct FinishedRun<'a> {
     pub script: Option<&'a Script>,
     pub verdict: Verdict,
     pub snapshots: &'a TakenSnapshots,
-    /// `None` at the prompt, or if the script did not start.
-    pub outcome: Option<ScriptOutcome>,
-    pub interruption: &'a Interruption,
 }
 
 /// The paths of golden files whose snapshots a run did not take.
@@ -81,12 +71,7 @@ impl FinishedRun<'_> {
             if has_passed { self.unused_files(self.snapshots, directory)? } else { UnusedFiles::default() };
         let reason = "the `snapshot` command that names it never ran";
         failures.extend(skipped.iter().map(|path| format!("{name}: golden file `{path}` was not compared: {reason}")));
-        let differs = if has_passed { !failures.is_empty() } else { mismatches.iter().any(|one| one.differs()) };
-        if let Some(notice) = self.match_earlier_revision(directory, differs)? {
-            tell(format_args!("notice: {name}: {notice}"));
-            failures.clear();
-            verdict = Verdict::Passed;
-        } else if has_passed && failures.is_empty() && self.snapshots.in_order().is_empty() {
+        if has_passed && failures.is_empty() && self.snapshots.in_order().is_empty() {
             failures.push(format!(
                 "{name}: nothing was compared with the golden files in `{}`, because the run took no snapshot; add \
                      `snapshot NAME` to the script, or omit --snapshots",
@@ -123,53 +108,5 @@ impl FinishedRun<'_> {
             }
         }
         Ok(unused)
-    }
-
-    /// Returns a notice if the script passes under an earlier revision, with exactly the snapshots of the golden files.
-    fn match_earlier_revision(&self, directory: &Path, differs: bool) -> Result<Option<String>, SystemError> {
-        let (Some(script), Some(outcome)) = (self.script, &self.outcome) else { return Ok(None) };
-        let runs_program = own_program(&script.statements).is_some();
-        let has_revision = splitbrain_golden::snapshots_have_revision(&snapshot_names(&script.statements), directory)?;
-        let current = ComparedRun {
-            outcome,
-            verdict: self.verdict,
-            differs,
-            compares_transcript: false,
-            has_revision,
-            runs_program,
-        };
-        EarlierRules::unless(self.arguments.no_earlier_rules).find_match(current, |revision| {
-            let Some(taken) = self.run_again(script, revision)? else { return Ok(None) };
-            let matches = !taken.in_order().is_empty()
-                && splitbrain_golden::compare_snapshots(&taken, directory)?.is_empty()
-                && self.unused_files(&taken, directory)?.skipped.is_empty();
-            Ok(matches.then(|| current.notice("--accept updates them")))
-        })
-    }
-
-    /// Runs the script without output. Returns its snapshots if it passes.
-    fn run_again(&self, script: &Script, revision: Revision) -> Result<Option<TakenSnapshots>, SystemError> {
-        let Self { arguments, interruption, .. } = *self;
-        let attempt = || "create a temporary directory for nodes".to_owned();
-        let in_process = own_program(&script.statements).is_none();
-        let nodes = if in_process {
-            None
-        } else {
-            Some(TemporaryDirectory::new().map_err(SystemError::while_trying(attempt))?)
-        };
-        let path = nodes.as_ref().map(|nodes| nodes.path().join("nodes")).unwrap_or_default();
-        let spawner =
-            spawner(in_process, || processes(path, &arguments.limits, interruption).with_time(arguments.time));
-        let options = RunOptions {
-            seed: arguments.seed,
-            protocol: arguments.protocol.as_deref().and_then(Protocol::named),
-            on_finding: OnFinding::SkipRest,
-            ..RunOptions::silent(spawner, interruption)
-        };
-        let _limit = arguments.limits.limit(interruption)?;
-        let taken = TakenSnapshots::default();
-        let outcome = run_script_in_revision(script, options, vec![Box::new(taken.clone())], revision);
-        let verdict = verdict_with(outcome.verdict_under(arguments.strict), &outcome.gaps, arguments.warnings.policy());
-        Ok(if verdict == Verdict::Passed { Some(taken) } else { None })
     }
 }
