@@ -124,7 +124,7 @@ impl PaxosLeader {
         let accept = Accept { ballot: self.ballot, skip, blocks, base, more: more && base.is_some() };
         outputs.send_early(to, Payload::peer(PaxosMessage::Accept(Rc::new(accept))));
         // The follower keeps blocks in memory until it knows that they are decided.
-        if self.revision == Revision::Standalone && has_decided_blocks {
+        if self.revision > Revision::Second && has_decided_blocks {
             outputs.send_message(to, PaxosMessage::Decide(Decide { ballot: self.ballot, length: log.decided() }));
         }
     }

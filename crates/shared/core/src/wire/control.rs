@@ -43,77 +43,30 @@ pub struct ProtocolOptions {
     /// Whether servers of Raft hold a pre-vote.
     #[serde(skip_serializing_if = "is_default")]
     pub prevote: PreVoteMode,
-    /// The rules that servers follow. Only replays and comparisons with golden files set this.
+    /// The rules that servers follow. Only replays set this.
     #[serde(skip_serializing_if = "is_default")]
     pub revision: Revision,
 }
 
-/// The rules of the protocols that come with splitbrain. Replays and golden files expect the recorded outputs, so the
-/// rules of earlier releases stay in the code. Later revisions compare greater, and any release may add one.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
+/// The rules of the built-in protocols. Every new run follows the latest. The others exist only so that stored traces
+/// and recordings can be replayed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Revision {
-    /// The rules of the first release. In addition to those of `First`, every repeated `prepare` of Multi-Paxos is a
-    /// sign of life, and the election timeout of Raft does not adapt to slow votes.
-    #[doc(hidden)]
+    /// In addition to the rules of `First`, every repeated `prepare` of Multi-Paxos is a sign of life, and the election
+    /// timeout of Raft does not adapt to slow votes.
     #[serde(rename = "0")]
     Initial,
-    /// The rules of the second release. Servers repeat pieces that wait on a slow link, and under Multi-Paxos
-    /// they depose a leader after a round without answers.
+    /// In addition to the rules of `Second`, servers repeat pieces that wait on a slow link, and under Multi-Paxos they
+    /// depose a leader after a round without answers.
     #[serde(rename = "1")]
     First,
-    /// The rules of every new run.
-    #[default]
+    /// A Multi-Paxos server that receives a long log applies none of it until it has all pieces.
     #[serde(rename = "2")]
-    Latest,
-    /// The rules of standalone servers, which are those of `Latest` with bounded memory: a Multi-Paxos server that
-    /// receives a long log applies its decided pieces at once.
-    #[doc(hidden)]
-    #[serde(rename = "2-standalone")]
-    Standalone,
-    /// The rules up to release 0.1.1. Servers follow those of `Latest`, but the roles of a script do not wait for the
-    /// first election.
-    #[serde(rename = "2-no-wait")]
     Second,
-}
-
-// New variants go to the end, because users may have cast the released ones to numbers. So the order is not derived.
-impl Ord for Revision {
-    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        let rank = |revision: &Self| match revision {
-            Self::Initial => 0,
-            Self::First => 1,
-            Self::Second => 2,
-            Self::Latest => 3,
-            Self::Standalone => 4,
-        };
-        rank(self).cmp(&rank(other))
-    }
-}
-
-impl PartialOrd for Revision {
-    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl Revision {
-    /// The revisions of earlier releases, newest first.
-    #[doc(hidden)]
-    pub const EARLIER: [Self; 3] = [Self::Second, Self::First, Self::Initial];
-
-    /// Returns the name of the revision in traces.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Initial => "0",
-            Self::First => "1",
-            Self::Second => "2-no-wait",
-            Self::Latest => "2",
-            Self::Standalone => "2-standalone",
-        }
-    }
+    /// The present rules. Stored recordings of standalone servers have another name for them.
+    #[default]
+    #[serde(rename = "3", alias = "2-standalone")]
+    Latest,
 }
 
 /// Returns whether the value is the default, which nodes assume for an absent field.

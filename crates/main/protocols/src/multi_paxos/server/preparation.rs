@@ -170,8 +170,7 @@ impl PaxosServer {
 
     /// Moves the adopted blocks that their sender has decided into this server's log.
     fn apply_decided_adopted(&mut self, outputs: &mut Outputs) -> Result<(), Violation> {
-        // Only standalone servers evict blocks, so only they save memory by this.
-        if self.revision != Revision::Standalone {
+        if self.revision <= Revision::Second {
             return Ok(());
         }
         let PaxosRole::Preparing(preparation) = &mut self.role else { return Ok(()) };

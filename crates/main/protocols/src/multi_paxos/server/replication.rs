@@ -28,7 +28,7 @@ impl PaxosServer {
         match self.acceptor.accept(accept, outputs).map_err(|error| invalid_blocks(from, &error))? {
             AcceptResult::Ignored => {}
             AcceptResult::Staged(mut skip) => {
-                if self.revision == Revision::Standalone
+                if self.revision > Revision::Second
                     && let Some(later) = self.acceptor.skip_decided()
                 {
                     skip = later;
@@ -65,7 +65,7 @@ impl PaxosServer {
             // Some of the decided blocks may still be in transit.
             let length = decide.length.min(self.acceptor.log.accepted());
             self.acceptor.log.decide(length, |_, _| {});
-        } else if self.revision == Revision::Standalone {
+        } else if self.revision > Revision::Second {
             self.acceptor.apply_decided_staged(decide, outputs).map_err(|error| invalid_blocks(from, &error))?;
         }
         Ok(())

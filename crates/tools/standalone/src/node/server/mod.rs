@@ -21,7 +21,7 @@ use std::rc::Rc;
 
 use splitbrain_core::base::{NodeName, SystemError, Time, Verdict};
 use splitbrain_core::machine::{AnyInput, Payload, Setup};
-use splitbrain_core::wire::control::{Control, ProtocolOptions, Revision, Timeouts};
+use splitbrain_core::wire::control::{Control, ProtocolOptions, Timeouts};
 use splitbrain_core::wire::{Digest, ServerRole, StateChange};
 use splitbrain_protocols::node;
 use splitbrain_protocols::node::checkpoint::CheckpointOptions;
@@ -170,7 +170,7 @@ impl RunningServer {
         peers.dial(&options.cluster, |other| other < own);
         let founders = folder.standing().map(|standing| Founders::new(own, &options.cluster, standing, quorum));
         let mut server = Self {
-            protocol_options: ProtocolOptions { revision: Revision::Standalone, ..protocol_options },
+            protocol_options,
             checkpoint_bytes,
             recorder,
             clock: RealClock::begin(),

@@ -9,7 +9,7 @@ use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
 use splitbrain_core::ledger::{BlockRecord, Chain};
 use splitbrain_core::machine::{AnyInput, AnyMachine, Outputs, Payload, Setup};
 use splitbrain_core::store::Value;
-use splitbrain_core::wire::control::{Inspect, Part, ProtocolOptions, Revision, Timeouts};
+use splitbrain_core::wire::control::{Inspect, Part, ProtocolOptions, Timeouts};
 use tempfile::TempDir;
 
 use crate::Protocol;
@@ -40,7 +40,7 @@ impl Server {
             seed: 1,
             incarnation: Incarnation(0),
             timeouts: Timeouts::for_delay(Span(0)),
-            protocol_options: ProtocolOptions { revision: Revision::Standalone, ..ProtocolOptions::default() },
+            protocol_options: ProtocolOptions::default(),
         };
         let (disk, directory, problems) = (MemoryFolder::default(), tempfile::tempdir().unwrap(), Rc::default());
         let (timers, sent) = (BTreeMap::new(), Vec::new());
