@@ -52,13 +52,15 @@ fn links_are_cut_and_restored_in_every_form() {
         assert!(cluster.ask(1, &format!("fixLink{pair}")).is_empty());
         assert!(cluster.ask(1, "print brokenLinks").is_empty(), "fixLink{pair}");
     }
-    for all in ["reconnect", "c", "connect", "reconnect 3", "c 3"] {
+    for all in ["reconnect", "c", "connect", "reconnect 1"] {
         assert!(cluster.ask(1, "failLink 2").is_empty());
         assert!(cluster.ask(1, all).is_empty());
         assert!(cluster.ask(1, "print brokenLinks").is_empty(), "{all}");
     }
     assert!(cluster.ask(1, "reconnect 2").is_empty());
     assert_eq!(cluster.ask(1, "print brokenLinks"), broken);
+    assert!(cluster.ask(1, "c 3").is_empty());
+    assert_eq!(cluster.ask(1, "print brokenLinks"), ["s1 s3"], "the exceptions replace all earlier cuts");
     assert!(cluster.ask(1, "reconnect").is_empty());
     assert!(cluster.ask(1, "failLink 2").is_empty());
     assert!(cluster.ask(1, "failLink 3").is_empty());

@@ -89,8 +89,8 @@ fn reconnect_says_which_nodes_are_connected() {
     }
     cluster.ask(1, "failLink 2,3,c7");
     cluster.ask(1, "c 3");
-    cluster.server(1).wait_for_remark("stays cut");
-    let expected = ["connected: s2, c7", "not connected: s4", "the link s1 s3 stays cut"].map(String::from);
+    cluster.server(1).wait_for_remark("s3 is cut");
+    let expected = ["connected: s2, c7", "not connected: s4", "the link s1 s3 is cut"].map(String::from);
     assert!(cluster.server(1).remarks().ends_with(&expected));
 }
 

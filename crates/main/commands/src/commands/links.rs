@@ -144,11 +144,11 @@ impl Command for Connect {
                 names: &["reconnect", "c", "connect"],
                 shape: ConsoleShape::Own,
                 example: "s1: reconnect s3",
-                summary: "Restore all links, except to the listed servers, and report which nodes are connected.",
+                summary: "Connect to all servers except the listed ones, whose links are cut, and report the result.",
             }],
             summary: "Restore a server's links to all other servers.",
-            details: "To leave the links to some servers unchanged, list those servers after SERVER. The command \
-                      affects only links that are currently cut.",
+            details: "To leave the links to some servers unchanged, list those servers after SERVER. The form \
+                      for a console, as in `s1: reconnect 2 3`, cuts the links to the listed servers instead.",
             example: "connect s1",
             ..CommandInfo::default()
         }
@@ -163,6 +163,13 @@ impl Command for Connect {
             if other != server && !but.contains(&other) {
                 experiment.cluster.mend_both_ways(server, other);
             }
+        }
+        // The course defines `reconnect 2 3` as being connected to all servers except 2 and 3.
+        if statement.console.is_some() {
+            let excluded = but.into_iter().filter(|other| *other != server);
+            let links: Vec<_> = excluded.flat_map(|other| both_ways(server, other)).collect();
+            let fault_id = experiment.fault_id(statement);
+            experiment.cluster.cut(&links, fault_id)?;
         }
         Ok(())
     }

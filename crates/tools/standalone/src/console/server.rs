@@ -59,7 +59,7 @@ impl ConsoleNode for ServerConsole {
                 if !not_connected.is_empty() {
                     lines.push(format!("not connected: {}", nodes_in_words(&not_connected)));
                 }
-                lines.extend(cut.iter().map(|other| format!("the link {} {other} stays cut", self.node)));
+                lines.extend(cut.iter().map(|other| format!("the link {} {other} is cut", self.node)));
                 lines
             }
             ConsoleCommand::Nominate(other) => {

@@ -128,19 +128,17 @@ impl RunningServer {
         self.peers.set_link(other, link)
     }
 
-    /// Restores the links to all nodes except `but`. Returns which nodes are connected then.
+    /// Cuts the links to `but`, and restores all others. Returns which nodes are connected then.
     pub fn connect(&mut self, but: &BTreeSet<NodeName>) -> PeerStates {
-        // A restart forgets all cuts. The command then has nothing to restore, and must keep its exceptions out.
-        if self.cut_links().is_empty() {
-            for other in but {
-                self.set_link(*other, PeerLink::Cut);
-            }
+        let own = self.options.node;
+        for other in but.iter().filter(|other| **other != own) {
+            self.set_link(*other, PeerLink::Cut);
         }
         for other in self.cut_links().into_iter().filter(|other| !but.contains(other)) {
             self.set_link(other, PeerLink::Open);
         }
         let mut others: BTreeSet<_> = self.options.cluster.servers().chain(self.peers.clients()).collect();
-        others.retain(|other| *other != self.options.node && !self.peers.is_cut(*other));
+        others.retain(|other| *other != own && !self.peers.is_cut(*other));
         let (connected, not_connected) = others.into_iter().partition(|other| self.peers.is_connected(*other));
         PeerStates { connected, not_connected, cut: self.cut_links() }
     }
