@@ -5,9 +5,11 @@ use std::io::{self, Write};
 use splitbrain_core::base::{NodeName, SystemError, Verdict};
 use splitbrain_core::trace::{Memory, Sink, TraceLines};
 use splitbrain_core::wire::control::Revision;
-use splitbrain_diagram::{Diagram, Drawing, DrawingSource, read_diagram, read_states};
+use splitbrain_diagram::{Diagram, Drawing, DrawingSource, read_diagram};
 use splitbrain_explore::{FirstFailure, catch_quietly};
-use splitbrain_orchestrator::{Host, InMemory, Interruption, NodeFiles, NodeStart, Spawner};
+use splitbrain_orchestrator::{
+    Host, InMemory, Interruption, NodeFiles, NodeStart, ReplayedNodes, Spawner, replay_states,
+};
 use splitbrain_protocols::Protocol;
 
 use crate::library::script::ScriptRun;
@@ -54,13 +56,16 @@ impl ScriptRun {
     /// Adds what the servers held after each step, by replaying the trace.
     fn add_states(&self, diagram: &mut Diagram, trace: &str) {
         let mut nodes = ReplayedInMemory(self.options.protocol);
-        let stop = match catch_quietly(|| {
-            read_states(trace.as_bytes(), Revision::Latest, &mut nodes, &Interruption::default())
-        }) {
-            Ok((states, stop)) => {
-                diagram.states = states;
-                stop.map(|stop| stop.to_string())
-            }
+        let mut add = |state| {
+            diagram.states.push(state);
+            Ok(())
+        };
+        let replayed = catch_quietly(|| {
+            let servers = ReplayedNodes::BuiltInServers;
+            replay_states(trace.as_bytes(), servers, Revision::Latest, &mut nodes, &Interruption::default(), &mut add)
+        });
+        let stop = match replayed {
+            Ok(result) => result.err().map(|stop| stop.to_string()),
             Err(panic) => Some(format!("a server panicked: {panic}")),
         };
         if let Some(stop) = stop {

@@ -41,15 +41,8 @@ pub fn replay(bytes: impl AsRef<[u8]>) -> Result<RecordingReplay, ReplayStop> {
 }
 
 fn replay_with(bytes: &[u8], spawner: &mut dyn Spawner) -> Result<RecordingReplay, ReplayStop> {
-    let attempt = |assumed| {
-        Ok::<_, ()>(splitbrain_orchestrator::replay(
-            bytes,
-            assumed,
-            spawner,
-            &Interruption::default(),
-            &mut |_, _, _, _| {},
-        ))
-    };
+    let attempt =
+        |assumed| Ok::<_, ()>(splitbrain_orchestrator::replay(bytes, assumed, spawner, &Interruption::default()));
     let replayed =
         splitbrain_orchestrator::under_matching_revision(attempt, |result| result.as_ref().err()).unwrap()?;
     let splitbrain_orchestrator::Replayed::Recording(recording) = replayed else {
@@ -116,7 +109,7 @@ fn recording(protocol: &str) -> String {
 fn recording_replays_identically_for_every_protocol() {
     for protocol in Protocol::names() {
         let text = recording(protocol);
-        assert!(text.lines().nth(1).unwrap().contains(r#""revision":"2""#), "{text}");
+        assert!(text.lines().nth(1).unwrap().contains(r#""revision":"3""#), "{text}");
         let replayed = replay(&text).unwrap_or_else(|error| panic!("{error}\n{text}"));
         assert!(replayed.inputs > 40 && replayed.outputs > 80, "{replayed:?}");
         let RecordingEnd::Refused(why) = replayed.end else { panic!("{:?}", replayed.end) };
@@ -238,7 +231,7 @@ fn a_recording_without_a_revision_is_replayed_under_the_one_that_matches() {
 #[test]
 fn a_machine_follows_the_recorded_revision() {
     let new = recording("gossip");
-    let earlier = new.replacen(r#""revision":"2""#, r#""revision":"1""#, 1);
+    let earlier = new.replacen(r#""revision":"3""#, r#""revision":"1""#, 1);
     for (text, revision) in [(new, "latest"), (earlier, "first"), (released("a-server"), "first")] {
         let Err(ReplayStop::RecordingDifference { now, .. }) = replay_with(text.as_bytes(), &mut Planted) else {
             panic!("{text}")

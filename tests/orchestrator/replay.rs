@@ -24,8 +24,7 @@ const EVERYTHING: &str = "joinServer 0\njoinServer 1\njoinServer 2\njoinClient 9
     restart 1\ndisk 1 wipe\nrestart 1\nkill 2\nstabilize\nprintStore 1\n";
 
 fn replayed(trace: &str) -> Result<TraceReplay, ReplayStop> {
-    let replayed =
-        replay(trace.as_bytes(), Revision::First, &mut InMemory, &Interruption::default(), &mut |_, _, _, _| {})?;
+    let replayed = replay(trace.as_bytes(), Revision::First, &mut InMemory, &Interruption::default())?;
     let Replayed::Run(run) = replayed else { panic!("no run: {replayed:?}") };
     Ok(run)
 }
@@ -224,36 +223,43 @@ fn missing_record_is_an_environment_error() {
     assert!(text(&output.stderr).contains("could not read the trace /proc/none"), "{}", golden(&output));
 }
 
-/// The files in `tests/released` were written before traces and recordings named the revision of the protocols.
+/// Returns a project with a run directory, `old`, that has a trace of `tests/released`.
+fn with_released_trace(name: &str) -> Project {
+    let project = Project::new();
+    let path = format!("{}/tests/released/{name}.jsonl", env!("CARGO_MANIFEST_DIR"));
+    project.write("old/trace.jsonl", fs::read(path).unwrap());
+    project
+}
+
+/// There is a trace of each earlier revision. Only the last names its revision.
+const RELEASED_TRACES: [&str; 3] =
+    ["candidate-repeats-its-prepare", "nominated-leader-is-deposed", "multi-paxos-server-catches-up"];
+
 #[test]
-fn released_records_replay() {
-    for name in ["nominated-leader-is-deposed", "recording-of-a-server", "recording-of-a-client"] {
-        let output = master(&["replay", &format!("{}/tests/released/{name}.jsonl", env!("CARGO_MANIFEST_DIR"))], "");
-        assert_eq!((output.status.code(), text(&output.stderr).as_str()), (Some(0), ""), "{name}");
+fn released_traces_are_replayed_and_shown_whole() {
+    for name in RELEASED_TRACES {
+        let project = with_released_trace(name);
+        let replayed = project.run(&["replay", "old"], "");
+        assert_eq!((replayed.status.code(), text(&replayed.stderr).as_str()), (Some(0), ""), "{name}");
+        let shown = project.run(&["show", "old", "--html", "run.html"], "");
+        assert_eq!((shown.status.code(), text(&shown.stderr).as_str()), (Some(0), "written: run.html\n"), "{name}");
     }
-    let trace = include_str!("../released/nominated-leader-is-deposed.jsonl");
-    let revised = trace.replace(r#""protocol":"multi-paxos""#, r#""protocol":"multi-paxos","revision":"2""#);
-    assert!(matches!(replayed(&revised), Err(ReplayStop::Difference(_))), "the trace needs no earlier rule");
 }
 
 #[test]
-fn a_trace_without_a_revision_is_replayed_under_the_one_that_matches() {
-    let folder = Project::new();
-    let path = |name: &str| folder.join(name).display().to_string();
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released/golden/scripts/08d5ad4/repeated-prepare.txt");
-    let record = path("record");
-    fs::create_dir(&record).unwrap();
-    let request = serde_json::json!({"parent": std::process::id(), "revision": Revision::Initial});
-    fs::write(path("record/request.json"), request.to_string()).unwrap();
-    let run = master(&["--in-process", "--for-test", &record, script], "");
-    assert_eq!(run.status.code(), Some(0), "{}", golden(&run));
-    let trace = fs::read_to_string(path("record/trace.jsonl")).unwrap();
-    let replay_with = |revision: &str| {
-        fs::write(path("record/trace.jsonl"), trace.replace(r#","revision":"2""#, revision)).unwrap();
-        master(&["replay", &record], "").status.code()
-    };
-    assert_eq!(replay_with(r#","revision":"1""#), Some(1), "a revision that the trace names is binding");
-    assert_eq!(replay_with(""), Some(0));
-    let shown = master(&["show", &record, "--html", &path("run.html")], "");
-    assert!(shown.status.success() && !text(&shown.stderr).contains("warning"), "{}", golden(&shown));
+fn each_released_trace_diverges_under_the_next_revision() {
+    for (name, next) in RELEASED_TRACES.into_iter().zip(["1", "2", "3"]) {
+        let trace = with_released_trace(name).read("old/trace.jsonl").replace(r#","revision":"2""#, "");
+        let revised =
+            trace.replace(r#""protocol":"multi-paxos""#, &format!(r#""protocol":"multi-paxos","revision":"{next}""#));
+        assert!(matches!(replayed(&revised), Err(ReplayStop::Difference(_))), "{name} needs no earlier rule");
+    }
+}
+
+#[test]
+fn released_recordings_are_replayed() {
+    for name in ["recording-of-a-server", "recording-of-a-client", "recording-of-a-standalone-leader"] {
+        let output = master(&["replay", &format!("{}/tests/released/{name}.jsonl", env!("CARGO_MANIFEST_DIR"))], "");
+        assert_eq!((output.status.code(), text(&output.stderr).as_str()), (Some(0), ""), "{name}");
+    }
 }

@@ -8,6 +8,7 @@ mod host_data;
 mod messages;
 mod retention;
 mod run_directory;
+mod states;
 
 use std::collections::BTreeMap;
 use std::fs;

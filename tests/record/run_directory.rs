@@ -21,6 +21,7 @@ fn run_directory_has_the_expected_files() {
         "nodes/s1/data/log",
         "nodes/s1/log",
         "script.txt",
+        "states.jsonl",
         "stdout.txt",
         "trace.jsonl",
         "transcript.txt",

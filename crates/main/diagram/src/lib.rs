@@ -29,7 +29,6 @@ mod page;
 mod picture;
 mod reading;
 mod request;
-mod states;
 mod timeline;
 mod unnumbered;
 mod words;
@@ -48,7 +47,6 @@ pub use page::page;
 pub use picture::{MAX_PICTURE_HEIGHT, PICTURE_MARK, is_far_too_high, picture};
 pub use reading::{NO_ANSWER, read_diagram};
 pub use request::DrawnRequest;
-pub use states::read_states;
 pub use timeline::{TimedOutcome, Timeline};
 pub use words::visible;
 
@@ -57,8 +55,8 @@ const RESTARTED: &str = "again";
 
 use std::collections::BTreeMap;
 
-use serde::Serialize;
 use splitbrain_core::base::{NamedServices, NodeName, Time};
+use splitbrain_core::trace::ServerState;
 use splitbrain_core::wire::StateChange;
 use splitbrain_core::wire::program_disk::DiskLoss;
 
@@ -85,8 +83,8 @@ pub struct Diagram {
     pub faults: Vec<DrawnFault>,
     /// The checks that failed.
     pub findings: Vec<DrawnFinding>,
-    /// What servers held after each change. Empty unless [`read_states`] was called.
-    pub states: Vec<State>,
+    /// What servers held after each change. The trace lacks that, so it is empty until the caller adds it.
+    pub states: Vec<ServerState>,
     /// Whether nodes have sent packets in virtual time.
     pub has_packets: bool,
     /// Whether a server runs a user's program.
@@ -297,33 +295,4 @@ pub enum NoteKind {
     Warning = 3,
     /// An expectation of the script failed, or the run could not continue.
     Finding = 4,
-}
-
-/// The parts of a server's state that one of its steps has changed.
-#[derive(Debug)]
-pub struct State {
-    /// The number of the step's event in the trace.
-    pub event: u64,
-    /// The server that took the step.
-    pub node: NodeName,
-    /// The parts that have changed. All others are as before.
-    pub parts: StateParts,
-}
-
-/// The parts of what a server holds, as lines of text. In a [`State`], `None` means that the part has not changed.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct StateParts {
-    /// The decided blocks: how many of the first are as before, and all after them.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub chain: Option<(usize, Vec<String>)>,
-    /// The entries of the log that are not decided.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub log: Option<Vec<String>>,
-    /// The requests that wait to be decided.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub queue: Option<Vec<String>>,
-    /// The keys with their values, as `a:1`. Only for servers that do not report changes of their stores; for the
-    /// others, [`Step::changes`] has them.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub store: Option<Vec<String>>,
 }

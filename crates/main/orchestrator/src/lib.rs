@@ -61,7 +61,8 @@ pub use node_spec::{
 pub use protocol_error::{Activity, LineProblem, NodeFailure, ProtocolError, QUOTABLE_BYTES, Quoted, Transport};
 pub use relay::RelayNews;
 pub use replay::{
-    RecordingEnd, RecordingReplay, ReplayDifference, ReplayStop, Replayed, TraceReplay, replay, under_matching_revision,
+    RecordingEnd, RecordingReplay, ReplayDifference, ReplayStop, Replayed, ReplayedNodes, TraceReplay, replay,
+    replay_states, under_matching_revision,
 };
 pub use run_error::{LimitReached, RunError};
 pub use runtime::{Capabilities, Runtime};

@@ -10,8 +10,11 @@ mod input;
 mod outcome;
 mod recording;
 mod run;
+mod states;
 
 pub use outcome::{RecordingEnd, RecordingReplay, ReplayDifference, ReplayStop, Replayed, TraceReplay};
+pub use run::ReplayedNodes;
+pub use states::replay_states;
 
 use std::io::BufRead;
 
@@ -20,7 +23,7 @@ use splitbrain_core::wire::control::Revision;
 
 use crate::hosts::{Interruption, Spawner};
 use crate::replay::recording::replay_recording;
-use crate::replay::run::{StepInspector, replay_run};
+use crate::replay::run::replay_run;
 
 /// Calls `attempt` with the revisions of the releases that named none in their files, until a replay does not diverge
 /// in a server that depends on this choice. If all diverge, returns the one that came furthest. `stop_of` says why a
@@ -40,8 +43,8 @@ pub fn under_matching_revision<T, E>(
     Ok(if gets_further { initial } else { first })
 }
 
-/// Replays the trace of a run, or a recording. The nodes of a run come from `spawner`, and `inspect` is called after each
-/// of their steps. `interruption` may end the replay early. Servers follow `assumed` if the file names no revision.
+/// Replays the trace of a run, or a recording. The nodes of a run come from `spawner`. `interruption` may end the
+/// replay early. Servers follow `assumed` if the file names no revision.
 ///
 /// # Errors
 /// If a node writes other lines, the file is no trace, a node cannot be started, or the replay has to end early.
@@ -50,11 +53,11 @@ pub fn replay(
     assumed: Revision,
     spawner: &mut dyn Spawner,
     interruption: &Interruption,
-    inspect: &mut StepInspector<'_>,
 ) -> Result<Replayed, ReplayStop> {
     let trace = SavedTrace::of_run_or_node(Box::new(input))?;
     match trace.recorded() {
         Some(node) => replay_recording(trace, node, assumed, spawner, interruption).map(Replayed::Recording),
-        None => replay_run(trace, assumed, spawner, interruption, inspect).map(Replayed::Run),
+        None => replay_run(trace, ReplayedNodes::All, assumed, spawner, interruption, &mut |_, _, _, _| Ok(()))
+            .map(Replayed::Run),
     }
 }

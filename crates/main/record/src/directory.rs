@@ -25,6 +25,8 @@ pub(super) const TRANSCRIPT: &str = "transcript.txt";
 pub const TRACE: &str = "trace.jsonl";
 /// The name of the history.
 pub const HISTORY: &str = "history.jsonl";
+/// The name of the file with the states of the built-in servers.
+pub(super) const STATES: &str = "states.jsonl";
 /// The name of the directory that contains a directory for each node.
 pub(super) const NODES: &str = "nodes";
 /// The names of a node's log and of the directories for its disk, for `{data}`, and for the results of commands, in the
@@ -127,9 +129,9 @@ fn entries(path: &Path) -> Result<Vec<String>, SystemError> {
     read().map_err(SystemError::while_trying(|| format!("read the directory {}", path.display())))
 }
 
-/// The names of the files of a record.
+/// The names of the files that are written during the run.
 pub(super) const FILES: [&str; 5] = [SCRIPT, STDOUT, TRANSCRIPT, TRACE, HISTORY];
-/// The beginning of the first line of a trace or a history.
+/// The beginning of the first line of a trace, a history or the states.
 const MARK: &str = "{\"format\":\"splitbrain ";
 
 /// Fails if a file would be replaced that does not belong to a record.
@@ -145,6 +147,10 @@ fn expect_record(path: &Path) -> Result<(), ToolError> {
     // A record contains plain files only. Anything else with these names belongs to the user.
     if let Some(link_or_directory) = present.iter().find(|name| !is_file(&path.join(name))) {
         return foreign(link_or_directory);
+    }
+    let states = path.join(STATES);
+    if states.is_symlink() || (states.exists() && head(&states).as_deref() != Some(MARK)) {
+        return foreign(STATES);
     }
     let mut has_mark = false;
     for name in [TRACE, HISTORY] {
@@ -176,6 +182,7 @@ fn remove_earlier_record(path: &Path) -> Result<(), SystemError> {
     for name in FILES {
         remove_file(&path.join(name))?;
     }
+    remove_file(&path.join(STATES))?;
     let nodes = path.join(NODES);
     if is_directory(&nodes) {
         remove_file(&nodes.join(SAVED_FILES))?;

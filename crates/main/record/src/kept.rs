@@ -15,10 +15,12 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{AtFlags, CWD, Timespec, Timestamps, UTIME_NOW, statvfs, utimensat};
 use splitbrain_core::base::{SystemError, ToolError, whole_number};
 use splitbrain_core::run_directory::{OwnerAccess, remove_tree};
+use splitbrain_orchestrator::Interruption;
 use splitbrain_os::temporary::{create_private_directory, create_untracked_directory, keep_directory};
 use splitbrain_os::tree_copy::{copy_contents, unchanged};
 
 use super::directory::{NODE_DIRECTORIES, NODE_LOG, node_directories};
+use super::states::save_states;
 
 /// The size of all records together, the greatest age of one, and the environment variables that change them.
 const KEPT_MEGABYTES: u64 = 500;
@@ -119,17 +121,19 @@ impl KeptRecords {
         make_room().map_err(self.while_keeping())
     }
 
-    /// Moves a complete record here, after [`Self::make_room_for`]. Returns its new path.
+    /// Adds the states of its servers to a complete record, and moves it here, after [`Self::make_room_for`]. Returns its new path.
     ///
     /// # Errors
     /// The file system fails, or somebody else has taken the directory.
     pub fn take(&self, record: &Path) -> Result<PathBuf, SystemError> {
+        // The record is worth keeping without its states, as on a disk that is nearly full.
+        let _ = save_states(record, &Interruption::default());
         let take = || {
             if let Some(parent) = self.directory.parent() {
                 create_untracked_directory(parent)?;
             }
             create_private_directory(&self.directory)?;
-            // The ends of long files were written after room was made.
+            // The states and the ends of long files were written after room was made.
             self.remove_old(disk_usage(record), None);
             // An empty directory reserves the name, and is replaced.
             let reserved = tempfile::Builder::new().prefix("").tempdir_in(&self.directory)?;

@@ -19,6 +19,7 @@ mod file;
 mod kept;
 mod packet_capture;
 mod packet_log;
+mod states;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -38,8 +39,11 @@ use splitbrain_checker::history::History;
 use splitbrain_commands::{PlainOutput, SnapshotOutput, Transcript};
 use splitbrain_core::base::{ShellCommand, SystemError, ToolError, Verdict, limits};
 use splitbrain_core::trace::{Observer, Sink, TraceLines};
+use splitbrain_orchestrator::Interruption;
 use splitbrain_os::fixed_modes;
 use splitbrain_os::temporary::TemporaryDirectory;
+use states::save_states;
+pub use states::saved_states;
 
 /// The length of the beginning of each file in a temporary directory, in bytes: for a run that can be repeated, and for
 /// one that cannot.
@@ -51,6 +55,8 @@ pub struct RunRecord {
     directory: PathBuf,
     /// The directory, if it is removed after the run.
     temporary: Option<TemporaryDirectory>,
+    /// Whether the user has named the directory.
+    is_named: bool,
     /// The destination for a temporary record of a run that failed, if such records are kept.
     kept: Option<KeptRecords>,
     /// The files by their names: one for each of [`FILES`].
@@ -99,7 +105,8 @@ impl RunRecord {
             let beginning = if name == SCRIPT { beginning.max(limits::SCRIPT_BYTES as u64) } else { beginning };
             files.insert(name, RecordFile::create(&directory.join(name), beginning)?);
         }
-        Ok(Self { directory, temporary, kept, files })
+        let is_named = matches!(destination, RecordDestination::Absent(_) | RecordDestination::Replaced(_));
+        Ok(Self { directory, temporary, is_named, kept, files })
     }
 
     /// Returns the sink for the script: the whole text of a file, or line by line what is typed.
@@ -134,13 +141,21 @@ impl RunRecord {
         ])
     }
 
-    /// Ends the record. Returns a temporary record that was kept.
+    /// Ends the record. Returns a temporary record that was kept. `interruption` may end the saving of states, which
+    /// takes a while after a long run.
     ///
     /// # Errors
     /// A file cannot be written, or the temporary directory cannot be moved or removed.
-    pub fn conclude(mut self, verdict: Verdict) -> Result<Option<KeptRecord>, SystemError> {
+    pub fn conclude(
+        mut self,
+        verdict: Verdict,
+        interruption: &Interruption,
+    ) -> Result<Option<KeptRecord>, SystemError> {
         let Some(temporary) = self.temporary.take() else {
             self.finish_files()?;
+            if self.is_named {
+                save_states(&self.directory, interruption)?;
+            }
             return Ok(None);
         };
         let shows_hang = verdict == Verdict::Interrupted && !stack_files(&self.directory).is_empty();

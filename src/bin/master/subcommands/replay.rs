@@ -36,7 +36,7 @@ pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, ToolError> {
         let mut spawner = spawner(arguments.in_process, || {
             processes(directory, &arguments.limits, &interruption).with_time(time).knowing_loops(loops)
         });
-        let result = splitbrain_orchestrator::replay(file, assumed, &mut *spawner, &interruption, &mut |_, _, _, _| {});
+        let result = splitbrain_orchestrator::replay(file, assumed, &mut *spawner, &interruption);
         fallbacks.borrow_mut().extend(spawner.fallbacks().into_iter().map(|gap| gap.message));
         Ok::<_, ToolError>(result)
     };

@@ -369,7 +369,7 @@ fn finish_record(
     }
     // A reader that closes standard output early does not need the record.
     let evidence = if recording.out.is_closed() { Verdict::Passed } else { verdict };
-    let kept = recording.record.conclude(evidence);
+    let kept = recording.record.conclude(evidence, &recording.interruption);
     let directory = if let Ok(Some(record)) = &kept { Some(record.path.as_path()) } else { arguments.out.as_deref() };
     if is_worth_repeating && let Some(line) = debug_command(directory) {
         tell(format_args!("debug: {line}"));
@@ -412,7 +412,7 @@ fn report(
     outcome: Option<ScriptOutcome>,
     debug_command: Option<String>,
 ) -> Result<Verdict, ToolError> {
-    if let Err(failure) = record.conclude(*result.as_ref().unwrap_or(&Verdict::Environment)) {
+    if let Err(failure) = record.conclude(*result.as_ref().unwrap_or(&Verdict::Environment), &Interruption::default()) {
         tell(format_args!("warning: {failure}"));
     }
     let verdict = result?;

@@ -2,6 +2,7 @@
 
 mod picture_watch;
 mod runs;
+mod states;
 mod syscalls;
 mod text;
 mod view;
@@ -84,7 +85,7 @@ impl Viewer<'_> {
             write(file, &picture)?;
         }
         if let Some(file) = &arguments.html {
-            // Only the page shows states. To find them, the whole trace has to be replayed.
+            // Only the page shows states, and finding them may take a replay of the whole trace.
             // Programs that talk TCP or have a simulated disk have none to show.
             if !diagram.has_packets && diagram.disk_calls.is_empty() && diagram.disk_losses.is_empty() {
                 self.add_states(diagram, trace)?;

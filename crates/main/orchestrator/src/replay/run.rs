@@ -1,6 +1,6 @@
 //! Replays the trace of a run: starts its nodes, repeats their steps, and applies deaths and disk faults to their files.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{NodeName, SystemError, Time};
 use splitbrain_core::trace::{Ending, SavedEvent, SavedNodeEvent, SavedTrace};
@@ -20,11 +20,33 @@ use crate::replay::outcome::{ReplayDifference, ReplayStop, TraceReplay};
 
 /// A function that inspects a node after a step. It gets the number of the event, the name of the node, the node, and
 /// what the step has changed.
-pub type StepInspector<'l> = dyn FnMut(u64, NodeName, &mut dyn Host, &StateChange) + 'l;
+type StepInspector<'l> = dyn FnMut(u64, NodeName, &mut dyn Host, &StateChange) -> Result<(), SystemError> + 'l;
 
-/// Replays all events of a run, up to the first difference.
+/// The nodes that are replayed. Each node gets its inputs from the trace, so it needs no other.
+#[derive(Clone, Copy)]
+pub enum ReplayedNodes {
+    /// All servers and clients.
+    All,
+    /// The servers that are state machines of a protocol.
+    BuiltInServers,
+    /// The servers that a `run` line has started.
+    UserServers,
+}
+
+impl ReplayedNodes {
+    fn includes(self, node: NodeName, runs_user_program: bool) -> bool {
+        match self {
+            Self::All => true,
+            Self::BuiltInServers => node.is_server() && !runs_user_program,
+            Self::UserServers => node.is_server() && runs_user_program,
+        }
+    }
+}
+
+/// Replays the events of the selected nodes, up to the first difference.
 pub(super) fn replay_run(
     mut trace: SavedTrace<'_>,
+    selection: ReplayedNodes,
     assumed: Revision,
     spawner: &mut dyn Spawner,
     interruption: &Interruption,
@@ -33,10 +55,19 @@ pub(super) fn replay_run(
     // An early end kills nodes, which then seem to write other lines. The early end is the true reason.
     let true_reason = |stop: ReplayStop| interruption.early_end().map_or(stop, ReplayStop::Early);
     let mut nodes: BTreeMap<NodeName, ReplayedNode> = BTreeMap::new();
+    let mut skipped = BTreeSet::new();
     let mut replayed = TraceReplay::default();
     while let Some(SavedEvent { event, node: name, what, .. }) = trace.next_event()? {
         if let Some(reason) = interruption.early_end() {
             return Err(ReplayStop::Early(reason));
+        }
+        if let SavedNodeEvent::Started { run, .. } = &what
+            && !selection.includes(name, run.is_some())
+        {
+            skipped.insert(name);
+        }
+        if skipped.contains(&name) {
+            continue;
         }
         let unsound = |reason: &str| ReplayStop::Unsound { event, reason: reason.to_owned() };
         if let SavedNodeEvent::Started { protocol, run, revision } = what {
@@ -95,7 +126,7 @@ pub(super) fn replay_run(
                 }
                 node.step(name, event, line, &outputs).map_err(true_reason)?;
                 let host = node.host.as_mut().expect("it has taken a step");
-                inspect(event, name, &mut **host, &node.output.changes);
+                inspect(event, name, &mut **host, &node.output.changes)?;
                 replayed.steps += 1;
             }
             SavedNodeEvent::Died { after, files } => node.die(after, &files)?,

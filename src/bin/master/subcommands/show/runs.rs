@@ -9,13 +9,12 @@ use splitbrain_console::colour::standard_error;
 use splitbrain_core::base::{NodeName, SystemError, ToolError, Verdict};
 use splitbrain_core::gap::Gap;
 use splitbrain_core::trace::{Memory, Observer, Sink, TraceError, TraceHash, TraceLines};
-use splitbrain_core::wire::control::Revision;
-use splitbrain_diagram::{Diagram, MAX_PICTURE_HEIGHT, read_diagram, read_states};
+use splitbrain_diagram::{Diagram, MAX_PICTURE_HEIGHT, read_diagram};
 use splitbrain_explore::planted::PlantedBug;
-use splitbrain_orchestrator::{Interruption, ReplayStop, RunLoops, Spawner, under_matching_revision};
+use splitbrain_orchestrator::{Interruption, RunLoops, Spawner};
 use splitbrain_process::{SyscallLogs, TimeMode};
 use splitbrain_protocols::Protocol;
-use splitbrain_record::{TRACE, recorded_loops};
+use splitbrain_record::TRACE;
 
 use crate::arguments::ShowArguments;
 use crate::shared::input::{Extent, open_trace, read_source};
@@ -186,7 +185,7 @@ impl Viewer<'_> {
     }
 
     /// Returns what starts the nodes of a run, with the planted bug if there is one.
-    fn spawner(&self, in_process: bool, nodes: PathBuf, loops: RunLoops) -> Box<dyn Spawner> {
+    pub(super) fn spawner(&self, in_process: bool, nodes: PathBuf, loops: RunLoops) -> Box<dyn Spawner> {
         let correct = spawner(in_process, || {
             processes(nodes, &self.arguments.limits, self.interruption)
                 .with_time(TimeMode::Auto)
@@ -197,26 +196,6 @@ impl Viewer<'_> {
             Some(bug) if in_process => bug.nodes(correct),
             Some(_) | None => correct,
         }
-    }
-
-    /// Adds the state of the servers at each step, by replaying the trace.
-    pub(super) fn add_states(&self, diagram: &mut Diagram, trace: &Path) -> Result<(), ToolError> {
-        let in_process = !diagram.has_own_program;
-        let attempt = |assumed: Revision| {
-            // Each attempt needs empty disks.
-            let nodes = self.directory.join(format!("replayed-{}", assumed.name()));
-            let mut spawner = self.spawner(in_process, nodes, recorded_loops(trace)?);
-            Ok::<_, ToolError>(read_states(open_trace(trace)?, assumed, &mut *spawner, self.interruption))
-        };
-        let (states, stop) = under_matching_revision(attempt, |(_, stop)| stop.as_ref())?;
-        diagram.states = states;
-        // A program with a network has no states to show, even if it has sent no packet.
-        if let Some(stop) = stop.filter(|stop| !matches!(stop, ReplayStop::Networked(_))) {
-            let text = format!("server states are available for only part of the run: {stop}");
-            tell(format_args!("warning: {text}"));
-            diagram.missing.get_or_insert(text);
-        }
-        Ok(())
     }
 }
 

@@ -6,28 +6,34 @@
 use std::collections::BTreeMap;
 use std::io::BufRead;
 
-use splitbrain_core::base::{NodeName, limits};
+use splitbrain_core::base::{NodeName, SystemError, limits};
 use splitbrain_core::store::Value;
+use splitbrain_core::trace::{SavedTrace, ServerState, StateParts};
 use splitbrain_core::wire::control::{Inspect, InspectOk, Part, Revision};
-use splitbrain_orchestrator::{Host, Interruption, ReplayStop, Spawner, replay};
 
-use crate::{State, StateParts};
+use crate::hosts::{Host, Interruption, Spawner};
+use crate::replay::outcome::ReplayStop;
+use crate::replay::run::{ReplayedNodes, replay_run};
 
-/// Replays a trace, and inspects each server when its state may have changed. Returns the states, and the reason why
-/// the replay ended early, if it did. Servers follow `assumed` if the trace names no revision.
-pub fn read_states(
+/// Replays some servers of a trace, and calls `found` with each change of their states. Servers follow `assumed` if the
+/// trace names no revision.
+///
+/// # Errors
+/// If the replay ends early, or `found` fails.
+pub fn replay_states(
     trace: impl BufRead,
+    servers: ReplayedNodes,
     assumed: Revision,
     spawner: &mut dyn Spawner,
     interruption: &Interruption,
-) -> (Vec<State>, Option<ReplayStop>) {
-    let mut states = Vec::new();
+    found: &mut dyn FnMut(ServerState) -> Result<(), SystemError>,
+) -> Result<(), ReplayStop> {
     // For each server, the parts that it held last, and whether it has ever reported a change.
     let mut known: BTreeMap<NodeName, (StateParts, bool)> = BTreeMap::new();
-    let result = replay(trace, assumed, spawner, interruption, &mut |event, node, host, changes| {
+    replay_run(SavedTrace::new(trace)?, servers, assumed, spawner, interruption, &mut |event, node, host, changes| {
         // Programs for Maelstrom do not show their state.
-        if !node.is_server() || !host.runtime().capabilities().node_protocol {
-            return;
+        if !host.runtime().capabilities().node_protocol {
+            return Ok(());
         }
         let (before, reports) = known.entry(node).or_default();
         *reports |= !changes.is_empty();
@@ -37,28 +43,17 @@ pub fn read_states(
             // A server that has never reported a change may report none at all, so its store is read after every step.
             (true, false) => changed_store(host, before),
         };
-        if parts != StateParts::default() {
-            states.push(State { event, node, parts });
-        }
-    });
-    (states, result.err())
+        if parts == StateParts::default() { Ok(()) } else { found(ServerState { event, node, parts }) }
+    })?;
+    Ok(())
 }
 
 /// Returns the parts that differ from `before`, and updates `before`. The store is not read: the changes that the
 /// server reports are those of its store.
 fn changed_parts(host: &mut dyn Host, before: &mut StateParts) -> StateParts {
     let mut parts = StateParts::default();
-    let blocks = |answer: InspectOk| answer.chain.map(|blocks| lines(&blocks));
     let (_, mut chain) = before.chain.take().unwrap_or_default();
-    // Usually blocks are only added at the end. So the chain is read from the last known block on, which shows whether
-    // the rest is as before. If that block is another one, the chain was lost or has a new order, and is read as a
-    // whole.
-    let known = chain.len().saturating_sub(1);
-    let more = ask(host, Part::Chain, known, blocks).filter(|more| more.first() == chain.last());
-    let (same, news) = match more {
-        Some(more) if !chain.is_empty() => (chain.len(), more[1..].to_vec()),
-        Some(_) | None => (0, ask(host, Part::Chain, 0, blocks).unwrap_or_default()),
-    };
+    let (same, news) = changed_end_of_chain(host, &chain);
     if same < chain.len() || !news.is_empty() {
         parts.chain = Some((same, news.clone()));
     }
@@ -77,6 +72,24 @@ fn changed_parts(host: &mut dyn Host, before: &mut StateParts) -> StateParts {
     let requests = |answer: InspectOk| answer.queue.map(|requests| lines(&requests));
     parts.queue = changed(Part::Queue, 0, &mut before.queue, requests);
     parts
+}
+
+/// Returns how many of the `known` blocks the server still has, and its blocks after them.
+///
+/// A block has the hash of the one before it. So the chain is read from a known block on, and further back only if that
+/// block has changed. The cost follows the size of the change, and not the length of the chain.
+fn changed_end_of_chain(host: &mut dyn Host, known: &[String]) -> (usize, Vec<String>) {
+    let mut distance = 1;
+    loop {
+        let start = known.len().saturating_sub(distance);
+        let read = ask(host, Part::Chain, start, |answer| answer.chain.map(|blocks| lines(&blocks)));
+        let mut blocks = read.unwrap_or_default();
+        let equal = blocks.iter().zip(&known[start..]).take_while(|(now, before)| now == before).count();
+        if equal > 0 || start == 0 {
+            return (start + equal, blocks.split_off(equal));
+        }
+        distance *= 2;
+    }
 }
 
 /// Returns the store if it differs from `before`, and updates `before`.
