@@ -26,6 +26,7 @@ mod operations;
 mod recording;
 mod refusals;
 mod rejected_clients;
+mod released_directories;
 mod restore;
 mod secrets;
 mod sessions;
