@@ -148,17 +148,24 @@ mod tests {
 
     #[test]
     fn message_type_has_the_service_port() {
+        // What follows the ports in a TCP header.
+        let rest = [0, 0, 0, 0, 0, 0, 0, 0, 5 << 4, 0, 0, 0, 0, 0, 0, 0];
         let packet = |protocol: u8, ports: [u8; 4]| {
-            let header = [0x45, 0, 0, 24, 0, 0, 0, 0, 64, protocol, 0, 0, 10, 64, 0, 1, 10, 0, 0, 2];
-            recipient(&[&header[..], &ports].concat())
+            let header = [0x45, 0, 0, 40, 0, 0, 0, 0, 64, protocol, 0, 0, 10, 64, 0, 1, 10, 0, 0, 2];
+            recipient(&[&header[..], &ports, &rest].concat())
         };
         let to = NodeName::server(2);
         assert_eq!(packet(6, [0, 80, 200, 0]), Some((to, "tcp:80".into())));
         assert_eq!(packet(17, [200, 0, 0, 53]), Some((to, "udp:53".into())));
         assert_eq!(packet(1, [8, 0, 0, 0]), Some((to, "icmp".into())));
         assert_eq!(recipient(&[0x60; 40]), None);
-        let of_v6 =
-            [&[0x60, 0, 0, 0, 0, 4, 6, 64][..], &[0; 16], &ipv6_of([10, 0, 0, 2].into()).octets(), &[200, 0, 0, 80]];
+        let of_v6 = [
+            &[0x60, 0, 0, 0, 0, 20, 6, 64][..],
+            &[0; 16],
+            &ipv6_of([10, 0, 0, 2].into()).octets(),
+            &[200, 0, 0, 80],
+            &rest,
+        ];
         assert_eq!(recipient(&of_v6.concat()), Some((to, "tcp:80".into())));
     }
 

@@ -1,27 +1,20 @@
-//! The codec for the headers of IPv4, IPv6, TCP and UDP. This file parses them, and `encode.rs` writes them.
+//! Views of packets that are the same for IPv4 and IPv6. `encode.rs` writes packets, and `etherparse` has the formats.
 //!
 //! Any bytes are accepted as input: a truncated or malformed header gives `None`.
 //!
-//! Deliberately missing: IPv6 extension headers, the meaning of TCP options, and checks of checksums and of the total
-//! length. No fault changes a packet, and with segmentation offload its checksum is not even computed yet.
+//! Deliberately missing: IPv6 extension headers, and checks of checksums and of the total length. No fault changes a
+//! packet, and with segmentation offload its checksum is not even computed yet.
 
 mod encode;
 
 pub use encode::{
-    acknowledgment_packet, closing_packet, icmp_packet, octets_of, reset_packet, split_into_segments, tcp_packet,
-    udp_packet,
+    acknowledgment_packet, closing_packet, octets_of, port_unreachable_packet, reset_packet, split_into_segments,
+    tcp_header, tcp_packet, udp_packet,
 };
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
 
-/// The length of an IPv4 or TCP header without options.
-const MIN_HEADER_BYTES: usize = 20;
-const IPV6_HEADER_BYTES: usize = 40;
-const UDP_HEADER_BYTES: usize = 8;
-const TCP_PROTOCOL: u8 = 6;
-const UDP_PROTOCOL: u8 = 17;
-const ICMP_PROTOCOL: u8 = 1;
-const ICMPV6_PROTOCOL: u8 = 58;
+use etherparse::{IpNumber, Ipv4HeaderSlice, Ipv6HeaderSlice, TcpSlice, UdpHeader};
 
 /// The hop limit that Linux gives a packet by default.
 pub const DEFAULT_HOP_LIMIT: u8 = 64;
@@ -70,11 +63,11 @@ pub enum IpProtocol {
 }
 
 impl IpProtocol {
-    fn from_number(number: u8) -> Self {
+    fn from_number(number: IpNumber) -> Self {
         match number {
-            TCP_PROTOCOL => Self::Tcp,
-            UDP_PROTOCOL => Self::Udp,
-            ICMP_PROTOCOL | ICMPV6_PROTOCOL => Self::Icmp,
+            IpNumber::TCP => Self::Tcp,
+            IpNumber::UDP => Self::Udp,
+            IpNumber::ICMP | IpNumber::IPV6_ICMP => Self::Icmp,
             _ => Self::Other,
         }
     }
@@ -84,47 +77,42 @@ impl<'a> IpPacket<'a> {
     /// Parses the IP header at the start of `bytes`.
     #[must_use]
     pub fn parse(bytes: &'a [u8]) -> Option<Self> {
-        let version = bytes.first()? >> 4;
-        match version {
-            4 => Self::parse_v4(bytes),
-            6 => Self::parse_v6(bytes),
-            _ => None,
-        }
+        Self::parse_v4(bytes).or_else(|| Self::parse_v6(bytes))
     }
 
-    /// See RFC 791, section 3.1.
     fn parse_v4(bytes: &'a [u8]) -> Option<Self> {
-        const FRAGMENT_OFFSET_MASK: u16 = 0x1fff;
-        let header_words = bytes.first()? & 0xf;
-        let payload = after_header(bytes, header_words)?;
-        let fragment_offset = u16::from_be_bytes(field(bytes, 6)?) & FRAGMENT_OFFSET_MASK;
-        let is_first_fragment = fragment_offset == 0;
+        let header = Ipv4HeaderSlice::from_slice(bytes).ok()?;
+        let is_first_fragment = header.fragments_offset().value() == 0;
         Some(Self {
-            source: field::<4>(bytes, 12)?.into(),
-            destination: field::<4>(bytes, 16)?.into(),
-            marks: Marks { hop_limit: bytes[8], traffic_class: bytes[1] },
-            protocol: IpProtocol::from_number(*bytes.get(9)?),
-            transport: if is_first_fragment { payload } else { &[] },
+            source: header.source().into(),
+            destination: header.destination().into(),
+            marks: Marks { hop_limit: header.ttl(), traffic_class: header.dcp().value() << 2 | header.ecn().value() },
+            protocol: IpProtocol::from_number(header.protocol()),
+            transport: if is_first_fragment { &bytes[header.slice().len()..] } else { &[] },
         })
     }
 
-    /// See RFC 8200, section 3.
     fn parse_v6(bytes: &'a [u8]) -> Option<Self> {
+        let header = Ipv6HeaderSlice::from_slice(bytes).ok()?;
         Some(Self {
-            source: field::<16>(bytes, 8)?.into(),
-            destination: field::<16>(bytes, 24)?.into(),
-            marks: Marks { hop_limit: bytes[7], traffic_class: bytes[0] << 4 | bytes[1] >> 4 },
-            protocol: IpProtocol::from_number(*bytes.get(6)?),
-            transport: bytes.get(IPV6_HEADER_BYTES..)?,
+            source: header.source().into(),
+            destination: header.destination().into(),
+            marks: Marks { hop_limit: header.hop_limit(), traffic_class: header.traffic_class() },
+            protocol: IpProtocol::from_number(header.next_header()),
+            transport: &bytes[header.slice().len()..],
         })
     }
 
     /// Returns the source port and the destination port of a TCP or UDP packet.
     #[must_use]
     pub fn ports(&self) -> Option<(u16, u16)> {
-        let port = |offset| field(self.transport, offset).map(u16::from_be_bytes);
         match self.protocol {
-            IpProtocol::Tcp | IpProtocol::Udp => port(0).zip(port(2)),
+            IpProtocol::Tcp => {
+                TcpSlice::from_slice(self.transport).ok().map(|tcp| (tcp.source_port(), tcp.destination_port()))
+            }
+            IpProtocol::Udp => {
+                UdpHeader::from_slice(self.transport).ok().map(|(udp, _)| (udp.source_port, udp.destination_port))
+            }
             IpProtocol::Icmp | IpProtocol::Other => None,
         }
     }
@@ -132,42 +120,7 @@ impl<'a> IpPacket<'a> {
     /// Returns the data of a UDP packet.
     #[must_use]
     pub fn datagram(&self) -> Option<&'a [u8]> {
-        if self.protocol == IpProtocol::Udp { self.transport.get(UDP_HEADER_BYTES..) } else { None }
-    }
-}
-
-/// A TCP header (RFC 9293, section 3.1), without its ports and checksum.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct TcpHeader<'a> {
-    /// The sequence number.
-    pub sequence: u32,
-    /// The acknowledgment number, which counts only with the flag ACK.
-    pub acknowledgement: u32,
-    /// The bits that [`Segment`] names.
-    pub flags: u8,
-    /// The receive window, before scaling.
-    pub window: u16,
-    /// The offset of the byte after the urgent one.
-    pub urgent_pointer: u16,
-    /// The options, padded to a multiple of four bytes.
-    pub options: &'a [u8],
-}
-
-impl<'a> TcpHeader<'a> {
-    /// Splits the [`IpPacket::transport`] of a TCP packet into its header and its data.
-    #[must_use]
-    pub fn parse(bytes: &'a [u8]) -> Option<(Self, &'a [u8])> {
-        let header_words = bytes.get(12)? >> 4;
-        let data = after_header(bytes, header_words)?;
-        let header = Self {
-            sequence: u32::from_be_bytes(field(bytes, 4)?),
-            acknowledgement: u32::from_be_bytes(field(bytes, 8)?),
-            flags: bytes[13],
-            window: u16::from_be_bytes(field(bytes, 14)?),
-            urgent_pointer: u16::from_be_bytes(field(bytes, 18)?),
-            options: &bytes[MIN_HEADER_BYTES..bytes.len() - data.len()],
-        };
-        Some((header, data))
+        if self.protocol == IpProtocol::Udp { self.transport.get(UdpHeader::LEN..) } else { None }
     }
 }
 
@@ -182,7 +135,8 @@ pub struct Segment<'a> {
     /// The sequence number.
     pub number: u32,
     ends: (SocketAddr, SocketAddr),
-    header: TcpHeader<'a>,
+    acknowledgement: u32,
+    flags: u8,
     /// The part of the stream that the segment carries.
     pub data: &'a [u8],
 }
@@ -208,15 +162,16 @@ impl<'a> Segment<'a> {
         if packet.protocol != IpProtocol::Tcp {
             return None;
         }
-        let (source_port, destination_port) = packet.ports()?;
-        let (header, data) = TcpHeader::parse(packet.transport)?;
+        let tcp = TcpSlice::from_slice(packet.transport).ok()?;
+        let (source_port, destination_port) = (tcp.source_port(), tcp.destination_port());
         Some(Self {
             from: SocketAddrV4::new(last_four_bytes(packet.source), source_port),
             to: SocketAddrV4::new(last_four_bytes(packet.destination), destination_port),
-            number: header.sequence,
+            number: tcp.sequence_number(),
             ends: ((packet.source, source_port).into(), (packet.destination, destination_port).into()),
-            header,
-            data,
+            acknowledgement: tcp.acknowledgment_number(),
+            flags: flags_of(&tcp),
+            data: tcp.payload(),
         })
     }
 
@@ -229,7 +184,7 @@ impl<'a> Segment<'a> {
     /// Returns the acknowledgment number, if the segment has the flag ACK.
     #[must_use]
     pub fn acknowledged(&self) -> Option<u32> {
-        self.has(Self::ACK).then_some(self.header.acknowledgement)
+        self.has(Self::ACK).then_some(self.acknowledgement)
     }
 
     /// Returns the sequence number after the segment. A SYN and a FIN each take one.
@@ -241,7 +196,7 @@ impl<'a> Segment<'a> {
     /// Returns whether the segment has this flag.
     #[must_use]
     pub fn has(&self, flag: u8) -> bool {
-        self.header.flags & flag != 0
+        self.flags & flag != 0
     }
 
     /// Returns whether the segment asks for a connection: a SYN without an ACK.
@@ -258,14 +213,11 @@ impl<'a> Segment<'a> {
     }
 }
 
-fn field<const N: usize>(bytes: &[u8], offset: usize) -> Option<[u8; N]> {
-    bytes.get(offset..)?.first_chunk().copied()
-}
-
-/// Returns what follows an IPv4 or TCP header. Both give their length in 32-bit words.
-fn after_header(bytes: &[u8], words: u8) -> Option<&[u8]> {
-    let length = usize::from(words) * 4;
-    if length >= MIN_HEADER_BYTES { bytes.get(length..) } else { None }
+/// Returns the flags of a TCP header, as the bits that [`Segment`] names.
+#[must_use]
+pub fn flags_of(tcp: &TcpSlice<'_>) -> u8 {
+    const FLAGS_OFFSET: usize = 13;
+    tcp.header_slice()[FLAGS_OFFSET]
 }
 
 fn last_four_bytes(address: IpAddr) -> Ipv4Addr {
@@ -283,6 +235,8 @@ mod tests {
     use super::*;
 
     const DATA: &[u8] = b"PING";
+    const MIN_HEADER_BYTES: usize = 20;
+    const IPV6_HEADER_BYTES: usize = 40;
 
     /// Returns an IPv4 header from 10.64.0.1 to 10.0.0.2, with this many words of options.
     fn v4(protocol: u8, options: u8) -> Vec<u8> {

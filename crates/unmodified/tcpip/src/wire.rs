@@ -1,61 +1,54 @@
 //! Converts packets to and from bytes: the options of TCP, and ICMP errors. `splitbrain_core::ip` has the headers.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 
-use splitbrain_core::ip::{IpPacket, IpProtocol, Marks, Segment, TcpHeader, icmp_packet, tcp_packet, udp_packet};
+use etherparse::icmpv4::DestUnreachableHeader;
+use etherparse::icmpv6::DestUnreachableCode;
+use etherparse::{
+    Icmpv4Header, Icmpv4Type, Icmpv6Header, Icmpv6Type, TcpHeader, TcpOptionElement, TcpOptions, TcpSlice,
+};
+use splitbrain_core::ip::{
+    IpPacket, IpProtocol, Marks, Segment, flags_of, port_unreachable_packet, tcp_header, tcp_packet, udp_packet,
+};
 
 use crate::packet::{NetPacket, PacketBody, TcpSegment, WINDOW_SHIFT};
-
-const ICMP_HEADER_BYTES: usize = 8;
-const MAX_OPTION_BYTES: usize = 40;
-
-// The kinds of TCP options.
-const PADDING: u8 = 1;
-const MSS: u8 = 2;
-const WINDOW_SCALE: u8 = 3;
-const SACK_PERMITTED: u8 = 4;
-const SACK: u8 = 5;
-const TIMESTAMPS: u8 = 8;
-
-/// Returns the ICMP type and code of "port unreachable".
-fn port_unreachable(address: IpAddr) -> [u8; 2] {
-    if address.is_ipv4() { [3, 3] } else { [1, 4] }
-}
 
 pub fn encode(packet: &NetPacket) -> Vec<u8> {
     let NetPacket { source, destination, marks, .. } = *packet;
     match &packet.payload {
         PacketBody::Tcp(segment) => {
-            let TcpSegment { sequence, acknowledgement, flags, window, urgent_pointer, .. } = *segment;
-            let options = &encode_options(segment);
-            let header = TcpHeader { sequence, acknowledgement, flags, window, urgent_pointer, options };
+            let header = TcpHeader {
+                window_size: segment.window,
+                urgent_pointer: segment.urgent_pointer,
+                options: encode_options(segment),
+                ..tcp_header(segment.flags, segment.sequence, segment.acknowledgement)
+            };
             tcp_packet(source, destination, marks, header, &segment.data)
         }
         PacketBody::Udp(data) => udp_packet(source, destination, marks, data),
         PacketBody::PortUnreachable(data) => {
-            let [kind, code] = port_unreachable(source.ip());
             let quote = udp_packet(destination, source, Marks::default(), data);
-            icmp_packet(source.ip(), destination.ip(), marks, kind, code, &quote)
+            port_unreachable_packet(source.ip(), destination.ip(), marks, &quote)
         }
     }
 }
 
-fn encode_options(segment: &TcpSegment) -> Vec<u8> {
-    let mut options = Vec::with_capacity(MAX_OPTION_BYTES);
-    if segment.has(Segment::SYN) {
-        let [high, low] = segment.mss.to_be_bytes();
-        options.extend([MSS, 4, high, low, PADDING, WINDOW_SCALE, 3, WINDOW_SHIFT]);
-    }
-    if !segment.has(Segment::RST) {
-        options.extend(if segment.has(Segment::SYN) { [SACK_PERMITTED, 2] } else { [PADDING; 2] });
-        options.extend([TIMESTAMPS, 10]);
-        options.extend([segment.stamp, segment.echo].map(u32::to_be_bytes).as_flattened());
-    }
-    if !segment.sack.is_empty() {
-        options.extend([PADDING, PADDING, SACK, 2 + 8 * segment.sack.len() as u8]);
-        options.extend(segment.sack.as_flattened().iter().flat_map(|edge| edge.to_be_bytes()));
-    }
-    options
+fn encode_options(segment: &TcpSegment) -> TcpOptions {
+    use TcpOptionElement::{
+        MaximumSegmentSize, Noop, SelectiveAcknowledgement, SelectiveAcknowledgementPermitted, Timestamp, WindowScale,
+    };
+    let stamps = Timestamp(segment.stamp, segment.echo);
+    let sack = |index: usize| segment.sack.get(index).map(|&[start, end]| (start, end));
+    let options: &[_] = if segment.has(Segment::RST) {
+        &[]
+    } else if segment.has(Segment::SYN) {
+        &[MaximumSegmentSize(segment.mss), Noop, WindowScale(WINDOW_SHIFT), SelectiveAcknowledgementPermitted, stamps]
+    } else if let Some(first) = sack(0) {
+        &[Noop, Noop, stamps, Noop, Noop, SelectiveAcknowledgement(first, [1, 2, 3].map(sack))]
+    } else {
+        &[Noop, Noop, stamps]
+    };
+    TcpOptions::try_from_elements(options).expect("a segment has at most three SACK ranges")
 }
 
 /// Returns `None` for a malformed packet, and for one of another protocol.
@@ -74,8 +67,14 @@ pub fn decode(bytes: &[u8]) -> Option<NetPacket> {
 }
 
 fn decode_icmp(packet: &IpPacket<'_>) -> Option<NetPacket> {
-    let (header, quote) = packet.transport.split_at_checked(ICMP_HEADER_BYTES)?;
-    if IpPacket::parse(quote)?.protocol != IpProtocol::Udp || !header.starts_with(&port_unreachable(packet.source)) {
+    let (is_port_unreachable, quote) = if packet.source.is_ipv4() {
+        let (header, quote) = Icmpv4Header::from_slice(packet.transport).ok()?;
+        (header.icmp_type == Icmpv4Type::DestinationUnreachable(DestUnreachableHeader::Port), quote)
+    } else {
+        let (header, quote) = Icmpv6Header::from_slice(packet.transport).ok()?;
+        (header.icmp_type == Icmpv6Type::DestinationUnreachable(DestUnreachableCode::Port), quote)
+    };
+    if !is_port_unreachable || IpPacket::parse(quote)?.protocol != IpProtocol::Udp {
         return None;
     }
     let original = decode(quote)?;
@@ -84,27 +83,27 @@ fn decode_icmp(packet: &IpPacket<'_>) -> Option<NetPacket> {
 }
 
 fn decode_tcp(bytes: &[u8]) -> Option<TcpSegment> {
-    let (header, data) = TcpHeader::parse(bytes)?;
-    let TcpHeader { sequence, acknowledgement, flags, window, urgent_pointer, mut options } = header;
-    let data = data.to_vec();
-    let mut segment =
-        TcpSegment { sequence, acknowledgement, flags, window, urgent_pointer, data, ..TcpSegment::default() };
-    while let [kind @ 1..=u8::MAX, rest @ ..] = options {
-        let length = if *kind == PADDING { 1 } else { usize::from(*rest.first()?).max(2) };
-        let (option, rest) = options.split_at_checked(length)?;
-        match *kind {
-            MSS => segment.mss = word(option, 0)? as u16,
-            TIMESTAMPS => (segment.stamp, segment.echo) = (word(option, 2)?, word(option, 6)?),
-            SACK => segment.sack = option[2..].chunks(8).filter_map(|it| Some([word(it, 0)?, word(it, 4)?])).collect(),
+    let tcp = TcpSlice::from_slice(bytes).ok()?;
+    let mut segment = TcpSegment {
+        flags: flags_of(&tcp),
+        sequence: tcp.sequence_number(),
+        acknowledgement: tcp.acknowledgment_number(),
+        window: tcp.window_size(),
+        urgent_pointer: tcp.urgent_pointer(),
+        data: tcp.payload().to_vec(),
+        ..TcpSegment::default()
+    };
+    for option in tcp.options_iterator() {
+        match option.ok()? {
+            TcpOptionElement::MaximumSegmentSize(mss) => segment.mss = mss,
+            TcpOptionElement::Timestamp(stamp, echo) => (segment.stamp, segment.echo) = (stamp, echo),
+            TcpOptionElement::SelectiveAcknowledgement(first, others) => {
+                segment.sack = std::iter::once(first).chain(others.into_iter().flatten()).map(Into::into).collect();
+            }
             _ => {}
         }
-        options = rest;
     }
     Some(segment)
-}
-
-fn word(bytes: &[u8], offset: usize) -> Option<u32> {
-    bytes.get(offset..)?.first_chunk().copied().map(u32::from_be_bytes)
 }
 
 #[cfg(test)]

@@ -1,113 +1,130 @@
 //! Writes IP packets: those of the supervisor's stack, and the segments, resets and ACKs that the network adds.
 //!
-//! All have correct lengths and checksums. The source and the destination of a packet must be of the same family.
+//! All have correct lengths and checksums. The source and the destination of a packet must be of the same family,
+//! and its data must fit into one packet.
 
 use std::net::{IpAddr, SocketAddr};
 
-use crate::ip::{
-    ICMP_PROTOCOL, ICMPV6_PROTOCOL, IPV6_HEADER_BYTES, IpPacket, MIN_HEADER_BYTES, Marks, Segment, TCP_PROTOCOL,
-    TcpHeader, UDP_HEADER_BYTES, UDP_PROTOCOL,
-};
+use etherparse::icmpv4::DestUnreachableHeader;
+use etherparse::icmpv6::DestUnreachableCode;
+use etherparse::{Icmpv4Type, Icmpv6Type, IpDscp, IpEcn, IpHeaders, Ipv4Header, Ipv6Header, PacketBuilder, TcpHeader};
+
+use crate::ip::{IpPacket, Marks, Segment};
 
 /// The length of the largest IP packet on a link.
 const MTU: usize = 1_500;
-// The offsets of the header fields that are filled in after a packet is assembled.
-const IPV4_LENGTH: usize = 2;
-const IPV4_IDENTIFICATION: usize = 4;
-const IPV4_CHECKSUM: usize = 10;
-const IPV6_PAYLOAD_LENGTH: usize = 4;
-const TCP_CHECKSUM: usize = 16;
-const UDP_CHECKSUM: usize = 6;
-const ICMP_CHECKSUM: usize = 2;
+const DATA_FITS: &str = "the data fits into a packet";
 
-/// The flag "congestion window reduced".
-const CWR: u8 = 0x80;
-
-/// Returns the IP packet of a TCP segment.
+/// Returns a TCP header with the flags that [`Segment`] names, and without ports, a window or options.
 #[must_use]
-pub fn tcp_packet(from: SocketAddr, to: SocketAddr, marks: Marks, header: TcpHeader<'_>, data: &[u8]) -> Vec<u8> {
-    assemble(&ip_header(from.ip(), to.ip(), marks, TCP_PROTOCOL), &tcp_header(from, to, header), data)
+pub fn tcp_header(flags: u8, sequence: u32, acknowledgement: u32) -> TcpHeader {
+    let has = |flag| flags & flag != 0;
+    TcpHeader {
+        sequence_number: sequence,
+        acknowledgment_number: acknowledgement,
+        fin: has(Segment::FIN),
+        syn: has(Segment::SYN),
+        rst: has(Segment::RST),
+        psh: has(Segment::PSH),
+        ack: has(Segment::ACK),
+        urg: has(Segment::URG),
+        ..TcpHeader::default()
+    }
+}
+
+/// Returns the IP packet of a TCP segment. It has the ports of `from` and `to`.
+#[must_use]
+pub fn tcp_packet(from: SocketAddr, to: SocketAddr, marks: Marks, header: TcpHeader, data: &[u8]) -> Vec<u8> {
+    let header = TcpHeader { source_port: from.port(), destination_port: to.port(), ..header };
+    assemble_tcp(ip_header(from.ip(), to.ip(), marks), header, data)
+}
+
+fn assemble_tcp(ip: IpHeaders, tcp: TcpHeader, data: &[u8]) -> Vec<u8> {
+    let builder = PacketBuilder::ip(ip).tcp_header(tcp);
+    let mut packet = Vec::with_capacity(builder.size(data.len()));
+    builder.write_to_vec(&mut packet, data).expect(DATA_FITS);
+    packet
 }
 
 /// Returns the IP packet of a UDP datagram.
 #[must_use]
 pub fn udp_packet(from: SocketAddr, to: SocketAddr, marks: Marks, data: &[u8]) -> Vec<u8> {
-    let header = [from.port(), to.port(), (UDP_HEADER_BYTES + data.len()) as u16, 0].map(u16::to_be_bytes);
-    assemble(&ip_header(from.ip(), to.ip(), marks, UDP_PROTOCOL), header.as_flattened(), data)
+    let builder = PacketBuilder::ip(ip_header(from.ip(), to.ip(), marks)).udp(from.port(), to.port());
+    let mut packet = Vec::with_capacity(builder.size(data.len()));
+    builder.write_to_vec(&mut packet, data).expect(DATA_FITS);
+    packet
 }
 
-/// Returns the IP packet of an ICMP error about the packet `quote`.
+/// Returns the IP packet of the ICMP error "port unreachable" about the packet `quote`.
 #[must_use]
-pub fn icmp_packet(from: IpAddr, to: IpAddr, marks: Marks, kind: u8, code: u8, quote: &[u8]) -> Vec<u8> {
-    let protocol = if from.is_ipv4() { ICMP_PROTOCOL } else { ICMPV6_PROTOCOL };
-    assemble(&ip_header(from, to, marks, protocol), &[kind, code, 0, 0, 0, 0, 0, 0], quote)
+pub fn port_unreachable_packet(from: IpAddr, to: IpAddr, marks: Marks, quote: &[u8]) -> Vec<u8> {
+    let builder = PacketBuilder::ip(ip_header(from, to, marks));
+    let mut packet = Vec::new();
+    let written = if from.is_ipv4() {
+        builder.icmpv4(Icmpv4Type::DestinationUnreachable(DestUnreachableHeader::Port)).write_to_vec(&mut packet, quote)
+    } else {
+        builder.icmpv6(Icmpv6Type::DestinationUnreachable(DestUnreachableCode::Port)).write_to_vec(&mut packet, quote)
+    };
+    written.expect(DATA_FITS);
+    packet
 }
 
 /// Splits a TCP packet that exceeds the MTU, as a NIC with segmentation offload does. Each segment repeats the
 /// options. Returns `None` for any other packet.
 #[must_use]
 pub fn split_into_segments(packet: &[u8]) -> Option<Vec<Vec<u8>>> {
-    let whole = Segment::parse(packet)?;
-    if packet.len() <= MTU || whole.has(Segment::SYN | Segment::RST) {
+    if packet.len() <= MTU || Segment::parse(packet)?.has(Segment::SYN | Segment::RST) {
         return None;
     }
-    let (from, to) = whole.ends();
-    let ip_header_bytes = packet.len() - IpPacket::parse(packet)?.transport.len();
-    let mut ip = packet[..ip_header_bytes].to_vec();
-    let all_header_bytes = packet.len() - whole.data.len();
+    let (mut ip, ..) = IpHeaders::from_slice_lax(packet).ok()?;
+    let (tcp, data) = TcpHeader::from_slice(IpPacket::parse(packet)?.transport).ok()?;
+    let all_header_bytes = packet.len() - data.len();
     let mss = MTU - all_header_bytes;
     let mut segments = Vec::new();
-    for (index, data) in whole.data.chunks(mss).enumerate() {
-        let header = header_of_part(&whole, index * mss, data.len());
-        segments.push(assemble(&ip, &tcp_header(from, to, header), data));
-        if from.is_ipv4() {
-            let identification = u16::from_be_bytes([ip[IPV4_IDENTIFICATION], ip[IPV4_IDENTIFICATION + 1]]);
-            put(&mut ip, IPV4_IDENTIFICATION, identification.wrapping_add(1).to_be_bytes());
+    for (index, part) in data.chunks(mss).enumerate() {
+        let offset = index * mss;
+        let is_last = offset + part.len() == data.len();
+        segments.push(assemble_tcp(ip.clone(), header_of_part(&tcp, offset, is_last), part));
+        if let IpHeaders::Ipv4(header, _) = &mut ip {
+            header.identification = header.identification.wrapping_add(1);
         }
     }
     Some(segments)
 }
 
-/// Returns the header for the `length` bytes at `offset` in the data of `whole`.
-fn header_of_part<'a>(whole: &Segment<'a>, offset: usize, length: usize) -> TcpHeader<'a> {
-    let mut header = TcpHeader {
-        sequence: whole.number.wrapping_add(offset as u32),
-        urgent_pointer: usize::from(whole.header.urgent_pointer).saturating_sub(offset) as u16,
-        ..whole.header
-    };
-    // CWR is signaled once, so only the first segment keeps it.
-    if offset > 0 {
-        header.flags &= !CWR;
+/// Returns the header for the part at `offset` in the data of `whole`.
+fn header_of_part(whole: &TcpHeader, offset: usize, is_last: bool) -> TcpHeader {
+    let urgent_pointer = usize::from(whole.urgent_pointer).saturating_sub(offset) as u16;
+    TcpHeader {
+        sequence_number: whole.sequence_number.wrapping_add(offset as u32),
+        urgent_pointer,
+        urg: whole.urg && urgent_pointer > 0,
+        // CWR is signaled once, so only the first segment keeps it.
+        cwr: whole.cwr && offset == 0,
+        // PSH and FIN mark the end of the data, so only the last segment keeps them.
+        psh: whole.psh && is_last,
+        fin: whole.fin && is_last,
+        ..whole.clone()
     }
-    // PSH and FIN mark the end of the data, so only the last segment keeps them.
-    if offset + length < whole.data.len() {
-        header.flags &= !(Segment::PSH | Segment::FIN);
-    }
-    if header.urgent_pointer == 0 {
-        header.flags &= !Segment::URG;
-    }
-    header
 }
 
 /// Returns an empty packet with the flags RST and ACK.
 #[must_use]
 pub fn reset_packet(from: SocketAddr, to: SocketAddr, sequence: u32, acknowledgement: u32) -> Vec<u8> {
-    let header = TcpHeader { sequence, acknowledgement, flags: Segment::RST | Segment::ACK, ..TcpHeader::default() };
-    tcp_packet(from, to, Marks::default(), header, &[])
+    tcp_packet(from, to, Marks::default(), tcp_header(Segment::RST | Segment::ACK, sequence, acknowledgement), &[])
 }
 
 /// Returns an empty packet with the flag ACK.
 #[must_use]
 pub fn acknowledgment_packet(from: SocketAddr, to: SocketAddr, sequence: u32, acknowledgement: u32) -> Vec<u8> {
-    let header = TcpHeader { sequence, acknowledgement, flags: Segment::ACK, ..TcpHeader::default() };
-    tcp_packet(from, to, Marks::default(), header, &[])
+    tcp_packet(from, to, Marks::default(), tcp_header(Segment::ACK, sequence, acknowledgement), &[])
 }
 
 /// Returns a packet with the last data of a stream, and the flag FIN.
 #[must_use]
 pub fn closing_packet(from: SocketAddr, to: SocketAddr, sequence: u32, acknowledgement: u32, data: &[u8]) -> Vec<u8> {
     let flags = Segment::ACK | Segment::PSH | Segment::FIN;
-    let header = TcpHeader { sequence, acknowledgement, flags, window: u16::MAX, ..TcpHeader::default() };
+    let header = TcpHeader { window_size: u16::MAX, ..tcp_header(flags, sequence, acknowledgement) };
     tcp_packet(from, to, Marks::default(), header, data)
 }
 
@@ -120,76 +137,26 @@ pub fn octets_of(address: IpAddr) -> Vec<u8> {
     }
 }
 
-/// Returns an IP header without its length and checksum, which [`assemble`] fills in.
-fn ip_header(from: IpAddr, to: IpAddr, marks: Marks, protocol: u8) -> Vec<u8> {
-    const DO_NOT_FRAGMENT: u8 = 0x40;
-    let Marks { hop_limit, traffic_class } = marks;
-    if let (IpAddr::V4(from), IpAddr::V4(to)) = (from, to) {
-        let fixed = [0x45, traffic_class, 0, 0, 0, 0, DO_NOT_FRAGMENT, 0, hop_limit, protocol, 0, 0];
-        return [&fixed[..], &from.octets(), &to.octets()].concat();
+fn ip_header(from: IpAddr, to: IpAddr, Marks { hop_limit, traffic_class }: Marks) -> IpHeaders {
+    match (from, to) {
+        (IpAddr::V4(from), IpAddr::V4(to)) => {
+            let header = Ipv4Header {
+                source: from.octets(),
+                destination: to.octets(),
+                time_to_live: hop_limit,
+                dscp: IpDscp::try_new(traffic_class >> 2).expect("it has six bits"),
+                ecn: IpEcn::try_new(traffic_class & 0b11).expect("it has two bits"),
+                ..Ipv4Header::default()
+            };
+            IpHeaders::Ipv4(header, Default::default())
+        }
+        (IpAddr::V6(from), IpAddr::V6(to)) => {
+            let (source, destination) = (from.octets(), to.octets());
+            let header = Ipv6Header { source, destination, hop_limit, traffic_class, ..Ipv6Header::default() };
+            IpHeaders::Ipv6(header, Default::default())
+        }
+        _ => unreachable!("{from} and {to} are of different families"),
     }
-    let fixed = [0x60 | traffic_class >> 4, traffic_class << 4, 0, 0, 0, 0, protocol, hop_limit];
-    [&fixed[..], &octets_of(from), &octets_of(to)].concat()
-}
-
-fn tcp_header(from: SocketAddr, to: SocketAddr, header: TcpHeader<'_>) -> Vec<u8> {
-    let words = ((MIN_HEADER_BYTES + header.options.len()) / 4) as u8;
-    let ports = [from.port(), to.port()].map(u16::to_be_bytes);
-    let numbers = [header.sequence, header.acknowledgement].map(u32::to_be_bytes);
-    let rest = [header.window, 0, header.urgent_pointer].map(u16::to_be_bytes);
-    [ports.as_flattened(), numbers.as_flattened(), &[words << 4, header.flags], rest.as_flattened(), header.options]
-        .concat()
-}
-
-/// Joins the parts of a packet, and fills in its length and checksums. That of `transport_header` must be zero.
-fn assemble(ip_header: &[u8], transport_header: &[u8], data: &[u8]) -> Vec<u8> {
-    let mut packet = [ip_header, transport_header, data].concat();
-    let total_length = packet.len() as u16;
-    let (ip, transport) = packet.split_at_mut(ip_header.len());
-    let length = transport.len() as u16;
-    let is_ipv4 = ip[0] >> 4 == 4;
-    let (protocol, addresses) = if is_ipv4 {
-        put(ip, IPV4_LENGTH, total_length.to_be_bytes());
-        // The checksum covers its own field, which a copied header has set already.
-        put(ip, IPV4_CHECKSUM, [0; 2]);
-        put(ip, IPV4_CHECKSUM, checksum(sum(ip)));
-        (ip[9], &ip[12..MIN_HEADER_BYTES])
-    } else {
-        put(ip, IPV6_PAYLOAD_LENGTH, length.to_be_bytes());
-        (ip[6], &ip[8..IPV6_HEADER_BYTES])
-    };
-    // The pseudo-headers of both families differ only in the order of words and in zeros, which change no sum.
-    let pseudo_header =
-        if protocol == ICMP_PROTOCOL { 0 } else { sum(addresses) + u64::from(protocol) + u64::from(length) };
-    let checksum = checksum(pseudo_header + sum(transport));
-    match protocol {
-        TCP_PROTOCOL => put(transport, TCP_CHECKSUM, checksum),
-        // In UDP, zero means that there is no checksum.
-        UDP_PROTOCOL if checksum == [0; 2] => put(transport, UDP_CHECKSUM, [0xff; 2]),
-        UDP_PROTOCOL => put(transport, UDP_CHECKSUM, checksum),
-        _ => put(transport, ICMP_CHECKSUM, checksum),
-    }
-    packet
-}
-
-/// Adds up 16-bit words (RFC 1071).
-fn sum(bytes: &[u8]) -> u64 {
-    let (words, rest) = bytes.as_chunks();
-    // An odd last byte is padded with a zero.
-    let last = rest.first().map_or(0, |byte| u64::from(*byte) << 8);
-    words.iter().map(|word| u64::from(u16::from_be_bytes(*word))).sum::<u64>() + last
-}
-
-/// Folds the carries into 16 bits, and returns the ones' complement (RFC 1071).
-fn checksum(mut sum: u64) -> [u8; 2] {
-    while sum > 0xffff {
-        sum = (sum >> 16) + (sum & 0xffff);
-    }
-    (!(sum as u16)).to_be_bytes()
-}
-
-fn put<const N: usize>(bytes: &mut [u8], offset: usize, value: [u8; N]) {
-    bytes[offset..offset + N].copy_from_slice(&value);
 }
 
 #[cfg(test)]
@@ -197,6 +164,8 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    const CWR: u8 = 0x80;
 
     fn ends(is_v6: bool) -> (SocketAddr, SocketAddr) {
         let ends = if is_v6 { ["[fd00::a40:1]:5000", "[fd00::a00:2]:80"] } else { ["10.64.0.1:5000", "10.0.0.2:80"] };
@@ -206,8 +175,8 @@ mod tests {
     /// Returns a packet with this many words of TCP options. Its length and checksums are wrong, as with offload.
     fn packet(is_v6: bool, sequence: u32, flags: u8, urgent_pointer: u16, options: u8, data: &[u8]) -> Vec<u8> {
         let (from, to) = ends(is_v6);
-        let options = &vec![1; usize::from(options) * 4];
-        let header = TcpHeader { sequence, flags, urgent_pointer, options, ..TcpHeader::default() };
+        let options = vec![1; usize::from(options) * 4][..].try_into().unwrap();
+        let header = TcpHeader { urgent_pointer, options, cwr: flags & CWR != 0, ..tcp_header(flags, sequence, 0) };
         [&tcp_packet(from, to, Marks::default(), header, &[]), data].concat()
     }
 
@@ -223,11 +192,6 @@ mod tests {
             (bytes[4..6] == length[2..], [&bytes[8..40], &length, &[0, 0, 0, 6]].concat())
         };
         is_ip_valid && verifies(&[&pseudo_header, tcp].concat())
-    }
-
-    #[test]
-    fn the_checksum_is_that_of_the_example_in_rfc_1071() {
-        assert_eq!(checksum(sum(&[0x00, 0x01, 0xf2, 0x03, 0xf4, 0xf5, 0xf6, 0xf7])), [0x22, 0x0d]);
     }
 
     #[test]
@@ -286,7 +250,8 @@ mod tests {
                 for (flag, is_kept) in kept {
                     prop_assert_eq!(segment.has(flag), flags & flag != 0 && is_kept);
                 }
-                prop_assert_eq!(segment.header.urgent_pointer, if is_urgent { urgent - joined.len() as u16 } else { 0 });
+                let (header, _) = TcpHeader::from_slice(IpPacket::parse(bytes).unwrap().transport).unwrap();
+                prop_assert_eq!(header.urgent_pointer, if is_urgent { urgent - joined.len() as u16 } else { 0 });
                 joined.extend_from_slice(segment.data);
             }
             prop_assert!(joined == data);
