@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
+use splitbrain_core::base::escape_sequences::without_escape_sequences;
 use splitbrain_core::base::{NodeName, Time};
 use splitbrain_core::wire::program_disk::DiskLoss;
 
@@ -183,23 +184,10 @@ fn log_lines(diagram: &Diagram) -> Vec<LogLine> {
         }
     }
     for line in lines.iter_mut() {
-        line.text = without_colours(line.text.trim_end()).replace('\t', "    ");
+        line.text = without_escape_sequences(&line.text).trim_end().replace('\t', "    ");
     }
     lines.retain(|line| !line.text.is_empty());
     lines
-}
-
-/// Removes the SGR escape sequences, with which many programs colour their logs even in a file.
-fn without_colours(text: &str) -> String {
-    let mut parts = text.split("\x1b[");
-    let mut plain = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        match part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';').strip_prefix('m') {
-            Some(rest) => plain.push_str(rest),
-            None => plain.extend(["\x1b[", part]),
-        }
-    }
-    plain
 }
 
 /// Returns a line for each invocation and each completion, with the types of events in Jepsen's histories.
@@ -369,7 +357,7 @@ mod tests {
         let steps = [
             (0, "s1", "\x1b[1;31mone"),
             (0, "s2", "other\r\n\n"),
-            (0, "s1", " line\x1b[0m\n\tat \x1b[2J\nwait"),
+            (0, "s1", " line\x1b[0m\n\tat \x1b[2J\x07\nwait"),
             (5, "s1", "ing\n"),
         ];
         let mut trace = format!("{}\n", json!({"format": "splitbrain trace", "version": 1}));
@@ -379,7 +367,7 @@ mod tests {
         let diagram = read_diagram(trace.as_bytes()).unwrap();
         assert_eq!(
             log_as_text(&diagram, &View::whole(), &|_, text| text.to_owned()),
-            "0.000000  s1 | one line\n0.000000  s2 | other\n0.000000  s1 |     at \\u{1b}[2J\n0.000000  s1 | wait\n\
+            "0.000000  s1 | one line\n0.000000  s2 | other\n0.000000  s1 |     at \\u{7}\n0.000000  s1 | wait\n\
              0.000005  s1 | ing\nincomplete: the record stops before the end of the run\n"
         );
     }

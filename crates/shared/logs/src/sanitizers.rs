@@ -6,8 +6,9 @@ use std::collections::BTreeSet;
 use std::fs::File;
 use std::path::Path;
 
-use memchr::{memchr, memmem, memrchr};
+use memchr::{memmem, memrchr};
 use splitbrain_core::base::beginning;
+use splitbrain_core::base::escape_sequences::without_escape_sequences;
 use splitbrain_core::late_output::read_part;
 
 const SANITIZER: &str = "Sanitizer: ";
@@ -197,16 +198,7 @@ fn is_in_stack(line: &str) -> bool {
 
 /// Removes control characters, and the colors that sanitizers use on a terminal.
 fn strip_colors(line: &[u8]) -> String {
-    let mut parts = line.split(|byte| *byte == 0x1b);
-    let mut text = parts.next().unwrap_or_default().to_vec();
-    for part in parts {
-        // A color sequence runs from ESC to the next `m`.
-        match memchr(b'm', part) {
-            Some(end) => text.extend(&part[end + 1..]),
-            None => text.extend(part),
-        }
-    }
-    String::from_utf8_lossy(&text).trim_end().replace(char::is_control, " ")
+    without_escape_sequences(&String::from_utf8_lossy(line)).trim_end().replace(char::is_control, " ")
 }
 
 #[cfg(test)]

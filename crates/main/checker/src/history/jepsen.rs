@@ -1,5 +1,7 @@
 //! Reads histories of Jepsen, Maelstrom and Elle: their EDN, and their logs.
 
+use splitbrain_core::base::escape_sequences::without_escape_sequences;
+
 use crate::history::edn::{Edn, EdnError, Reader, line_breaks, position};
 use crate::history::error::HistoryError;
 use crate::history::jepsen_event::JepsenEvent;
@@ -8,7 +10,7 @@ use crate::history::pairing::{Pairing, Phase, WarningKind};
 
 /// Returns all operations of clients in a history of Jepsen or Maelstrom.
 pub(super) fn read_jepsen(text: &str) -> Result<Pairing, HistoryError> {
-    let plain = jepsen_log::without_colors(text);
+    let plain = without_escape_sequences(text);
     if jepsen_log::is_log(&plain) { Events::of(&plain).read_log() } else { Events::of(text).read_edn() }
 }
 

@@ -9,8 +9,6 @@
 //! 2024-05-01 10:00:00,002{GMT} INFO [jepsen worker 0] jepsen.print: 0 :info :write 3 timed out
 //! ```
 
-use std::borrow::Cow;
-
 use crate::history::edn::{Edn, EdnError, Reader};
 use crate::history::pairing::Phase;
 use crate::history::value::quoted;
@@ -147,18 +145,4 @@ pub(super) fn fields(event: &str) -> Result<Vec<(Edn<'_>, Edn<'_>)>, EdnError<'_
         (Edn::Keyword("value"), value.unwrap_or(Edn::Nil)),
         (Edn::Keyword("error"), Edn::Text(column)),
     ])
-}
-
-/// Removes the escape sequences that color the output on a terminal.
-pub(super) fn without_colors(text: &str) -> Cow<'_, str> {
-    const INTRODUCER: &str = "\u{1b}[";
-    let Some((first, rest)) = text.split_once(INTRODUCER) else { return text.into() };
-    let mut plain = first.to_owned();
-    for part in rest.split(INTRODUCER) {
-        // An ANSI control sequence has parameter bytes, and ends with a letter.
-        let after_parameters = part.trim_start_matches(|c| matches!(c, '0'..='?'));
-        let after_sequence = after_parameters.strip_prefix(|c: char| c.is_ascii_alphabetic());
-        plain.push_str(after_sequence.unwrap_or(after_parameters));
-    }
-    plain.into()
 }

@@ -5,88 +5,90 @@
 //!
 //! Deliberately missing: a screen. Text that a program would overwrite stays.
 
-/// A string sequence without an end must not swallow all later output.
-const MAX_SEQUENCE_CHARACTERS: usize = 4096;
+use std::fmt;
+
+use vte::{Parser, Perform};
+
+const ESCAPE: u8 = 0x1b;
+/// A sequence without an end must not swallow all later output. The end of its line ends it too.
+const MAX_SEQUENCE_BYTES: usize = 4096;
 
 /// The state between two pieces of output.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub struct TerminalDecoder {
-    /// The first bytes of a character.
-    partial: Vec<u8>,
-    sequence: Sequence,
-    /// Whether the current line has text, and whether a carriage return has followed that.
-    has_text: bool,
-    has_returned: bool,
-}
-
-/// The escape sequence that has begun.
-#[derive(Clone, Copy, Debug, Default)]
-enum Sequence {
-    #[default]
-    None,
-    Escape,
-    /// After `ESC [`, as for colors.
-    Control,
-    /// After `ESC ]`, as for window titles, with the number of characters so far.
-    String(usize),
+    /// Boxed because it is large, and each node has a console.
+    parser: Box<Parser>,
+    output: PlainOutput,
 }
 
 impl TerminalDecoder {
     /// Returns the text of the next piece of output.
     pub fn decode(&mut self, bytes: &[u8]) -> String {
-        let mut text = String::with_capacity(bytes.len());
-        let bytes = [&std::mem::take(&mut self.partial), bytes].concat();
-        let mut chunks = bytes.utf8_chunks().peekable();
-        while let Some(chunk) = chunks.next() {
-            for character in chunk.valid().chars() {
-                self.add(character, &mut text);
+        // The parser gets single bytes: with longer pieces, it can lose text after a character that was split.
+        for &byte in bytes {
+            self.output.sequence_bytes = match (byte, self.output.sequence_bytes) {
+                (ESCAPE, _) => 1,
+                (_, 0) => 0,
+                (_, length) => length + 1,
+            };
+            self.parser.advance(&mut self.output, &[byte]);
+            if byte == b'\n' {
+                self.output.end_line();
             }
-            let is_incomplete = || str::from_utf8(chunk.invalid()).is_err_and(|error| error.error_len().is_none());
-            if chunks.peek().is_none() && is_incomplete() {
-                self.partial = chunk.invalid().to_vec();
-            } else if !chunk.invalid().is_empty() {
-                self.add(char::REPLACEMENT_CHARACTER, &mut text);
+            if byte == b'\n' || self.output.sequence_bytes > MAX_SEQUENCE_BYTES {
+                *self.parser = Parser::new();
+                self.output.sequence_bytes = 0;
             }
         }
-        text
+        std::mem::take(&mut self.output.text)
     }
+}
 
-    /// Advances the parser of escape sequences, and appends the character to `text` if it is outside of one.
-    fn add(&mut self, character: char, text: &mut String) {
-        self.sequence = match (self.sequence, character) {
-            (_, '\x1b') => Sequence::Escape,
-            (_, '\n') => {
-                text.push('\n');
-                self.has_text = false;
-                self.has_returned = false;
-                Sequence::None
-            }
-            // Parameter and intermediate bytes continue a sequence, and any other byte ends it.
-            (Sequence::Escape, '[') | (Sequence::Control, ' '..='?') => Sequence::Control,
-            (Sequence::Escape, ']') => Sequence::String(0),
-            (Sequence::Escape, ' '..='/') => Sequence::Escape,
-            (Sequence::String(length), _) if character != '\x07' && length < MAX_SEQUENCE_CHARACTERS => {
-                Sequence::String(length + 1)
-            }
-            (Sequence::Escape | Sequence::Control | Sequence::String(_), _) => Sequence::None,
-            (Sequence::None, _) => {
-                self.add_text(character, text);
-                Sequence::None
-            }
-        };
+impl fmt::Debug for TerminalDecoder {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.output.fmt(formatter)
     }
+}
 
-    fn add_text(&mut self, character: char, text: &mut String) {
-        if character == '\r' {
-            self.has_returned = self.has_text;
-        } else if character == '\t' || !character.is_control() {
+/// Collects what is outside of escape sequences.
+#[derive(Debug, Default)]
+struct PlainOutput {
+    text: String,
+    /// The bytes since the last escape character, or 0 if text has followed that.
+    sequence_bytes: usize,
+    /// Whether the current line has text, and whether a carriage return has followed that.
+    has_text: bool,
+    has_returned: bool,
+}
+
+impl PlainOutput {
+    fn end_line(&mut self) {
+        self.text.push('\n');
+        self.has_text = false;
+        self.has_returned = false;
+    }
+}
+
+impl Perform for PlainOutput {
+    fn print(&mut self, character: char) {
+        self.sequence_bytes = 0;
+        if character == '\t' || !character.is_control() {
             // The line break waits for more text, so that CR LF ends only one line.
             if self.has_returned {
-                text.push('\n');
-                self.has_returned = false;
+                self.end_line();
             }
-            text.push(character);
+            self.text.push(character);
             self.has_text = true;
+        }
+    }
+
+    fn execute(&mut self, byte: u8) {
+        match byte {
+            b'\r' => self.has_returned = self.has_text,
+            b'\t' => self.print('\t'),
+            // The parser takes these bytes for 8-bit controls, but they are invalid UTF-8.
+            0x80.. => self.print(char::REPLACEMENT_CHARACTER),
+            _ => {}
         }
     }
 }
@@ -104,8 +106,9 @@ mod tests {
 
     #[test]
     fn escape_sequences_are_stripped() {
-        let cases: [(&[u8], &str); 7] = [
+        let cases: [(&[u8], &str); 8] = [
             (b"\x1b[1;32mok\x1b[0m\tdone\n", "ok\tdone\n"),
+            (b"\x80\xc3\xa9a\xe2\x82\xac\xc3\n", "\u{fffd}\u{e9}a\u{20ac}\u{fffd}\n"),
             (b"a\r\nb\r\r\n", "a\nb\n"),
             (b"\r10%\r20%\r\n", "10%\n20%\n"),
             (b"\x1b]0;title\x07a\x1b]8;;url\x1b\\b\x1b(Bc\x1bcd", "abcd"),
@@ -116,6 +119,11 @@ mod tests {
         for (bytes, text) in cases {
             assert_eq!(decoded([bytes]), text);
         }
+    }
+
+    #[test]
+    fn sequence_without_an_end_is_bounded() {
+        assert_eq!(decoded([&b"\x1b]"[..], &[b'a'; MAX_SEQUENCE_BYTES - 1], b"shown"]), "shown");
     }
 
     #[test]

@@ -6,6 +6,7 @@ mod aliases;
 pub mod clock_rate;
 pub mod date;
 pub mod draw;
+pub mod escape_sequences;
 pub mod identity;
 pub mod input_text;
 pub mod limits;
