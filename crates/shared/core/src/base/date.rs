@@ -6,15 +6,16 @@ use std::fmt;
 use std::ops::RangeInclusive;
 use std::str::FromStr;
 
+use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::base::offset::Offset;
-use crate::base::text::is_digits;
 
-const SECONDS_PER_DAY: u64 = 86_400;
 const MICROSECONDS_PER_SECOND: i64 = 1_000_000;
-/// The years in which a run may begin.
-const YEARS: RangeInclusive<u64> = 1971..=2199;
+/// The dates at which a run may begin, in seconds since the start of 1970: the years 1971 to 2199.
+const STARTS: RangeInclusive<i64> = 31_536_000..=7_258_118_399;
+/// The time of a date that names only a day.
+const MIDNIGHT: &str = "T00:00:00Z";
 
 /// A date at which a run may begin, in whole seconds. Its text is `2030-01-31` or `2030-01-31T12:00:00Z`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,21 +68,15 @@ impl NodeDate {
 /// The reason why a string is not a date.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotADate {
-    /// The text has neither of the two forms.
-    #[error("expected a day such as 2030-01-31, or a time in UTC such as 2030-01-31T12:00:00Z")]
-    Shape,
+    /// The text has neither of the two forms, or its day or time does not exist.
+    #[error("expected a day that exists, such as 2030-01-31, or a time in UTC such as 2030-01-31T12:00:00Z")]
+    Invalid,
     /// The text names the date of the host.
     #[error("runs must not depend on the host's clock; write a fixed date, such as the output of `date -u +%FT%TZ`")]
     OfHost,
     /// The year is out of range.
-    #[error("expected a year from {} to {}", YEARS.start(), YEARS.end())]
+    #[error("expected a year from 1971 to 2199")]
     Year,
-    /// The month or the day does not exist.
-    #[error("the calendar has no such day; the order is year, month, day")]
-    Day,
-    /// The time of day does not exist.
-    #[error("expected a time from 00:00:00 to 23:59:59")]
-    Time,
 }
 
 impl FromStr for Date {
@@ -91,45 +86,22 @@ impl FromStr for Date {
         if ["now", "today", "tomorrow"].contains(&text) {
             return Err(NotADate::OfHost);
         }
-        let (day, time) = text.split_once('T').unwrap_or((text, "00:00:00Z"));
-        let [year, month, day] = parse_fields(day, '-', [4, 2, 2]).ok_or(NotADate::Shape)?;
-        let time = time.strip_suffix('Z').ok_or(NotADate::Shape)?;
-        let [hour, minute, second] = parse_fields(time, ':', [2, 2, 2]).ok_or(NotADate::Shape)?;
-        if !YEARS.contains(&year) {
-            return Err(NotADate::Year);
+        let text = if text.contains('T') { text.to_owned() } else { format!("{text}{MIDNIGHT}") };
+        let time: Timestamp = text.parse().map_err(|_| NotADate::Invalid)?;
+        // The parser also takes offsets, fractions and leap seconds, which a date does not have.
+        if format!("{time:.0}") != text {
+            return Err(NotADate::Invalid);
         }
-        if !(1..=12).contains(&month) || !(1..=days_in_month(year, month)).contains(&day) {
-            return Err(NotADate::Day);
-        }
-        if hour > 23 || minute > 59 || second > 59 {
-            return Err(NotADate::Time);
-        }
-        let days = days_before(year, month) + day - 1;
-        let seconds_of_day = (hour * 60 + minute) * 60 + second;
-        Ok(Self(days * SECONDS_PER_DAY + seconds_of_day))
+        let seconds = time.as_second();
+        if STARTS.contains(&seconds) { Ok(Self(seconds.cast_unsigned())) } else { Err(NotADate::Year) }
     }
 }
 
 /// Writes the canonical text, which has no time at midnight.
 impl fmt::Display for Date {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let days = self.0 / SECONDS_PER_DAY;
-        let seconds = self.0 % SECONDS_PER_DAY;
-        // No year is shorter than 365 days, so the search starts at or after the right one.
-        let mut year = 1970 + days / 365;
-        while days_before(year, 1) > days {
-            year -= 1;
-        }
-        let mut month = 12;
-        while days_before(year, month) > days {
-            month -= 1;
-        }
-        let day = days - days_before(year, month) + 1;
-        write!(formatter, "{year}-{month:02}-{day:02}")?;
-        if seconds > 0 {
-            write!(formatter, "T{:02}:{:02}:{:02}Z", seconds / 3_600, seconds / 60 % 60, seconds % 60)?;
-        }
-        Ok(())
+        let text = Timestamp::from_second(self.0.cast_signed()).expect("a date is before 2200").to_string();
+        formatter.write_str(text.strip_suffix(MIDNIGHT).unwrap_or(&text))
     }
 }
 
@@ -145,42 +117,6 @@ impl From<Date> for String {
     fn from(date: Date) -> Self {
         date.to_string()
     }
-}
-
-/// Parses three numbers that have exactly these counts of digits.
-fn parse_fields(text: &str, separator: char, widths: [usize; 3]) -> Option<[u64; 3]> {
-    let mut parts = text.split(separator);
-    let mut numbers = [0; 3];
-    for (number, width) in numbers.iter_mut().zip(widths) {
-        let digits = parts.next()?;
-        if digits.len() != width || !is_digits(digits) {
-            return None;
-        }
-        *number = digits.parse().ok()?;
-    }
-    if parts.next().is_some() {
-        return None;
-    }
-    Some(numbers)
-}
-
-fn leap_years_through(year: u64) -> u64 {
-    year / 4 - year / 100 + year / 400
-}
-
-fn days_in_month(year: u64, month: u64) -> u64 {
-    match month {
-        2 => 28 + leap_years_through(year) - leap_years_through(year - 1),
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    }
-}
-
-/// Returns the days from the start of 1970 to the start of a month.
-fn days_before(year: u64, month: u64) -> u64 {
-    let leap_days = leap_years_through(year - 1) - leap_years_through(1969);
-    let days_of_year: u64 = (1..month).map(|month| days_in_month(year, month)).sum();
-    (year - 1970) * 365 + leap_days + days_of_year
 }
 
 #[cfg(test)]
@@ -210,12 +146,15 @@ mod tests {
     fn invalid_date_is_rejected() {
         let shapes = ["", "2030", "2030-1-1", "+030-01-01", "2030-01-01-01", "2030-01-01T", "2030-01-01T12:00:00"];
         for (texts, reason) in [
-            (&shapes[..], NotADate::Shape),
-            (&["2030-01-01T12:00Z", "2030-01-01T12:00:00+01:00", "2030-é-01"], NotADate::Shape),
+            (&shapes[..], NotADate::Invalid),
+            (
+                &["2030-01-01T12:00Z", "2030-01-01T12:00:00+01:00", "2030-01-01T12:00:00.5Z", "2030-é-01"],
+                NotADate::Invalid,
+            ),
             (&["today", "now"], NotADate::OfHost),
             (&["0000-01-01", "1970-12-31", "2200-01-01"], NotADate::Year),
-            (&["2030-00-01", "2030-13-01", "2030-01-00", "2030-04-31", "2100-02-29"], NotADate::Day),
-            (&["2030-01-01T24:00:00Z", "2030-01-01T00:60:00Z", "2030-01-01T00:00:60Z"], NotADate::Time),
+            (&["2030-00-01", "2030-13-01", "2030-01-00", "2030-04-31", "2100-02-29"], NotADate::Invalid),
+            (&["2030-01-01T24:00:00Z", "2030-01-01T00:60:00Z", "2030-01-01T00:00:60Z"], NotADate::Invalid),
         ] {
             for text in texts.iter() {
                 assert_eq!(text.parse::<Date>(), Err(reason), "{text}");
