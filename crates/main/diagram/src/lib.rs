@@ -15,7 +15,6 @@
 
 mod causes;
 mod columns;
-#[cfg(feature = "comparison")]
 mod comparison;
 mod disk_calls;
 mod drawing;
@@ -35,7 +34,6 @@ mod words;
 
 pub use causes::Past;
 pub use columns::{DiagramLength, Tone, View, columns, message_types};
-#[cfg(feature = "comparison")]
 pub use comparison::{comparison_page, side_by_side};
 pub use disk_calls::{DISK_CALL_TYPE, DrawnDiskCall};
 pub use drawing::{Drawing, DrawingSource};
