@@ -56,7 +56,7 @@ fn accepted_output_passes_until_it_changes() {
     let changed = SCRIPT.replace("put 2 b 2", "put 2 b 7");
     assert_output!("goldens_differ", golden(&run(&folder, &changed, &["--snapshots", "golden/deep"])));
     let before = texts(&folder.join("golden/deep"));
-    assert_eq!(before.len(), 2, "to compare writes nothing");
+    assert_eq!(before.len(), 1, "to compare writes nothing");
 }
 
 #[test]

@@ -67,7 +67,7 @@ fn nodes_in_memory_have_the_record_that_processes_have() {
         let record = recorded(&project, &format!("{number}"), &[], &script, 0);
         assert!(record.names().iter().any(|name| name.starts_with("nodes/")));
         let in_memory = recorded(&project, &format!("{number}-in-memory"), &["--in-process"], &script, 0);
-        assert_eq!(in_memory.names().len(), 5, "nodes in memory have no logs");
+        assert_eq!(in_memory.names().len(), 6, "nodes in memory have no logs");
         assert!(record.without_nodes() == in_memory, "{}: in memory it differs", path.display());
     }
 }

@@ -73,11 +73,14 @@ fn a_run_is_shown_whole_although_its_servers_would_now_behave_differently() {
 #[test]
 fn failed_runs_and_failed_tests_keep_their_states() {
     let project = Project::with_scripts(&[("a.txt", &format!("{RAFT}expect get c1 a == 2\n"))]);
-    let run = String::from_utf8(project.run(&["scripts/a.txt"], "").stderr).unwrap();
-    for report in [run, project.test(&[]).out] {
-        let directory = report.lines().find_map(|line| line.split_once("show: master show ")).expect(&report).1;
-        let directory = shlex::split(directory).unwrap().remove(0);
-        assert!(project.read(format!("{directory}/states.jsonl")).contains("put b 2"));
+    for subcommand in ["run", "test"] {
+        let output = project.master(&[subcommand, "scripts/a.txt"]).output().unwrap();
+        assert_eq!(output.status.code(), Some(1));
+    }
+    let records = project.records();
+    assert_eq!(records.len(), 2);
+    for record in records {
+        assert!(fs::read_to_string(record.join("states.jsonl")).unwrap().contains("put b 2"));
     }
 }
 

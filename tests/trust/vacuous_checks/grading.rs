@@ -76,7 +76,7 @@ fn a_storm_is_named_before_the_limit_that_ends_it() {
 
 #[needs(ptrace)]
 #[test]
-fn only_a_transcript_from_before_roles_waited_for_a_leader_excuses_a_failure() {
+fn a_golden_file_of_an_earlier_release_excuses_no_failure() {
     const SCRIPT: &str = r#"run "sh a.sh {data}" network=ip
 cluster servers=1
 role "test -e {data}/leads"
@@ -91,14 +91,12 @@ expect alive s1
 0.000000 expect alive s1
 0.000000 end: 0 messages, 0 lost, 0 in flight
 "#;
-    let other = TRANSCRIPT.replace("0 lost", "1 lost");
-    let cases = [(TRANSCRIPT, 1), (other.as_str(), 0), ("# printed lines only\n", 0)];
-    for (golden, passed) in cases.into_iter().step_by(one_of(2)) {
+    for golden in [TRANSCRIPT, "# printed lines only\n"].into_iter().step_by(one_of(2)) {
         let directory = project_with("");
         directory.write("eve/a.sh", "sleep 0.2; touch $1/leads; sleep 99\n");
         directory.write("hw/a.txt", SCRIPT);
         directory.write("golden/a/transcript.txt", golden);
         let output = master(&directory, &format!("{GRADE} --snapshots golden"));
-        assert_says(&output, 0, &format!("{passed} of 1 run passed"));
+        assert_says(&output, 0, "0 of 1 run passed");
     }
 }

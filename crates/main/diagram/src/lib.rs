@@ -54,7 +54,7 @@ const RESTARTED: &str = "again";
 use std::collections::BTreeMap;
 
 use splitbrain_core::base::{NamedServices, NodeName, Time};
-use splitbrain_core::trace::ServerState;
+use splitbrain_core::trace::StepState;
 use splitbrain_core::wire::StateChange;
 use splitbrain_core::wire::program_disk::DiskLoss;
 
@@ -82,7 +82,7 @@ pub struct Diagram {
     /// The checks that failed.
     pub findings: Vec<DrawnFinding>,
     /// What servers held after each change. The trace lacks that, so it is empty until the caller adds it.
-    pub states: Vec<ServerState>,
+    pub states: Vec<StepState>,
     /// Whether nodes have sent packets in virtual time.
     pub has_packets: bool,
     /// Whether a server runs a user's program.

@@ -12,7 +12,7 @@ use std::path::Path;
 
 use serde::Serialize;
 use splitbrain_core::base::{SystemError, ToolError};
-use splitbrain_core::trace::{ServerState, json_error_reason};
+use splitbrain_core::trace::{StepState, json_error_reason};
 use splitbrain_core::wire::control::Revision;
 use splitbrain_orchestrator::{InMemory, Interruption, ReplayStop, ReplayedNodes, replay_states};
 
@@ -55,7 +55,7 @@ fn write_line(out: &mut impl Write, value: &impl Serialize) -> io::Result<()> {
 ///
 /// # Errors
 /// The file exists, but cannot be read, is damaged, or has another version.
-pub fn saved_states(trace: &Path) -> Result<Option<Vec<ServerState>>, ToolError> {
+pub fn saved_states(trace: &Path) -> Result<Option<Vec<StepState>>, ToolError> {
     let path = trace.with_file_name(STATES);
     if !trace.ends_with(TRACE) || !path.exists() {
         return Ok(None);

@@ -1,6 +1,6 @@
 //! Replays the trace of a run: starts its nodes, repeats their steps, and applies deaths and disk faults to their files.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use splitbrain_core::base::{NodeName, SystemError, Time};
 use splitbrain_core::trace::{Ending, SavedEvent, SavedNodeEvent, SavedTrace};
@@ -55,24 +55,16 @@ pub(super) fn replay_run(
     // An early end kills nodes, which then seem to write other lines. The early end is the true reason.
     let true_reason = |stop: ReplayStop| interruption.early_end().map_or(stop, ReplayStop::Early);
     let mut nodes: BTreeMap<NodeName, ReplayedNode> = BTreeMap::new();
-    let mut skipped = BTreeSet::new();
     let mut replayed = TraceReplay::default();
     while let Some(SavedEvent { event, node: name, what, .. }) = trace.next_event()? {
         if let Some(reason) = interruption.early_end() {
             return Err(ReplayStop::Early(reason));
         }
-        if let SavedNodeEvent::Started { run, .. } = &what
-            && !selection.includes(name, run.is_some())
-        {
-            skipped.insert(name);
-        }
-        if skipped.contains(&name) {
-            continue;
-        }
         let unsound = |reason: &str| ReplayStop::Unsound { event, reason: reason.to_owned() };
         if let SavedNodeEvent::Started { protocol, run, revision } = what {
             let new = || ReplayedNode { files: spawner.files(name), ..ReplayedNode::default() };
             let node = nodes.entry(name).or_insert_with(new);
+            node.is_skipped = !selection.includes(name, run.is_some());
             // A user program must get the very line that it got in the run.
             node.revision = if run.is_none() { revision.unwrap_or(assumed) } else { Revision::default() };
             node.is_revision_assumed = name.is_server() && run.is_none() && revision.is_none();
@@ -99,16 +91,18 @@ pub(super) fn replay_run(
             | SavedNodeEvent::Flushed(_)
             | SavedNodeEvent::Output(_)
             | SavedNodeEvent::InputRefused(_) => unreachable!("only recordings have these"),
+            // The later steps of such a program are saved in a form that a replay cannot read.
+            SavedNodeEvent::Step { outputs, .. } if node.program.is_some() && announces_network(&outputs) => {
+                return Err(ReplayStop::Networked(name));
+            }
+            SavedNodeEvent::Step { .. } if node.is_skipped => node.program = None,
             // A step in lockstep ends with `done`. Only a program in real time has steps without output.
             SavedNodeEvent::Step { outputs, .. } if node.program.is_some() && outputs.is_empty() => {
                 node.is_in_real_time = true;
             }
-            _ if node.is_in_real_time => {}
+            _ if node.is_skipped || node.is_in_real_time => {}
             SavedNodeEvent::Step { line, outputs, backlog } => {
                 if let Some(program) = node.program.take() {
-                    if outputs.first().is_some_and(|answer| answer.contains(r#""network":"ip""#)) {
-                        return Err(ReplayStop::Networked(name));
-                    }
                     let lines = LineCapture::Wanted;
                     let beginning = beginning_in(line).map_err(|error| unsound(&error.to_string()))?;
                     let start = NodeStart {
@@ -151,7 +145,12 @@ pub(super) fn replay_run(
     Ok(replayed)
 }
 
-/// Fails if a node was skipped, so that a partial replay does not count as a success.
+/// Returns whether the outputs of a node's first step say that its program has a network of its own.
+fn announces_network(outputs: &[&str]) -> bool {
+    outputs.first().is_some_and(|response| response.contains(r#""network":"ip""#))
+}
+
+/// Fails if a selected node could not be replayed, so that a partial replay does not count as a success.
 fn check_all_replayed(nodes: &BTreeMap<NodeName, ReplayedNode>, ending: &Ending, steps: u64) -> Result<(), ReplayStop> {
     if let Some((&node, _)) = nodes.iter().find(|(_, node)| node.is_in_real_time) {
         return Err(ReplayStop::RealTime { node, other_steps: steps });
@@ -218,6 +217,8 @@ struct ReplayedNode {
     steps: u64,
     /// Whether it has taken a step since its first start.
     has_run: bool,
+    /// Whether it is not among the selected nodes.
+    is_skipped: bool,
     /// Whether it ran in real time. All its later events are skipped.
     is_in_real_time: bool,
     /// The renames of its last step, each with its position among the outputs. They are done when it is known that the

@@ -8,7 +8,7 @@ use std::io::BufRead;
 
 use splitbrain_core::base::{NodeName, SystemError, limits};
 use splitbrain_core::store::Value;
-use splitbrain_core::trace::{SavedTrace, ServerState, StateParts};
+use splitbrain_core::trace::{SavedTrace, StateParts, StepState};
 use splitbrain_core::wire::control::{Inspect, InspectOk, Part, Revision};
 
 use crate::hosts::{Host, Interruption, Spawner};
@@ -26,7 +26,7 @@ pub fn replay_states(
     assumed: Revision,
     spawner: &mut dyn Spawner,
     interruption: &Interruption,
-    found: &mut dyn FnMut(ServerState) -> Result<(), SystemError>,
+    found: &mut dyn FnMut(StepState) -> Result<(), SystemError>,
 ) -> Result<(), ReplayStop> {
     // For each server, the parts that it held last, and whether it has ever reported a change.
     let mut known: BTreeMap<NodeName, (StateParts, bool)> = BTreeMap::new();
@@ -43,7 +43,7 @@ pub fn replay_states(
             // A server that has never reported a change may report none at all, so its store is read after every step.
             (true, false) => changed_store(host, before),
         };
-        if parts == StateParts::default() { Ok(()) } else { found(ServerState { event, node, parts }) }
+        if parts == StateParts::default() { Ok(()) } else { found(StepState { event, node, parts }) }
     })?;
     Ok(())
 }

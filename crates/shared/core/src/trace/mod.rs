@@ -19,9 +19,9 @@ mod packet;
 mod problem;
 mod recording;
 mod saved_trace;
-mod server_state;
 mod sink;
 mod snapshots;
+mod step_state;
 
 pub use connections::{ConnectionCounts, ConnectionEvent, ConnectionName, Connections};
 pub use event::{
@@ -43,6 +43,6 @@ pub use recording::{MachineStart, RecordingLines, write_output};
 pub use saved_trace::{
     Ending, SavedEvent, SavedNodeEvent, SavedTrace, TRACE_VERSION, TraceError, TraceLines, json_error_reason,
 };
-pub use server_state::{ServerState, StateParts};
 pub use sink::{Memory, Sink};
 pub use snapshots::{Snapshot, TakenSnapshots};
+pub use step_state::{StateParts, StepState};

@@ -6,7 +6,7 @@
 use std::path::Path;
 
 use splitbrain_core::base::ToolError;
-use splitbrain_core::trace::ServerState;
+use splitbrain_core::trace::StepState;
 use splitbrain_diagram::Diagram;
 use splitbrain_orchestrator::{ReplayStop, ReplayedNodes, replay_states, under_matching_revision};
 use splitbrain_record::{recorded_loops, saved_states};
@@ -39,11 +39,7 @@ impl Viewer<'_> {
     }
 
     /// Returns the states of some servers, and the reason why their replay ended early, if it did.
-    fn replay(
-        &self,
-        trace: &Path,
-        servers: ReplayedNodes,
-    ) -> Result<(Vec<ServerState>, Option<ReplayStop>), ToolError> {
+    fn replay(&self, trace: &Path, servers: ReplayedNodes) -> Result<(Vec<StepState>, Option<ReplayStop>), ToolError> {
         // Only built-in servers depend on the revision, so a user's servers run once, and find their directories empty.
         let attempt = |assumed| {
             let in_process = matches!(servers, ReplayedNodes::BuiltInServers);

@@ -6,7 +6,7 @@ use crate::base::NodeName;
 
 /// The parts of a server's state that one of its steps has changed.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ServerState {
+pub struct StepState {
     /// The number of the step's event in the trace.
     pub event: u64,
     /// The server that took the step.
@@ -15,7 +15,7 @@ pub struct ServerState {
     pub parts: StateParts,
 }
 
-/// The parts of what a server holds, as lines of text. In a [`ServerState`], `None` means that the part has not changed.
+/// The parts of what a server holds, as lines of text. In a [`StepState`], `None` means that the part has not changed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StateParts {
     /// The decided blocks: how many of the first are as before, and all after them.
