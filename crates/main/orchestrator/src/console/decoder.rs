@@ -5,91 +5,46 @@
 //!
 //! Deliberately missing: a screen. Text that a program would overwrite stays.
 
-use std::fmt;
-
-use vte::{Parser, Perform};
-
-const ESCAPE: u8 = 0x1b;
-/// A sequence without an end must not swallow all later output. The end of its line ends it too.
-const MAX_SEQUENCE_BYTES: usize = 4096;
+use splitbrain_core::base::escape_sequences::EscapeFilter;
 
 /// The state between two pieces of output.
-#[derive(Default)]
-pub struct TerminalDecoder {
-    /// Boxed because it is large, and each node has a console.
-    parser: Box<Parser>,
-    output: PlainOutput,
-}
-
-impl TerminalDecoder {
-    /// Returns the text of the next piece of output.
-    pub fn decode(&mut self, bytes: &[u8]) -> String {
-        // The parser gets single bytes: with longer pieces, it can lose text after a character that was split.
-        for &byte in bytes {
-            self.output.sequence_bytes = match (byte, self.output.sequence_bytes) {
-                (ESCAPE, _) => 1,
-                (_, 0) => 0,
-                (_, length) => length + 1,
-            };
-            self.parser.advance(&mut self.output, &[byte]);
-            if byte == b'\n' {
-                self.output.end_line();
-            }
-            if byte == b'\n' || self.output.sequence_bytes > MAX_SEQUENCE_BYTES {
-                *self.parser = Parser::new();
-                self.output.sequence_bytes = 0;
-            }
-        }
-        std::mem::take(&mut self.output.text)
-    }
-}
-
-impl fmt::Debug for TerminalDecoder {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.output.fmt(formatter)
-    }
-}
-
-/// Collects what is outside of escape sequences.
 #[derive(Debug, Default)]
-struct PlainOutput {
-    text: String,
-    /// The bytes since the last escape character, or 0 if text has followed that.
-    sequence_bytes: usize,
+pub struct TerminalDecoder {
+    escapes: EscapeFilter,
     /// Whether the current line has text, and whether a carriage return has followed that.
     has_text: bool,
     has_returned: bool,
 }
 
-impl PlainOutput {
-    fn end_line(&mut self) {
-        self.text.push('\n');
-        self.has_text = false;
-        self.has_returned = false;
+impl TerminalDecoder {
+    /// Returns the text of the next piece of output.
+    pub fn decode(&mut self, bytes: &[u8]) -> String {
+        let mut text = String::with_capacity(bytes.len());
+        for character in self.escapes.filter(bytes).chars() {
+            self.add(character, &mut text);
+        }
+        text
     }
-}
 
-impl Perform for PlainOutput {
-    fn print(&mut self, character: char) {
-        self.sequence_bytes = 0;
-        if character == '\t' || !character.is_control() {
+    fn add(&mut self, character: char, text: &mut String) {
+        if character == '\n' {
+            self.end_line(text);
+        } else if character == '\r' {
+            self.has_returned = self.has_text;
+        } else if character == '\t' || !character.is_control() {
             // The line break waits for more text, so that CR LF ends only one line.
             if self.has_returned {
-                self.end_line();
+                self.end_line(text);
             }
-            self.text.push(character);
+            text.push(character);
             self.has_text = true;
         }
     }
 
-    fn execute(&mut self, byte: u8) {
-        match byte {
-            b'\r' => self.has_returned = self.has_text,
-            b'\t' => self.print('\t'),
-            // The parser takes these bytes for 8-bit controls, but they are invalid UTF-8.
-            0x80.. => self.print(char::REPLACEMENT_CHARACTER),
-            _ => {}
-        }
+    fn end_line(&mut self, text: &mut String) {
+        text.push('\n');
+        self.has_text = false;
+        self.has_returned = false;
     }
 }
 
@@ -123,7 +78,7 @@ mod tests {
 
     #[test]
     fn sequence_without_an_end_is_bounded() {
-        assert_eq!(decoded([&b"\x1b]"[..], &[b'a'; MAX_SEQUENCE_BYTES - 1], b"shown"]), "shown");
+        assert_eq!(decoded([&b"\x1b]"[..], &[b'a'; 4095], b"shown"]), "shown");
     }
 
     #[test]
