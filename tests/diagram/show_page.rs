@@ -60,6 +60,7 @@ fn pages_show_their_runs() {
         the_page_opens_with_the_part_that_the_options_choose,
         the_page_opens_on_the_operation_that_why_names,
         two_runs_open_with_their_first_difference_in_the_middle,
+        a_queue_is_put_together_from_its_changes,
     ];
     let tests: Vec<_> = staggered(tests, 5, 1).into_iter().map(|prepare| prepare()).collect();
     let folder = Project::new();
@@ -231,6 +232,16 @@ fn the_page_opens_on_the_operation_that_why_names() -> PageTest {
     let driver = "drive((seen) => { seen.chosen = text('#event h3'); });";
     let page = page_of(THREE_OPERATIONS, &["--why", "get c1 b"], driver);
     PageTest::new(page, |seen| assert_eq!(seen["chosen"], "c1 get b → 2"))
+}
+
+fn a_queue_is_put_together_from_its_changes() -> PageTest {
+    let script = "cluster servers=3 clients=2 protocol=raft\nnominate s1\njoinClient c2 s1\nput c1 a 0\ncut s1 s2,s3\n\
+        async x = put c1 a 1\nwait 5ms\nasync y = put c2 b 2\nwait 5ms\n";
+    let driver = "drive((seen) => { seen.queues = run.histories[0].queue.values; });";
+    let queue = json!(["put a 1 client=c1 request=2", "put b 2 client=c2 request=1"]);
+    PageTest::new(page_of(script, &[], driver), move |seen| {
+        assert!(seen["queues"].as_array().is_some_and(|queues| queues.contains(&queue)), "{seen}");
+    })
 }
 
 fn the_page_opens_with_the_part_that_the_options_choose() -> PageTest {

@@ -3,6 +3,7 @@
 use std::fs;
 
 use serde_json::Value;
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::recorded;
 use crate::support::project::{Project, quoted};
@@ -52,7 +53,7 @@ fn saved_states_give_the_same_report_as_a_replay() {
         let saved = show(&project);
         assert!(saved.0 == 0 && !saved.1.contains("warning"), "{}", saved.1);
         let states = project.read(STATES);
-        project.write(STATES, states.lines().next().unwrap());
+        project.write(STATES, format!("{}\n{}\n", states.lines().next().unwrap(), states.lines().last().unwrap()));
         assert!(show(&project) != saved, "the report does not use the file");
         fs::remove_file(project.join(STATES)).unwrap();
         assert!(show(&project) == saved, "{script}");
@@ -63,7 +64,11 @@ fn saved_states_give_the_same_report_as_a_replay() {
 fn a_run_is_shown_whole_although_its_servers_would_now_behave_differently() {
     let project = Project::new();
     let record = recorded(&project, "out", &[], RAFT, 0);
-    project.write("out/trace.jsonl", record.text("trace.jsonl").replace("\"set_timer\"", "\"set_alarm\""));
+    let trace = record.text("trace.jsonl");
+    let other_trace = trace.replace("\"set_timer\"", "\"set_alarm\"");
+    let hash = |trace: &str| format!("{:016x}", xxh3_64(trace.as_bytes()));
+    project.write(STATES, record.text("states.jsonl").replace(&hash(trace), &hash(&other_trace)));
+    project.write("out/trace.jsonl", other_trace);
     let (code, error, _) = show(&project);
     assert!(code == 0 && !error.contains("warning"), "{error}");
     fs::remove_file(project.join(STATES)).unwrap();
@@ -85,17 +90,25 @@ fn failed_runs_and_failed_tests_keep_their_states() {
 }
 
 #[test]
-fn a_damaged_file_is_refused_with_its_line() {
+fn an_incomplete_damaged_or_foreign_file_is_not_used() {
     let project = Project::new();
-    recorded(&project, "out", &[], RAFT, 0);
-    let states = project.read(STATES);
-    for (damaged, cause) in
-        [(states.replacen("\"event\"", "", 1), "line 2"), (states.replacen(":1}", ":2}", 1), "first line")]
-    {
-        project.write(STATES, damaged);
-        let (code, error, _) = show(&project);
-        assert!(code == 2 && error.contains("states.jsonl") && error.contains(cause), "{error}");
+    let states = recorded(&project, "out", &[], RAFT, 0).text("states.jsonl").to_owned();
+    let whole = show(&project);
+    let beginning = String::from_iter(states.split_inclusive('\n').take(3));
+    let of_other_run = recorded(&project, "other", &[], GOSSIP, 0).text("states.jsonl").to_owned();
+    for unusable in [String::new(), beginning, states.replacen("\"event\"", "", 1), of_other_run] {
+        project.write(STATES, &unusable);
+        assert!(show(&project) == whole, "{unusable}");
     }
+}
+
+#[test]
+fn a_waiting_request_is_not_repeated_at_each_step() {
+    let script = "cluster servers=3 clients=40 protocol=raft\nput c1 a 1\n\
+        repeat 40 as i\nasync x$i = put c$i k$i v\nend\nwait 1s\n";
+    let record = recorded(&Project::new(), "out", &["--in-process"], script, 0);
+    // Each of the three servers has it in its queue, its log and its chain.
+    assert_eq!(record.text("states.jsonl").matches("put k1 v").count(), 9);
 }
 
 #[test]

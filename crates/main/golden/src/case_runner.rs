@@ -10,6 +10,7 @@ use std::sync::mpsc::{Sender, channel};
 
 use splitbrain_core::base::{SystemError, Verdict};
 use splitbrain_core::gap::{Gap, GapKind, verdict_with};
+use splitbrain_orchestrator::Interruption;
 use splitbrain_os::children::ResidentChild;
 use splitbrain_os::temporary::TemporaryDirectory;
 use splitbrain_os::workers::Worker;
@@ -43,6 +44,8 @@ pub(super) struct CaseRunner<'a> {
     pub(super) temporary: &'a Path,
     /// The directory for the records of runs that did not pass, if these are kept.
     pub(super) kept: Option<&'a KeptRecords>,
+    /// Ends the work on a record that is being kept.
+    pub(super) interruption: &'a Interruption,
     /// Draws the pages of runs that did not pass, if a report needs them.
     pub(super) pages: Option<&'a PageDrawer>,
     /// The scripts that have a transcript for at least one of their cases.
@@ -132,8 +135,8 @@ impl CaseRunner<'_> {
         }
         let Some(kept) = self.kept else { return };
         match differing {
-            Some(differing) => outcome.evidence.keep_both([first, differing], record, kept),
-            None if outcome.status.needs_evidence() => outcome.evidence.keep(record, kept),
+            Some(differing) => outcome.evidence.keep_both([first, differing], record, kept, self.interruption),
+            None if outcome.status.needs_evidence() => outcome.evidence.keep(record, kept, self.interruption),
             None => {}
         }
     }

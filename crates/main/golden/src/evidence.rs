@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use splitbrain_core::base::{ShellCommand, counted};
 use splitbrain_core::wording::log_in_words;
 use splitbrain_logs::is_shadow_legend;
+use splitbrain_orchestrator::Interruption;
 use splitbrain_process::last_lines;
 use splitbrain_record::{KeptRecords, node_logs, show_command, stacks_command};
 
@@ -43,8 +44,8 @@ pub struct RunEvidence {
 
 impl RunEvidence {
     /// Keeps the record of a run.
-    pub(super) fn keep(&mut self, record: &Path, kept: &KeptRecords) {
-        match kept.make_room_for(record).and_then(|()| kept.take(record)) {
+    pub(super) fn keep(&mut self, record: &Path, kept: &KeptRecords, interruption: &Interruption) {
+        match kept.make_room_for(record).and_then(|()| kept.take(record, interruption)) {
             Ok(record) => {
                 self.show = Some(show_command(&record));
                 self.stacks = stacks_command(&record);
@@ -54,8 +55,14 @@ impl RunEvidence {
     }
 
     /// Keeps the records of two runs that differ. `shown` is the one that the outcome is about.
-    pub(super) fn keep_both(&mut self, records: [&Path; 2], shown: &Path, kept: &KeptRecords) {
-        match kept.take_both(records) {
+    pub(super) fn keep_both(
+        &mut self,
+        records: [&Path; 2],
+        shown: &Path,
+        kept: &KeptRecords,
+        interruption: &Interruption,
+    ) {
+        match kept.take_both(records, interruption) {
             Ok(both) => {
                 let [first, repeated] = &both;
                 let kept_record = if shown == records[0] { first } else { repeated };
@@ -63,7 +70,7 @@ impl RunEvidence {
                 self.records = Some(both);
             }
             // There may still be room for one.
-            Err(_) => self.keep(shown, kept),
+            Err(_) => self.keep(shown, kept, interruption),
         }
     }
 

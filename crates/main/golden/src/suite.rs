@@ -171,6 +171,7 @@ pub fn test(
     let prerequisites = Prerequisites::among(&found.cases);
     let work = |worker: &Worker<'_, Case, Progress>| {
         let runner = CaseRunner {
+            interruption,
             suite,
             starter: &starter,
             resident: RefCell::default(),

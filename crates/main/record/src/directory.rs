@@ -149,11 +149,11 @@ fn expect_record(path: &Path) -> Result<(), ToolError> {
         return foreign(link_or_directory);
     }
     let states = path.join(STATES);
-    if states.is_symlink() || (states.exists() && head(&states).as_deref() != Some(MARK)) {
+    if states.is_symlink() || states.is_dir() {
         return foreign(STATES);
     }
     let mut has_mark = false;
-    for name in [TRACE, HISTORY] {
+    for name in [TRACE, HISTORY, STATES] {
         let Some(head) = head(&path.join(name)) else { continue };
         // A file may be shorter than the mark, if the run was killed while it wrote the first line.
         if !MARK.starts_with(&head) {

@@ -103,10 +103,14 @@ impl KeptRecords {
     ///
     /// # Errors
     /// A record is too large, or the file system fails.
-    pub fn take_both(&self, [one, other]: [&Path; 2]) -> Result<[PathBuf; 2], SystemError> {
+    pub fn take_both(
+        &self,
+        [one, other]: [&Path; 2],
+        interruption: &Interruption,
+    ) -> Result<[PathBuf; 2], SystemError> {
         self.make_room_for_one_of(one, 2)?;
         self.make_room_for_one_of(other, 2)?;
-        Ok([self.take(one)?, self.take(other)?])
+        Ok([self.take(one, interruption)?, self.take(other, interruption)?])
     }
 
     fn make_room_for_one_of(&self, record: &Path, records: u64) -> Result<(), SystemError> {
@@ -121,13 +125,14 @@ impl KeptRecords {
         make_room().map_err(self.while_keeping())
     }
 
-    /// Adds the states of its servers to a complete record, and moves it here, after [`Self::make_room_for`]. Returns its new path.
+    /// Moves a complete record here, after [`Self::make_room_for`]. Returns its new path. It first adds the states of
+    /// the servers, unless `interruption` ends that.
     ///
     /// # Errors
     /// The file system fails, or somebody else has taken the directory.
-    pub fn take(&self, record: &Path) -> Result<PathBuf, SystemError> {
+    pub fn take(&self, record: &Path, interruption: &Interruption) -> Result<PathBuf, SystemError> {
         // The record is worth keeping without its states, as on a disk that is nearly full.
-        let _ = save_states(record, &Interruption::default());
+        let _ = save_states(record, interruption);
         let take = || {
             if let Some(parent) = self.directory.parent() {
                 create_untracked_directory(parent)?;
@@ -286,7 +291,7 @@ mod tests {
         fs::create_dir_all(record.join("nodes/s1/data")).unwrap();
         fs::write(record.join("trace.jsonl"), vec![b'x'; megabytes * 1_000_000]).unwrap();
         fs::write(record.join("nodes/s1/data/disk"), vec![b'x'; 2_000_000]).unwrap();
-        let kept = records.make_room_for(&record).and_then(|()| records.take(&record));
+        let kept = records.make_room_for(&record).and_then(|()| records.take(&record, &Interruption::default()));
         let _ = remove_tree(&record);
         kept.map_err(|error| error.source)
     }
@@ -346,7 +351,8 @@ mod tests {
             fs::write(record.join("trace.jsonl"), "x").unwrap();
             fs::write(record.join("nodes/s1/data/disk"), vec![b'x'; 2_000_000]).unwrap();
         }
-        let kept = records(temporary.path(), "3").take_both([&running[0], &running[1]]).unwrap();
+        let kept =
+            records(temporary.path(), "3").take_both([&running[0], &running[1]], &Interruption::default()).unwrap();
         assert!(kept.iter().all(|record| record.join("trace.jsonl").exists()));
     }
 

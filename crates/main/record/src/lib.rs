@@ -162,18 +162,23 @@ impl RunRecord {
         if (is_failure(verdict) || shows_hang)
             && let Some(kept) = &self.kept
         {
-            return self.keep(&temporary, kept).map(Some);
+            return self.keep(&temporary, kept, interruption).map(Some);
         }
         let path = temporary.path().display().to_string();
         temporary.close().map_err(SystemError::while_trying(|| format!("remove the directory {path}")))?;
         Ok(None)
     }
 
-    fn keep(&self, temporary: &TemporaryDirectory, kept: &KeptRecords) -> Result<KeptRecord, SystemError> {
+    fn keep(
+        &self,
+        temporary: &TemporaryDirectory,
+        kept: &KeptRecords,
+        interruption: &Interruption,
+    ) -> Result<KeptRecord, SystemError> {
         // Old records go first, because the disk may be too full for the last lines.
         kept.make_room_for(temporary.path())?;
         let is_whole = self.finish_files()?;
-        Ok(KeptRecord { path: kept.take(temporary.path())?, is_whole })
+        Ok(KeptRecord { path: kept.take(temporary.path(), interruption)?, is_whole })
     }
 
     /// Writes the last lines of the files, which are still in memory. Returns whether all files are complete.
@@ -203,7 +208,7 @@ impl Drop for RunRecord {
         }
         // Errors are ignored: a second panic would abort the process before the path is printed.
         if let Some(kept) = &self.kept
-            && let Ok(record) = self.keep(&temporary, kept)
+            && let Ok(record) = self.keep(&temporary, kept, &Interruption::default())
         {
             let _ = writeln!(io::stderr(), "{record}");
         }

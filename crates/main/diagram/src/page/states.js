@@ -42,9 +42,15 @@ function readHistories() {
 
 const LIFE = new Set(["started", "died", "paused", "resumed"]);
 
+// A piece is a new item, or a range of the list before.
+const joinPieces = (pieces, before) => pieces.flatMap((piece) => (Array.isArray(piece) ? before.slice(...piece) : piece));
+
 function noteState(history, event, changes, parts) {
   for (const field in changes) if (field !== "store") add(history[field], event, changes[field]);
-  for (const part in parts) add(history[part], event, parts[part]);
+  for (const part in parts) {
+    const isInPieces = part === "log" || part === "queue";
+    add(history[part], event, isInPieces ? joinPieces(parts[part], history[part].values.at(-1)) : parts[part]);
+  }
   for (const [key, value] of changes.store ?? []) {
     if (!history.keys.has(key)) history.keys.set(key, series());
     add(history.keys.get(key), event, value);

@@ -8,12 +8,22 @@ use std::io::BufRead;
 
 use splitbrain_core::base::{NodeName, SystemError, limits};
 use splitbrain_core::store::Value;
-use splitbrain_core::trace::{SavedTrace, StateParts, StepState};
+use splitbrain_core::trace::{ListPiece, SavedTrace, StateParts, StepState};
 use splitbrain_core::wire::control::{Inspect, InspectOk, Part, Revision};
 
 use crate::hosts::{Host, Interruption, Spawner};
 use crate::replay::outcome::ReplayStop;
 use crate::replay::run::{ReplayedNodes, replay_run};
+
+/// What a server held when it was last inspected.
+#[derive(Default)]
+struct KnownState {
+    chain: Vec<String>,
+    log: Vec<String>,
+    queue: Vec<String>,
+    store: Option<Vec<String>>,
+    has_reported_change: bool,
+}
 
 /// Replays some servers of a trace, and calls `found` with each change of their states. Servers follow `assumed` if the
 /// trace names no revision.
@@ -28,16 +38,15 @@ pub fn replay_states(
     interruption: &Interruption,
     found: &mut dyn FnMut(StepState) -> Result<(), SystemError>,
 ) -> Result<(), ReplayStop> {
-    // For each server, the parts that it held last, and whether it has ever reported a change.
-    let mut known: BTreeMap<NodeName, (StateParts, bool)> = BTreeMap::new();
+    let mut known: BTreeMap<NodeName, KnownState> = BTreeMap::new();
     replay_run(SavedTrace::new(trace)?, servers, assumed, spawner, interruption, &mut |event, node, host, changes| {
         // Programs for Maelstrom do not show their state.
         if !host.runtime().capabilities().node_protocol {
             return Ok(());
         }
-        let (before, reports) = known.entry(node).or_default();
-        *reports |= !changes.is_empty();
-        let parts = match (changes.is_empty(), *reports) {
+        let before = known.entry(node).or_default();
+        before.has_reported_change |= !changes.is_empty();
+        let parts = match (changes.is_empty(), before.has_reported_change) {
             (false, _) => changed_parts(host, before),
             (true, true) => StateParts::default(),
             // A server that has never reported a change may report none at all, so its store is read after every step.
@@ -50,28 +59,29 @@ pub fn replay_states(
 
 /// Returns the parts that differ from `before`, and updates `before`. The store is not read: the changes that the
 /// server reports are those of its store.
-fn changed_parts(host: &mut dyn Host, before: &mut StateParts) -> StateParts {
-    let mut parts = StateParts::default();
-    let (_, mut chain) = before.chain.take().unwrap_or_default();
-    let (same, news) = changed_end_of_chain(host, &chain);
-    if same < chain.len() || !news.is_empty() {
-        parts.chain = Some((same, news.clone()));
+fn changed_parts(host: &mut dyn Host, before: &mut KnownState) -> StateParts {
+    let (same, news) = changed_end_of_chain(host, &before.chain);
+    let has_chain_changed = same < before.chain.len() || !news.is_empty();
+    before.chain.truncate(same);
+    before.chain.extend_from_slice(&news);
+    let log = ask(host, Part::Log, before.chain.len(), |answer| answer.log.map(|entries| lines(&entries)));
+    let queue = ask(host, Part::Queue, 0, |answer| answer.queue.map(|requests| lines(&requests)));
+    StateParts {
+        chain: has_chain_changed.then_some((same, news)),
+        log: log.and_then(|log| changed_list(&mut before.log, log)),
+        queue: queue.and_then(|queue| changed_list(&mut before.queue, queue)),
+        store: None,
     }
-    chain.truncate(same);
-    chain.extend(news);
-    let decided = chain.len();
-    before.chain = Some((0, chain));
-    let mut changed = |part, from, before: &mut Option<Vec<String>>, read: fn(InspectOk) -> Option<Vec<String>>| {
-        let now = ask(host, part, from, read)?;
-        let is_new = before.as_ref().map_or(!now.is_empty(), |before| *before != now);
-        *before = Some(now.clone());
-        is_new.then_some(now)
-    };
-    let entries = |answer: InspectOk| answer.log.map(|entries| lines(&entries));
-    parts.log = changed(Part::Log, decided, &mut before.log, entries);
-    let requests = |answer: InspectOk| answer.queue.map(|requests| lines(&requests));
-    parts.queue = changed(Part::Queue, 0, &mut before.queue, requests);
-    parts
+}
+
+/// Returns the pieces of a list if it differs from `before`, and updates `before`.
+fn changed_list(before: &mut Vec<String>, now: Vec<String>) -> Option<Vec<ListPiece>> {
+    if *before == now {
+        return None;
+    }
+    let pieces = ListPiece::between(before, &now);
+    *before = now;
+    Some(pieces)
 }
 
 /// Returns how many of the `known` blocks the server still has, and its blocks after them.
@@ -93,7 +103,7 @@ fn changed_end_of_chain(host: &mut dyn Host, known: &[String]) -> (usize, Vec<St
 }
 
 /// Returns the store if it differs from `before`, and updates `before`.
-fn changed_store(host: &mut dyn Host, before: &mut StateParts) -> StateParts {
+fn changed_store(host: &mut dyn Host, before: &mut KnownState) -> StateParts {
     let entry = |(key, value): (Value, Value)| format!("{key}:{value}");
     let store = ask(host, Part::Store, 0, |answer| answer.store.map(|store| store.into_iter().map(entry).collect()));
     let is_new = store.is_some() && store != before.store;

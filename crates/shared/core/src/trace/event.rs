@@ -6,8 +6,8 @@
 //! observers match on groups, or on the few events that they need. To draw a new event, read it in `reading.rs`, give it
 //! a mark in `page.rs`, and draw that in the JavaScript files in `page/`.
 //!
-//! The saved trace and the trace hash consist of these fields, and both are released formats. So numbers, names and the
-//! order of fields never change, and a new event takes the next number: 48.
+//! The saved trace and the trace hash consist of these fields. Later releases must read a saved trace, so its names stay.
+//! The numbers only keep kinds apart in the hash. A new event takes the next one: 48.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};

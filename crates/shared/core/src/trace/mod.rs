@@ -45,4 +45,4 @@ pub use saved_trace::{
 };
 pub use sink::{Memory, Sink};
 pub use snapshots::{Snapshot, TakenSnapshots};
-pub use step_state::{StateParts, StepState};
+pub use step_state::{ListPiece, StateParts, StepState};

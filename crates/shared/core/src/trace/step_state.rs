@@ -23,12 +23,60 @@ pub struct StateParts {
     pub chain: Option<(usize, Vec<String>)>,
     /// The entries of the log that are not decided.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub log: Option<Vec<String>>,
+    pub log: Option<Vec<ListPiece>>,
     /// The requests that wait to be decided.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub queue: Option<Vec<String>>,
+    pub queue: Option<Vec<ListPiece>>,
     /// The keys with their values, as `a:1`. Only for servers that do not report changes of their stores; for the
     /// others, the trace has them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub store: Option<Vec<String>>,
+}
+
+/// A piece of a list that has changed. Most steps change little of a long list, so its pieces refer to the list before.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(untagged)]
+pub enum ListPiece {
+    /// The items of the list before, from the first index up to the second.
+    Kept(usize, usize),
+    /// An item that the list before did not have.
+    New(String),
+}
+
+impl ListPiece {
+    /// Returns the pieces of `now`, which refer to `before`.
+    #[must_use]
+    pub fn between(before: &[String], now: &[String]) -> Vec<Self> {
+        let mut pieces = Vec::new();
+        for item in now {
+            if let Some(Self::Kept(_, end)) = pieces.last_mut()
+                && before.get(*end) == Some(item)
+            {
+                *end += 1;
+            } else if let Some(index) = before.iter().position(|known| known == item) {
+                pieces.push(Self::Kept(index, index + 1));
+            } else {
+                pieces.push(Self::New(item.clone()));
+            }
+        }
+        pieces
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_new_items_are_repeated() {
+        let list = |items: &str| Vec::from_iter(items.chars().map(String::from));
+        for (before, now, pieces) in [
+            ("", "a", r#"["a"]"#),
+            ("abc", "", "[]"),
+            ("abcd", "bcde", r#"[[1,4],"e"]"#),
+            ("abcd", "adxbc", r#"[[0,1],[3,4],"x",[1,3]]"#),
+        ] {
+            assert_eq!(serde_json::to_string(&ListPiece::between(&list(before), &list(now))).unwrap(), pieces);
+        }
+    }
 }

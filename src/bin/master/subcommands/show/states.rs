@@ -18,7 +18,7 @@ use crate::subcommands::show::runs::Viewer;
 impl Viewer<'_> {
     /// Adds the states of all servers of a trace, as far as they can be found.
     pub(super) fn add_states(&self, diagram: &mut Diagram, trace: &Path) -> Result<(), ToolError> {
-        let (mut states, mut stop) = match saved_states(trace)? {
+        let (mut states, mut stop) = match saved_states(trace) {
             Some(states) => (states, None),
             None => self.replay(trace, ReplayedNodes::BuiltInServers)?,
         };
