@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use splitbrain_checker::history::{Request, for_elle, for_knossos, read_history, transactions_for_elle};
+use splitbrain_core::base::input_text::decode;
 use splitbrain_core::base::{SystemError, ToolError, Verdict};
 use splitbrain_core::store::Value;
 use splitbrain_record::HISTORY;
@@ -16,8 +17,9 @@ pub fn history(arguments: &HistoryArguments) -> Result<Verdict, ToolError> {
     let HistoryArguments { record, checker, key } = arguments;
     let path = if record.is_dir() { record.join(HISTORY) } else { record.clone() };
     let name = path.display();
-    let text = fs::read_to_string(&path).map_err(SystemError::while_trying(|| format!("read the history {name}")))?;
+    let bytes = fs::read(&path).map_err(SystemError::while_trying(|| format!("read the history {name}")))?;
     let invalid = |what: String| ToolError::usage(format!("{name}: {what}"));
+    let text = decode(&bytes).map_err(|error| invalid(error.to_string()))?;
     let mut calls = read_history(&text).map_err(|error| invalid(error.to_string()))?;
     // A workload may have run transactions. Knossos cannot judge these, and one key would be only a part of them.
     if *checker == HistoryChecker::Elle && key.is_none() {

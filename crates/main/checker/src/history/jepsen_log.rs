@@ -89,6 +89,7 @@ struct Columns<'t> {
 
 /// Splits an event of a client. Returns `None` for anything else, such as the nemesis, whose process is not a number.
 fn columns(text: &str) -> Option<Columns<'_>> {
+    // Concatenated files have a byte-order mark at the start of each.
     let text = text.trim_start_matches(|c: char| c.is_whitespace() || c == '\u{feff}');
     let digits = text.find(|c: char| !c.is_ascii_digit())?;
     if digits == 0 {

@@ -81,7 +81,6 @@ impl SavedHistory {
     /// # Errors
     /// The text is not a history, or has no call.
     pub fn read_with_warnings(text: &str) -> Result<(Self, Vec<String>), HistoryError> {
-        let text = text.trim_start_matches('\u{feff}');
         let is_own = starts_with_json_object(text.trim_start());
         let Pairing { calls, warnings, .. } = if is_own { read_own(text)? } else { read_jepsen(text)? };
         if calls.is_empty() {
@@ -100,6 +99,7 @@ pub fn read_history(text: &str) -> Result<Vec<Call>, HistoryError> {
 }
 
 fn read_own(text: &str) -> Result<Pairing, HistoryError> {
+    // Concatenated files have a byte-order mark at the start of each.
     let lines = text.lines().map(|line| line.trim_start_matches('\u{feff}'));
     let mut lines = (1..).zip(lines).filter(|(_, line)| !line.trim().is_empty());
     if !lines.next().is_some_and(|(_, line)| is_header(line)) {

@@ -17,7 +17,10 @@ const BYTE_ORDER_MARK: char = '\u{feff}';
 pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, UnreadableText> {
     let (text, encoding, is_malformed) = encoding_rs::UTF_8.decode(bytes);
     if is_malformed {
-        let offset = text.find(char::REPLACEMENT_CHARACTER).unwrap_or_default();
+        // A replacement character may also be valid, so the strict decoder says how much text precedes the error.
+        let mut valid = String::with_capacity(2 * text.len());
+        let _ = encoding_rs::UTF_8.new_decoder().decode_to_string_without_replacement(bytes, &mut valid, true);
+        let offset = valid.len();
         return Err(UnreadableText::at(&text, offset, TextFault::Encoding(encoding.name())));
     }
     // Such a file would be read as one line, and a comment at its start would hide all the rest.
@@ -35,9 +38,9 @@ pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, UnreadableText> {
 pub struct UnreadableText {
     /// What is wrong.
     pub fault: TextFault,
-    /// The number of the first line with a replacement character or a lone CR.
+    /// The number of the first line with invalid bytes or a lone CR.
     pub line: usize,
-    /// The byte position of that character in its line.
+    /// The byte position of that fault in its line.
     pub column: usize,
     /// The text, with replacement characters for invalid bytes.
     pub text: String,
@@ -129,6 +132,12 @@ pub fn name_of_disguised(c: char) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_valid_replacement_character_is_not_blamed() {
+        let error = decode(b"\xef\xbf\xbd\nab\xff").unwrap_err();
+        assert_eq!((error.line, error.column), (2, 2));
+    }
 
     #[test]
     fn byte_order_mark_selects_the_encoding() {
