@@ -99,7 +99,7 @@ impl ScriptRun {
         };
         let (verdict, gaps, reported) = match read(self.name(), &self.script, self.options.protocol) {
             Ok(script) => {
-                let outcome = run_script_with_promises(&script, options, observers, self.switches.promises());
+                let outcome = run_script_with_promises(&script, options, observers, &self.switches.promises());
                 (outcome.verdict, outcome.gaps, stderr.text())
             }
             Err(errors) => (Verdict::Mistake, Vec::new(), format!("{errors}\n")),

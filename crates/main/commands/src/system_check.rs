@@ -30,7 +30,7 @@ pub struct SystemCheck {
     is_from_file: bool,
     is_in_block: bool,
     /// The systems with which servers have started.
-    of_servers: Vec<Option<Rc<NodeSpec>>>,
+    started_systems: Vec<Option<Rc<NodeSpec>>>,
     /// The system with which each client has joined.
     clients: BTreeMap<NodeName, Option<Rc<NodeSpec>>>,
 }
@@ -56,8 +56,8 @@ impl SystemCheck {
             one.action.prepare(&mut joined);
         }
         self.has_started |= !joined.members.is_empty() || !joined.clients.is_empty();
-        if !joined.members.is_empty() && self.of_servers.last() != Some(&self.spec) {
-            self.of_servers.push(self.spec.clone());
+        if !joined.members.is_empty() && self.started_systems.last() != Some(&self.spec) {
+            self.started_systems.push(self.spec.clone());
         }
         for client in joined.clients {
             self.clients.entry(client).or_insert_with(|| self.spec.clone());
@@ -163,11 +163,20 @@ impl SystemCheck {
             return Some(error.label(SAMPLING_TAKES_TIME).help(help));
         }
         let error = self.refuse_unmet(spec, facts.system_need, statement)?;
-        let meets_need = |spec: &Option<Rc<NodeSpec>>| match spec {
-            Some(spec) if spec.network.is_some() => self.refuse_unmet(spec, facts.system_need, statement).is_none(),
+        // The command may name the servers of an earlier `run` line.
+        if facts.selects_servers && self.any_started_system_meets(facts.system_need, statement) {
+            None
+        } else {
+            Some(error)
+        }
+    }
+
+    fn any_started_system_meets(&self, need: SystemNeed, statement: &Statement) -> bool {
+        self.started_systems.iter().any(|spec| match spec {
+            Some(spec) if spec.network.is_some() => self.refuse_unmet(spec, need, statement).is_none(),
+            // Built-in servers and those with the node protocol are asked during the run.
             Some(_) | None => true,
-        };
-        if facts.selects_servers && self.of_servers.iter().any(meets_need) { None } else { Some(error) }
+        })
     }
 
     fn refuse_unmet(&self, spec: &NodeSpec, need: SystemNeed, statement: &Statement) -> Option<Diagnostic> {

@@ -213,7 +213,7 @@ impl<'a> Segment<'a> {
     }
 }
 
-/// Returns the flags of a TCP header, as the bits that [`Segment`] names.
+/// Returns the flags of a TCP header, as the bits that [`Segment`] names. etherparse has them only one by one.
 #[must_use]
 pub fn flags_of(tcp: &TcpSlice<'_>) -> u8 {
     const FLAGS_OFFSET: usize = 13;

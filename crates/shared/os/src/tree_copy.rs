@@ -106,7 +106,8 @@ impl TreeCopy<'_> {
     /// Returns whether the entry has become a directory.
     fn add(&mut self, from: &Path, to: PathBuf) -> io::Result<bool> {
         let Some(file) = unless_removed(from.symlink_metadata())? else { return Ok(false) };
-        if self.is_root(&file) {
+        // If the original itself is already at the root, creating the copy must fail.
+        if to != self.root && self.is_root(&file) {
             return Ok(false);
         }
         let choice = unless_removed((self.choose)(from, &file))?.unwrap_or(EntryChoice::Skip);

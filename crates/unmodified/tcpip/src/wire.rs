@@ -93,8 +93,9 @@ fn decode_tcp(bytes: &[u8]) -> Option<TcpSegment> {
         data: tcp.payload().to_vec(),
         ..TcpSegment::default()
     };
-    for option in tcp.options_iterator() {
-        match option.ok()? {
+    // An unknown option ends the list, but the segment is still valid.
+    for option in tcp.options_iterator().map_while(Result::ok) {
+        match option {
             TcpOptionElement::MaximumSegmentSize(mss) => segment.mss = mss,
             TcpOptionElement::Timestamp(stamp, echo) => (segment.stamp, segment.echo) = (stamp, echo),
             TcpOptionElement::SelectiveAcknowledgement(first, others) => {

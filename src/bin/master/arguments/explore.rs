@@ -29,8 +29,8 @@ use crate::arguments::shared::{ReportFormat, WarningOptions, first_and_last, tim
   master explore merge results                merge the results of all shards
 
 `master help manual exploring` explains how the search generates fault schedules
-(sequences of faults), and how it shrinks a failing schedule to a short script.
-`master help manual exploring` explains how to split a search across machines.
+(sequences of faults), how it shrinks a failing schedule to a short script, and
+how to split a search across machines.
 
 Exit codes:
   0    no schedule failed a check

@@ -165,7 +165,7 @@ impl Command for Connect {
             }
         }
         // The course defines `reconnect 2 3` as being connected to all servers except 2 and 3.
-        if statement.console.is_some() {
+        if statement.console.is_some() && !but.is_empty() {
             let excluded = but.into_iter().filter(|other| *other != server);
             let links: Vec<_> = excluded.flat_map(|other| both_ways(server, other)).collect();
             let fault_id = experiment.fault_id(statement);

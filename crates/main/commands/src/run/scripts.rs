@@ -17,7 +17,7 @@ const MAX_JOINS_TOGETHER: usize = 16;
 
 /// Runs a whole script, and reports every error to the user. `observers` also get the events of the trace.
 pub fn run_script(script: &Script, options: RunOptions, observers: Vec<Box<dyn Observer>>) -> ScriptOutcome {
-    run_script_with_promises(script, options, observers, BTreeMap::new())
+    run_script_with_promises(script, options, observers, &BTreeMap::new())
 }
 
 /// Runs a whole script as [`run_script`] does, with [other checks](Runner::set_promises) in `verify all`.
@@ -25,11 +25,11 @@ pub fn run_script_with_promises(
     script: &Script,
     options: RunOptions,
     observers: Vec<Box<dyn Observer>>,
-    promises: BTreeMap<&'static str, bool>,
+    promises: &BTreeMap<&'static str, bool>,
 ) -> ScriptOutcome {
     let err = options.err.clone();
     let mut runner = Runner::for_statements(options, &script.source_name, &script.statements);
-    runner.set_promises(&promises);
+    runner.set_promises(promises);
     for observer in observers {
         runner.add_observer(observer);
     }

@@ -153,11 +153,6 @@ pub fn operation_limit(largest_delay: Span) -> Span {
     Span::seconds(10).max(largest_delay.times(30))
 }
 
-/// Returns how long a role such as `leader` waits for the first election by default: as long as an operation would.
-pub fn first_election_limit(largest_delay: Span) -> Span {
-    operation_limit(largest_delay)
-}
-
 /// Returns the time limit of `stabilize`: max(5 s, 20 times the largest delay).
 pub fn stabilize_limit(largest_delay: Span) -> Span {
     Span::seconds(5).max(largest_delay.times(20))

@@ -45,12 +45,14 @@ pub struct ProtocolOptions {
     pub prevote: PreVoteMode,
     /// The rules that servers follow. Only replays set this.
     #[serde(skip_serializing_if = "is_default")]
+    #[doc(hidden)]
     pub revision: Revision,
 }
 
 /// The rules of the built-in protocols. Every new run follows the latest. The others exist only so that stored traces
 /// and recordings can be replayed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[doc(hidden)]
 pub enum Revision {
     /// In addition to the rules of `First`, every repeated `prepare` of Multi-Paxos is a sign of life, and the election
     /// timeout of Raft does not adapt to slow votes.

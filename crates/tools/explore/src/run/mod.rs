@@ -147,7 +147,7 @@ impl RunConfig {
         };
         let recorder = HeadlineRecorder::attach(&mut observers);
         let run = || {
-            let outcome = run_script_with_promises(&script, self.options, observers, self.switches.promises());
+            let outcome = run_script_with_promises(&script, self.options, observers, &self.switches.promises());
             let failure = failure_of(&outcome, Some(&recorder), script.statements.iter().any(may_flood), interruption);
             Replay { failure, has_passed: outcome.verdict == Verdict::Passed }
         };

@@ -220,6 +220,7 @@ fn route(interface: &Interface, own: IpAddr, host: Option<IpAddr>) -> RouteNetli
     RouteNetlinkMessage::NewRoute(route)
 }
 
+/// Encodes a socket for `sock_diag`, a family of netlink that netlink-packet-route does not cover.
 fn inet_diag_msg(family: u8, SocketRow { state, ends, queues, uid, inode }: &SocketRow) -> Vec<u8> {
     let ports = ends.map(|end| end.port().to_be_bytes()).concat();
     let addresses = ends.map(|end| [octets_of(end.ip()), vec![0; 12]].concat()[..16].to_vec()).concat();
