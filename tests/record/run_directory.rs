@@ -92,7 +92,7 @@ fn another_seed_has_another_record() {
         recorded(&project, "other", &["--seed", "2"], script, 0),
     );
     let differ: Vec<_> = one.names().into_iter().filter(|name| one.0[*name] != other.0[*name]).collect();
-    assert_eq!(differ, ["trace.jsonl"]);
+    assert_eq!(differ, ["states.jsonl", "trace.jsonl"]);
     assert_eq!(seeds(&one), ["1"]);
     assert_eq!(seeds(&other), ["2"]);
     let chosen = recorded(&project, "chosen", &[], "seed 7\njoinServer 0\n", 0);

@@ -284,7 +284,7 @@ mod tests {
         );
         assert_eq!(accept_snapshots(&after, &goldens).unwrap(), [goldens.join("b.txt")]);
         // No partial file is left beside the golden files.
-        assert_eq!(fs::read_dir(&goldens).unwrap().count(), 3);
+        assert_eq!(fs::read_dir(&goldens).unwrap().count(), 2);
         assert_eq!(fs::read_to_string(goldens.join("b.txt")).unwrap(), "s1: y\nz");
     }
 }

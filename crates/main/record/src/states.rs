@@ -14,6 +14,7 @@ use splitbrain_core::base::SystemError;
 use splitbrain_core::trace::StepState;
 use splitbrain_core::wire::control::Revision;
 use splitbrain_orchestrator::{InMemory, Interruption, ReplayStop, ReplayedNodes, replay_states};
+use splitbrain_os::fixed_modes;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::directory::{STATES, TRACE};
@@ -34,6 +35,7 @@ fn write_states(trace: &Path, path: &Path, interruption: &Interruption) -> Resul
     let failure = |source| SystemError { attempt: format!("write {}", path.display()), source };
     let events = BufReader::new(File::open(trace).map_err(failure)?);
     let mut file = BufWriter::new(File::create(path).map_err(failure)?);
+    fixed_modes::reset_file(path);
     writeln!(file, "{FIRST_LINE}").map_err(failure)?;
     let mut write = |state| write_state(&mut file, &state).map_err(failure);
     replay_states(events, ReplayedNodes::BuiltInServers, Revision::Latest, &mut InMemory, interruption, &mut write)?;

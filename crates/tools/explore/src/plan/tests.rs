@@ -93,7 +93,7 @@ fn a_fault_is_not_confused_with_an_equal_line_of_the_user() {
 #[test]
 fn a_check_must_be_able_to_see_the_faults() {
     for (lines, expected) in [
-        ("nemesis for 1s\nsnapshot state", false),
+        ("nemesis for 1s\nsnapshot state exec=\"a\"", false),
         ("nemesis for 1s\nexpect alive s1", true),
         ("nemesis for 1s\nexec s1 \"a\"", true),
         ("nemesis begin\nexec s1 \"a\"\nnemesis end", false),

@@ -201,7 +201,7 @@ pub struct SearchedPart {
 
 /// The digest of the first three schedules of each protocol. Computing it takes longer than a short search, so only a
 /// test does that.
-const SCHEDULES_DIGEST: &str = "7a71c09c";
+const SCHEDULES_DIGEST: &str = "2dd5cac4";
 
 impl SearchedPart {
     /// Returns the digest of a script. Comments and layout do not change it.
