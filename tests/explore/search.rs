@@ -176,6 +176,7 @@ fn first_line_of_a_failure_describes_the_symptom() {
     let names = [
         "raft-reads-alone",
         "raft-never-syncs",
+        "raft-deaf-after-restart",
         "paxos-stays-elected",
         "gossip-answers-anyway",
         "gossip-first-of-equals",
